@@ -4,9 +4,9 @@
 pub mod settings;
 pub mod vault;
 
-use std::fs::{self, DirBuilder};
+use std::fs;
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -76,11 +76,7 @@ impl Profile {
     /// [`ProfileError::InUse`] when another process holds it.
     pub fn open(directory: &Path) -> Result<Self, ProfileError> {
         let at = |doing, source| ProfileError::Io { doing, path: directory.to_owned(), source };
-        DirBuilder::new()
-            .recursive(true)
-            .mode(DIRECTORY_MODE)
-            .create(directory)
-            .map_err(|e| at("create", e))?;
+        RealDisk.create_dir(directory).map_err(|e| at("create", e))?;
         let directory = fs::canonicalize(directory).map_err(|e| at("find", e))?;
         restrict_access(&directory)?;
         let path = directory.join("lock");

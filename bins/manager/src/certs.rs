@@ -6,13 +6,14 @@
 mod names;
 pub mod rotation;
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use raft_core::Tls;
+use raft_core_disk::{Disk as _, RealDisk};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
@@ -204,7 +205,7 @@ impl Files {
         let authority = generate_authority()?;
         let credentials = authority.issue(hosts)?;
         for directory in [&self.ca_key, &self.ca].into_iter().filter_map(|path| path.parent()) {
-            let made = DirBuilder::new().recursive(true).mode(0o700).create(directory);
+            let made = RealDisk.create_dir(directory);
             made.map_err(|source| CertificateError::Io { path: directory.into(), source })?;
         }
         replace(&self.key, &credentials.key_pem, 0o600)?;
@@ -325,10 +326,13 @@ fn replace(path: &Path, bytes: &[u8], mode: u32) -> Result<(), CertificateError>
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(failed(error)),
         _ => write(&new, bytes, mode)?,
     }
-    fs::rename(&new, path).map_err(failed)?;
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let synced = File::open(directory.unwrap_or(Path::new("."))).and_then(|file| file.sync_all());
-    synced.map_err(failed)
+    rename(&new, path)
+}
+
+/// Renames a file within its directory, durably.
+fn rename(from: &Path, to: &Path) -> Result<(), CertificateError> {
+    let renamed = fs::rename(from, to).and_then(|()| RealDisk.sync_dir(to.parent().unwrap_or(to)));
+    renamed.map_err(|source| CertificateError::Io { path: from.into(), source })
 }
 
 #[cfg(test)]

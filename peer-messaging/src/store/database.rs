@@ -1,12 +1,12 @@
 //! Database file. This is the only module that uses redb.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core_disk::FileLock;
+use raft_core_disk::{Disk as _, FileLock, RealDisk};
 use redb::{
     Durability, ReadTransaction, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
     WriteTransaction,
@@ -54,6 +54,27 @@ impl LockedFile {
     /// Opens and locks the file `path`. Creates it if necessary, accessible only to this user.
     /// Fails with [`StoreError::InUse`] if another owner has locked it.
     pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
+        let is_missing =
+            || path.symlink_metadata().is_err_and(|it| it.kind() == ErrorKind::NotFound);
+        if is_missing() {
+            // redb 4.6 refuses for ever a file whose creation was interrupted, so the file gets its
+            // name afterwards.
+            let unfinished = path.with_added_extension("new");
+            let file = Self::lock(&unfinished)?;
+            // Another owner may have completed it meanwhile.
+            if is_missing() {
+                file.set_len(0).map_err(StoreError::disk)?;
+                drop(Database::open(&file)?);
+                fs::rename(&unfinished, path).map_err(StoreError::disk)?;
+            }
+        }
+        let file = Self::lock(path)?;
+        // The directory entry must survive a crash, like the contents.
+        RealDisk.sync_dir(path.parent().unwrap_or(path)).map_err(StoreError::disk)?;
+        Ok(file)
+    }
+
+    fn lock(path: &Path) -> Result<Self, StoreError> {
         let file = OpenOptions::new()
             .read(true)
             .write(true)
@@ -64,10 +85,6 @@ impl LockedFile {
             .map_err(redb::Error::Io)
             .map_err(failed)?;
         let lock = FileLock::new(file).map_err(StoreError::disk)?.ok_or(StoreError::InUse)?;
-        // The directory entry must survive a crash, like the contents.
-        if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
-            File::open(parent).and_then(|parent| parent.sync_all()).map_err(StoreError::disk)?;
-        }
         Ok(Self::new(RealFile(lock)))
     }
 

@@ -34,7 +34,17 @@ pub(crate) fn sync_dir(path: &Path) -> io::Result<()> {
 /// durable when this returns, because a node that lost its data directory would return as another
 /// node.
 pub(crate) fn make_dir(path: &Path) -> io::Result<()> {
-    make_with(path, &mut sync_dir)
+    let exists = path.is_dir();
+    if !exists {
+        // Another program may just have made a parent, without a sync. Errors mean that a
+        // directory is still missing, or belongs to others.
+        path.ancestors().skip(2).for_each(|above| drop(sync_dir(above)));
+    }
+    match make_with(path, &mut sync_dir) {
+        // A home or a volume in a directory that this user may not read.
+        Err(error) if exists && error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        made => made,
+    }
 }
 
 /// Restricts a directory to its owner. If that fails, it only logs a warning: a volume may belong

@@ -1,14 +1,11 @@
 //! Change of the authority, without a moment in which managers or clients do not trust each other:
 //! first everyone trusts both authorities, then the new one signs, then the old one is dropped.
 
-use std::path::PathBuf;
-use std::{fs, io};
-
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
 use crate::certs::{
-    Authority, CertificateError, Files, generate_authority, names_in, read, replace,
+    Authority, CertificateError, Files, generate_authority, names_in, read, rename, replace,
 };
 
 /// Step that was taken.
@@ -65,13 +62,10 @@ fn count(pem: &[u8]) -> Result<usize, CertificateError> {
     all.map(|all| all.len()).map_err(|_| CertificateError::NotACertificate)
 }
 
-fn rename(from: &PathBuf, to: &PathBuf) -> Result<(), CertificateError> {
-    let moved: io::Result<()> = fs::rename(from, to);
-    moved.map_err(|source| CertificateError::Io { path: from.clone(), source })
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
     use crate::{certs, tls};
 

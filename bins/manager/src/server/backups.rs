@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use raft_core::{Node, ReadLevel};
+use raft_core_disk::{Disk as _, RealDisk};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
@@ -92,7 +93,7 @@ async fn make_if_due(
 /// before all others: the clock was ahead when they were made, and they are older. Creates the
 /// directory if it is missing, and deletes abandoned backups.
 fn backups_in(directory: &Path) -> io::Result<Vec<(PathBuf, SystemTime)>> {
-    fs::create_dir_all(directory)?;
+    RealDisk.create_dir(directory)?;
     let mut found = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;

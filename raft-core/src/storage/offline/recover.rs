@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_disk::{Disk as _, RealDisk, replace};
 
 use crate::storage::offline::backup::{Tail, backup, verify_backup};
 use crate::storage::offline::error::OfflineError;
@@ -93,7 +93,7 @@ fn set_aside(data_dir: &Path, kept: &Path) -> Result<(), OfflineError> {
         names.sort_by_key(|name| name != "log");
         let copy = kept.join("identity");
         if !copy.exists() {
-            fs::copy(data_dir.join("identity"), copy)?;
+            replace(&RealDisk, &copy, &fs::read(data_dir.join("identity"))?)?;
         }
         for name in names {
             let (from, to) = (data_dir.join(&name), kept.join(&name));
