@@ -49,29 +49,3 @@ pub(crate) fn for_each<E: From<StoreError>>(
         }
     }
 }
-
-/// The in-memory state of the tests.
-#[cfg(test)]
-impl KeyValues for BTreeMap<Vec<u8>, Vec<u8>> {
-    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        Ok(BTreeMap::get(self, key).cloned())
-    }
-
-    fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
-        let pairs = BTreeMap::range(self, range.from.clone()..range.to.clone());
-        Ok(pairs.take(limit).map(|(key, value)| (key.clone(), value.clone())).collect())
-    }
-}
-
-#[cfg(test)]
-impl RestoreTarget for BTreeMap<Vec<u8>, Vec<u8>> {
-    fn write(&mut self, changes: WriteBatch) -> Result<(), StoreError> {
-        for (key, value) in changes {
-            match value {
-                Some(value) => self.insert(key, value),
-                None => self.remove(&key),
-            };
-        }
-        Ok(())
-    }
-}

@@ -13,7 +13,7 @@
 //!    Records are defined in `account.rs` and `session.rs`, encoded by `record.rs`, and stored
 //!    under the keys of `keys.rs`.
 //! 5. The changes of the batch and the engine's records are committed as one atomic batch on one
-//!    tree: `view.rs`, `tree.rs`. Then the replies are returned: `reply.rs`.
+//!    tree: `view.rs`, `tree.rs`, `database.rs`. Then the replies are returned: `reply.rs`.
 //! 6. Callers read the result through [`IdentityReader`]: `reader.rs`.
 //!
 //! # The view is never the source of truth
@@ -37,6 +37,7 @@ mod audit;
 mod checksum;
 mod command;
 mod data_dir;
+mod database;
 mod digest;
 mod error;
 mod key_values;
@@ -61,6 +62,8 @@ pub use account::{Account, Device, MAX_ADDRESSES, MAX_DEVICE_NAME, Presence};
 pub use command::{
     Command, MAX_TRANSITIONS, MalformedCommand, PresenceTransition, SessionSelector,
 };
+#[cfg(any(test, feature = "memory"))]
+pub use database::memory::MemoryDatabase;
 pub use error::{SnapshotError, StoreError};
 pub use lookup::Counts;
 pub use password_hash::PasswordHash;

@@ -46,9 +46,24 @@ impl IdentityStore {
         dir: &Path,
         cluster_id: [u8; 16],
     ) -> Result<(IdentityStore, IdentityReader), StoreError> {
-        let view = Arc::new(View::open(dir)?);
+        Ok(IdentityStore::of(View::open(dir)?, cluster_id))
+    }
+
+    /// Works like [`IdentityStore::open`] over a database in memory, which no other store may have
+    /// open. Fails with [`StoreError::Damaged`] if its content is inconsistent.
+    #[cfg(any(test, feature = "memory"))]
+    pub fn in_memory(
+        database: Arc<crate::database::memory::MemoryDatabase>,
+        cluster_id: [u8; 16],
+    ) -> Result<(IdentityStore, IdentityReader), StoreError> {
+        let tree = crate::view::verified(crate::tree::Tree::over(database, true)?)?;
+        Ok(IdentityStore::of(View::of(tree, None)?, cluster_id))
+    }
+
+    fn of(view: View, cluster_id: [u8; 16]) -> (IdentityStore, IdentityReader) {
+        let view = Arc::new(view);
         let reader = IdentityReader::new(Arc::clone(&view));
-        Ok((IdentityStore { view, cluster_id }, reader))
+        (IdentityStore { view, cluster_id }, reader)
     }
 
     /// Computes the changes and the replies of `entries` without writing anything.

@@ -1,9 +1,4 @@
-//! Storage in sled. No other file of this crate depends on sled.
-//!
-//! sled 0.34 holds a view, never the source of truth: its `flush` does not call fsync on Linux, and
-//! its files may be corrupt after a hard stop (sled#1533). It is usable because a batch on one tree
-//! is atomic, so the engine's records always match the state. Anything that sled loses is still in
-//! the log and the snapshots.
+//! The state in the tables of a database.
 //!
 //! The state is one tree. A replacement fills a second tree and then switches a pointer to it. A
 //! crash before the switch leaves the old state. Reads never see a mix of both.
@@ -11,37 +6,24 @@
 //! sled can only read the current state. For a snapshot view, the pre-images of changed keys are
 //! saved in memory and in a separate tree (see `snapshot_view.rs`).
 
-use std::fs::{File, TryLockError};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
-use std::{io, thread};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::checksum::add_checksum;
+use crate::database::{Database, Table, on_disk};
 use crate::error::StoreError;
 use crate::key_values::{KeyValues, Pair, RestoreTarget, WriteBatch};
 use crate::keys::Range;
 use crate::pre_images::PreImages;
 
-/// Size of sled's page cache, in bytes: some ten thousand accounts. sled's default is 1 GiB.
-const CACHE_BYTES: u64 = 64 << 20;
-
 /// Memory for the pre-images of a snapshot view, in bytes: some fifty thousand accounts.
 const PRE_IMAGE_BYTES: usize = 64 << 20;
-
-/// Name of the file that sled locks.
-const LOCK_FILE: &str = "db";
-
-/// Attempts to lock sled's file, and the delay between two of them: 5 s in all. sled normally
-/// releases the lock within a millisecond, unless its threads are starved.
-const LOCK_ATTEMPTS: u32 = 2_500;
-const LOCK_RETRY_DELAY: Duration = Duration::from_millis(2);
 
 /// Key of the pointer to the current state: its generation, 8 bytes, big-endian.
 const CURRENT: &[u8] = b"current";
 
 /// Name of the tree with the pre-images that did not fit in memory. Deleted at start.
-const SPILLED: &[u8] = b"put-aside";
+const SPILLED: &str = "put-aside";
 
 /// First byte of a pre-image on disk: the key was absent, or had the value that follows.
 const ABSENT: u8 = 0;
@@ -49,8 +31,8 @@ const PRESENT: u8 = 1;
 
 /// The state on disk.
 pub(crate) struct Tree {
-    db: sled::Db,
-    state: sled::Tree,
+    db: Arc<dyn Database>,
+    state: Arc<dyn Table>,
     generation: u64,
     snapshot: Option<TreeSnapshot>,
     snapshots_opened: u64,
@@ -64,11 +46,11 @@ pub(crate) struct Tree {
 ///   `spilled` before the state changes.
 pub(crate) struct TreeSnapshot {
     number: u64,
-    state: sled::Tree,
+    state: Arc<dyn Table>,
     generation: u64,
     pre_images: Mutex<PreImages>,
     /// Pre-images that did not fit into `pre_images`.
-    spilled: sled::Tree,
+    spilled: Arc<dyn Table>,
 }
 
 impl Tree {
@@ -80,29 +62,24 @@ impl Tree {
     /// sled silently treats a file that it does not recognize as empty. A directory with files but
     /// without a state therefore counts as damaged.
     pub(crate) fn open(path: &Path) -> Result<Tree, StoreError> {
-        let is_new = path.read_dir().map_err(io_error)?.next().is_none();
-        wait_for_release(path)?;
-        // No periodic flush: data lost with the process is replayed from the log, and `flush` is
-        // called before every snapshot, up to which the log may be purged.
-        let config = sled::Config::new()
-            .path(path)
-            .cache_capacity(CACHE_BYTES)
-            .flush_every_ms(None)
-            .use_compression(false);
-        let db = config.open()?;
-        let generation = match db.get(CURRENT)? {
+        let (db, is_new) = on_disk::open(path)?;
+        Tree::over(db, is_new)
+    }
+
+    /// Opens the state in a database, or creates it if that `is_new`.
+    pub(crate) fn over(db: Arc<dyn Database>, is_new: bool) -> Result<Tree, StoreError> {
+        let generation = match db.root().get(CURRENT)? {
             Some(bytes) => {
-                let bytes = <[u8; 8]>::try_from(bytes.as_ref());
+                let bytes = <[u8; 8]>::try_from(bytes);
                 u64::from_be_bytes(bytes.map_err(|_| StoreError::Damaged("its pointer"))?)
             }
             None if is_new => {
-                db.insert(CURRENT, &0_u64.to_be_bytes())?;
-                db.flush()?;
+                point_to(&*db, 0)?;
                 0
             }
             None => return Err(StoreError::Damaged("it lost everything")),
         };
-        let state = db.open_tree(state_name(generation))?;
+        let state = db.table(&state_name(generation))?;
         let tree = Tree {
             db,
             state,
@@ -125,17 +102,18 @@ impl Tree {
             None => Ok(()),
         })?;
         if let Some(snapshot) = snapshot.filter(|_| !to_disk.is_empty()) {
-            write(&snapshot.spilled, to_disk)?;
+            snapshot.spilled.commit(to_disk)?;
         }
-        write(&self.state, changes)
+        self.state.commit(changes)
     }
 
     /// Opens a snapshot view of the current state and returns its number. Releases an earlier one.
     pub(crate) fn open_snapshot(&mut self) -> Result<u64, StoreError> {
         self.snapshot = None;
         self.drop_unused()?;
-        let spilled = self.db.open_tree(SPILLED)?;
-        assert!(spilled.is_empty(), "nothing has changed since a moment that is now");
+        let spilled = self.db.table(SPILLED)?;
+        let is_empty = spilled.range(&Range::all(), 1)?.is_empty();
+        assert!(is_empty, "nothing has changed since a moment that is now");
         let number = self.snapshots_opened;
         self.snapshots_opened = number.wrapping_add(1);
         let (state, generation) = (self.state.clone(), self.generation);
@@ -165,14 +143,13 @@ impl Tree {
     /// Returns a closure that does the same as [`flush`](Tree::flush) without borrowing the tree.
     pub(crate) fn flusher(&self) -> impl FnOnce() -> Result<(), StoreError> + use<> {
         let db = self.db.clone();
-        move || Ok(db.flush().map(drop)?)
+        move || db.flush()
     }
 
     /// Flushes committed data to the operating system. It then survives the end of the process, but
     /// not a power loss.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
-        self.db.flush()?;
-        Ok(())
+        self.db.flush()
     }
 
     /// Creates an empty state that can replace this one. It is deleted at the next start unless
@@ -180,34 +157,33 @@ impl Tree {
     pub(crate) fn new_replacement(&self) -> Result<Replacement, StoreError> {
         let generation = self.generation.wrapping_add(1);
         // Left over from a failed attempt.
-        self.db.drop_tree(state_name(generation))?;
-        Ok(Replacement { state: self.db.open_tree(state_name(generation))?, generation })
+        self.db.delete(state_name(generation).as_bytes())?;
+        Ok(Replacement { state: self.db.table(&state_name(generation))?, generation })
     }
 
     /// Replaces the state.
     pub(crate) fn replace(&mut self, replacement: Replacement) -> Result<(), StoreError> {
         self.db.flush()?;
-        self.db.insert(CURRENT, &replacement.generation.to_be_bytes())?;
-        self.db.flush()?;
+        point_to(&*self.db, replacement.generation)?;
         self.state = replacement.state;
         self.generation = replacement.generation;
         self.drop_unused()
     }
 
-    /// Number of trees: sled's default tree, the state, and those of a snapshot view.
+    /// Number of trees: the root, the state, and those of a snapshot view.
     #[cfg(test)]
     pub(crate) fn tree_count(&self) -> usize {
-        self.db.tree_names().len()
+        self.db.names().len() + 1
     }
 
     fn drop_unused(&self) -> Result<(), StoreError> {
-        let mut used = vec![self.db.name(), self.state.name()];
+        let mut used = vec![state_name(self.generation)];
         if let Some(snapshot) = &self.snapshot {
-            used.extend([snapshot.state.name(), snapshot.spilled.name()]);
+            used.extend([state_name(snapshot.generation), SPILLED.into()]);
         }
-        for name in self.db.tree_names() {
-            if !used.contains(&name) {
-                self.db.drop_tree(&name)?;
+        for name in self.db.names() {
+            if !used.iter().any(|used| used.as_bytes() == name) {
+                self.db.delete(&name)?;
             }
         }
         Ok(())
@@ -216,11 +192,11 @@ impl Tree {
 
 impl KeyValues for Tree {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        get(&self.state, key)
+        self.state.get(key)
     }
 
     fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
-        pairs(&self.state, range, limit)
+        self.state.range(range, limit)
     }
 }
 
@@ -236,7 +212,7 @@ impl TreeSnapshot {
         let mut pre_images = self.pre_images();
         if !Range::state().contains(key)
             || !pre_images.needs(key)
-            || self.spilled.contains_key(key)?
+            || self.spilled.get(key)?.is_some()
             || pre_images.save(key, before)
         {
             return Ok(());
@@ -260,8 +236,8 @@ impl TreeSnapshot {
         let mut rest = range.clone();
         while found.len() < limit {
             // The state must be read before the pre-images.
-            let now = pairs(&self.state, &rest, limit)?;
-            let on_disk = pairs(&self.spilled, &rest, limit)?;
+            let now = self.state.range(&rest, limit)?;
+            let on_disk = self.spilled.range(&rest, limit)?;
             let in_memory = self.pre_images().range(&rest, limit);
             let last_keys = [
                 last_of_full_page(&now, limit),
@@ -308,84 +284,35 @@ fn decode_pre_image(bytes: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
 
 /// A state that is being filled.
 pub(crate) struct Replacement {
-    state: sled::Tree,
+    state: Arc<dyn Table>,
     generation: u64,
 }
 
 impl KeyValues for Replacement {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        get(&self.state, key)
+        self.state.get(key)
     }
 
     fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
-        pairs(&self.state, range, limit)
+        self.state.range(range, limit)
     }
 }
 
 impl RestoreTarget for Replacement {
     fn write(&mut self, mut changes: WriteBatch) -> Result<(), StoreError> {
         add_checksum(self, &mut changes, |_, _| Ok(()))?;
-        write(&self.state, changes)
+        self.state.commit(changes)
     }
 }
 
-/// Waits until sled has released the lock on its file. After a drop, sled keeps the lock until its
-/// background thread has ended, and refuses to open the file until then.
-fn wait_for_release(path: &Path) -> Result<(), StoreError> {
-    let file = match File::open(path.join(LOCK_FILE)) {
-        Ok(file) => file,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(io_error(error)),
-    };
-    for _ in 0..LOCK_ATTEMPTS {
-        match file.try_lock() {
-            Ok(()) => return Ok(()),
-            Err(TryLockError::WouldBlock) => thread::sleep(LOCK_RETRY_DELAY),
-            Err(TryLockError::Error(error)) => return Err(io_error(error)),
-        }
-    }
-    Err(StoreError::InUse(path.to_owned()))
-}
-
-fn io_error(error: io::Error) -> StoreError {
-    StoreError::View(Box::new(error))
+/// Makes a generation the current state.
+fn point_to(db: &dyn Database, generation: u64) -> Result<(), StoreError> {
+    db.root().commit([(CURRENT.into(), Some(generation.to_be_bytes().into()))].into())?;
+    db.flush()
 }
 
 fn state_name(generation: u64) -> String {
     format!("state-{generation}")
-}
-
-fn get(tree: &sled::Tree, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-    Ok(tree.get(key)?.map(|value| value.to_vec()))
-}
-
-fn pairs(tree: &sled::Tree, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
-    let pairs = tree.range(range.from.as_slice()..range.to.as_slice()).take(limit);
-    pairs
-        .map(|pair| pair.map(|(key, value)| (key.to_vec(), value.to_vec())).map_err(sled_error))
-        .collect()
-}
-
-fn write(tree: &sled::Tree, changes: WriteBatch) -> Result<(), StoreError> {
-    let mut batch = sled::Batch::default();
-    for (key, value) in changes {
-        match value {
-            Some(value) => batch.insert(key, value),
-            None => batch.remove(key),
-        }
-    }
-    tree.apply_batch(batch)?;
-    Ok(())
-}
-
-fn sled_error(error: sled::Error) -> StoreError {
-    StoreError::View(Box::new(error))
-}
-
-impl From<sled::Error> for StoreError {
-    fn from(error: sled::Error) -> StoreError {
-        sled_error(error)
-    }
 }
 
 #[cfg(test)]

@@ -21,7 +21,8 @@ use crate::tree::{Replacement, Tree, TreeSnapshot};
 /// - The clock is never ahead of the state that a later read sees.
 /// - Lock order: `open_tree` first, then `commits`.
 pub(crate) struct View {
-    data_dir: DataDir,
+    /// `None` for a view in memory.
+    data_dir: Option<DataDir>,
     /// Write-locked to replace or close the tree, and to open or release a snapshot view.
     open_tree: RwLock<Option<OpenTree>>,
     /// Write-locked by commits.
@@ -33,7 +34,7 @@ pub(crate) struct View {
 /// The tree is dropped before the lock.
 struct OpenTree {
     tree: Tree,
-    _lock: FileLock,
+    _lock: Option<FileLock>,
 }
 
 impl View {
@@ -64,9 +65,14 @@ impl View {
             }
         };
         data_dir.clear_suspect_mark()?;
+        Ok(View { data_dir: Some(data_dir), rebuilds, ..View::of(tree, Some(lock))? })
+    }
+
+    /// Creates the view of a tree, without a directory.
+    pub(crate) fn of(tree: Tree, lock: Option<FileLock>) -> Result<View, StoreError> {
         let clock = Mutex::new(Lookup(&tree).clock()?);
         let open_tree = RwLock::new(Some(OpenTree { tree, _lock: lock }));
-        Ok(View { data_dir, open_tree, commits: RwLock::default(), clock, rebuilds })
+        Ok(View { data_dir: None, open_tree, commits: RwLock::default(), clock, rebuilds: 0 })
     }
 
     /// Runs `read` on one consistent state. Commits wait until it returns.
@@ -182,7 +188,7 @@ impl View {
     /// Marks the view as suspect when `outcome` is an error of the view itself.
     fn mark_failure<T>(&self, outcome: Result<T, StoreError>) -> Result<T, StoreError> {
         if outcome.as_ref().is_err_and(StoreError::is_view_fault)
-            && let Err(error) = self.data_dir.mark_suspect()
+            && let Some(Err(error)) = self.data_dir.as_ref().map(DataDir::mark_suspect)
         {
             tracing::warn!(%error, "a failing view of the accounts could not be marked");
         }
@@ -197,13 +203,15 @@ impl View {
 /// Opens the tree and verifies all of it.
 fn open_verified(data_dir: &DataDir) -> Result<Tree, StoreError> {
     let path = data_dir.create_view()?;
-    let tree = catch_unwind(AssertUnwindSafe(|| {
-        let tree = Tree::open(&path)?;
-        verify(&tree)?;
-        audit(&tree)?;
-        Ok(tree)
-    }));
+    let tree = catch_unwind(AssertUnwindSafe(|| verified(Tree::open(&path)?)));
     tree.unwrap_or_else(|panic| Err(StoreError::View(panic_message(panic.as_ref()).into())))
+}
+
+/// Returns the tree if its checksum, records and indexes are consistent.
+pub(crate) fn verified(tree: Tree) -> Result<Tree, StoreError> {
+    verify(&tree)?;
+    audit(&tree)?;
+    Ok(tree)
 }
 
 fn panic_message(panic: &(dyn Any + Send)) -> String {

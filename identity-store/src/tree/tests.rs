@@ -42,11 +42,11 @@ fn a_replacement_that_was_interrupted_leaves_the_old_state_and_no_remains() {
     tree.commit(change(&[2], b"old")).unwrap();
     tree.new_replacement().unwrap().write(change(&[2], b"new")).unwrap();
     tree.flush().unwrap();
-    assert_eq!(tree.db.tree_names().len(), 3);
+    assert_eq!(tree.tree_count(), 3);
     drop(tree);
     let tree = Tree::open(dir.path()).unwrap();
     assert_eq!(tree.get(&[2]).unwrap().unwrap(), b"old");
-    assert_eq!(tree.db.tree_names().len(), 2);
+    assert_eq!(tree.tree_count(), 2);
 }
 
 #[test]
@@ -59,10 +59,10 @@ fn many_replacements_do_not_pile_up() {
         replacement.write(crowd.collect()).unwrap();
         tree.replace(replacement).unwrap();
     }
-    assert_eq!(tree.db.tree_names().len(), 2);
+    assert_eq!(tree.tree_count(), 2);
     assert_eq!(tree.generation, 30);
     // 30 generations of 50 KiB; sled frees a segment of 512 KiB once nothing in it is used.
-    let size = tree.db.size_on_disk().unwrap();
+    let size = bytes_below(dir.path());
     assert!(size < 8 << 20, "{size} bytes");
 }
 
@@ -75,9 +75,9 @@ fn a_write_that_was_lost_on_its_own_is_noticed() {
     tree.commit(change(&[3], b"second")).unwrap();
     tree.commit(change(&[2], b"third")).unwrap();
     verify(&tree).unwrap();
-    write(&tree.state, change(&[2], b"first")).unwrap();
+    tree.state.commit(change(&[2], b"first")).unwrap();
     assert!(matches!(verify(&tree), Err(StoreError::Damaged(_))));
-    write(&tree.state, change(&[2], b"third")).unwrap();
+    tree.state.commit(change(&[2], b"third")).unwrap();
     verify(&tree).unwrap();
 }
 
@@ -136,12 +136,13 @@ fn a_moment_is_held_while_the_state_moves_on() {
                 None => break,
             }
         }
-        let spilled = tree.snapshot(number).unwrap().spilled.len();
+        let spilled =
+            tree.snapshot(number).unwrap().spilled.range(&Range::all(), usize::MAX).unwrap().len();
         assert!(spilled == 0 || round % 3 < 2, "there was room in memory");
         on_disk += spilled;
         tree.release_snapshot(number).unwrap();
         assert!(matches!(tree.snapshot(number), Err(StoreError::Superseded)));
-        assert_eq!(tree.db.tree_names().len(), 2, "what was put aside is gone");
+        assert_eq!(tree.tree_count(), 2, "what was put aside is gone");
     }
     assert!(on_disk > 100, "{on_disk} keys went to disk");
 }
@@ -198,7 +199,7 @@ fn a_moment_outlives_its_state_and_nothing_outlives_it() {
         assert_eq!(snapshot.range(&Range::state(), 9).unwrap(), [(vec![2], b"first".to_vec())]);
     }
     tree.release_snapshot(number).unwrap();
-    assert_eq!(tree.db.tree_names().len(), 2);
+    assert_eq!(tree.tree_count(), 2);
 
     // A later view ends an earlier one, and a process that dies ends both.
     let (earlier, later) = (tree.open_snapshot().unwrap(), tree.open_snapshot().unwrap());
@@ -211,5 +212,12 @@ fn a_moment_outlives_its_state_and_nothing_outlives_it() {
     drop(tree);
     let tree = Tree::open(dir.path()).unwrap();
     assert_eq!(tree.get(&[2]).unwrap().unwrap(), b"fourth");
-    assert_eq!(tree.db.tree_names().len(), 2);
+    assert_eq!(tree.tree_count(), 2);
+}
+
+fn bytes_below(path: &Path) -> u64 {
+    match path.read_dir() {
+        Ok(entries) => entries.map(|entry| bytes_below(&entry.unwrap().path())).sum(),
+        Err(_) => path.metadata().map_or(0, |file| file.len()),
+    }
 }
