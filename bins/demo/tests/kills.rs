@@ -10,6 +10,8 @@
 mod process;
 #[path = "kills/system.rs"]
 mod system;
+#[path = "kills/views.rs"]
+mod views;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,10 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use identity_store::{IdentityReader, IdentityStore};
-use process::Process;
 use system::{CANARY_PASSWORD, System, files_with, shown};
-use telegraph_client::proto::account::Username;
 
 /// Number of kills, in turn over all processes: managers 1 to 3, alice, bob.
 const KILLS: usize = 25;
@@ -56,8 +55,7 @@ fn killing_any_process_at_any_time_loses_nothing_that_was_acknowledged() {
     for person in &mut system.people {
         assert!(person.terminate().success(), "a person's program stops cleanly");
     }
-    let managers = stop_at_same_position(&mut system);
-    check_managers(&managers, &accepted.accounts);
+    views::check(&mut system, &accepted.accounts);
     check_secrets(&system, root.path());
 }
 
@@ -180,56 +178,4 @@ fn check_secrets(system: &System, root: &Path) {
     }
     let leaks = files_with(root, &[CANARY_PASSWORD, CANARY_TEXT]);
     assert!(leaks.is_empty(), "secrets in the clear: {leaks:?}");
-}
-
-/// Stops the managers, and opens the state that each has left.
-///
-/// The managers stop one after the other, so those that still run may apply another command, for
-/// example that a user went offline. In that case all are started again, to catch up.
-fn stop_at_same_position(system: &mut System) -> Vec<Stopped> {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        for manager in 0..3 {
-            system.await_manager(manager);
-        }
-        for manager in &mut system.managers {
-            assert!(manager.terminate().success(), "a manager stops cleanly");
-        }
-        let stopped: Vec<Stopped> = (1..=3).map(|number| open(system, number)).collect();
-        let positions: Vec<_> = stopped.iter().map(|manager| manager.reader.position()).collect();
-        if positions.iter().all(|position| *position == positions[0]) {
-            return stopped;
-        }
-        assert!(Instant::now() < deadline, "the managers stay apart: {positions:?}");
-        drop(stopped);
-        system.managers.iter_mut().for_each(Process::start);
-    }
-}
-
-/// State of a stopped manager. It can be read as long as the store is open.
-struct Stopped {
-    _store: IdentityStore,
-    reader: IdentityReader,
-}
-
-/// Opens the state of a stopped manager.
-fn open(system: &System, number: usize) -> Stopped {
-    let view = system.data(number).join("view");
-    let (store, reader) = IdentityStore::open(&view, [0; 16]).expect("the view opens");
-    assert_eq!(reader.rebuilds(), 0, "manager {number}'s view opens as it was left");
-    Stopped { _store: store, reader }
-}
-
-/// Checks that all managers have the same state and that every account exists.
-fn check_managers(managers: &[Stopped], accounts: &[String]) {
-    let mut digests = Vec::new();
-    for (Stopped { reader, .. }, number) in managers.iter().zip(1..) {
-        for name in accounts {
-            let name = Username::parse(name).expect("a username");
-            let found = reader.account_by_name(&name).expect("the view reads");
-            assert!(found.is_some(), "manager {number} has {name}, which was acknowledged");
-        }
-        digests.push(reader.digest().expect("the view reads"));
-    }
-    assert!(digests.iter().all(|digest| *digest == digests[0]), "managers agree: {digests:?}");
 }

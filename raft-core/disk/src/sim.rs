@@ -82,6 +82,11 @@ impl SimDisk {
         self.state().off = true;
     }
 
+    /// Returns `false` from a power loss until [`SimDisk::crash`].
+    pub fn has_power(&self) -> bool {
+        !self.state().off
+    }
+
     /// Makes a changing operation fail: the one after the next `skip`.
     pub fn fail_after(&self, skip: u64, fault: Fault) {
         let mut state = self.state();
@@ -124,6 +129,12 @@ impl SimDisk {
     /// Paths of all files, sorted.
     pub fn paths(&self) -> Vec<PathBuf> {
         self.state().names.keys().cloned().collect()
+    }
+
+    /// Returns the number of the file at `path`, which it keeps when it is renamed. Files are
+    /// numbered from 1, and no number is used twice.
+    pub fn inode_number(&self, path: &Path) -> Option<u64> {
+        self.state().names.get(path).copied()
     }
 
     /// Returns the content of `path` as a reader sees it; `None` if there is no such file.

@@ -15,12 +15,14 @@ pub(crate) struct Process {
     binary: PathBuf,
     arguments: Vec<String>,
     log: PathBuf,
+    /// File to which its standard output is appended.
+    pub(crate) screen: PathBuf,
     child: Option<Child>,
 }
 
 impl Process {
     pub(crate) fn new(binary: &str, arguments: Vec<String>, log: PathBuf) -> Self {
-        Self { binary: built(binary), arguments, log, child: None }
+        Self { binary: built(binary), arguments, log, screen: "/dev/null".into(), child: None }
     }
 
     pub(crate) fn start(&mut self) {
@@ -30,8 +32,7 @@ impl Process {
             .args(&self.arguments)
             // Standard input is an open pipe, similar to a terminal.
             .stdin(Stdio::piped())
-            // A client prints received messages, which the search for secrets must not find.
-            .stdout(Stdio::null())
+            .stdout(append(&self.screen).expect("the file for its output opens"))
             .stderr(log)
             .spawn()
             .expect("the program starts");
@@ -68,10 +69,14 @@ impl Process {
         }
     }
 
+    /// Returns the exit status if the program has ended by itself.
+    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
+        self.child.as_mut()?.try_wait().expect("the process can be waited for")
+    }
+
     /// Fails the test if the program has ended by itself.
     pub(crate) fn assert_running(&mut self) {
-        let Some(child) = &mut self.child else { return };
-        if let Some(status) = child.try_wait().expect("the process can be waited for") {
+        if let Some(status) = self.ended() {
             let log = std::fs::read_to_string(&self.log).unwrap_or_default();
             let tail: Vec<&str> = log.lines().rev().take(15).collect();
             panic!("{} ended by itself with {status}: {tail:#?}", self.binary.display());

@@ -16,7 +16,7 @@ pub(crate) const CANARY_PASSWORD: &str = "canary-password-7f3a";
 const TIMEOUT: &str = "300";
 
 /// Maximum time until a restarted program works again.
-const RECOVERY: Duration = Duration::from_secs(600);
+pub(crate) const RECOVERY: Duration = Duration::from_secs(600);
 
 pub(crate) struct System {
     root: PathBuf,
@@ -33,8 +33,8 @@ struct Ports {
 }
 
 impl System {
-    /// Starts all managers, registers all users and brings them online.
-    pub(crate) fn start(root: &Path, names: &[&'static str]) -> Self {
+    /// Prepares managers without starting them.
+    pub(crate) fn prepare(root: &Path, managers: usize) -> Self {
         let certs = root.join("certs");
         let made = run(
             "telegraph-manager",
@@ -43,18 +43,23 @@ impl System {
         assert!(made.status.success(), "certificates: {}", shown(&made));
         let mut system = Self {
             root: root.to_owned(),
-            ports: (0..3).map(|_| Ports { raft: free_port(), rest: free_port() }).collect(),
+            ports: (0..managers).map(|_| Ports { raft: free_port(), rest: free_port() }).collect(),
             managers: Vec::new(),
             people: Vec::new(),
-            names: names.to_vec(),
+            names: Vec::new(),
         };
-        for number in 1..=3 {
+        for number in 1..=managers {
             let log = system.log(&format!("manager-{number}"));
             let arguments = system.manager_arguments(number);
-            let mut manager = Process::new("telegraph-manager", arguments, log);
-            manager.start();
-            system.managers.push(manager);
+            system.managers.push(Process::new("telegraph-manager", arguments, log));
         }
+        system
+    }
+
+    /// Starts three managers, registers all users and brings them online.
+    pub(crate) fn start(root: &Path, names: &[&'static str]) -> Self {
+        let mut system = Self { names: names.to_vec(), ..Self::prepare(root, 3) };
+        system.managers.iter_mut().for_each(Process::start);
         for name in names {
             system.write_password(name);
             // Registration is idempotent, so it is retried until there is a leader.
@@ -66,6 +71,7 @@ impl System {
             arguments.extend(["run", "--listen", "127.0.0.1:0"].map(String::from));
             let log = system.log(name);
             let mut person = Process::new("telegraph", arguments, log);
+            person.screen = system.screen(name);
             person.start();
             system.people.push(person);
         }
@@ -91,15 +97,17 @@ impl System {
 
     /// Waits until a manager answers and knows its leader.
     pub(crate) fn await_manager(&mut self, index: usize) {
-        let certs = self.root.join("certs");
-        let address = format!("127.0.0.1:{}", self.ports[index].rest);
-        let ca = certs.join("ca.pem");
-        let manager = &mut self.managers[index];
         wait_until(&format!("manager {} is ready", index + 1), RECOVERY, || {
-            manager.assert_running();
-            let asked = ["health", "--manager", &address, "--ca", text(&ca)];
-            run("telegraph-manager", &asked).status.success()
+            self.managers[index].assert_running();
+            self.is_ready(index)
         });
+    }
+
+    pub(crate) fn is_ready(&self, index: usize) -> bool {
+        let (address, ca) = (&self.addresses()[index], self.authority());
+        run("telegraph-manager", &["health", "--manager", address, "--ca", text(&ca)])
+            .status
+            .success()
     }
 
     /// Waits until a user's running program reports that it is online. If the program is not
@@ -116,10 +124,25 @@ impl System {
 
     /// Returns the directory of a manager.
     pub(crate) fn data(&self, number: usize) -> PathBuf {
-        self.root.join(format!("manager-{number}"))
+        machine(&self.root, &format!("manager-{number}")).join("data")
     }
 
-    fn manager_arguments(&self, number: usize) -> Vec<String> {
+    /// Returns the addresses at which the managers serve clients.
+    pub(crate) fn addresses(&self) -> Vec<String> {
+        self.ports.iter().map(|ports| format!("127.0.0.1:{}", ports.rest)).collect()
+    }
+
+    /// Returns the file with the certificate of the managers' authority.
+    pub(crate) fn authority(&self) -> PathBuf {
+        self.root.join("certs/ca.pem")
+    }
+
+    /// Returns the file with all that a user's running programs have printed.
+    pub(crate) fn screen(&self, name: &str) -> PathBuf {
+        self.password_file(name).with_extension("screen")
+    }
+
+    pub(crate) fn manager_arguments(&self, number: usize) -> Vec<String> {
         let certs = self.root.join("certs");
         let own = self.ports[number - 1];
         let mut arguments: Vec<String> = vec!["serve".into()];
@@ -139,6 +162,8 @@ impl System {
         flag("--cert", text(&certs.join("manager.pem")).into());
         flag("--key", text(&certs.join("manager.key")).into());
         flag("--log-format", "json".into());
+        flag("--bcrypt-cost", "4".into());
+        flag("--attempts-per-network", "1000000".into());
         // Low enough that some kills happen during a snapshot, and that there are snapshots to
         // search.
         flag("--snapshot-after", "25".into());
@@ -151,16 +176,16 @@ impl System {
             arguments.extend([name.to_owned(), value]);
         };
         flag("--profile", text(&self.profile(name)).into());
-        for ports in &self.ports {
-            flag("--manager", format!("127.0.0.1:{}", ports.rest));
+        for address in self.addresses() {
+            flag("--manager", address);
         }
-        flag("--ca", text(&self.root.join("certs").join("ca.pem")).into());
+        flag("--ca", text(&self.authority()).into());
         flag("--password-file", text(&self.password_file(name)).into());
         flag("--timeout", TIMEOUT.into());
         arguments
     }
 
-    fn write_password(&self, name: &str) {
+    pub(crate) fn write_password(&self, name: &str) {
         let file = self.password_file(name);
         let directory = file.parent().expect("a file has a directory");
         fs::create_dir_all(directory).expect("the directory is made");
@@ -169,11 +194,11 @@ impl System {
 
     /// Returns a path outside of the directories that are searched for secrets.
     fn password_file(&self, name: &str) -> PathBuf {
-        self.root.join("passwords").join(name)
+        self.root.join("private").join(name)
     }
 
     fn profile(&self, name: &str) -> PathBuf {
-        self.root.join("profiles").join(name)
+        machine(&self.root, name).join("profile")
     }
 
     fn log(&self, name: &str) -> PathBuf {
@@ -183,14 +208,19 @@ impl System {
     }
 }
 
-/// Returns the files below `directory` that contain one of `secrets`, except for the password
-/// files.
+/// Returns the directory that stands for the disk of a manager's or a user's machine.
+pub(crate) fn machine(root: &Path, name: &str) -> PathBuf {
+    root.join("machines").join(name)
+}
+
+/// Returns the files below `directory` that contain one of `secrets`, except for the users'
+/// passwords and screens.
 pub(crate) fn files_with(directory: &Path, secrets: &[&str]) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory).expect("the directory lists") {
         let path = entry.expect("the directory lists").path();
         if path.is_dir() {
-            if path.file_name().is_none_or(|name| name != "passwords") {
+            if path.file_name().is_none_or(|name| name != "private") {
                 found.extend(files_with(&path, secrets));
             }
             continue;
@@ -216,7 +246,7 @@ pub(crate) fn shown(output: &Output) -> String {
     format!("{}\n{out}\n{err}", output.status)
 }
 
-fn text(path: &Path) -> &str {
+pub(crate) fn text(path: &Path) -> &str {
     path.to_str().expect("temporary directories have plain names")
 }
 

@@ -85,9 +85,9 @@ const RULES: [Rule; 18] = [
     },
     Rule {
         name: "raft-core-sim",
-        uses: &["raft-core", "telegraph-proto"],
-        not_itself: &["openraft"],
-        not_at_all: &["sled", "redb"],
+        uses: &["raft-core", "identity-store", "telegraph-proto"],
+        not_itself: &["openraft", "sled"],
+        not_at_all: &["redb"],
     },
     Rule {
         name: "raft-core-client",
@@ -118,6 +118,7 @@ const RULES: [Rule; 18] = [
         uses: &[
             "raft-core",
             "raft-core-discovery",
+            "raft-core-disk",
             "raft-core-metrics",
             "raft-core-net",
             "identity-store",

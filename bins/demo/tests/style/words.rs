@@ -17,7 +17,15 @@ const NAMED: [Named; 15] = [
         allowed: &["raft-core/sim/src/system.rs"],
         why: "only simulations need it, for time and randomness",
     },
-    Named { word: "sled", below: "", allowed: &["identity-store/src/tree.rs"], why: "one file" },
+    Named {
+        word: "sled",
+        below: "",
+        allowed: &[
+            "identity-store/src/database/on_disk.rs",
+            "bins/demo/tests/power_loss/calibration.rs",
+        ],
+        why: "one file, and the proof of what its flush is",
+    },
     Named {
         word: "redb",
         below: "",
@@ -250,7 +258,10 @@ fn found(check: fn(&Source) -> Vec<Violation>, path: &str, text: &str) -> Vec<St
 #[test]
 fn a_library_outside_its_place_is_found_and_a_comment_is_not() {
     let text = "// sled is fine here\nuse sled::Db;\n";
-    assert_eq!(found(check_named, "identity-store/src/tree.rs", text), Vec::<String>::new());
+    assert_eq!(
+        found(check_named, "identity-store/src/database/on_disk.rs", text),
+        Vec::<String>::new()
+    );
     let elsewhere = found(check_named, "identity-store/src/store.rs", text);
     assert_eq!(elsewhere, ["identity-store/src/store.rs:2 `sled` is named here: one file"]);
     let text = "use openraft::Raft;\n";

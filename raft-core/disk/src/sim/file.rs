@@ -100,6 +100,7 @@ impl DiskFile for SimFile {
         inode.write(at, &bytes[..keep]);
         match fate {
             Fate::FailHalfway(error) | Fate::PowerOff(error) => return Err(error),
+            Fate::Succeed if state.flaw == Some(Flaw::HiddenShortWrites) => {}
             Fate::Succeed if full => return Err(io::ErrorKind::StorageFull.into()),
             Fate::Succeed => {}
         }

@@ -62,6 +62,8 @@ pub enum Flaw {
     IgnoredDirectorySyncs,
     /// A sync that fails is reported as a success.
     HiddenSyncErrors,
+    /// A write that a full disk cuts short is reported as a success.
+    HiddenShortWrites,
     /// Files are renamed by writing their content again, which a power loss interrupts.
     CopiedRenames,
 }

@@ -1,0 +1,61 @@
+//! Commands of an operator: a power loss undoes none that has succeeded.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use raft_core_disk::sim::Crash;
+
+use crate::mount::Mount;
+use crate::process::run;
+use crate::system::{System, machine, shown, text};
+
+#[test]
+#[ignore = "needs FUSE"]
+fn certificates_are_durable() {
+    let root = tempfile::tempdir().unwrap();
+    let (mount, certs) = (Mount::new(root.path(), 1), root.path().join("unsynced/new/certs"));
+    fs::create_dir(root.path().join("unsynced")).unwrap();
+    for step in ["init", "rotate", "rotate", "rotate"] {
+        assert_durable(&mount, root.path(), &["certs", step, "--dir", text(&certs)]);
+    }
+}
+
+#[test]
+#[ignore = "needs FUSE"]
+fn backups_recoveries_and_restores_are_durable() {
+    let root = tempfile::tempdir().unwrap();
+    let volume = machine(root.path(), "manager-1");
+    let (mount, backup) = (Mount::new(&volume, 1), volume.join("backup"));
+    let mut system = System::prepare(root.path(), 1);
+    system.managers[0].start();
+    assert!(system.register("carol"));
+    system.managers[0].kill();
+    mount.volume().restart(Crash::PowerNothing);
+    let (data, serve) = (system.data(1), system.manager_arguments(1));
+    let settings: Vec<&str> = serve[1..].iter().map(String::as_str).collect();
+    assert_durable(&mount, &volume, &["backup", text(&backup), "--data-dir", text(&data)]);
+    assert_durable(&mount, &volume, &[&["recover", "--accept-loss"], &*settings].concat());
+    fs::remove_dir_all(&data).unwrap();
+    assert_durable(&mount, &volume, &[&["restore", text(&backup)], &*settings].concat());
+}
+
+fn assert_durable(mount: &Mount, at: &Path, arguments: &[&str]) {
+    let done = run("telegraph-manager", arguments);
+    assert!(done.status.success(), "{}", shown(&done));
+    let written = files(at);
+    mount.volume().restart(Crash::PowerNothing);
+    let left = files(at);
+    for (path, bytes) in written {
+        assert!(left.get(&path) == Some(&bytes), "{arguments:?} has not synced {path:?}");
+    }
+}
+
+/// Returns the files below a path that have a content.
+fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    match (fs::read_dir(path), fs::read(path)) {
+        (Ok(entries), _) => entries.flat_map(|entry| files(&entry.unwrap().path())).collect(),
+        (_, Ok(bytes)) if !bytes.is_empty() => [(path.to_owned(), bytes)].into(),
+        _ => BTreeMap::new(),
+    }
+}
