@@ -49,6 +49,7 @@ use crate::identity::lineage::{Lineage, lineage_line, read_lineage};
 use crate::identity::signing_key::SigningKey;
 use crate::identity::starts::{Start, StartHistory, read_starts};
 use crate::identity::text_file::{DataFiles, TextFile, read_id};
+use crate::runtime::planted::PlantedBug;
 use crate::runtime::random::{RandomSource, SystemRandom};
 
 /// Permanent identity of a node.
@@ -153,11 +154,11 @@ impl DataDir {
         let earlier = read_starts(&file, self.start_number)?;
         let number = self.start_number.saturating_add(1);
         let (history, lines) = StartHistory::next(earlier, Start { number, nonce });
+        // Listed before it is counted: a count without its line would end the history, and a copy
+        // without a history is trusted by its number alone.
+        file.write(&lines).map_err(|error| file.failed(error))?;
         self.start_number = number;
         self.write_identity()?;
-        // Written after the count: a start that is listed here but not counted could be another
-        // program's.
-        file.write(&lines).map_err(|error| file.failed(error))?;
         Ok(history)
     }
 
@@ -275,7 +276,9 @@ fn take(files: &DataFiles) -> Result<DiskLock, StartError> {
 
 fn new_identity(config: &Config, random: &dyn RandomSource) -> io::Result<Identity> {
     let mut incarnation = [0; 16];
-    random.fill(&mut incarnation)?;
+    if !PlantedBug::UnnoticedWipe.is_planted() {
+        random.fill(&mut incarnation)?;
+    }
     if config.assembly.is_some() {
         let node_id = random_id(random)?;
         return Ok(Identity { cluster_id: NO_CLUSTER, node_id, incarnation, restored: None });

@@ -6,7 +6,7 @@
 //!
 //! Membership changes go through consensus: see `consensus/membership.rs`.
 //!
-//! May use `error`, `identity`, `telemetry`, `transport`, `types`.
+//! May use `error`, `identity`, `runtime`, `telemetry`, `transport`, `types`.
 
 pub(crate) mod client;
 pub(crate) mod refusals;

@@ -4,6 +4,7 @@
 //! - `blocking.rs`: threads for blocking work, and their absence in a simulation.
 //! - `ownership.rs`: whether a directory still belongs to this node.
 //! - `clock.rs`, `random.rs`: time and randomness, which tests replace.
+//! - `planted.rs`: known bugs, which only a simulation switches on.
 //!
 //! May use no other part of this crate.
 
@@ -11,5 +12,6 @@ pub(crate) mod blocking;
 pub(crate) mod clock;
 pub(crate) mod fatal_error;
 pub(crate) mod ownership;
+pub(crate) mod planted;
 pub(crate) mod random;
 pub(crate) mod tasks;

@@ -36,6 +36,8 @@ mod suite;
 
 pub use crate::node::environment::Environment;
 pub use crate::runtime::clock::{SystemClock, WallClock};
+#[cfg(feature = "planted-bugs")]
+pub use crate::runtime::planted::PlantedBug;
 pub use crate::runtime::random::{RandomSource, SystemRandom};
 pub use crate::storage::log_opener::{LogOpener, OpenedLog, WalOpener};
 pub use crate::testing::cluster::Cluster;

@@ -1,5 +1,5 @@
-//! Tests of complete nodes on a simulated network with faults, on real threads and in real time.
-//! `raft-core/sim` simulates many more faults, and repeats them.
+//! Tests of complete nodes on a simulated network with one chosen fault each.
+//! `raft-core/sim` simulates random faults under load.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
 
@@ -7,15 +7,11 @@ mod chaos {
     #[allow(dead_code, reason = "the simulation uses the rest")]
     pub(crate) mod ledger;
     #[allow(dead_code, reason = "the simulation uses the rest")]
-    pub(crate) mod load;
-    #[allow(dead_code, reason = "the simulation uses the rest")]
     pub(crate) mod witness;
 
     mod changing;
     mod clocks;
     mod hanging;
-    mod leaders;
     mod overlap;
     mod partitions;
-    mod restored;
 }

@@ -1,7 +1,7 @@
 //! Many runs on all processors.
 
-use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File, OpenOptions};
 use std::io::{IsTerminal as _, Write as _, stderr};
 use std::path::Path;
 use std::process::ExitCode;
@@ -10,18 +10,19 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Instant;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use clap::ValueEnum as _;
 
 use crate::bugs::Bug;
-use crate::process::{Outcome, Run};
+use crate::plan::Plan;
+use crate::process::{COMMAND, Outcome, Run, violation};
 
 /// Number of runs in which every kind of fault and event below must have occurred.
 const ENOUGH: u64 = 100;
 
 /// Faults and events that a large batch must contain. Without one of them, it would prove less than
 /// it seems to.
-const EXPECTED: [&str; 38] = [
+const EXPECTED: &[&str] = &[
     "Admitted",
     "Formed",
     "LeaderElected",
@@ -60,20 +61,28 @@ const EXPECTED: [&str; 38] = [
     "wrong clock",
     "TermChanged",
     "MembersChanged",
+    "BitRot",
+    "RolledBackMajority",
+    "Twin",
+    "WipedMajority",
+    "account command",
+    "changing members",
+    "duplicates",
+    "interrupted start",
+    "interrupted write",
+    "reboot",
+    "truncation",
 ];
 
 /// Seeds of runs that have failed once, each with the reason. Every batch begins with them.
-const REGRESSIONS: &str = include_str!("../regressions.txt");
+const REGRESSIONS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/regressions.txt");
 
-/// Words in the output of a run that has found a violation.
-const PANICKED: &str = "panicked at";
-
-/// Number of seeds of which one must show a planted bug.
-const SEEDS_PER_BUG: u64 = 100;
+/// Number of runs of which one must show a planted bug.
+const RUNS_PER_BUG: usize = 300;
 
 /// Simulates `seeds` runs from `start` on. Prints each violation with the command that repeats it,
-/// and fails if there is one.
-#[allow(clippy::print_stdout, clippy::print_stderr, reason = "this is its output")]
+/// adds its seed to the regressions, and fails if there is one.
+#[allow(clippy::print_stdout, reason = "this is its output")]
 pub(crate) fn run(
     start: u64,
     seeds: u64,
@@ -85,13 +94,16 @@ pub(crate) fn run(
         .transpose()?;
     let began = Instant::now();
     let (mut runs, mut violations, mut happened) = (0_u64, 0_u64, BTreeMap::<String, u64>::new());
-    let numbers = REGRESSIONS.lines().filter_map(|line| line.split(' ').next()?.parse().ok());
+    let regressions = fs::read_to_string(REGRESSIONS).context(REGRESSIONS)?;
+    let numbers = regressions.lines().filter_map(|line| line.split(' ').next()?.parse().ok());
     let failed_once: Vec<u64> = numbers.collect();
-    let all = seeds + failed_once.len() as u64;
+    let mut before = failed_once.clone();
+    before.retain(|seed| seed.wrapping_sub(start) >= seeds);
+    let all = seeds + before.len() as u64;
     let simulate = |number: u64| {
-        let seed = match failed_once.get(number as usize) {
+        let seed = match before.get(number as usize) {
             Some(seed) => *seed,
-            None => start.wrapping_add(number - failed_once.len() as u64),
+            None => start.wrapping_add(number - before.len() as u64),
         };
         (seed, outcome(&Run { seed, ..Run::default() }, twice))
     };
@@ -108,15 +120,18 @@ pub(crate) fn run(
             }
             Err(said) => {
                 violations += 1;
-                println!("seed {seed} fails:\n{said}\nto repeat it: --replay {seed}");
-                println!("to find out what matters: --shrink {seed}\n");
+                println!("seed {seed} fails:\n{said}\nto repeat it: {COMMAND} --replay {seed}");
+                println!("to find out what matters: {COMMAND} --shrink {seed}\n");
+                let why = violation(&said).unwrap_or_else(|| "it did not end, or not alike".into());
+                if let Some(file) = &mut file {
+                    writeln!(file, "{}", serde_json::json!({ "seed": seed, "violation": why }))?;
+                }
+                if !failed_once.contains(&seed) {
+                    writeln!(OpenOptions::new().append(true).open(REGRESSIONS)?, "{seed} {why}")?;
+                }
             }
         }
-        if stderr().is_terminal() {
-            let rate = runs as f64 / began.elapsed().as_secs_f64();
-            let left = all.saturating_sub(runs) as f64 / rate;
-            eprint!("\r{runs} of {all} runs, {violations} fail, {left:.0} s left ");
-        }
+        show_progress(runs, all, violations, began);
         Ok(())
     })?;
     let seconds = began.elapsed().as_secs_f64();
@@ -136,33 +151,45 @@ pub(crate) fn find_bugs() -> anyhow::Result<ExitCode> {
     let bugs = Bug::value_variants();
     let search = |number: u64| {
         let bug = bugs[number as usize];
-        let runs = (1..=SEEDS_PER_BUG).map(|seed| Run { seed, bug: Some(bug), ..Run::default() });
-        // A run that was not started or took too long has found nothing.
-        let failure = |run: &Run| run.apart().err().filter(|said| said.contains(PANICKED));
-        (bug, runs.into_iter().find_map(|run| Some((run.seed, failure(&run)?))))
+        let seeds = (1..).filter(|seed| bug.can_show_in(Plan::of(*seed)));
+        let found = (1..=RUNS_PER_BUG).zip(seeds).find_map(|(runs, seed)| {
+            let why = violation(&Run { seed, bug: Some(bug), ..Run::default() }.apart().err()?)?;
+            Some((seed, format!("{runs} | {seed} | {why}")))
+        });
+        (bug, found)
     };
-    let mut missed = 0;
-    println!("| bug | found by seed | as |\n|---|---|---|");
+    let (mut missed, mut finders) = (0, BTreeSet::new());
+    println!("| bug | runs | seed | found as |\n|---|---|---|---|");
     on_all_processors(bugs.len() as u64, search, |(bug, found)| {
         let value = bug.to_possible_value().context("a bug has a name")?;
         let what = value.get_help().map(ToString::to_string).unwrap_or_default();
-        let (seed, how) = match found {
-            Some((seed, said)) => (seed.to_string(), violation(&said)),
-            None => {
-                missed += 1;
-                ("none".to_owned(), String::new())
-            }
-        };
-        println!("| `{}`: {what} | {seed} | {how} |", value.get_name());
+        missed += u64::from(found.is_none());
+        let (seed, found) = found.unzip();
+        finders.extend(seed);
+        let found = found.unwrap_or_else(|| format!("{RUNS_PER_BUG} | | NOT FOUND"));
+        println!("| `{}`: {what} | {found} |", value.get_name());
         Ok(())
+    })?;
+    let finders = Vec::from_iter(finders);
+    let control = |number| Run { seed: finders[number as usize], ..Run::default() }.apart();
+    on_all_processors(finders.len() as u64, control, |outcome| {
+        outcome.map(drop).map_err(|said| anyhow!("a seed fails without a planted bug:\n{said}"))
     })?;
     Ok(if missed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Returns the first words of the violation in the output of a run.
-fn violation(said: &str) -> String {
-    let mut lines = said.lines().skip_while(|line| !line.contains(PANICKED)).skip(1);
-    lines.next().unwrap_or("it did not end").chars().take(90).collect()
+/// Keeps one line up to date on a terminal, and elsewhere prints one for each hundred runs.
+#[allow(clippy::print_stderr, reason = "this is its output")]
+fn show_progress(runs: u64, all: u64, violations: u64, began: Instant) {
+    let rate = runs as f64 / began.elapsed().as_secs_f64();
+    let (hourly, left) = (rate * 3600.0, (all - runs) as f64 / rate);
+    let line =
+        format!("{runs} of {all} runs, {violations} fail, {hourly:.0} an hour, {left:.0} s left");
+    if stderr().is_terminal() && runs < all {
+        eprint!("{line}  \r");
+    } else if runs.is_multiple_of(100) || runs == all {
+        eprintln!("{line}  ");
+    }
 }
 
 /// Simulates a run once or twice. Both times must have the same result.

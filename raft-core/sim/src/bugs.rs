@@ -1,20 +1,18 @@
 //! Known bugs, planted one at a time to show that the simulation finds them.
 //!
-//! They stand for what has happened to other projects. Each breaks a promise that a node relies on:
-//! one of its disk, its log, its state machine, its callers, or its operator.
+//! They stand for what has happened to other projects. Each removes a safeguard of a node, or
+//! breaks a promise of its disk, its log, its state machine, its callers, or its operator.
 
 use std::io::Read;
-use std::time::Duration;
 
 use bytes::Bytes;
 use clap::ValueEnum;
-use raft_core::ReadLevel;
 use raft_core::error::MachineError;
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
-use raft_core::testing::Flaw;
+use raft_core::testing::{Flaw, PlantedBug};
 
 use crate::ledger::Ledger;
-use crate::load::{Manner, Reads};
+use crate::plan::{Disaster, Plan};
 use crate::witness::LogBug;
 
 /// A kind of bug, with a project that had it.
@@ -61,15 +59,92 @@ pub(crate) enum Bug {
     /// A directory is restored from a copy, and the node keeps no record of its starts
     /// (KAFKA-14077).
     UnnoticedRestore,
+    /// A write that a full disk cuts short is taken for a success (dqlite#283).
+    HiddenShortWrites,
+    /// A torn write at the end of the log is taken for damage (Alagappan et al., FAST 2018).
+    RefusedTornTail,
+    /// A snapshot is used without its checksum (Jepsen on NATS 2.12.1).
+    UncheckedSnapshots,
+    /// Readers share a confirmation that began before they came (etcd#20418).
+    LateReaders,
+    /// A leader's lease for reads outlasts its leadership (openraft#1747).
+    LeaseReads,
+    /// A leader that restarts serves a state that is not complete yet (openraft#1511).
+    RestoredLeader,
+    /// A member that cannot be called counts towards a quorum (openraft#1802).
+    FalseQuorum,
+    /// A wiped member returns under its id (cockroach#756).
+    UnnoticedWipe,
+    /// The id of a removed member is given out again (openraft#2002).
+    ReusedIds,
+    /// A copy of a member is accepted while the original runs (consul#13037).
+    UnnoticedTwin,
+    /// Wiped members form their cluster again (seaweedfs#10880).
+    SecondBootstrap,
+    /// The accounts depend on a cache of the member that applies a command (etcd#11651).
+    CachedSessions,
+    /// Writes without a session pass through something that repeats calls (jetcd#1444).
+    ReplayedWrites,
+    /// A restored directory is accepted once it was started often enough (once here).
+    CountedStarts,
+    /// A restored directory is accepted after one of its starts was interrupted (once here).
+    ForgottenStarts,
+    /// A member follows a leader that lacks what it has applied (once here).
+    UnguardedCommits,
+    /// Sound members end when they meet a wiped one (once here).
+    FatalRefusals,
 }
 
 impl Bug {
+    /// Returns `false` for runs that do not use the code in which the bug is.
+    pub(crate) fn can_show_in(self, plan: Plan) -> bool {
+        match self {
+            Bug::CachedSessions => plan.accounts,
+            // The bugs of state machines are in the ledger, and the others show faster with it.
+            _ if plan.accounts => false,
+            Bug::ForgottenSessions
+            | Bug::CarelessRetries
+            | Bug::FreshKeys
+            | Bug::ReplayedWrites => plan.once,
+            Bug::RashFailures => !plan.once,
+            Bug::UnnoticedRestore | Bug::CountedStarts | Bug::ForgottenStarts => plan.assembled,
+            Bug::ReusedIds | Bug::FatalRefusals => !plan.assembled,
+            Bug::UnnoticedWipe | Bug::SecondBootstrap => {
+                !plan.assembled && plan.disaster == Disaster::WipedMajority
+            }
+            Bug::UncheckedSnapshots => plan.disaster == Disaster::BitRot,
+            Bug::UnnoticedTwin => plan.disaster == Disaster::Twin,
+            Bug::UnguardedCommits => plan.disaster == Disaster::RolledBackMajority,
+            _ => true,
+        }
+    }
+
+    /// Returns the bug in the code of the nodes, if it is there.
+    pub(crate) fn of_the_node(self) -> Option<PlantedBug> {
+        match self {
+            Bug::UncheckedSnapshots => Some(PlantedBug::UncheckedSnapshots),
+            Bug::LateReaders => Some(PlantedBug::LateReaders),
+            Bug::RestoredLeader => Some(PlantedBug::RestoredLeader),
+            Bug::FalseQuorum => Some(PlantedBug::FalseQuorum),
+            Bug::UnnoticedWipe => Some(PlantedBug::UnnoticedWipe),
+            Bug::ReusedIds => Some(PlantedBug::ReusedIds),
+            Bug::UnnoticedTwin => Some(PlantedBug::UnnoticedTwin),
+            Bug::SecondBootstrap => Some(PlantedBug::SecondBootstrap),
+            Bug::ForgottenStarts => Some(PlantedBug::ForgottenStarts),
+            Bug::CountedStarts => Some(PlantedBug::CountedStarts),
+            Bug::UnguardedCommits => Some(PlantedBug::UnguardedCommits),
+            Bug::FatalRefusals => Some(PlantedBug::FatalRefusals),
+            _ => None,
+        }
+    }
+
     /// Returns the flaw of the disks that the bug amounts to, if it is one of theirs.
     pub(crate) fn flaw(self) -> Option<Flaw> {
         match self {
             Bug::IgnoredSyncs => Some(Flaw::IgnoredSyncs),
             Bug::IgnoredDirectorySyncs => Some(Flaw::IgnoredDirectorySyncs),
             Bug::HiddenSyncErrors => Some(Flaw::HiddenSyncErrors),
+            Bug::HiddenShortWrites => Some(Flaw::HiddenShortWrites),
             Bug::CopiedRenames => Some(Flaw::CopiedRenames),
             _ => None,
         }
@@ -80,29 +155,10 @@ impl Bug {
         match self {
             Bug::EarlyEntries => Some(LogBug::EarlyEntries),
             Bug::EarlyVotes => Some(LogBug::EarlyVotes),
+            Bug::RefusedTornTail => Some(LogBug::RefusedTornTail),
             Bug::GreedyPurge => Some(LogBug::GreedyPurge),
             _ => None,
         }
-    }
-}
-
-/// Returns how callers write, `once` if they need to know the outcome.
-pub(crate) fn manner(once: bool, bug: Option<Bug>) -> Manner {
-    match (once, bug) {
-        (true, Some(Bug::CarelessRetries)) => Manner::Careless,
-        (true, Some(Bug::FreshKeys)) => Manner::FreshKeys,
-        (false, Some(Bug::RashFailures)) => Manner::Rash,
-        (true, _) => Manner::Once,
-        (false, _) => Manner::Plain,
-    }
-}
-
-/// Returns how callers read.
-pub(crate) fn reads(bug: Option<Bug>) -> Reads {
-    match bug {
-        Some(Bug::LeaderReads) => Reads::AtLeader,
-        Some(Bug::LocalReads) => Reads::Confirmed(ReadLevel::Stale { max_age: Duration::MAX }),
-        _ => Reads::Confirmed(ReadLevel::Linearizable),
     }
 }
 

@@ -20,10 +20,9 @@ impl DiskCopy {
         if world.cluster.find(id).is_some() {
             return None;
         }
-        let data = Data { files: world.files(id), state: world.ledgers.state(id) };
-        let starts = lines(world, id, "starts");
-        let start = starts.iter().filter(|words| words.len() == 2);
-        let start = start.filter_map(|words| words[0].parse().ok()).max()?;
+        let data = world.data(id);
+        let identity = lines(world, id, "identity");
+        let start = identity.iter().find(|words| words[0] == "started")?[1].parse().ok()?;
         Some(DiskCopy { data, node_id, start })
     }
 

@@ -1,18 +1,20 @@
 //! Random faults of all kinds, derived from the seed.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod data;
+mod network;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raft_core::membership::NodeId;
 use raft_core::testing::{Crash, Fault, Random};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::disk_copy::DiskCopy;
 use crate::load::Load;
 use crate::world::{Stop, WRITE_TIME, World};
 
-/// Minimum duration of the faults. They continue until [`ENOUGH`] writes are acknowledged.
-const STORM: Duration = Duration::from_secs(8);
+/// Minimum number of faults and repairs. They continue until [`ENOUGH`] writes are acknowledged.
+const STRIKES: u64 = 24;
 
 /// Minimum number of writes acknowledged during the faults.
 const ENOUGH: u64 = 50;
@@ -26,6 +28,9 @@ const VOTING: Duration = Duration::from_secs(2);
 /// Longest time that a call of a node's operator may take here.
 const OPERATION: Duration = Duration::from_secs(60);
 
+/// Number of changes that a start makes to a disk, roughly.
+const START_CHANGES: u64 = 20;
+
 /// A kind of fault, or the end of some.
 #[derive(Clone, Copy, Debug)]
 enum Strike {
@@ -34,6 +39,8 @@ enum Strike {
     LoneLeader,
     Reset,
     BadLinks,
+    Duplicates,
+    Reboot,
     Crash,
     PowerLoss,
     VotersPowerLoss,
@@ -53,12 +60,14 @@ enum Strike {
 }
 
 /// Frequency of each kind, relative to the others.
-const WEIGHTS: [(Strike, u64); 21] = [
+const WEIGHTS: [(Strike, u64); 23] = [
     (Strike::Partition, 3),
     (Strike::OneWay, 3),
     (Strike::LoneLeader, 3),
     (Strike::Reset, 3),
     (Strike::BadLinks, 3),
+    (Strike::Duplicates, 3),
+    (Strike::Reboot, 2),
     (Strike::Crash, 2),
     (Strike::PowerLoss, 4),
     (Strike::VotersPowerLoss, 2),
@@ -67,14 +76,14 @@ const WEIGHTS: [(Strike, u64); 21] = [
     (Strike::Start, 12),
     (Strike::Healing, 8),
     (Strike::Snapshot, 2),
-    (Strike::Transfer, 2),
+    (Strike::Transfer, 3),
     (Strike::DiskError, 2),
-    (Strike::FullDisk, 1),
+    (Strike::FullDisk, 2),
     (Strike::SlowDisk, 1),
     (Strike::HangingDisk, 1),
     (Strike::WrongClock, 2),
     (Strike::LostDirectory, 2),
-    (Strike::RestoredDirectory, 3),
+    (Strike::RestoredDirectory, 2),
 ];
 
 /// Source of the faults of a run.
@@ -85,24 +94,21 @@ pub(crate) struct Faults {
     without: BTreeSet<u64>,
     number: u64,
     wrong_clocks: BTreeSet<NodeId>,
-    copies: BTreeMap<NodeId, DiskCopy>,
 }
 
 impl Faults {
     pub(crate) fn new(world: World, without: BTreeSet<u64>) -> Faults {
         let random = Random::new(world.cluster.seed());
-        let (wrong_clocks, copies) = Default::default();
-        Faults { world, random, without, number: 0, wrong_clocks, copies }
+        Faults { world, random, without, number: 0, wrong_clocks: BTreeSet::new() }
     }
 
     /// Injects faults until enough writes are acknowledged; a run with hardly any writes would
     /// prove hardly anything.
     pub(crate) async fn rage(&mut self, load: &Load) {
-        let end = Instant::now() + STORM;
-        while Instant::now() < end || load.count() < ENOUGH {
-            assert!(Instant::now() < end + self.world.cluster.timeout(), "hardly anything is done");
+        let end = Instant::now() + self.world.cluster.timeout();
+        while self.number < STRIKES || load.count() < ENOUGH {
+            assert!(Instant::now() < end, "hardly anything is done");
             self.world.supervise().await;
-            self.copy_disks();
             self.number += 1;
             // Each fault has choices of its own, so that the others stay the same without it.
             let choices = Random::new(self.random.number());
@@ -155,7 +161,8 @@ impl Faults {
             | Strike::OneWay
             | Strike::LoneLeader
             | Strike::Reset
-            | Strike::BadLinks => self.disturb_network(strike, &on_duty).await,
+            | Strike::Duplicates
+            | Strike::BadLinks => self.disturb_network(strike, &on_duty),
             Strike::DiskError | Strike::FullDisk | Strike::SlowDisk | Strike::HangingDisk => {
                 self.disturb_disk(strike, one);
             }
@@ -166,7 +173,16 @@ impl Faults {
             Strike::PowerLoss if may_fall => {
                 let crash = self.power_loss();
                 self.log("power loss", &format!("{one} goes down: {crash:?}"));
-                self.world.stop(one, Stop::PowerLoss(crash)).await;
+                match crash {
+                    Crash::PowerTorn => self.world.interrupt(one, self.random.below(30)).await,
+                    _ => self.world.stop(one, Stop::PowerLoss(crash)).await,
+                }
+            }
+            Strike::Reboot => {
+                let id = self.leader().unwrap_or(one);
+                self.log("reboot", &format!("{id} loses power and is back at once"));
+                self.world.stop(id, Stop::PowerLoss(Crash::PowerNothing)).await;
+                self.world.start(id).await;
             }
             Strike::Shutdown if may_fall => {
                 self.log("shutdown", &format!("{one} shuts down"));
@@ -190,63 +206,10 @@ impl Faults {
             }
             Strike::Snapshot | Strike::Transfer => self.operate(strike, one).await,
             Strike::WrongClock => self.set_clock(one, on_duty.len()),
-            Strike::LostDirectory | Strike::RestoredDirectory => {
-                self.exchange_disk(strike, &on_duty).await;
-            }
-        }
-    }
-
-    async fn disturb_network(&mut self, strike: Strike, on_duty: &[NodeId]) {
-        let cluster = self.world.cluster.clone();
-        let ids = self.shuffled(on_duty);
-        match strike {
-            Strike::Partition => {
-                let cut = 1 + self.random.below(ids.len() as u64 - 1) as usize;
-                let (some, others) = ids.split_at(cut);
-                self.log("partition", &format!("{some:?} | {others:?}"));
-                cluster.partition(&[some, others]);
-            }
-            Strike::OneWay => {
-                self.log("one way", &format!("{} no longer hears {}", ids[1], ids[0]));
-                cluster.cut_one_way(ids[0], ids[1]);
-            }
-            Strike::LoneLeader => self.isolate_leader(),
-            Strike::Reset => {
-                self.log("reset", &format!("connections of {} and {} break", ids[0], ids[1]));
-                cluster.reset(ids[0], ids[1]);
-            }
-            _ => {
-                let longest = Duration::from_millis(self.random.below(60));
-                let lost = self.random.below(30) as u16;
-                self.log("bad links", &format!("up to {longest:?} late, {lost} of 1000 lost"));
-                cluster.delay(Duration::ZERO..=longest);
-                cluster.lose(lost);
-            }
-        }
-    }
-
-    fn disturb_disk(&mut self, strike: Strike, id: NodeId) {
-        let (cluster, disk) = (&self.world.cluster, self.world.disk(id));
-        match strike {
-            Strike::DiskError => {
-                let skip = self.random.below(30);
-                self.log("disk error", &format!("the disk of {id} fails after {skip} changes"));
-                disk.fail_after(skip, Fault::Io);
-            }
-            Strike::FullDisk => {
-                let left = self.random.below(1 << 16);
-                self.log("full disk", &format!("{id} has room for {left} bytes"));
-                disk.set_capacity(disk.used_bytes() + left);
-            }
-            Strike::SlowDisk => {
-                let longest = Duration::from_millis(20 + self.random.below(400));
-                self.log("slow disk", &format!("{id} writes for up to {longest:?}"));
-                cluster.set_write_time(id, Some(longest));
-            }
-            _ => {
-                self.log("hanging disk", &format!("writes of {id} hang"));
-                cluster.set_write_time(id, None);
-            }
+            // The operator of listed members loses their directories.
+            _ if !self.world.plan.assembled => {}
+            Strike::LostDirectory => self.lose_directory(one).await,
+            Strike::RestoredDirectory => self.restore_directory(one, &on_duty).await,
         }
     }
 
@@ -276,62 +239,21 @@ impl Faults {
         }
     }
 
-    /// Copies the data of each member that is down for the first time.
-    fn copy_disks(&mut self) {
-        for id in self.world.on_duty().into_keys() {
-            if !self.copies.contains_key(&id)
-                && let Some(copy) = DiskCopy::of(&self.world, id)
-            {
-                self.copies.insert(id, copy);
-            }
-        }
-    }
-
     /// Causes elections, and cuts the power of members while they write their votes.
     async fn interrupt_votes(&mut self) {
         self.isolate_leader();
-        let end = Instant::now() + VOTING;
-        while Instant::now() < end {
+        let (end, mut left) = (Instant::now() + VOTING, 1 + self.random.below(8));
+        while Instant::now() < end && left > 0 {
             if let Some(id) = self.world.witness.voting()
                 && self.world.cluster.find(id).is_some()
             {
+                left -= 1;
                 self.log("interrupted vote", &format!("{id} goes down and comes back"));
                 self.world.stop(id, Stop::PowerLoss(Crash::PowerNothing)).await;
                 self.world.start(id).await;
             }
             sleep(Duration::from_millis(1)).await;
         }
-    }
-
-    /// Deletes or restores the data of a member, if the others can tolerate and notice it.
-    async fn exchange_disk(&mut self, strike: Strike, on_duty: &[NodeId]) {
-        if !self.world.assembled || !self.world.can_lose_one().await {
-            return;
-        }
-        let ids = self.shuffled(on_duty);
-        if let Strike::LostDirectory = strike {
-            self.log("lost directory", &format!("the data of {} is lost", ids[0]));
-            return self.world.exchange(ids[0], None).await;
-        }
-        let outdated = |id: &NodeId| {
-            let copy = self.copies.get(id).filter(|copy| copy.is_outdated(&self.world, *id))?;
-            Some((*id, copy.clone()))
-        };
-        let Some((id, copy)) = ids.iter().find_map(outdated) else { return };
-        // The worst moment: a minority lacks the last entries, and the leader is down.
-        let others: Vec<NodeId> = ids.iter().copied().filter(|other| *other != id).collect();
-        let (minority, rest) = others.split_at((ids.len() - 1) / 2);
-        self.log("restored directory", &format!("{id} gets old data, {minority:?} miss writes"));
-        self.world.cluster.partition(&[minority, &[rest, &[id]].concat()]);
-        sleep(Duration::from_millis(500)).await;
-        self.world.exchange(id, Some(copy.data)).await;
-        if let Some(leader) = self.leader()
-            && leader != id
-        {
-            self.world.stop(leader, Stop::Kill).await;
-        }
-        self.world.cluster.heal();
-        self.world.start(id).await;
     }
 
     /// Returns a member that takes itself for the leader.
@@ -342,20 +264,16 @@ impl Faults {
         })
     }
 
-    fn isolate_leader(&self) {
-        if let Some(leader) = self.leader() {
-            self.log("lone leader", &format!("leader {leader} is alone"));
-            self.world.cluster.isolate(leader);
-        }
-    }
-
     async fn start(&mut self, on_duty: &[NodeId]) {
         let mut down = self.shuffled(on_duty);
         down.retain(|id| self.world.cluster.find(*id).is_none());
         if let Some(id) = down.first() {
             self.log("start", &format!("{id} comes up"));
+            if self.random.below(4) == 0 {
+                self.world.interrupt(*id, self.random.below(START_CHANGES)).await;
+            }
             if self.random.below(8) == 0 {
-                let skip = self.random.below(20);
+                let skip = self.random.below(START_CHANGES);
                 self.log("disk error", &format!("the disk of {id} fails after {skip} changes"));
                 self.world.disk(*id).fail_after(skip, Fault::Io);
             }

@@ -12,38 +12,47 @@
 //! simulated. The members are either listed, and then an operator changes them, or they find each
 //! other, and then lost ones are replaced by themselves. Faults follow from the seed:
 //!
-//! - partitions, one-way cuts, lost and late packets, broken connections, lost replies;
-//! - crashes, and power losses that drop or tear what was not synced, also amid a vote, or of all
-//!   members at once;
+//! - partitions, one-way cuts, lost and late packets, broken connections, lost replies, and calls
+//!   that arrive twice;
+//! - crashes, and power losses that drop or tear what was not synced, also amid a vote or a start,
+//!   or of all members at once;
 //! - disks that fail, are full, slow or hang; directories that are lost, or restored from a copy;
 //! - clocks that are wrong by hours, transfers of leadership, snapshots, shutdowns.
 //!
 //! Callers write and read meanwhile. Throughout, a term has one leader, a member votes once in a
 //! term, and what is committed stays and is on the disks of a majority. Then the faults end, and
 //! the cluster must soon serve again, agree on one log, have lost and doubled nothing, and have
-//! everything after one more blackout.
+//! everything after one more blackout. A disaster ends the run, after which members may refuse to
+//! serve, but not answer wrongly.
+//!
+//! `run.rs` plays a run that `plan.rs` has chosen: `faults.rs`, `operator.rs` and `disaster.rs` act
+//! on `world.rs`, `load.rs` calls `machines.rs`, and `observer.rs` and `model.rs` judge. In a third
+//! of the runs, the state machine is the account directory of the managers (`accounts.rs`).
 //!
 //! **The same seed gives the same run**, down to the last event, because everything that a node
 //! asks its surroundings for is simulated, and each run has a process of its own.
 //!
-//! Not simulated: TLS, name services, processes that are paused, and damage to data that was
-//! synced. Tests with real processes and files cover these.
+//! Not simulated: TLS, name services, and processes that are paused.
 
 #![allow(clippy::unwrap_used, reason = "a run that cannot go on says so by panicking")]
 
+mod accounts;
 mod batch;
 mod bugs;
+mod disaster;
 mod disk_copy;
+mod duplicates;
 mod faults;
 mod journal;
 #[allow(dead_code, reason = "tests on real time use the rest")]
 #[path = "../../tests/chaos/ledger.rs"]
 mod ledger;
-#[allow(dead_code, reason = "tests on real time use the rest")]
-#[path = "../../tests/chaos/load.rs"]
 mod load;
+mod machines;
+mod model;
 mod observer;
 mod operator;
+mod plan;
 mod process;
 mod run;
 mod shrink;

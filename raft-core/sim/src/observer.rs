@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::membership::{ClusterId, MemberRecord, NodeId, Role};
-use raft_core::{Node, Status};
+use raft_core::{Node, Position, Status};
 use tokio::time::sleep;
 
 use crate::world::World;
@@ -18,14 +18,16 @@ pub(crate) struct Observer {
     leaders: BTreeMap<(ClusterId, u64), NodeId>,
     /// Terms of the committed entries, by index.
     committed: BTreeMap<u64, u64>,
+    /// Last entry that members in each term knew to be committed.
+    known: BTreeMap<u64, Position>,
     /// Last status of each member, and the number of the start that it belongs to.
     last: BTreeMap<NodeId, (u64, Status)>,
 }
 
 impl Observer {
     pub(crate) fn new(world: World) -> Observer {
-        let (leaders, committed, last) = Default::default();
-        Observer { world, leaders, committed, last }
+        let (leaders, committed, known, last) = Default::default();
+        Observer { world, leaders, committed, known, last }
     }
 
     /// Checks all nodes again and again. Panics when an invariant is violated.
@@ -46,7 +48,13 @@ impl Observer {
         if now.role == Role::Leader {
             let leader = *self.leaders.entry((now.cluster_id, now.term)).or_insert(now.node_id);
             assert_eq!(leader, now.node_id, "term {} has two leaders", now.term);
+            let needed = self.known.range(..now.term).map(|(_, at)| *at).max();
+            assert!(needed <= Some(now.last_log), "a leader lacks {needed:?}: {now:?}");
         }
+        let known = self.known.entry(now.term).or_default();
+        *known = now.committed.max(*known);
+        let order = [now.snapshot.unwrap_or_default(), now.applied, now.committed, now.last_log];
+        assert!(order.is_sorted(), "the positions of {id} are out of order: {now:?}");
         if now.committed.index > 0 {
             let term = *self.committed.entry(now.committed.index).or_insert(now.committed.term);
             assert_eq!(term, now.committed.term, "{} was committed otherwise", now.committed);
@@ -54,6 +62,7 @@ impl Observer {
         if let Some((_, before)) = self.last.get(&id).filter(|(known, _)| *known == start) {
             assert!(before.term <= now.term, "the term of {id} falls: {before:?}, {now:?}");
             assert!(before.committed <= now.committed, "{id} retracts: {before:?}, {now:?}");
+            assert!(before.applied <= now.applied, "{id} goes back: {before:?}, {now:?}");
         }
         self.last.insert(id, (start, now));
     }
@@ -62,6 +71,7 @@ impl Observer {
     /// before the loss of that disk.
     fn check_holders(&self, node: &Node) {
         let (members, committed) = (node.members(), node.status().committed);
+        self.world.journal.add("changing members", members.changing.into());
         if members.changing || committed.index <= members.position.index {
             return;
         }

@@ -1,5 +1,6 @@
 //! Membership changes during the faults, and the replacement of a member that has lost its data.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use raft_core::error::ChangeError;
@@ -32,16 +33,17 @@ impl Step {
         match self {
             Step::Add(id) => members.get(*id).is_some(),
             Step::Promote(id) => members.is_voter(*id),
-            Step::Replace(old, new) => members.is_voter(*new) && members.removed.contains(old),
-            Step::Remove(id) => members.removed.contains(id),
+            Step::Replace(old, new) => members.is_voter(*new) && members.get(*old).is_none(),
+            Step::Remove(id) => members.get(*id).is_none(),
         }
     }
 
     async fn attempt(&self, world: &World, leader: &Node) -> Result<Position, ChangeError> {
         match self {
             Step::Add(id) => {
-                let member = world.cluster.reserves().iter().find(|reserve| reserve.id == *id);
-                leader.add_learner(member.expect("a reserve").clone(), TIMEOUT).await
+                let mut all = world.cluster.members().iter().chain(world.cluster.reserves());
+                let member = all.find(|member| member.id == *id);
+                leader.add_learner(member.expect("a host").clone(), TIMEOUT).await
             }
             Step::Promote(id) => leader.promote(*id, TIMEOUT).await,
             Step::Replace(old, new) => leader.replace(*old, *new, TIMEOUT).await,
@@ -58,8 +60,7 @@ pub(crate) struct Operator {
 
 impl Operator {
     /// Uses each of the reserves for a change of a random kind.
-    pub(crate) async fn run(mut self) {
-        let reserves: Vec<NodeId> = self.world.cluster.reserves().iter().map(|r| r.id).collect();
+    pub(crate) async fn run(mut self, reserves: Range<NodeId>) {
         for reserve in reserves {
             sleep(Duration::from_millis(self.random.below(2_000))).await;
             let voters = self.voters().await;
@@ -71,7 +72,7 @@ impl Operator {
                 }
                 1 if voters.len() > VOTERS_MIN => {
                     self.insist("removal", Step::Remove(old)).await;
-                    self.world.dismiss(old);
+                    self.dismiss(old).await;
                 }
                 2 => self.replace(old, reserve).await,
                 _ => {
@@ -95,7 +96,16 @@ impl Operator {
     async fn replace(&self, old: NodeId, new: NodeId) {
         self.take_in(new).await;
         self.insist("replacement", Step::Replace(old, new)).await;
-        self.world.dismiss(old);
+        self.dismiss(old).await;
+    }
+
+    /// Tries by mistake to add a removed member again, and gives it up.
+    async fn dismiss(&self, id: NodeId) {
+        self.world.dismiss(id);
+        if let Some(leader) = self.world.leader().await {
+            let added = Step::Add(id).attempt(&self.world, &leader).await;
+            assert!(added.is_err(), "the id of the removed member {id} is used again");
+        }
     }
 
     async fn take_in(&self, id: NodeId) {

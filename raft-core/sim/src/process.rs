@@ -14,6 +14,12 @@ use crate::bugs::Bug;
 /// Real time after which a run counts as hanging. Most take less than a second.
 const LONGEST: Duration = Duration::from_secs(180);
 
+/// The same with a planted bug, which may make a node spin. The next seed is tried then.
+const LONGEST_WITH_BUG: Duration = Duration::from_secs(10);
+
+/// Command that runs this program, without its arguments.
+pub(crate) const COMMAND: &str = "cargo run --release -p raft-core-sim --";
+
 /// A run: its seed determines everything else.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Run {
@@ -44,6 +50,13 @@ pub(crate) struct Report {
 /// Result of a run: its report, or what the process said before it failed.
 pub(crate) type Outcome = Result<Report, String>;
 
+/// Returns the first words of the violation in the output of a failed run; `None` if the run was
+/// not started or took too long.
+pub(crate) fn violation(said: &str) -> Option<String> {
+    let line = said.lines().skip_while(|line| !line.contains("panicked at")).nth(1)?;
+    Some(line.chars().take(120).collect())
+}
+
 impl Run {
     /// Arguments of this program that repeat the run.
     pub(crate) fn arguments(&self) -> Vec<String> {
@@ -67,16 +80,18 @@ impl Run {
             .args(self.arguments())
             // A run that uses the machine's disk is not simulated, and fails.
             .env("TMPDIR", "/nonexistent")
+            .env("RUST_BACKTRACE", "0")
             .stdout(Stdio::piped())
             .stderr(words.try_clone().map_err(failed)?)
             .spawn()
             .map_err(failed)?;
         let began = Instant::now();
+        let longest = if self.bug.is_some() { LONGEST_WITH_BUG } else { LONGEST };
         let mut why = String::new();
         while process.try_wait().map_err(failed)?.is_none() {
-            if began.elapsed() > LONGEST {
+            if began.elapsed() > longest {
                 process.kill().map_err(failed)?;
-                why = format!("it did not end within {LONGEST:?}\n");
+                why = format!("it did not end within {longest:?}\n");
             }
             thread::sleep(Duration::from_millis(5));
         }

@@ -7,22 +7,24 @@ use anyhow::{Context as _, anyhow};
 use raft_core::Config;
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, NodeId};
-use raft_core::testing::{Cluster, ClusterPlan, Crash, LogKind, Random, simulate_on_this_thread};
-use tokio::time::Instant;
+use raft_core::testing::{Cluster, Crash, LogKind, Random, simulate_on_this_thread};
+use tokio::time::{Instant, timeout};
 
-use crate::bugs::{self, Bug, BuggyLedger};
+use crate::bugs::{Bug, BuggyLedger};
+use crate::duplicates::Recordings;
 use crate::faults::Faults;
-use crate::ledger::{Ledgers, StoredState};
-use crate::load::{Load, Manner};
+use crate::load::Load;
+use crate::machines::{MachineState, Machines};
 use crate::observer::Observer;
 use crate::operator::Operator;
+use crate::plan::Plan;
 use crate::process::{Report, Run};
-use crate::system;
 use crate::witness::{Pace, Witness};
 use crate::world::World;
+use crate::{disaster, system};
 
-/// Number of nodes beside the members, which replace some of them.
-const RESERVES: u64 = 2;
+/// Number of hosts beside the members: two replace some of them, and the last one runs a copy.
+const RESERVES: u64 = 3;
 
 /// Number of writes that must succeed once the faults have ended.
 const AFTERWARDS: u64 = 20;
@@ -58,19 +60,19 @@ fn simulate(run: Run) -> anyhow::Result<Report> {
 /// Runs a cluster through its formation, faults and recovery, and checks all promises.
 async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
     let began = Instant::now();
-    let size = [3, 5, 3, 5, 4, 7][(seed % 6) as usize];
-    let assembled = seed % 5 < 2;
-    let manner = bugs::manner(seed % 4 < 2, bug);
-    let world = world(seed, size, assembled, bug);
+    let world = world(seed, bug);
+    let plan = world.plan;
+    world.journal.fault("plan", &format!("{plan:?}"));
+    let spare = plan.size + RESERVES;
     for member in world.cluster.members() {
         world.enlist(member.id);
         world.start(member.id).await;
     }
-    tokio::spawn(Observer::new(world.clone()).watch());
-    let load = Load::start_as(manner, bugs::reads(bug), &world.cluster, &world.ledgers, 6);
+    let observer = tokio::spawn(Observer::new(world.clone()).watch());
+    let load = Load::start(&world);
     let random = Random::new(!seed);
     let operator = Operator { world: world.clone(), random };
-    let changes = (!assembled).then(|| tokio::spawn(operator.run()));
+    let changes = (!plan.assembled).then(|| tokio::spawn(operator.run(plan.size + 1..spare)));
     let mut faults = Faults::new(world.clone(), without);
     faults.rage(&load).await;
 
@@ -78,30 +80,30 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
     let ended = Instant::now();
     let supervisor = tokio::spawn(world.clone().keep_up());
     if let Some(changes) = changes {
-        changes.await?;
+        timeout(RECOVERY_MAX, changes).await.expect("the changes of members end")?;
     }
     world.settled().await;
-    load.acknowledged(&world.cluster, AFTERWARDS).await;
-    world.journal.add("replayed", load.replayed());
-    let summary = load.check(&world.cluster).await;
+    let goal = load.count() + AFTERWARDS;
+    world.cluster.wait("writes", || load.count() >= goal).await;
+    let summary = load.check(&world).await;
     assert!(ended.elapsed() < RECOVERY_MAX, "the cluster took {:?} to recover", ended.elapsed());
     let recovery_ms = ended.elapsed().as_millis() as u64;
-    if manner == Manner::Once {
-        assert_eq!(summary.unknown_applied + summary.unknown_lost, 0, "{summary:?}");
-    }
-    let log = world.ledgers.commands(world.up()[0]);
+    let log = world.agreed().await;
     world.journal.trace(format!("{summary:?} {log:?}"));
 
     // What the logs and snapshots hold must be enough, without the state machines.
     supervisor.abort();
     faults.black_out(Crash::PowerNothing).await;
     for id in world.on_duty().into_keys() {
-        world.ledgers.swap(id, StoredState::default());
+        world.machines.set(id, MachineState::default());
     }
     world.start_all().await;
     world.settled().await;
-    let rebuilt = world.cluster.agree_on(|id| world.ledgers.commands(id)).await;
-    assert!(rebuilt == log, "after a blackout, the cluster has another log");
+    assert!(world.agreed().await == log, "after a blackout, the cluster has another log");
+    world.journal.add("truncation", world.witness.truncations());
+
+    observer.abort();
+    disaster::strike(&world, spare).await;
     Ok(Report {
         seed,
         trace: format!("{:016x}", world.journal.checksum()),
@@ -112,29 +114,44 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
     })
 }
 
-fn world(seed: u64, size: u64, assembled: bool, bug: Option<Bug>) -> World {
-    let ledgers = Ledgers::default();
+fn world(seed: u64, bug: Option<Bug>) -> World {
+    let plan @ Plan { size, .. } = Plan::of(seed);
+    let (machines, recordings) = (Machines::default(), Recordings::default());
+    if let Some(bug) = bug.and_then(Bug::of_the_node) {
+        bug.plant();
+    }
     let witness = Witness::new(size + RESERVES, Pace::Prompt);
     let witness = witness.with_bug(bug.and_then(Bug::of_the_log));
-    let plan = Cluster::of(size).reserves(RESERVES).seed(seed).log(LogKind::Simulated);
-    let plan: ClusterPlan = plan.environment(witness.watch()).configure(move |id, config| {
+    let hosts = Cluster::of(size).reserves(RESERVES).seed(seed).log(LogKind::Simulated);
+    let (watch, taps) = (witness.watch(), recordings.clone());
+    let hosts = hosts.environment(move |id, environment| {
+        watch(id, environment);
+        environment.transport = taps.tap(environment.transport.clone());
+    });
+    let hosts = hosts.configure(move |id, config| {
+        config.segment_bytes = plan.segment_bytes;
+        // The reserve is a quarter of this, and is written at each first start.
+        config.low_disk_bytes = 1 << 18;
         // Members that were down then need a snapshot.
-        config.snapshot_after_entries = 100;
+        config.snapshot_after_entries = 60;
         config.keep_entries = 10;
         // Pauses would be real time, which a simulation does not wait for.
         config.snapshot_share_percent = 100;
         config.promote_after = Duration::from_millis(300);
-        if assembled {
+        if plan.assembled {
             find_others(id, size, config);
         }
     });
-    let open = ledgers.clone();
-    let cluster = plan.prepare(move |id, _| BuggyLedger::open(open.open(id), bug));
+    let open = machines.clone();
+    let cluster = match plan.accounts {
+        true => hosts.prepare(move |id, _| open.open_directory(id, bug)),
+        false => hosts.prepare(move |id, _| BuggyLedger::open(open.ledgers.open(id), bug)),
+    };
     if let Some(flaw) = bug.and_then(Bug::flaw) {
         let all = cluster.members().iter().chain(cluster.reserves());
         all.filter_map(|member| cluster.disk(member.id)).for_each(|disk| disk.set_flaw(flaw));
     }
-    World::new(cluster, ledgers, witness, assembled, bug)
+    World::new(cluster, machines, recordings, witness, plan, bug)
 }
 
 /// Makes a node find its cluster by itself.

@@ -1,21 +1,25 @@
 //! The simulated cluster with its supervisor, which takes out nodes that have ended.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::FutureExt as _;
 use raft_core::error::{StartError, StopReason};
 use raft_core::membership::{NodeId, Role};
-use raft_core::testing::{Cluster, Crash, SimDisk};
-use raft_core::{Node, ReadLevel};
+use raft_core::testing::{Cluster, Crash, Fault, SimDisk};
+use raft_core::{Node, Position, ReadLevel};
 use tokio::sync::Mutex as AsyncMutex;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::bugs::Bug;
+use crate::duplicates::Recordings;
 use crate::journal::Journal;
-use crate::ledger::{Ledgers, StoredState};
+use crate::machines::{MachineState, Machines};
+use crate::plan::Plan;
 use crate::witness::Witness;
 
 /// Timeout of the question whether a leader is one.
@@ -31,16 +35,18 @@ pub(crate) const WRITE_TIME: Duration = Duration::from_millis(4);
 #[derive(Clone)]
 pub(crate) struct World {
     pub(crate) cluster: Cluster,
-    pub(crate) ledgers: Ledgers,
+    pub(crate) machines: Machines,
+    pub(crate) recordings: Recordings,
     pub(crate) witness: Witness,
     pub(crate) journal: Journal,
-    /// Members find their cluster by themselves. One without data then joins as a new one.
-    pub(crate) assembled: bool,
-    bug: Option<Bug>,
+    pub(crate) plan: Plan,
+    pub(crate) bug: Option<Bug>,
     /// Members that should be running.
     on_duty: Arc<Mutex<BTreeMap<NodeId, Life>>>,
     /// Ids whose data was lost, each with the index of the last entry that it can have had.
     lost: Arc<Mutex<BTreeMap<NodeId, u64>>>,
+    /// State of each machine at its last start. A power loss may take all that came later.
+    synced: Arc<Mutex<BTreeMap<NodeId, MachineState>>>,
     /// Held while a node starts or its disk is exchanged.
     hands: Arc<AsyncMutex<()>>,
 }
@@ -57,10 +63,10 @@ pub(crate) enum Stop {
 }
 
 /// Data of a member at some time.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Data {
     pub(crate) files: Vec<(PathBuf, Vec<u8>)>,
-    pub(crate) state: StoredState,
+    pub(crate) state: MachineState,
 }
 
 /// Life of a member so far.
@@ -77,14 +83,27 @@ pub(crate) struct Life {
 impl World {
     pub(crate) fn new(
         cluster: Cluster,
-        ledgers: Ledgers,
+        machines: Machines,
+        recordings: Recordings,
         witness: Witness,
-        assembled: bool,
+        plan: Plan,
         bug: Option<Bug>,
     ) -> World {
-        let (on_duty, lost, hands) = Default::default();
+        let (on_duty, lost, synced, hands) = Default::default();
         let journal = Journal::new();
-        World { cluster, ledgers, witness, journal, assembled, bug, on_duty, lost, hands }
+        World {
+            cluster,
+            machines,
+            recordings,
+            witness,
+            journal,
+            plan,
+            bug,
+            on_duty,
+            lost,
+            synced,
+            hands,
+        }
     }
 
     /// Members that should be running.
@@ -117,11 +136,33 @@ impl World {
     /// node takes its data for damaged, because no fault here damages what was synced.
     pub(crate) async fn start(&self, id: NodeId) {
         let _held = self.hands.lock().await;
+        self.launch(id).await;
+    }
+
+    /// Cuts the power of a member amid the change of its disk after the next `skip`, or after a
+    /// while without one. Starts the member first if it is down.
+    pub(crate) async fn interrupt(&self, id: NodeId, skip: u64) {
+        let _held = self.hands.lock().await;
+        let (disk, end) = (self.disk(id), Instant::now() + PAUSE);
+        disk.fail_after(skip, Fault::PowerOff);
+        self.launch(id).await;
+        while disk.has_power() && Instant::now() < end {
+            sleep(Duration::from_millis(1)).await;
+        }
+        self.journal.add("interrupted write", (!disk.has_power()).into());
+        match self.cluster.find(id) {
+            Some(_) => self.cluster.power_off(id, Crash::PowerTorn).await,
+            None => disk.crash(Crash::PowerTorn),
+        }
+    }
+
+    async fn launch(&self, id: NodeId) {
         if self.cluster.find(id).is_some() || !self.lives().contains_key(&id) {
             return;
         }
         // A start waits for the disk, and so would the other faults for it.
         self.cluster.set_write_time(id, Some(WRITE_TIME));
+        lock(&self.synced).insert(id, self.machines.state(id));
         match self.cluster.try_start(id).await {
             Ok(()) => {
                 let node = self.cluster.node(id);
@@ -133,8 +174,9 @@ impl World {
                 // As services do at each start.
                 tokio::spawn(async move { node.bootstrap().await });
             }
+            Err(_) if !self.disk(id).has_power() => self.journal.add("interrupted start", 1),
             Err(StartError::Retired { why, .. }) => self.give_up(id, &why),
-            Err(error @ (StartError::Io { .. } | StartError::Engine(_))) => {
+            Err(error) if !error.is_final() && is_injected(&error) => {
                 self.journal.fault("failed start", &format!("{id}: {error}"));
             }
             Err(error) => panic!("member {id} does not start: {error}"),
@@ -153,15 +195,33 @@ impl World {
             // It may have ended before.
             Stop::Shutdown => drop(self.cluster.shutdown(id).await),
         }
+        if let Stop::PowerLoss(Crash::PowerNothing) = how {
+            self.machines.set(id, lock(&self.synced).remove(&id).unwrap_or_default());
+        }
     }
 
-    /// Waits until all members are running, and none has data that the others must refuse.
+    /// Waits until the running members have applied the same entries. Panics unless they have the
+    /// same state then. Returns its commands.
+    pub(crate) async fn agreed(&self) -> Vec<(Position, Bytes)> {
+        let commands = self.cluster.agree_on(|id| self.machines.ledgers.commands(id)).await;
+        for id in self.cluster.up() {
+            self.machines.compare(id);
+            let agrees = self.cluster.node(id).metrics().contains("raft_replica_differs 0\n");
+            assert!(agrees, "member {id} takes itself for wrong");
+        }
+        commands
+    }
+
+    /// Waits until all members are running and are the voters, so that lost ones are replaced.
     pub(crate) async fn settled(&self) {
-        let is_settled = |(id, life): (NodeId, Life)| {
-            let node = self.cluster.find(id);
-            !life.is_outdated && node.is_some_and(|node| node.stopped().now_or_never().is_none())
+        let is_settled = |id: NodeId| {
+            let Some(node) = self.cluster.find(id) else { return false };
+            let members = node.members();
+            let voters: BTreeSet<_> = members.voters.iter().map(|it| Some(it.member.id)).collect();
+            let sound = self.lives().values().map(|life| life.node_id).collect();
+            voters == sound && !members.changing && node.stopped().now_or_never().is_none()
         };
-        let all = || self.on_duty().into_iter().all(is_settled);
+        let all = || self.on_duty().into_keys().all(is_settled);
         self.cluster.wait("all members to be running and sound", all).await;
     }
 
@@ -195,9 +255,9 @@ impl World {
             self.stop(id, Stop::Kill).await;
             match reason {
                 StopReason::Retired(why) => self.give_up(id, &why),
-                StopReason::Removed if self.assembled => self.wipe(id),
+                StopReason::Removed if self.plan.assembled => self.wipe(id),
                 StopReason::Removed => self.dismiss(id),
-                _ => {}
+                _ => assert!(is_injected(&reason), "member {id} ends without a fault: {reason}"),
             }
         }
     }
@@ -208,46 +268,50 @@ impl World {
         if self.cluster.find(id).is_some() {
             self.cluster.crash(id).await;
         }
-        let mut identity = self.files(id);
+        let mut identity = self.data(id).files;
         identity.retain(|(path, _)| path.ends_with("identity") || path.ends_with("starts"));
         self.wipe(id);
         let Some(copy) = copy else { return };
-        for (path, bytes) in copy.files {
-            self.disk(id).put(&path, bytes);
-        }
+        self.put(id, copy);
         if self.bug == Some(Bug::UnnoticedRestore) {
             identity.into_iter().for_each(|(path, bytes)| self.disk(id).put(&path, bytes));
         }
-        self.ledgers.swap(id, copy.state);
         if let Some(life) = self.lives().get_mut(&id) {
             life.is_outdated = true;
         }
     }
 
-    /// Returns the files on the disk of a member.
-    pub(crate) fn files(&self, id: NodeId) -> Vec<(PathBuf, Vec<u8>)> {
+    /// Returns a copy of a member's data.
+    pub(crate) fn data(&self, id: NodeId) -> Data {
         let disk = self.disk(id);
         let paths = disk.paths().into_iter();
-        paths.filter_map(|path| Some((path.clone(), disk.bytes(&path)?))).collect()
+        let files = paths.filter_map(|path| Some((path.clone(), disk.bytes(&path)?))).collect();
+        Data { files, state: self.machines.state(id) }
+    }
+
+    /// Replaces the data of a member that is down.
+    pub(crate) fn put(&self, id: NodeId, data: Data) {
+        self.disk(id).clear();
+        data.files.into_iter().for_each(|(path, bytes)| self.disk(id).put(&path, bytes));
+        self.machines.set(id, data.state);
     }
 
     fn wipe(&self, id: NodeId) {
-        self.disk(id).clear();
-        self.ledgers.swap(id, StoredState::default());
+        self.put(id, Data::default());
         self.witness.forget_votes(id);
         if let Some(life) = self.lives().get_mut(&id) {
             if let Some(node_id) = life.node_id {
-                let mut lost = self.lost.lock().unwrap_or_else(PoisonError::into_inner);
-                lost.insert(node_id, self.witness.last(id));
+                lock(&self.lost).insert(node_id, self.witness.last(id));
             }
             // In a fixed list, the member keeps its id, and the others refuse it.
-            (life.node_id, life.is_outdated) = (None, !self.assembled);
+            (life.node_id, life.is_outdated) = (None, !self.plan.assembled);
         }
     }
 
     /// Replaces the data of a member that must not start again, as its error demands.
     fn give_up(&self, id: NodeId, why: &str) {
-        assert!(self.assembled, "member {id} is retired, and its data was never exchanged: {why}");
+        let is_outdated = self.lives().get(&id).is_some_and(|life| life.is_outdated);
+        assert!(is_outdated, "member {id} is retired, and its data was never exchanged: {why}");
         self.journal.fault("retired", &format!("{id}: {why}"));
         self.wipe(id);
     }
@@ -255,7 +319,7 @@ impl World {
     /// Returns the index of the last entry that a node may have had before it lost its data; `None`
     /// if it has not lost it.
     pub(crate) fn lost(&self, node_id: NodeId) -> Option<u64> {
-        self.lost.lock().unwrap_or_else(PoisonError::into_inner).get(&node_id).copied()
+        lock(&self.lost).get(&node_id).copied()
     }
 
     /// Returns the leader, if there is one that a majority confirms.
@@ -283,6 +347,17 @@ impl World {
     }
 
     fn lives(&self) -> MutexGuard<'_, BTreeMap<NodeId, Life>> {
-        self.on_duty.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.on_duty)
     }
+}
+
+/// Returns `true` if an error names a fault of a simulated disk as its cause.
+fn is_injected(error: &dyn Error) -> bool {
+    let text = error.to_string();
+    ["simulated I/O error", "no storage space"].iter().any(|cause| text.contains(cause))
+        || error.source().is_some_and(is_injected)
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

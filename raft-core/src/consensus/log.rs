@@ -27,6 +27,7 @@ use crate::consensus::wire::{
 };
 use crate::identity::retired::Retirement;
 use crate::runtime::blocking::spawn_blocking;
+use crate::runtime::planted::PlantedBug;
 use crate::telemetry::metrics::Metrics;
 
 /// Number of bytes of entries per read when a whole range is requested. It is large enough for
@@ -126,7 +127,9 @@ impl Log {
     /// Handles a leader of `term` that has a different entry at the position of a committed one.
     async fn contradicted(&self, term: u64, ours: LogId, theirs: LogId) -> io::Result<()> {
         let vote = self.clone().read_vote().await?;
-        if vote.is_some_and(|vote| vote.leader_id.term > term) {
+        if vote.is_some_and(|vote| vote.leader_id.term > term)
+            || PlantedBug::UnguardedCommits.is_planted()
+        {
             return Ok(());
         }
         Err(self.committed.contradicted(ours, theirs).await)
@@ -323,7 +326,9 @@ impl RaftLogStorage<TypeConfig> for Log {
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         self.committed.record(committed);
-        if let Some(committed) = committed {
+        if let Some(committed) = committed
+            && !PlantedBug::RestoredLeader.is_planted()
+        {
             self.store.save_committed(wire_log_id(committed).encode_to_vec().into());
         }
         self.check()

@@ -6,6 +6,7 @@ use openraft::SnapshotPolicy;
 
 use crate::config::Config;
 use crate::error::StartError;
+use crate::runtime::planted::PlantedBug;
 
 /// Maximum number of entries in one append request. It applies in addition to the limit in bytes,
 /// and keeps the framing of small entries small.
@@ -26,8 +27,9 @@ pub(crate) fn settings(config: &Config) -> Result<openraft::Config, StartError> 
         quorum_loss_probe_interval: Some(millis(config.quorum_loss_probe_interval)),
         enable_pre_vote: Some(true),
         // A leader that restarts does not know what happened meanwhile, so it has to win an
-        // election.
-        enable_leader_restore: Some(false),
+        // election. In its old term, it could also give a new entry the position of one that it
+        // had sent and not yet synced.
+        enable_leader_restore: Some(PlantedBug::RestoredLeader.is_planted()),
         // A member that has lost entries receives them again. It has a record of the loss. Until it
         // has the entries, it neither leads nor votes for candidates that lack them
         // (`log/lost_entries.rs`).

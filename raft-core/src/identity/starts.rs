@@ -12,6 +12,7 @@ use bytes::Bytes;
 
 use crate::error::StartError;
 use crate::identity::text_file::{TextFile, read_id};
+use crate::runtime::planted::PlantedBug;
 
 /// Maximum number of starts that are stored and sent. A member that missed more of them trusts the
 /// next one by its number alone. A supervisor that restarts a failing node every second takes a
@@ -42,6 +43,11 @@ impl StartHistory {
     /// Returns whether `start` is this start or an earlier one; `None` if it is older than all
     /// remembered starts.
     pub(crate) fn contains(&self, start: Start) -> Option<bool> {
+        if PlantedBug::UnnoticedWipe.is_planted()
+            || PlantedBug::CountedStarts.is_planted() && self.last.number > start.number
+        {
+            return None;
+        }
         let Some(back) = self.last.number.checked_sub(start.number) else { return Some(false) };
         let Some(before) = back.checked_sub(1) else { return Some(start == self.last) };
         let nonce = self.earlier.chunks_exact(NONCE_BYTES).nth(usize::try_from(before).ok()?)?;
@@ -67,9 +73,9 @@ impl StartHistory {
     }
 }
 
-/// Reads the starts up to number `last`, oldest first. Returns none if the file is missing or does
-/// not end with that number: a start was interrupted, or an older program, which keeps no file, was
-/// started.
+/// Reads the starts up to number `last`, oldest first. A later one was interrupted before any
+/// member met it. Returns none if the file is missing or lacks that number: an older program, which
+/// keeps no file, was started.
 pub(crate) fn read_starts(file: &TextFile, last: u64) -> Result<Vec<Start>, StartError> {
     let lines = file.read()?.unwrap_or_default();
     let starts: Option<Vec<Start>> = lines.iter().map(|line| parse(line)).collect();
@@ -78,6 +84,7 @@ pub(crate) fn read_starts(file: &TextFile, last: u64) -> Result<Vec<Start>, Star
     if starts.windows(2).any(has_gap) {
         return Err(file.garbled());
     }
+    starts.retain(|start| start.number <= last || PlantedBug::ForgottenStarts.is_planted());
     if starts.last().is_none_or(|start| start.number != last) {
         starts.clear();
     }
@@ -141,7 +148,7 @@ mod tests {
         let (_, lines) = StartHistory::next(vec![start(1, 1)], start(2, 2));
         file.write(&lines).unwrap();
         assert_eq!(read_starts(&file, 2).unwrap(), [start(1, 1), start(2, 2)]);
-        assert_eq!(read_starts(&file, 1).unwrap(), []);
+        assert_eq!(read_starts(&file, 1).unwrap(), [start(1, 1)]);
         assert_eq!(read_starts(&file, 3).unwrap(), []);
         file.write(&["1 00".into()]).unwrap();
         assert!(read_starts(&file, 1).is_err());

@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use bytes::Bytes;
+use raft_core_disk::sim::{Fault, SimDisk};
 use raft_core_types::member::Member;
 
 use super::*;
@@ -145,6 +146,31 @@ fn each_start_is_counted_and_remembers_those_before_it() {
     assert_eq!(third.contains(first.last), Some(true));
     assert_eq!(third.contains(second.last), Some(true));
     assert_eq!(second.contains(third.last), Some(false));
+}
+
+/// Otherwise, a restored directory would be trusted by the number of its start alone.
+#[test]
+fn a_power_loss_at_any_moment_of_a_start_keeps_the_earlier_starts() {
+    let config = config(Path::new("/simulated"));
+    let start = |disk: &SimDisk| {
+        DataDir::open_with(&config, Arc::new(disk.clone()), &SystemRandom)?
+            .record_start(&SystemRandom)
+    };
+    for cut in 0.. {
+        let disk = SimDisk::new(cut);
+        let first = start(&disk).unwrap().last;
+        disk.fail_after(cut, Fault::PowerOff);
+        let second = start(&disk).map(|history| history.last);
+        for left in disk.survivors(100, cut) {
+            let next = start(&left).unwrap();
+            for met in second.iter().chain([&first]) {
+                assert_eq!(next.contains(*met), Some(true), "cut at {cut}");
+            }
+        }
+        if second.is_ok() {
+            break;
+        }
+    }
 }
 
 /// A node without known incarnations trusts any node that claims to be a member.

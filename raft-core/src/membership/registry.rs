@@ -33,6 +33,7 @@ use crate::membership::registry::admitted::{AdmittedCaller, identified};
 use crate::membership::registry::claims::settle;
 use crate::membership::registry::known::{KnownMembers, StoredIdentity};
 use crate::membership::registry::starts::{starts_of, stated_identity};
+use crate::runtime::planted::PlantedBug;
 use crate::telemetry::events::MemberNames;
 use crate::types::membership::MemberRecord;
 
@@ -330,7 +331,12 @@ impl MemberRegistry {
         if id == here {
             return Err(CallerRejected::Myself);
         }
-        self.known_members().check(id, incarnation, accepts_unlisted)?;
+        let checked = self.known_members().check(id, incarnation, accepts_unlisted);
+        if PlantedBug::FatalRefusals.is_planted() && checked == Err(CallerRejected::Incarnation(id))
+        {
+            self.retirement.retire("a member has another incarnation");
+        }
+        checked?;
         let known_as = &caller.to_incarnation;
         if !known_as.is_empty() && **known_as != self.identity.incarnation {
             return Err(CallerRejected::MyIncarnation);

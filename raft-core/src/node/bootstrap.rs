@@ -12,6 +12,7 @@ use raft_core_types::member::NodeId;
 
 use crate::consensus::Engine;
 use crate::membership::client::MemberClient;
+use crate::runtime::planted::PlantedBug;
 
 /// Pause between two rounds of questions: short compared with an election, long compared with a
 /// call.
@@ -41,6 +42,9 @@ pub(crate) async fn may_form(members: &MemberClient, engine: &Engine, timeout: D
     loop {
         if !engine.is_fresh() {
             return false;
+        }
+        if PlantedBug::SecondBootstrap.is_planted() {
+            return true;
         }
         let answers = ask_others(members, timeout).await;
         engine.observer().metrics.bootstrap_rounds.one();

@@ -8,6 +8,7 @@ use std::future::Future;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
+use crate::runtime::planted::PlantedBug;
 use crate::runtime::tasks::TaskSet;
 
 /// Maximum number of readers queued for the next round, at a few bytes each. Further ones wait for
@@ -56,6 +57,9 @@ impl<T: Clone + Send + 'static> SharedRounds<T> {
                 }
                 let begun = Instant::now();
                 let found = RoundResult { answer: round().await, begun };
+                if PlantedBug::LateReaders.is_planted() {
+                    waiting.extend(std::iter::from_fn(|| coming.try_recv().ok()));
+                }
                 for reader in waiting.drain(..) {
                     // The reader may have been cancelled meanwhile.
                     let _ = reader.send(found.clone());

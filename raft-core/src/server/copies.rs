@@ -12,6 +12,7 @@ use crate::error::CallerRejected;
 use crate::identity::starts::Start;
 use crate::membership::registry::PROTOCOL_VERSION;
 use crate::membership::registry::starts::stated_identity;
+use crate::runtime::planted::PlantedBug;
 use crate::server::Service;
 use crate::telemetry::metrics::Rpc;
 
@@ -43,6 +44,7 @@ impl Service {
             None => found.incarnation == said.incarnation,
         };
         match found.start {
+            _ if PlantedBug::UnnoticedTwin.is_planted() => Ok(()),
             Some(Start { number, nonce }) if original && found != said => {
                 Err(CallerRejected::Beside { id, number, nonce })
             }

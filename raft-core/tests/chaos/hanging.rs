@@ -5,7 +5,7 @@ use raft_core::testing::Cluster;
 use tokio::time::timeout;
 
 use super::ledger::Ledgers;
-use super::load::Load;
+use super::partitions::propose;
 use super::witness::{Pace, Witness};
 
 /// Otherwise, such a leader would stay leader for as long as the followers receive its heartbeats.
@@ -15,19 +15,17 @@ async fn a_leader_whose_disk_hangs_makes_way_for_a_member_whose_disk_does_not() 
     let plan = Cluster::of(3).environment(witness.watch());
     let open = ledgers.clone();
     let cluster = plan.start(move |id, _| open.open(id)).await;
-    let load = Load::start(&cluster, &ledgers, 4);
-    load.acknowledged(&cluster, 10).await;
     let hung = cluster.leader().await;
     witness.hold_back(hung);
     let others: Vec<_> = (1..=3).filter(|id| *id != hung).collect();
+    propose(&cluster, others[0], "meanwhile").await;
     cluster
         .wait("another leader", || {
             others.iter().any(|id| cluster.node(*id).status().leader.is_some_and(|at| at != hung))
         })
         .await;
-    load.acknowledged(&cluster, 10).await;
     witness.release(hung);
-    load.check(&cluster).await;
+    assert_eq!(cluster.agree_on(|id| ledgers.commands(id)).await.len(), 1);
 }
 
 /// Otherwise, a follower whose log fails while it removes old entries would stay, and follow none.

@@ -1,5 +1,4 @@
-//! A state machine that counts commands and stores them with their positions, and its specification
-//! as a model.
+//! A state machine that counts commands and stores them with their positions.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -10,7 +9,6 @@ use raft_core::Position;
 use raft_core::error::MachineError;
 use raft_core::membership::NodeId;
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
-use raft_core::testing::Model;
 
 /// State of all members' state machines. It survives a restart of a member, as a disk would.
 #[derive(Clone, Debug, Default)]
@@ -52,13 +50,16 @@ impl Ledgers {
         self.with(id, |held| held.commands.iter().any(|(_, c)| c == command.as_bytes()))
     }
 
-    /// Answers the only supported question. Returns the answer and the position of the last command
-    /// it includes.
-    pub(crate) fn look(&self, id: NodeId) -> (Position, Bytes) {
+    /// Returns the number of commands, and the position of the last one.
+    pub(crate) fn count(&self, id: NodeId) -> (usize, Position) {
         self.with(id, |held| {
-            let (at, last) = held.commands.last().cloned().unwrap_or_default();
-            (at, answer(held.commands.len(), &last))
+            (held.commands.len(), held.commands.last().map(|(at, _)| *at).unwrap_or_default())
         })
+    }
+
+    /// Accepts that members apply other entries than those that were applied so far.
+    pub(crate) fn forget_applied(&self) {
+        self.applied.lock().unwrap().clear();
     }
 
     /// Returns a copy of a member's state.
@@ -94,10 +95,6 @@ impl Ledger {
     pub(crate) fn tamper(&self, change: impl FnOnce(&mut Vec<(Position, Bytes)>)) {
         self.all.with(self.id, |held| change(&mut held.commands));
     }
-}
-
-fn answer(count: usize, last: &[u8]) -> Bytes {
-    format!("{count}, the last is {}", String::from_utf8_lossy(last)).into()
 }
 
 fn keep(held: &mut StoredState, records: &Records) {
@@ -156,7 +153,8 @@ impl OnDiskStateMachine for Ledger {
                 rest.read_exact(&mut number).unwrap();
                 u64::from_be_bytes(number)
             });
-            let (command, after) = rest.split_at(length as usize);
+            let (command, after) =
+                rest.split_at_checked(length as usize).expect("a snapshot is not garbled");
             held.commands.push((Position { term, index }, Bytes::copy_from_slice(command)));
             rest = after;
         }
@@ -168,24 +166,5 @@ impl OnDiskStateMachine for Ledger {
     fn reset(&mut self) -> Result<(), MachineError> {
         self.all.with(self.id, |held| *held = StoredState::default());
         Ok(())
-    }
-}
-
-/// Specification of a ledger.
-#[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Specified {
-    count: usize,
-    last: Vec<u8>,
-}
-
-impl Model for Specified {
-    fn apply(&mut self, command: &[u8]) -> Bytes {
-        self.count += 1;
-        self.last = command.to_vec();
-        self.count.to_string().into()
-    }
-
-    fn answer(&self, _question: &[u8]) -> Bytes {
-        answer(self.count, &self.last)
     }
 }

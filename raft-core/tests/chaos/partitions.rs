@@ -1,23 +1,27 @@
-//! Network partitions, in one or both directions.
+//! Network partitions, in one or both directions. The tests run in virtual time.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use raft_core::membership::{NodeId, Role};
-use raft_core::testing::Cluster;
+use raft_core::testing::{Cluster, ClusterPlan, LogKind, simulate_on_this_thread};
 use raft_core::{Config, ReadLevel};
 
 use super::ledger::Ledgers;
-use super::load::Load;
 
 /// Time for which a forbidden event must not occur.
 const A_WHILE: Duration = Duration::from_secs(3);
 
+fn simulated(size: u64) -> ClusterPlan {
+    simulate_on_this_thread();
+    Cluster::of(size).log(LogKind::Simulated)
+}
+
 async fn cluster_of(size: u64) -> (Cluster, Ledgers) {
     let ledgers = Ledgers::default();
     let open = ledgers.clone();
-    (Cluster::of(size).start(move |id, _| open.open(id)).await, ledgers)
+    (simulated(size).start(move |id, _| open.open(id)).await, ledgers)
 }
 
 fn without(cluster: &Cluster, some: &[NodeId]) -> Vec<NodeId> {
@@ -47,7 +51,7 @@ pub(crate) fn steady(_: NodeId, config: &mut Config) {
 async fn led_by_the_first(size: u64, restless: &'static [NodeId]) -> (Cluster, Ledgers) {
     let ledgers = Ledgers::default();
     let open = ledgers.clone();
-    let plan = Cluster::of(size).configure(move |id, config| {
+    let plan = simulated(size).configure(move |id, config| {
         if !restless.contains(&id) {
             steady(id, config);
         }
@@ -68,7 +72,7 @@ async fn is_stuck(cluster: &Cluster, ids: &[NodeId]) {
     cluster.wait("a minority without a leader", || !ids.iter().any(leads)).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_majority_goes_on_without_its_leader_and_the_minority_catches_up() {
     let (cluster, ledgers) = cluster_of(5).await;
     let leader = cluster.leader().await;
@@ -84,7 +88,7 @@ async fn a_majority_goes_on_without_its_leader_and_the_minority_catches_up() {
     assert!(ledgers.holds(leader, "by the majority"));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_majority_keeps_its_leader_and_the_minority_does_not_unseat_it() {
     let (leader, minority) = (1, &[4, 5]);
     let (cluster, ledgers) = led_by_the_first(5, minority).await;
@@ -101,7 +105,7 @@ async fn a_majority_keeps_its_leader_and_the_minority_does_not_unseat_it() {
 
 /// With check-quorum and pre-vote, a member that can only send or only receive does no harm (Raft
 /// dissertation §9.6; the six-hour Cloudflare outage caused by etcd on 2 November 2020).
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_member_that_hears_nobody_does_not_unseat_the_leader() {
     let (leader, deaf) = (1, 3);
     let (cluster, ledgers) = led_by_the_first(3, &[3]).await;
@@ -123,7 +127,7 @@ async fn a_member_that_hears_nobody_does_not_unseat_the_leader() {
 
 /// A leader that can send but not receive would prevent an election forever. It must notice that no
 /// quorum answers (openraft#2080).
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_that_hears_nobody_makes_way() {
     let (cluster, ledgers) = cluster_of(3).await;
     let leader = cluster.leader().await;
@@ -140,7 +144,7 @@ async fn a_leader_that_hears_nobody_makes_way() {
 
 /// Two majorities have one member in common, and only this member can reach all others
 /// (openraft#2080).
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn two_majorities_that_share_one_member_have_a_leader() {
     let (cluster, ledgers) = cluster_of(5).await;
     cluster.partition(&[&[1, 2, 3], &[3, 4, 5]]);
@@ -151,18 +155,7 @@ async fn two_majorities_that_share_one_member_have_a_leader() {
     assert_eq!(log.len(), 2);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_slow_and_lossy_network_loses_nothing() {
-    let (cluster, ledgers) = cluster_of(3).await;
-    cluster.delay(Duration::from_millis(5)..=Duration::from_millis(30));
-    cluster.lose(20);
-    let load = Load::start(&cluster, &ledgers, 4);
-    load.acknowledged(&cluster, 40).await;
-    let summary = load.check(&cluster).await;
-    assert!(summary.acknowledged >= 40, "{summary:?}");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_that_is_cut_off_at_its_election_does_not_call_itself_one_for_long() {
     let (cluster, ledgers) = cluster_of(3).await;
     // The delay lets the test isolate the new leader before it receives the first reply to its
@@ -187,7 +180,7 @@ async fn a_leader_that_is_cut_off_at_its_election_does_not_call_itself_one_for_l
     cluster.agree_on(|id| ledgers.commands(id)).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_follower_does_not_count_on_a_leader_that_has_lost_its_quorum() {
     let (cluster, _) = cluster_of(5).await;
     let leader = cluster.leader().await;

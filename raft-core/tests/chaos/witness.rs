@@ -38,6 +38,8 @@ pub(crate) enum LogBug {
     EarlyVotes,
     /// All entries are removed when some may be.
     GreedyPurge,
+    /// A torn write is taken for damage.
+    RefusedTornTail,
 }
 
 /// Records which entries are durable in the members' logs. The source is the logs themselves, not
@@ -59,7 +61,14 @@ struct Seen {
     votes: Mutex<BTreeMap<u64, NodeId>>,
     /// Number of votes that are not durable yet.
     pending_votes: AtomicU64,
+    /// Number of truncations that removed entries.
+    truncations: AtomicU64,
+    /// Entries that were appended to any log.
+    appended: Arc<Mutex<Appended>>,
 }
+
+/// Content of entries by their index and term, with the term of the entry before each.
+type Appended = BTreeMap<(u64, u64), (Bytes, u64)>;
 
 /// Terms of the entries, by index.
 #[derive(Debug, Default)]
@@ -72,7 +81,9 @@ struct Book {
 impl Witness {
     /// Creates a witness for the logs of members 1 to `size`.
     pub(crate) fn new(size: u64, pace: Pace) -> Witness {
-        let logs = Arc::new((1..=size).map(|id| (id, Arc::default())).collect());
+        let appended = Arc::default();
+        let seen = || Arc::new(Seen { appended: Arc::clone(&appended), ..Seen::default() });
+        let logs = Arc::new((1..=size).map(|id| (id, seen())).collect());
         Witness { pace, bug: None, logs }
     }
 
@@ -108,6 +119,11 @@ impl Witness {
         book.purged.map_or(last, |purged| last.max(purged.index))
     }
 
+    /// Number of times that a leader has replaced entries of a member.
+    pub(crate) fn truncations(&self) -> u64 {
+        self.logs.values().map(|seen| seen.truncations.load(Ordering::Relaxed)).sum()
+    }
+
     /// Returns a member that writes its vote at the moment.
     pub(crate) fn voting(&self) -> Option<NodeId> {
         let votes = |seen: &Seen| seen.pending_votes.load(Ordering::Relaxed) > 0;
@@ -135,6 +151,17 @@ impl Witness {
 }
 
 impl Seen {
+    /// Panics if another log has an entry of the same index and term with another content or
+    /// predecessor (log matching, Raft dissertation, figure 3.2).
+    fn compare(&self, mut term_before: u64, records: &[Record]) {
+        let mut appended = self.appended.lock().unwrap();
+        for Record { index, term, payload } in records {
+            let ours = (payload.clone(), std::mem::replace(&mut term_before, *term));
+            let first = appended.entry((*index, *term)).or_insert_with(|| ours.clone());
+            assert_eq!(*first, ours, "two logs differ in entry {index} of term {term}");
+        }
+    }
+
     /// Panics if the member has voted for two candidates in one term, in one life or in two (Raft
     /// dissertation, section 3.4).
     fn vote(&self, id: NodeId, vote: &Bytes) {
@@ -193,6 +220,9 @@ impl LogOpener for WatchedLogs {
 
     fn open(&self, path: &Path, segment_bytes: u64) -> Result<OpenedLog, StartError> {
         let opened = self.logs.open(path, segment_bytes)?;
+        if self.bug == Some(LogBug::RefusedTornTail) && opened.cut_bytes > 0 {
+            return Err(StartError::Damaged("the log ends amid a write".into()));
+        }
         *self.seen.book.lock().unwrap() = Book::of(&*opened.log);
         self.seen.pending_votes.store(0, Ordering::Relaxed);
         let line = match self.pace {
@@ -262,6 +292,7 @@ impl LogStore for WatchedLog {
     }
 
     fn append(&self, records: Vec<Record>, done: Durable) {
+        self.seen.compare(self.log.state().last.map_or(0, |last| last.term), &records);
         let entries: Vec<(u64, u64)> = records.iter().map(|r| (r.index, r.term)).collect();
         self.seen.book.lock().unwrap().submitted.extend(entries.iter().copied());
         let (at_once, done): (Option<Durable>, Durable) =
@@ -299,6 +330,8 @@ impl LogStore for WatchedLog {
     }
 
     fn truncate_after(&self, keep: Option<u64>, done: Durable) {
+        let removes = self.log.state().last.map(|last| last.index) > keep;
+        self.seen.truncations.fetch_add(removes.into(), Ordering::Relaxed);
         self.seen.book.lock().unwrap().truncate_after(keep);
         self.log.truncate_after(keep, self.noting(|_| {}, done));
     }

@@ -12,6 +12,7 @@ use crate::consensus::types::{LogId, Membership, StoredMembership, position};
 use crate::consensus::wire::{
     Malformed, read_log_id_option, read_stored, read_tombstones, wire_log_id, wire_stored,
 };
+use crate::runtime::planted::PlantedBug;
 
 /// Key of the last applied entry, an encoded `Position`. Absent before the first entry.
 const POSITION: &[u8] = b"position";
@@ -159,6 +160,9 @@ impl EngineRecords {
     pub(crate) fn set_membership(&mut self, at: LogId, membership: Membership) {
         let gone = self.membership.membership().nodes().map(|(id, _)| *id);
         self.removed.extend(gone.filter(|id| membership.get_node(id).is_none()));
+        if PlantedBug::ReusedIds.is_planted() {
+            self.removed.clear();
+        }
         self.membership = StoredMembership::new(Some(at), membership);
     }
 

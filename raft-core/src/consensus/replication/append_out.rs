@@ -16,6 +16,7 @@ use crate::consensus::replication::append_stream::{AppendStream, Request};
 use crate::consensus::replication::commit_delay::CommitDelay;
 use crate::consensus::replication::peer::{CallError, PeerClient};
 use crate::consensus::types::TypeConfig;
+use crate::runtime::planted::PlantedBug;
 
 type AppendResult = Result<StreamAppendResult<TypeConfig>, CallError>;
 
@@ -37,10 +38,15 @@ where
         return Ok(Box::pin(stream::iter([Ok(reply)])));
     }
     let window = peer.outbound.append_window;
-    let open = AppendStream::open(peer, &first, window).await?;
+    let open = AppendStream::open(peer, &first, window).await;
+    if PlantedBug::FalseQuorum.is_planted()
+        && let (Err(_), Some(last)) = (&open, first.entries.last())
+    {
+        return Ok(Box::pin(stream::iter([Ok(Ok(Some(last.id)))])));
+    }
     let mut pipe = AppendPipeline {
         input: Some(CommitDelay::new(input)),
-        open,
+        open: open?,
         under_way: VecDeque::with_capacity(window),
         window,
         stall: peer.outbound.append_stall,

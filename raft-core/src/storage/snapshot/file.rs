@@ -9,6 +9,8 @@ use raft_core_disk::{Disk, FileReader};
 use raft_core_types::position::Position;
 use telegraph_proto::raft::SnapshotMeta;
 
+use crate::runtime::planted::PlantedBug;
+
 /// Version of the file format and of the written `SnapshotMeta`.
 pub(crate) const SNAPSHOT_VERSION: u32 = 1;
 
@@ -61,7 +63,9 @@ impl SnapshotFile {
     /// Reads the whole body and verifies its checksum.
     pub(crate) fn verify(&self) -> io::Result<()> {
         let mut body = self.body_from(0)?;
-        if checksum_of(&mut body)? != (self.meta.length, self.meta.checksum) {
+        if checksum_of(&mut body)? != (self.meta.length, self.meta.checksum)
+            && !PlantedBug::UncheckedSnapshots.is_planted()
+        {
             return Err(damaged("its checksum is not what its head says"));
         }
         Ok(())

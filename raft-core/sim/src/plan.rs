@@ -1,0 +1,49 @@
+//! The kind of cluster and load that a seed stands for.
+
+use raft_core::testing::Random;
+
+/// Choices that hold for a whole run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Plan {
+    /// Number of members at first.
+    pub(crate) size: u64,
+    /// Members find their cluster by themselves. One without data then joins as a new one.
+    /// Otherwise they are listed, and an operator changes them.
+    pub(crate) assembled: bool,
+    /// Callers repeat writes in sessions until they know the outcome.
+    pub(crate) once: bool,
+    /// The state machine is the account directory of the managers.
+    pub(crate) accounts: bool,
+    /// Size of the files of a log.
+    pub(crate) segment_bytes: u64,
+    pub(crate) disaster: Disaster,
+}
+
+/// Last event of a run, after which members may refuse to serve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Disaster {
+    /// A bit flips in each file of a member, one after the other.
+    BitRot,
+    /// A copy of a member starts beside the original.
+    Twin,
+    /// All members but one lose their data.
+    WipedMajority,
+    /// A majority is set back to copies that were taken while it ran.
+    RolledBackMajority,
+}
+
+impl Plan {
+    pub(crate) fn of(seed: u64) -> Plan {
+        use Disaster::{BitRot, RolledBackMajority, Twin, WipedMajority};
+        // The faults draw from the sequence of the seed itself.
+        let mut random = Random::new(Random::new(seed).number());
+        Plan {
+            size: [3, 3, 3, 4, 5, 5, 6, 7][random.below(8) as usize],
+            assembled: random.below(5) < 2,
+            once: random.coin(),
+            accounts: random.below(3) == 0,
+            segment_bytes: 4096 << (2 * random.below(4)),
+            disaster: [BitRot, Twin, WipedMajority, RolledBackMajority][random.below(4) as usize],
+        }
+    }
+}
