@@ -63,7 +63,6 @@ use crate::state_machine::OnDiskStateMachine;
 use crate::telemetry::event::Event;
 use crate::telemetry::metrics::labels::PeerLabels;
 use crate::telemetry::metrics::node_page::{self, PageInput};
-use crate::types::membership::MemberRecord;
 use crate::types::status::{Role, Status};
 
 /// A running member of a cluster. The handle is cheap to clone; dropping the last clone halts the
@@ -136,7 +135,7 @@ impl Node {
         if !may_form {
             return self.check_voters();
         }
-        match engine.initialize(config.members.iter().map(MemberRecord::from)).await {
+        match engine.initialize(bootstrap::founders(members, &config.members)).await {
             Ok(()) => Ok(()),
             Err(FormError::Stopped) => Err(self.reason().into()),
             Err(FormError::Exists) => self.check_voters(),

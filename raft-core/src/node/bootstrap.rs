@@ -8,11 +8,12 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use raft_core_types::member::NodeId;
+use raft_core_types::member::{Member, NodeId};
 
 use crate::consensus::Engine;
 use crate::membership::client::MemberClient;
 use crate::runtime::planted::PlantedBug;
+use crate::types::membership::MemberRecord;
 
 /// Pause between two rounds of questions: short compared with an election, long compared with a
 /// call.
@@ -62,6 +63,18 @@ pub(crate) async fn may_form(members: &MemberClient, engine: &Engine, timeout: D
         round = round.wrapping_add(1);
         tokio::time::sleep(ROUND_PAUSE).await;
     }
+}
+
+/// Returns the records for the first entry, each with the incarnation that has answered. Two
+/// members may never have met each other; without it, one would take the other's vote after a wipe.
+pub(crate) fn founders(members: &MemberClient, listed: &[Member]) -> Vec<MemberRecord> {
+    let (registry, us) = (&members.registry, members.registry.identity());
+    let incarnation = |id| match id == us.node_id {
+        true => Some(us.incarnation),
+        false => registry.identity_of(id).map(|met| met.incarnation),
+    };
+    let record = |it: &Member| MemberRecord { incarnation: incarnation(it.id), ..it.into() };
+    listed.iter().map(record).collect()
 }
 
 async fn ask_others(members: &MemberClient, timeout: Duration) -> Vec<(NodeId, BootstrapReply)> {

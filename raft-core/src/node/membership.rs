@@ -207,7 +207,9 @@ impl Node {
             }
             let lag = self.running.engine.lag(id);
             let now = Instant::now();
-            if lag.is_none_or(|lag| lag > limit) {
+            // A member that has never met a voter must know from the log whether it was wiped.
+            let is_named = members.get(id).is_some_and(|record| record.incarnation.is_some());
+            if !is_named || lag.is_none_or(|lag| lag > limit) {
                 since = now;
             } else if now - since >= stable {
                 return Ok(());
