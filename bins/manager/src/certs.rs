@@ -210,13 +210,22 @@ impl Files {
         }
         replace(&self.key, &credentials.key_pem, 0o600)?;
         replace(&self.cert, &credentials.cert_pem, 0o644)?;
-        replace(&self.ca, &credentials.ca_pem, 0o644)?;
-        replace(&self.ca_key, authority.issuer.key().serialize_pem().as_bytes(), 0o600)
+        replace(&self.unfinished_ca(), &credentials.ca_pem, 0o644)?;
+        replace(&self.ca_key, authority.issuer.key().serialize_pem().as_bytes(), 0o600)?;
+        rename(&self.unfinished_ca(), &self.ca)
+    }
+
+    /// Returns the name that the authority's certificate has until its key is stored.
+    fn unfinished_ca(&self) -> PathBuf {
+        self.ca.with_added_extension("unfinished")
     }
 
     /// Works like [`Files::initialise`], but keeps the files that managers need if they exist. What
-    /// an interrupted call has left is replaced: without an authority it is of no use.
+    /// an interrupted call has left is completed, or replaced if it has no authority yet.
     pub fn initialise_if_missing(&self, hosts: &[String]) -> Result<(), CertificateError> {
+        if !self.ca.exists() && self.ca_key.exists() && self.unfinished_ca().exists() {
+            rename(&self.unfinished_ca(), &self.ca)?;
+        }
         if self.ca.exists() && self.cert.exists() && self.key.exists() {
             return Ok(());
         }

@@ -159,7 +159,7 @@ fn a_moment_is_whole_though_commits_do_not_wait_for_its_reader() {
         let expected_state = state.clone();
         let read = std::sync::atomic::AtomicBool::new(false);
         let mut commits = 0;
-        thread::scope(|scope| {
+        std::thread::scope(|scope| {
             let (snapshot, read) = (tree.snapshot(number).unwrap(), &read);
             let reading = scope.spawn(move || {
                 let mut found = BTreeMap::new();

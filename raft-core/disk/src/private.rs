@@ -3,6 +3,7 @@
 
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions, ReadDir};
 use std::io;
+use std::io::ErrorKind::{InvalidInput, PermissionDenied};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
@@ -41,8 +42,8 @@ pub(crate) fn make_dir(path: &Path) -> io::Result<()> {
         path.ancestors().skip(2).for_each(|above| drop(sync_dir(above)));
     }
     match make_with(path, &mut sync_dir) {
-        // A home or a volume in a directory that this user may not read.
-        Err(error) if exists && error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        // A home or a volume in a directory that this user may not read, or that is read-only.
+        Err(error) if exists && [PermissionDenied, InvalidInput].contains(&error.kind()) => Ok(()),
         made => made,
     }
 }

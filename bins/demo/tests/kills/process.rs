@@ -1,7 +1,7 @@
 //! One of our programs as a real process that can be killed and restarted.
 
 use std::fs::{File, OpenOptions};
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::OnceLock;
@@ -15,7 +15,7 @@ pub(crate) struct Process {
     binary: PathBuf,
     arguments: Vec<String>,
     log: PathBuf,
-    /// File to which its standard output is appended.
+    /// File to which its standard output is appended, after the line `"started"` at each start.
     pub(crate) screen: PathBuf,
     child: Option<Child>,
 }
@@ -28,11 +28,13 @@ impl Process {
     pub(crate) fn start(&mut self) {
         assert!(self.child.is_none(), "{} is running already", self.binary.display());
         let log = append(&self.log).expect("the log file opens");
+        let mut screen = append(&self.screen).expect("the file for its output opens");
+        writeln!(screen, "\n\"started\"").expect("it can be written");
         let child = Command::new(&self.binary)
             .args(&self.arguments)
             // Standard input is an open pipe, similar to a terminal.
             .stdin(Stdio::piped())
-            .stdout(append(&self.screen).expect("the file for its output opens"))
+            .stdout(screen)
             .stderr(log)
             .spawn()
             .expect("the program starts");

@@ -1,10 +1,11 @@
 //! Three managers and two users as real processes on this machine, in one directory.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::TcpStream;
 use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use std::process::Output;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use crate::process::{Process, run, wait_until};
@@ -250,9 +251,11 @@ pub(crate) fn text(path: &Path) -> &str {
     path.to_str().expect("temporary directories have plain names")
 }
 
-/// Returns a port that was free a moment ago. The ports are chosen before any of them is used,
-/// because they are part of the members' addresses.
+/// Returns a free port that this process has not returned before. It is below those that the system
+/// gives to connections, so that it stays free while its manager is down.
 fn free_port() -> u16 {
-    let listener = TcpListener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("a free port");
-    listener.local_addr().expect("it has an address").port()
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    let next = || (std::process::id() * 100 + NEXT.fetch_add(1, Ordering::Relaxed)) % 20_000;
+    let mut ports = (0..20_000).map(|_| 10_000 + next() as u16);
+    ports.find(|port| TcpStream::connect(("127.0.0.1", *port)).is_err()).expect("a free port")
 }

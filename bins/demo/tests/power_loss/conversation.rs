@@ -1,6 +1,6 @@
 //! Messages from alice to bob, and what has become of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use serde_json::{Deserializer, Value};
@@ -49,7 +49,7 @@ impl Conversation {
         let printed = printed(system);
         for (text, stage) in sent {
             let is_delivered = ["delivered", "read"].contains(&&*stage);
-            assert!(!is_delivered || received.contains_key(&text), "bob has lost {text}");
+            assert!(!is_delivered || received.contains_key(&text), "bob has lost message {text}");
             if stage == "read" {
                 assert_eq!(received[&text], "read", "bob has lost the mark of {text}");
                 let times = printed[&text];
@@ -77,7 +77,7 @@ impl Conversation {
 /// Returns the texts and stages of the messages from alice to bob in the store of one of them.
 fn history(system: &System, name: &str) -> Vec<(String, String)> {
     let read = system.command(name, &["read", "--all", "--limit", "1000", "--peek"]);
-    assert!(read.status.success(), "{name} has lost the store: {}", shown(&read));
+    assert!(read.status.success(), "the store of {name} does not open: {}", shown(&read));
     let direction = if name == "alice" { "out" } else { "in" };
     objects(&read.stdout)
         .flat_map(|page| page["messages"].as_array().unwrap().clone())
@@ -86,12 +86,17 @@ fn history(system: &System, name: &str) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Returns how often bob's programs have printed each message as a new one.
+/// Returns how often bob's programs have printed each message as a new one. Checks that none of
+/// them has printed one twice.
 fn printed(system: &System) -> BTreeMap<String, usize> {
-    let mut times = BTreeMap::new();
-    let screen = fs::read(system.screen("bob")).unwrap();
-    for event in objects(&screen).filter(|event| event["event"] == "message") {
-        *times.entry(field(&event, "text")).or_default() += 1;
+    let (mut times, mut by_this_program) = (BTreeMap::new(), BTreeSet::new());
+    for event in objects(&fs::read(system.screen("bob")).unwrap()) {
+        if event == "started" {
+            by_this_program.clear();
+        } else if event["event"] == "message" {
+            assert!(by_this_program.insert(field(&event, "text")), "printed twice: {event}");
+            *times.entry(field(&event, "text")).or_default() += 1;
+        }
     }
     times
 }

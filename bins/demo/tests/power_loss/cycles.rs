@@ -38,12 +38,14 @@ enum Moment {
     Running(&'static str, u64),
     /// The victim recovers from another power loss meanwhile.
     Recovering(&'static str, u64),
+    /// The victim also needs a snapshot of the leader, because it was away for long.
+    CatchingUp(&'static str, u64),
 }
 
 /// Kinds of cycles, which take turns.
 const CYCLES: [(Victims, Moment); 10] = [
     (Victims::Any(5), Moment::Running("/log", 80)),
-    (Victims::Any(1), Moment::Running("/snapshots", 12)),
+    (Victims::Any(1), Moment::CatchingUp("/snapshots", 10)),
     (Victims::These(&[BOB]), Moment::Running("messages.redb", 200)),
     (Victims::Any(3), Moment::Running("/view", 4)),
     (Victims::Any(1), Moment::Recovering("/identity", 4)),
@@ -73,10 +75,22 @@ fn a_flush_that_is_taken_for_a_sync_is_found() {
     site.endure(CYCLES_PER_SYSTEM);
 }
 
+/// The same bug in an election.
+#[test]
+#[ignore = "needs FUSE"]
+#[should_panic(expected = "the log has lost a vote")]
+fn a_vote_without_a_sync_is_found() {
+    let mut site = Site::new(seed());
+    site.mounts[..ALICE].iter().for_each(|mount| mount.volume().ignored_syncs = Some("/log"));
+    site.system.managers.iter_mut().for_each(Process::kill);
+    site.start(&[0, 1, 2]);
+    site.endure(CYCLES_PER_SYSTEM);
+}
+
 /// A planted bug: the recipient acknowledges messages before they are durable.
 #[test]
 #[ignore = "needs FUSE"]
-#[should_panic(expected = "bob has lost")]
+#[should_panic(expected = "bob has lost message")]
 fn a_receipt_before_the_sync_is_found() {
     let mut site = Site::new(seed());
     site.mounts[BOB].volume().ignored_syncs = Some("messages.redb");
@@ -136,6 +150,7 @@ impl Site {
         views::check(&mut self.system, &self.accounts);
         let (accounts, messages) = (self.accounts.len(), self.conversation.accepted.len());
         println!("all {accounts} accounts and {messages} messages are there");
+        assert!(cycles < CYCLES_PER_SYSTEM || accounts > 60 && messages > 1, "there was no load");
     }
 
     fn choose(&mut self, victims: Victims) -> Vec<usize> {
@@ -150,12 +165,18 @@ impl Site {
     }
 
     fn arm(&mut self, victims: &[usize], moment: Moment) {
-        let (first, is_recovering) = (victims[0], matches!(moment, Moment::Recovering(..)));
+        let (first, is_recovering) = (victims[0], !matches!(moment, Moment::Running(..)));
         if is_recovering {
             self.process(first).kill();
             self.mounts[first].volume().restart(Crash::PowerTorn);
         }
-        let (Moment::Running(files, changes) | Moment::Recovering(files, changes)) = moment;
+        if let Moment::CatchingUp(..) = moment {
+            let prefix = format!("away{}", self.accounts.len());
+            self.accounts.extend(register_until(&self.system, &prefix, 60, &false.into()));
+        }
+        let (Moment::Running(files, changes)
+        | Moment::CatchingUp(files, changes)
+        | Moment::Recovering(files, changes)) = moment;
         let others = victims[1..].iter().map(|other| self.mounts[*other].volume().disk.clone());
         let trap = Trap { files, skip: self.random.below(changes), others: others.collect() };
         self.mounts[first].volume().trap = Some(trap);
@@ -174,7 +195,9 @@ impl Site {
         let rounds = || (0..).take_while(|_| !stop.load(Ordering::Relaxed));
         let interrupted = || mounts[victims[0]].volume().interrupted.clone();
         thread::scope(|scope| {
-            scope.spawn(|| accounts.extend(register_until(system, &format!("u{cycle}"), &stop)));
+            scope.spawn(|| {
+                accounts.extend(register_until(system, &format!("u{cycle}"), u64::MAX, &stop))
+            });
             scope
                 .spawn(|| rounds().for_each(|n| conversation.send(system, format!("{cycle}.{n}"))));
             scope.spawn(|| rounds().for_each(|n| ask_for_progress(system, n % 3 + 1, reported)));

@@ -16,7 +16,11 @@ const FIRST: u64 = 6;
 /// Repeats `attempt` on empty volumes that lose power later and later, until it is complete before
 /// that. It gets a number of its own, and a function that starts the machine again. The first
 /// changes to `files` are all cut, the later ones at a stride.
-fn sweep(at: &Path, files: &'static str, mut attempt: impl FnMut(u64, &Mount, &mut dyn FnMut())) {
+pub(crate) fn sweep(
+    at: &Path,
+    files: &'static str,
+    mut attempt: impl FnMut(u64, &Mount, &mut dyn FnMut()),
+) {
     let (stride, mut random) = (setting("POWER_LOSS_STRIDE").unwrap_or(16), Random::new(seed()));
     for skip in (0..FIRST).chain((FIRST + random.below(stride)..).step_by(stride as usize)) {
         let (mount, mut interrupted) = (Mount::new(at, random.number()), None);
@@ -28,7 +32,7 @@ fn sweep(at: &Path, files: &'static str, mut attempt: impl FnMut(u64, &Mount, &m
             mount.volume().restart(crash);
         });
         if interrupted.is_none() {
-            return;
+            return assert!(skip >= FIRST, "{files} is hardly changed");
         }
     }
 }
@@ -41,6 +45,9 @@ fn a_manager_serves_after_a_power_loss_in_its_first_start() {
     sweep(&machine(root.path(), "manager-1"), "/", |_, mount, restart| {
         system.managers[0].start();
         wait_until("the start ends", RECOVERY, || {
+            if system.managers[0].ended().is_some() && mount.volume().interrupted.is_none() {
+                system.managers[0].assert_running();
+            }
             mount.volume().interrupted.is_some() || system.is_ready(0)
         });
         system.managers[0].kill();

@@ -1,11 +1,14 @@
-//! Commands of an operator: a power loss undoes none that has succeeded.
+//! Commands of an operator: a power loss undoes none that has succeeded, and one that it
+//! interrupts can be repeated.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use raft_core_disk::sim::Crash;
+use raft_core_disk::{Disk as _, RealDisk, replace};
 
+use crate::first_use::sweep;
 use crate::mount::Mount;
 use crate::process::run;
 use crate::system::{System, machine, shown, text};
@@ -40,9 +43,55 @@ fn backups_recoveries_and_restores_are_durable() {
     assert_durable(&mount, &volume, &[&["restore", text(&backup)], &*settings].concat());
 }
 
-fn assert_durable(mount: &Mount, at: &Path, arguments: &[&str]) {
+#[test]
+#[ignore = "needs FUSE"]
+fn an_interrupted_authority_is_completed() {
+    let root = tempfile::tempdir().unwrap();
+    let init = ["certs", "init", "--if-missing", "--dir", text(root.path())];
+    sweep(root.path(), "/ca", |_, _, restart| {
+        run("telegraph-manager", &init);
+        restart();
+        succeed(&init);
+        succeed(&["certs", "renew", "--dir", text(root.path())]);
+    });
+}
+
+#[test]
+#[ignore = "needs FUSE"]
+fn an_interrupted_recovery_is_completed() {
+    let root = tempfile::tempdir().unwrap();
+    let mut system = System::prepare(root.path(), 1);
+    system.managers[0].start();
+    assert!(system.register("carol"));
+    system.managers[0].kill();
+    let (old, serve) = (files(&system.data(1)), system.manager_arguments(1));
+    let mut recover = vec!["recover", "--accept-loss"];
+    recover.extend(serve[1..].iter().map(String::as_str));
+    sweep(&machine(root.path(), "manager-1"), "/", |_, mount, restart| {
+        let trap = mount.volume().trap.take();
+        for (path, bytes) in &old {
+            RealDisk.create_dir(path.parent().unwrap()).unwrap();
+            replace(&RealDisk, path, bytes).unwrap();
+        }
+        mount.volume().trap = trap;
+        run("telegraph-manager", &recover);
+        restart();
+        succeed(&recover);
+        system.managers[0].start();
+        system.await_manager(0);
+        let login = system.command("carol", &["login"]);
+        assert!(login.status.success(), "{}", shown(&login));
+        system.managers[0].kill();
+    });
+}
+
+fn succeed(arguments: &[&str]) {
     let done = run("telegraph-manager", arguments);
     assert!(done.status.success(), "{}", shown(&done));
+}
+
+fn assert_durable(mount: &Mount, at: &Path, arguments: &[&str]) {
+    succeed(arguments);
     let written = files(at);
     mount.volume().restart(Crash::PowerNothing);
     let left = files(at);

@@ -14,12 +14,13 @@ use telegraph_client::trust::Trust;
 
 use crate::system::{RECOVERY, System};
 
-/// Registers accounts whose names begin with `prefix` until `stop` is set. Returns the names of
-/// those that were acknowledged.
+/// Registers accounts whose names begin with `prefix`, `most` or until `stop` is set. Returns the
+/// names of those that were acknowledged.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn register_until(
     system: &System,
     prefix: &str,
+    most: u64,
     stop: &AtomicBool,
 ) -> Vec<String> {
     let trust = Trust::Authority(fs::read(system.authority()).unwrap());
@@ -29,7 +30,7 @@ pub(crate) async fn register_until(
     let registering = async {
         let cluster = client.cluster().await.unwrap().cluster_id;
         let cluster = u128::from_str_radix(&cluster, 16).unwrap().to_be_bytes();
-        for name in (0..).map(|number| format!("{prefix}-{number}")) {
+        for name in (0..most).map(|number| format!("{prefix}-{number}")) {
             if client.register(&registration(&name, cluster)).await.is_ok() {
                 acknowledged.push(name);
             }

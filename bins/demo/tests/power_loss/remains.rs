@@ -26,10 +26,15 @@ pub(crate) fn check(data: &Path, reported: Reported) {
     let copied = Command::new("cp").arg("-a").arg(data.join(".")).arg(copy.path()).status();
     assert!(copied.unwrap().success());
 
-    let found = verify_log(&log).unwrap_or_else(|error| panic!("the log has lost data: {error}"));
+    let found = verify_log(&log).unwrap_or_else(|error| panic!("the log is damaged: {error}"));
     let term = found.vote.map_or(0, |vote| vote.term);
     assert!(term >= reported.term, "the log has lost a vote: {reported:?}, {found:?}");
-    let last = found.last.unwrap_or_default().index;
+    // A snapshot that was received is ahead of the log for a moment.
+    let snapshots = copy.path().join("snapshots").read_dir().unwrap().filter_map(|entry| {
+        let name = entry.unwrap().file_name().into_string().unwrap();
+        name.strip_suffix(".snap")?.split('-').next()?.parse().ok()
+    });
+    let last = snapshots.fold(found.last.unwrap_or_default().index, u64::max);
     assert!(last >= reported.applied, "the log has lost entries: {reported:?}, {found:?}");
 
     let open_log = || {

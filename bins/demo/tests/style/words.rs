@@ -24,7 +24,7 @@ const NAMED: [Named; 15] = [
             "identity-store/src/database/on_disk.rs",
             "bins/demo/tests/power_loss/calibration.rs",
         ],
-        why: "one file, and the proof of what its flush is",
+        why: "one file",
     },
     Named {
         word: "redb",

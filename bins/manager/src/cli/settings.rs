@@ -277,6 +277,7 @@ impl Settings {
         set(&mut config.network_limit.burst, self.attempts_per_network);
         set(&mut config.registration, self.registration.map(|given| given == Registration::Open));
         set(&mut config.node.snapshot_after_entries, self.snapshot_after);
+        config.node.keep_entries = config.node.keep_entries.min(config.node.snapshot_after_entries);
         config.backups = self.backup_dir.clone().map(|directory| BackupSchedule {
             directory,
             every: self.backup_every.map_or(Duration::from_secs(86_400), |DurationFlag(time)| time),

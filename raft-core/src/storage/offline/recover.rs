@@ -71,7 +71,8 @@ pub fn recover(restore: &Restore) -> Result<Recovered, OfflineError> {
     set_aside(data_dir, &kept)?;
     let restored = restore_into(&saved, restore)?;
     let moved = RealDisk.rename(&saved, &kept.join(BACKUP));
-    let moved = moved.and_then(|()| RealDisk.sync_dir(data_dir));
+    let moved =
+        moved.and_then(|()| RealDisk.sync_dir(&kept)).and_then(|()| RealDisk.sync_dir(data_dir));
     moved.map_err(|source| OfflineError::io(&saved, source))?;
     Ok(Recovered { restored, kept })
 }
