@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ed25519_dalek::SigningKey;
-use identity_store::{Command, IdentityReader, PresenceTransition, SessionSelector};
+use identity_store::{Command, IdentityReader, PresenceTransition, SessionSelector, StoreError};
 use raft_core::testing::Random;
 use telegraph_proto::account::{DeviceId, PublicKey, Username};
 use telegraph_proto::identity::{
@@ -16,10 +16,13 @@ use crate::model::{Account, Action, Request};
 const LIFETIME_MS: u64 = 365 * 24 * 60 * 60 * 1000;
 
 /// Returns an account as a member has it, and the version of its presence.
-pub(crate) fn find(reader: &IdentityReader, name: u64) -> Option<(Account, u64)> {
+pub(crate) fn find(
+    reader: &IdentityReader,
+    name: u64,
+) -> Result<Option<(Account, u64)>, StoreError> {
     let username = Username::parse(&username(name)).expect("a valid name");
-    let found = reader.account_by_name(&username).ok()??;
-    let sessions = reader.sessions_of(&found.account_id).ok()?;
+    let Some(found) = reader.account_by_name(&username)? else { return Ok(None) };
+    let sessions = reader.sessions_of(&found.account_id)?;
     let live = sessions.iter().filter(|session| session.is_live(reader.log_time_unix_ms()));
     let sessions =
         live.map(|it| (u128::from_le_bytes(it.session_id) as u64, it.device_id.as_bytes()[0]));
@@ -29,7 +32,7 @@ pub(crate) fn find(reader: &IdentityReader, name: u64) -> Option<(Account, u64)>
         sequence: found.sequence,
         sessions: sessions.collect(),
     };
-    Some((account, found.presence_version))
+    Ok(Some((account, found.presence_version)))
 }
 
 /// Draws the key and the action of a request. Like a manager's, it rests on what one member has

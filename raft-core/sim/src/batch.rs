@@ -154,7 +154,7 @@ pub(crate) fn find_bugs() -> anyhow::Result<ExitCode> {
         let seeds = (1..).filter(|seed| bug.can_show_in(Plan::of(*seed)));
         let found = (1..=RUNS_PER_BUG).zip(seeds).find_map(|(runs, seed)| {
             let why = violation(&Run { seed, bug: Some(bug), ..Run::default() }.apart().err()?)?;
-            Some((seed, format!("{runs} | {seed} | {why}")))
+            why.contains(bug.symptom()).then(|| (seed, format!("{runs} | {seed} | {why}")))
         });
         (bug, found)
     };

@@ -96,6 +96,47 @@ pub(crate) enum Bug {
 }
 
 impl Bug {
+    /// Returns words of the violation that the bug stands for. Other failures do not count.
+    pub(crate) fn symptom(self) -> &'static str {
+        match self {
+            Bug::IgnoredSyncs
+            | Bug::IgnoredDirectorySyncs
+            | Bug::HiddenSyncErrors
+            | Bug::HiddenShortWrites
+            | Bug::CopiedRenames
+            | Bug::GreedyPurge
+            | Bug::RefusedTornTail => "does not start",
+            Bug::EarlyEntries
+            | Bug::FalseQuorum
+            | Bug::UnnoticedRestore
+            | Bug::CountedStarts
+            | Bug::ForgottenStarts => "is committed, and only",
+            Bug::LostCommand
+            | Bug::RepeatedCommand
+            | Bug::ReplicaDependentState
+            | Bug::MovingSnapshot
+            | Bug::ShortSnapshot
+            | Bug::DirtyRestore
+            | Bug::UncheckedSnapshots
+            | Bug::UnguardedCommits => "differ",
+            Bug::LocalReads
+            | Bug::LeaderReads
+            | Bug::LateReaders
+            | Bug::LeaseReads
+            | Bug::RestoredLeader => "stale",
+            Bug::CarelessRetries | Bug::FreshKeys | Bug::ReplayedWrites => "doubled",
+            Bug::UnnoticedWipe => "without acknowledged writes",
+            Bug::SecondBootstrap => "differ in entry 0 ",
+            Bug::EarlyVotes => "votes twice",
+            Bug::ForgottenSessions => "is gone",
+            Bug::RashFailures => "refused and yet applied",
+            Bug::ReusedIds => "used again",
+            Bug::UnnoticedTwin => "runs on",
+            Bug::CachedSessions => "another reply",
+            Bug::FatalRefusals => "is retired",
+        }
+    }
+
     /// Returns `false` for runs that do not use the code in which the bug is.
     pub(crate) fn can_show_in(self, plan: Plan) -> bool {
         match self {

@@ -186,8 +186,6 @@ impl Faults {
             }
             Strike::Shutdown if may_fall => {
                 self.log("shutdown", &format!("{one} shuts down"));
-                // It waits for its disk.
-                self.world.cluster.set_write_time(one, Some(WRITE_TIME));
                 let ended = timeout(OPERATION, self.world.stop(one, Stop::Shutdown)).await;
                 assert!(ended.is_ok(), "{one} does not shut down");
             }

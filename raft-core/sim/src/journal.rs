@@ -9,6 +9,9 @@ use raft_core::membership::NodeId;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::Instant;
 
+/// Number of events in one instant at which nodes count as spinning, which stops virtual time.
+const SPINNING: u64 = 2_000;
+
 /// The record; clones share it.
 #[derive(Clone)]
 pub(crate) struct Journal {
@@ -19,6 +22,8 @@ pub(crate) struct Journal {
 #[derive(Default)]
 struct Entries {
     trace: DefaultHasher,
+    /// Number of events at each time.
+    moments: BTreeMap<Instant, u64>,
     counts: BTreeMap<String, u64>,
 }
 
@@ -77,6 +82,9 @@ impl Journal {
     fn count(&self, kind: &str, what: &str) {
         self.trace((self.began.elapsed(), what));
         self.add(kind, 1);
+        let at_once =
+            *self.entries().moments.entry(Instant::now()).and_modify(|n| *n += 1).or_default();
+        assert!(at_once < SPINNING, "nodes spin: {what}");
     }
 
     fn entries(&self) -> MutexGuard<'_, Entries> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use identity_store::StoreError;
 use raft_core::error::ProposeError;
 use raft_core::membership::{NodeId, Role};
 use raft_core::testing::{History, Random, Summary};
@@ -78,8 +79,8 @@ struct Caller {
     number: u64,
     /// Number of the session's next command; `None` until the session is open.
     next: Option<u64>,
-    /// Leader and end of its lease, for [`Bug::LeaseReads`].
-    lease: Option<(NodeId, Instant)>,
+    /// Leader, number of its start, and end of its lease, for [`Bug::LeaseReads`].
+    lease: Option<((NodeId, u64), Instant)>,
     world: World,
     shared: Arc<Shared>,
     random: Random,
@@ -112,7 +113,7 @@ impl Caller {
     async fn write(&mut self, id: NodeId, node: &Node, name: u64, unique: u64) {
         let (mut text, mut command) = (unique.to_string().into_bytes(), Vec::new());
         if let Some(lineage) = self.world.machines.lineage() {
-            let found = self.find(id, name);
+            let found = self.find(id, name).flatten();
             let (key, action) = accounts::draw(&mut self.random, found, node.status().term);
             let request = Request { id: unique, name, key, action };
             text = serde_json::to_vec(&request).expect("it has only numbers");
@@ -189,7 +190,8 @@ impl Caller {
         let call = self.shared.history.read(name.to_string().into());
         let Some(barrier) = self.barrier(id, node).await else { return };
         let (count, last) = self.world.machines.ledgers.count(id);
-        let account = self.find(id, name).map(|(account, _)| account);
+        let Some(found) = self.find(id, name) else { return };
+        let account = found.map(|(account, _)| account);
         // Another node may have rebuilt the state in the meantime, but only after this one has
         // stopped.
         if node.status().role != Role::Stopped {
@@ -200,7 +202,8 @@ impl Caller {
     /// Waits until a member may answer a read, and returns the position of its state.
     async fn barrier(&mut self, id: NodeId, node: &Node) -> Option<Position> {
         let (began, leads) = (Instant::now(), node.status().role == Role::Leader);
-        let has_lease = self.lease.is_some_and(|(leader, end)| leader == id && began < end);
+        let process = (id, self.world.on_duty().get(&id).map_or(0, |life| life.starts));
+        let has_lease = self.lease.is_some_and(|(leader, end)| leader == process && began < end);
         if self.has(Bug::LeaderReads) {
             return leads.then(|| node.applied());
         }
@@ -209,13 +212,17 @@ impl Caller {
         }
         let barrier = node.wait_for_read(ReadLevel::Linearizable, TIMEOUT).await.ok()?;
         if self.has(Bug::LeaseReads) && leads {
-            self.lease = Some((id, began + LEASE));
+            self.lease = Some((process, began + LEASE));
         }
         Some(barrier)
     }
 
-    fn find(&self, id: NodeId, name: u64) -> Option<(Account, u64)> {
-        accounts::find(&self.world.machines.reader(id)?, name)
+    /// Looks an account up at a member; `None` if that has stopped.
+    fn find(&self, id: NodeId, name: u64) -> Option<Option<(Account, u64)>> {
+        match self.world.machines.reader(id).map_or(Ok(None), |it| accounts::find(&it, name)) {
+            Err(StoreError::Closed) => None,
+            found => Some(found.expect("the accounts can be read")),
+        }
     }
 
     fn has(&self, bug: Bug) -> bool {

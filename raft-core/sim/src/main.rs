@@ -71,6 +71,9 @@ use clap::Parser;
 use crate::bugs::Bug;
 use crate::process::Run;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Simulate clusters of raft-core with faults.
 #[derive(Debug, Parser)]
 struct Arguments {

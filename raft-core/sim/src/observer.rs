@@ -72,6 +72,8 @@ impl Observer {
     fn check_holders(&self, node: &Node) {
         let (members, committed) = (node.members(), node.status().committed);
         self.world.journal.add("changing members", members.changing.into());
+        let unnamed = members.voters.iter().find(|voter| voter.incarnation.is_none());
+        assert!(unnamed.is_none(), "a wiped node could take the place of a voter: {unnamed:?}");
         if members.changing || committed.index <= members.position.index {
             return;
         }

@@ -14,9 +14,6 @@ use crate::bugs::Bug;
 /// Real time after which a run counts as hanging. Most take less than a second.
 const LONGEST: Duration = Duration::from_secs(180);
 
-/// The same with a planted bug, which may make a node spin. The next seed is tried then.
-const LONGEST_WITH_BUG: Duration = Duration::from_secs(10);
-
 /// Command that runs this program, without its arguments.
 pub(crate) const COMMAND: &str = "cargo run --release -p raft-core-sim --";
 
@@ -86,12 +83,11 @@ impl Run {
             .spawn()
             .map_err(failed)?;
         let began = Instant::now();
-        let longest = if self.bug.is_some() { LONGEST_WITH_BUG } else { LONGEST };
         let mut why = String::new();
         while process.try_wait().map_err(failed)?.is_none() {
-            if began.elapsed() > longest {
+            if began.elapsed() > LONGEST {
                 process.kill().map_err(failed)?;
-                why = format!("it did not end within {longest:?}\n");
+                why = format!("it did not end within {LONGEST:?}\n");
             }
             thread::sleep(Duration::from_millis(5));
         }

@@ -7,7 +7,7 @@ use anyhow::{Context as _, anyhow};
 use raft_core::Config;
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, NodeId};
-use raft_core::testing::{Cluster, Crash, LogKind, Random, simulate_on_this_thread};
+use raft_core::testing::{Cluster, Crash, LogKind, PlantedBug, Random, simulate_on_this_thread};
 use tokio::time::{Instant, timeout};
 
 use crate::bugs::{Bug, BuggyLedger};
@@ -17,7 +17,7 @@ use crate::load::Load;
 use crate::machines::{MachineState, Machines};
 use crate::observer::Observer;
 use crate::operator::Operator;
-use crate::plan::Plan;
+use crate::plan::{Disaster, Plan};
 use crate::process::{Report, Run};
 use crate::witness::{Pace, Witness};
 use crate::world::World;
@@ -32,6 +32,9 @@ const AFTERWARDS: u64 = 20;
 /// Longest time from the end of the faults until all members agree: 20 of the longest election
 /// timeouts.
 const RECOVERY_MAX: Duration = Duration::from_secs(18);
+
+/// Virtual time after which a run counts as hanging. Any one wait may take half of it.
+const LONGEST: Duration = Duration::from_secs(240);
 
 /// Simulates a run. Ends the process if the cluster breaks a promise.
 pub(crate) fn run(run: Run) -> anyhow::Result<Report> {
@@ -53,7 +56,7 @@ fn simulate(run: Run) -> anyhow::Result<Report> {
     let runtime = runtime.enable_time().start_paused(true).build().context("no runtime")?;
     runtime.block_on(async {
         tokio::spawn(system::move_clocks());
-        play(run).await
+        timeout(LONGEST, play(run)).await.expect("the run ends")
     })
 }
 
@@ -102,7 +105,14 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
     assert!(world.agreed().await == log, "after a blackout, the cluster has another log");
     world.journal.add("truncation", world.witness.truncations());
 
-    observer.abort();
+    // The other disasters destroy what was committed.
+    if plan.disaster != Disaster::Twin {
+        observer.abort();
+    }
+    if bug == Some(Bug::SecondBootstrap) {
+        // Only now, so that the first bootstrap was sound.
+        PlantedBug::SecondBootstrap.plant();
+    }
     disaster::strike(&world, spare).await;
     Ok(Report {
         seed,
@@ -117,14 +127,16 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
 fn world(seed: u64, bug: Option<Bug>) -> World {
     let plan @ Plan { size, .. } = Plan::of(seed);
     let (machines, recordings) = (Machines::default(), Recordings::default());
-    if let Some(bug) = bug.and_then(Bug::of_the_node) {
+    if let Some(bug) = bug.and_then(Bug::of_the_node)
+        && bug != PlantedBug::SecondBootstrap
+    {
         bug.plant();
     }
     let witness = Witness::new(size + RESERVES, Pace::Prompt);
     let witness = witness.with_bug(bug.and_then(Bug::of_the_log));
     let hosts = Cluster::of(size).reserves(RESERVES).seed(seed).log(LogKind::Simulated);
     let (watch, taps) = (witness.watch(), recordings.clone());
-    let hosts = hosts.environment(move |id, environment| {
+    let hosts = hosts.timeout(LONGEST / 2).environment(move |id, environment| {
         watch(id, environment);
         environment.transport = taps.tap(environment.transport.clone());
     });

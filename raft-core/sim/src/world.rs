@@ -144,6 +144,7 @@ impl World {
     pub(crate) async fn interrupt(&self, id: NodeId, skip: u64) {
         let _held = self.hands.lock().await;
         let (disk, end) = (self.disk(id), Instant::now() + PAUSE);
+        self.cluster.set_write_time(id, Some(WRITE_TIME));
         disk.fail_after(skip, Fault::PowerOff);
         self.launch(id).await;
         while disk.has_power() && Instant::now() < end {
@@ -189,6 +190,8 @@ impl World {
         if self.cluster.find(id).is_none() {
             return;
         }
+        // A node that shuts down, also after its removal, waits for its disk.
+        self.cluster.set_write_time(id, Some(WRITE_TIME));
         match how {
             Stop::Kill => self.cluster.crash(id).await,
             Stop::PowerLoss(crash) => self.cluster.power_off(id, crash).await,
@@ -266,6 +269,7 @@ impl World {
     pub(crate) async fn exchange(&self, id: NodeId, copy: Option<Data>) {
         let _held = self.hands.lock().await;
         if self.cluster.find(id).is_some() {
+            self.cluster.set_write_time(id, Some(WRITE_TIME));
             self.cluster.crash(id).await;
         }
         let mut identity = self.data(id).files;
