@@ -39,8 +39,14 @@ impl Conversation {
     pub(crate) fn check_remains(&mut self, system: &System, stopped: &[&str]) {
         let [sent, received] = ["alice", "bob"].map(|name| {
             let first = history(system, name);
-            let is_same = !stopped.contains(&name) || first == history(system, name);
-            assert!(is_same, "{name} has other messages at the second time");
+            if stopped.contains(&name) {
+                let mut both = [first.clone(), history(system, name)];
+                // Even `read` delivers what is pending, if the recipient runs.
+                if !stopped.contains(&"bob") {
+                    both.iter_mut().flatten().for_each(|(_, stage)| stage.clear());
+                }
+                assert_eq!(both[0], both[1], "{name} has other messages at the second time");
+            }
             BTreeMap::from_iter(first)
         });
         for text in &self.accepted {
