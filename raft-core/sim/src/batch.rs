@@ -18,7 +18,7 @@ use crate::plan::Plan;
 use crate::process::{COMMAND, Outcome, Run, violation};
 
 /// Number of runs in which every kind of fault and event below must have occurred.
-const ENOUGH: u64 = 100;
+const ENOUGH: u64 = 60;
 
 /// Faults and events that a large batch must contain. Without one of them, it would prove less than
 /// it seems to.

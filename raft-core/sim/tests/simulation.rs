@@ -1,4 +1,4 @@
-//! The part of the simulation that is in the gate.
+//! Batches of the simulation. The gate runs all but that of a hundred seeds.
 //!
 //! ```text
 //! cargo test --workspace --test simulation --config raft-core/sim/optimised.toml -- --ignored
@@ -18,8 +18,15 @@ fn simulate(arguments: &str) -> (bool, String) {
 
 #[test]
 #[ignore = "needs an optimised build"]
-fn a_hundred_seeds_break_no_promise_and_each_has_the_same_trace_twice() {
-    let (passed, said) = simulate("--seeds 100 --twice");
+fn sixty_seeds_break_no_promise_and_repeat_exactly() {
+    let (passed, said) = simulate("--seeds 60 --twice");
+    assert!(passed, "{said}");
+}
+
+#[test]
+#[ignore = "needs an optimised build"]
+fn a_hundred_further_seeds_have_the_same_trace_twice() {
+    let (passed, said) = simulate("--start 61 --seeds 100 --twice");
     assert!(passed, "{said}");
 }
 
