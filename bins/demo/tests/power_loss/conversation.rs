@@ -43,6 +43,11 @@ impl Conversation {
                 let mut both = [first.clone(), history(system, name)];
                 // Even `read` delivers what is pending, if the recipient runs.
                 if !stopped.contains(&"bob") {
+                    let rank =
+                        |stage: &str| ["delivered", "read"].iter().position(|it| *it == stage);
+                    for ((text, before), (_, after)) in both[0].iter().zip(&both[1]) {
+                        assert!(rank(before) <= rank(after), "{text} was {before}, and is {after}");
+                    }
                     both.iter_mut().flatten().for_each(|(_, stage)| stage.clear());
                 }
                 assert_eq!(both[0], both[1], "{name} has other messages at the second time");
