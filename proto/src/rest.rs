@@ -157,7 +157,7 @@ pub struct Peer {
     pub ip: Option<String>,
     /// Port of `ip`.
     pub port: Option<u16>,
-    /// Newest address statement.
+    /// Newest address statement. While the user is offline, only its owner is given an address.
     pub address_statement: Option<Base64>,
     /// Presence: `online` or `offline`.
     pub status: Status,

@@ -134,6 +134,8 @@ impl ManagerDirectory {
         if person.address_sequence >= known.address_sequence {
             *known = person.clone();
         }
+        // The answer about a user who is offline has no address.
+        known.online = person.online;
         (person.online && (moved || came)).then_some(person)
     }
 

@@ -114,8 +114,17 @@ pub(super) fn session_id(text: &str) -> Result<[u8; 16], Failure> {
     })
 }
 
-/// Returns an account as all users see it.
+/// Returns an account as all users see it. The address of a user who is offline is withheld: a
+/// hidden user may still be there, and must look like any other who is offline.
 pub(super) fn peer(account: &Account, reader: &IdentityReader) -> rest::Peer {
+    let peer = with_address(account, reader);
+    match account.is_online() {
+        true => peer,
+        false => rest::Peer { ip: None, port: None, address_statement: None, ..peer },
+    }
+}
+
+fn with_address(account: &Account, reader: &IdentityReader) -> rest::Peer {
     let position = reader.position();
     let first = account.addresses().into_iter().next();
     rest::Peer {
@@ -142,7 +151,7 @@ pub(super) fn peer(account: &Account, reader: &IdentityReader) -> rest::Peer {
 /// Returns an account as its owner sees it, including the private part.
 pub(super) fn own_account(account: &Account, reader: &IdentityReader) -> rest::OwnAccount {
     rest::OwnAccount {
-        public: peer(account, reader),
+        public: with_address(account, reader),
         sealed_by_password: Base64(account.sealed_keys.by_password.clone()),
         sealed_by_recovery_code: Base64(account.sealed_keys.by_recovery_code.clone()),
         sequence: account.sequence,

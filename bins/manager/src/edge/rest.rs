@@ -142,6 +142,8 @@ pub(super) async fn leave(
     Authenticated(user): Authenticated,
 ) -> HandlerResult<&'static str> {
     edge.api.leave(&user).await?;
+    // A hidden client repeats this instead of heartbeats.
+    edge.api.extend_session(&user).await;
     success("gone")
 }
 
