@@ -254,6 +254,7 @@ drill_moved_client() {
   up
   bring_online alice
   bring_online bob
+  telegraph bob accept alice >/dev/null
   telegraph alice send --wait pending bob "before" >/dev/null
   wait_until "the first message" has_received bob "before"
   local before

@@ -185,6 +185,7 @@ hosts_moved_client() {
   up_in_zones
   bring_online alice
   DOCKER_HOST=unix://$lab/b/docker.sock bring_online bob
+  DOCKER_HOST=unix://$lab/b/docker.sock telegraph bob accept alice >/dev/null
   telegraph alice send --wait pending bob "before" >/dev/null
   DOCKER_HOST=unix://$lab/b/docker.sock wait_until "the first message" has_received bob "before"
   at b stop "$stack-bob" >/dev/null

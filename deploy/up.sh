@@ -31,6 +31,7 @@ step "two people"
 bring_online alice
 bring_online bob
 telegraph alice send bob "Hello Bob, nobody else can read this." >/dev/null
+telegraph bob accept alice
 telegraph bob read alice
 telegraph bob send alice "Hello Alice!" >/dev/null
 telegraph alice read bob

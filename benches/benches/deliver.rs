@@ -4,26 +4,29 @@
 //! The limit of the disk is measured in turn with it: the same bytes, written and synced twice.
 
 use std::error::Error;
-use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
 
 use criterion::{Criterion, SamplingMode, Throughput};
-use futures_util::future::{BoxFuture, ready};
-use peer_messaging::{
-    AccountKey, Contact, DeliveryStage, Directory, DirectoryError, Messenger, MessengerConfig,
-    Store,
+use peer_messaging::{DeliveryStage, MessageId, Messenger};
+use telegraph_benches::{
+    Bound, Corpus, Disk, Person, SAMPLES, Samples, Summary, Timings, Town, at_once,
 };
-use telegraph_benches::{Disk, SAMPLES, Samples, Summary, Timings, at_once};
-use telegraph_proto::account::{AccountId, DeviceId, PublicKey, Username};
-use tempfile::TempDir;
+use telegraph_proto::account::Username;
 use tokio::runtime::Runtime;
 
 /// Length of a message: a few lines of text.
 const TEXT_BYTES: usize = 256;
-const CLUSTER: [u8; 16] = [7; 16];
-const STORE_KEY: [u8; 32] = [5; 32];
+/// Texts of real-looking words, so that both ends have a search index to keep.
+static TEXTS: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let mut corpus = Corpus::latin();
+    let cut = |text: String| text[..text.floor_char_boundary(TEXT_BYTES)].to_owned();
+    (0..50_000).map(|_| cut(corpus.text(80))).collect()
+});
+/// Number of messages that wait for a user who is away.
+const BACKLOG: usize = 10_000;
 /// Timeout of a message, much longer than any message takes. A timeout is a failure, not a figure.
 const DEADLINE: Duration = Duration::from_secs(30);
 /// Folder in the build directory. It is on a real disk, while the system's temporary folder may be
@@ -36,10 +39,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     let runtime = Runtime::new()?;
     let mut disk = Disk::new(Path::new(DIRECTORY))?;
     let town = Arc::new(Town::default());
-    let alice = runtime.block_on(Box::pin(Person::online("alice", &town)))?;
-    let bob = runtime.block_on(Box::pin(Person::online("bob", &town)))?;
+    let alice = runtime.block_on(Box::pin(Person::online("alice", &town, Path::new(DIRECTORY))))?;
+    let bob = runtime.block_on(Box::pin(Person::online("bob", &town, Path::new(DIRECTORY))))?;
     // A user who has never replied accepts only a few messages.
-    runtime.block_on(bob.send(&alice));
+    runtime.block_on(send(&bob.messenger, &alice.name));
     let cases = [
         (1, "waited for until it is delivered, then the next"),
         (64, "with 64 under way"),
@@ -61,14 +64,18 @@ fn main() -> Result<(), Box<dyn Error>> {
                 elapsed
             });
         });
+        let all = all.all();
         let limit = alone.all().per_second() / 2.0 * messages as f64;
-        summary.figure(&format!("a message {name}"), &all.all(), Some(limit));
+        summary.figure(&format!("a message {name}"), &all, Some(limit));
+        if messages == 1 && !all.is_empty() {
+            let ms = all.p50().as_secs_f64() * 1000.0;
+            summary.target("p50 of a lone message, ms", ms, Bound::AtMost(1.5));
+        }
     }
     group.finish();
-    runtime.block_on(async {
-        alice.messenger.shutdown().await;
-        bob.messenger.shutdown().await;
-    });
+    let took = runtime.block_on(Box::pin(backlog(&alice, bob, &town)))?;
+    summary.target("10,000 waiting messages leave, s", took.as_secs_f64(), Bound::AtMost(5.0));
+    runtime.block_on(alice.messenger.shutdown());
     criterion.final_summary();
     Ok(summary.finish()?)
 }
@@ -82,89 +89,36 @@ async fn deliver(from: &Person, to: &Person, messages: u64, rounds: u64) -> Timi
     at_once(messages, rounds, act).await
 }
 
+/// Returns the time from the return of a user until all that waited is delivered.
+async fn backlog(from: &Person, to: Person, town: &Arc<Town>) -> anyhow::Result<Duration> {
+    to.messenger.shutdown().await;
+    let mut ids = Vec::new();
+    for _ in 0..BACKLOG {
+        ids.push(compose(&from.messenger, &to.name).await);
+    }
+    let to = to.restart(town).await?;
+    let began = Instant::now();
+    from.messenger.report_online(&to.name);
+    delivered(&from.messenger, ids[BACKLOG - 1]).await;
+    let took = began.elapsed();
+    let arrived = to.messenger.history(None, BACKLOG).await?;
+    anyhow::ensure!(arrived.iter().map(|message| message.id).eq(ids), "not once each, in order");
+    to.messenger.shutdown().await;
+    Ok(took)
+}
+
 async fn send(messenger: &Messenger, to: &Username) {
-    let composed = messenger.compose(to, "x".repeat(TEXT_BYTES)).await;
-    let id = composed.expect("the outbox has room");
+    delivered(messenger, compose(messenger, to).await).await;
+}
+
+async fn compose(messenger: &Messenger, to: &Username) -> MessageId {
+    static NEXT: AtomicUsize = AtomicUsize::new(0);
+    let text = &TEXTS[NEXT.fetch_add(1, Ordering::Relaxed) % TEXTS.len()];
+    messenger.compose(to, text.into()).await.expect("the outbox has room")
+}
+
+async fn delivered(messenger: &Messenger, id: MessageId) {
     let reached = messenger.wait_for(id, DeliveryStage::Delivered, DEADLINE).await;
     let reached = reached.expect("the message was just composed");
     assert!(reached >= DeliveryStage::Delivered, "a message is {reached:?}");
-}
-
-/// A user with a key and a store on disk who can receive messages.
-struct Person {
-    name: Username,
-    messenger: Messenger,
-    /// Removes the files when dropped.
-    _files: TempDir,
-}
-
-impl Person {
-    async fn online(name: &str, town: &Arc<Town>) -> Result<Person, Box<dyn Error>> {
-        let name = Username::parse(name)?;
-        let files = tempfile::tempdir_in(DIRECTORY)?;
-        let store = Store::open(&files.path().join("messages"), STORE_KEY)?;
-        let key = AccountKey::generate()?;
-        let public_key = key.public_key();
-        // The messages are never read, so there may be more unread ones than usual.
-        let config = MessengerConfig {
-            listen: ([127, 0, 0, 1], 0).into(),
-            unread_per_sender: u64::MAX,
-            ..MessengerConfig::default()
-        };
-        let device = DeviceId::new([3; 16]);
-        let messenger =
-            Messenger::bind(config, store, key, device, Arc::clone(town) as _, CLUSTER).await?;
-        let contact = contact(&name, public_key, messenger.local_addr());
-        town.lock().push(contact);
-        Ok(Person { name, messenger, _files: files })
-    }
-
-    async fn send(&self, to: &Person) {
-        send(&self.messenger, &to.name).await;
-    }
-}
-
-fn contact(name: &Username, public_key: PublicKey, address: SocketAddr) -> Contact {
-    Contact {
-        account_id: AccountId::of(&public_key),
-        username: name.clone(),
-        public_key,
-        addresses: vec![address],
-        address_sequence: 1,
-        is_online: true,
-    }
-}
-
-/// Directory of all users, in place of the managers.
-#[derive(Default)]
-struct Town(Mutex<Vec<Contact>>);
-
-impl Town {
-    fn lock(&self) -> MutexGuard<'_, Vec<Contact>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn find(
-        &self,
-        is: impl Fn(&Contact) -> bool,
-    ) -> BoxFuture<'_, Result<Contact, DirectoryError>> {
-        let found = self.lock().iter().find(|contact| is(contact)).cloned();
-        Box::pin(ready(found.ok_or(DirectoryError::Unknown)))
-    }
-}
-
-impl Directory for Town {
-    fn lookup<'a>(
-        &'a self,
-        username: &'a Username,
-    ) -> BoxFuture<'a, Result<Contact, DirectoryError>> {
-        self.find(|contact| contact.username == *username)
-    }
-
-    fn by_account<'a>(
-        &'a self,
-        account_id: &'a AccountId,
-    ) -> BoxFuture<'a, Result<Contact, DirectoryError>> {
-        self.find(|contact| contact.account_id == *account_id)
-    }
 }

@@ -3,10 +3,11 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use crate::clock::Clock;
 use crate::store::stranger::MessageQuota;
 
 /// Settings of a messenger. The defaults suit a single person.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone)]
 pub struct MessengerConfig {
     /// Address to listen at. Port 0 selects any free port. `[::]` also accepts IPv4 callers.
     pub listen: SocketAddr,
@@ -45,6 +46,17 @@ pub struct MessengerConfig {
     pub connections: usize,
     /// Time limit for a caller to prove a key.
     pub handshake_timeout: Duration,
+    /// Whether to accept every stranger as soon as the directory confirms their account. For bots.
+    pub accept_all: bool,
+    /// Whether to listen nowhere and announce nothing. Messages then arrive only over connections
+    /// that this messenger opens to the users it sends something to.
+    pub hidden: bool,
+    /// Whether read receipts are sent, and those of others are taken.
+    pub read_receipts: bool,
+    /// Whether typing is reported, and that of others is taken.
+    pub typing: bool,
+    /// Clock for displayed times and for disappearing messages.
+    pub clock: Clock,
 }
 
 impl Default for MessengerConfig {
@@ -60,10 +72,15 @@ impl Default for MessengerConfig {
             outbox_per_recipient: 10_000,
             outbox: 100_000,
             unread_per_sender: 100_000,
-            quota_per_stranger: MessageQuota { messages: 1_000, bytes: 1 << 20 },
-            quota_of_strangers: MessageQuota { messages: 10_000, bytes: 16 << 20 },
+            quota_per_stranger: MessageQuota { messages: 3, bytes: 16 << 10 },
+            quota_of_strangers: MessageQuota { messages: 1_000, bytes: 4 << 20 },
             connections: 256,
             handshake_timeout: Duration::from_secs(5),
+            accept_all: false,
+            hidden: false,
+            read_receipts: true,
+            typing: true,
+            clock: Clock::default(),
         }
     }
 }

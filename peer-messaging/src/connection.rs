@@ -9,6 +9,7 @@ use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use telegraph_proto::account::PublicKey;
 use telegraph_proto::peer::peer_service_client::PeerServiceClient;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -18,6 +19,8 @@ use crate::envelope::MAX_MESSAGE_BYTES;
 use crate::monitored_stream::{Liveness, MonitoredStream};
 use crate::tls::{ALPN, Identity, is_wrong_key};
 
+/// Maximum size of a reply in bytes: a reason for each envelope of a call.
+const MAX_REPLY_BYTES: usize = 64 << 10;
 /// Interval between keep-alive pings on an idle connection.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 /// Time limit for the answer to a ping.
@@ -44,10 +47,10 @@ pub(crate) enum ConnectError {
 pub(crate) type PeerClient = PeerServiceClient<Channel>;
 
 /// Open connection.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Connection {
     pub(crate) client: PeerClient,
-    liveness: Liveness,
+    pub(crate) liveness: Liveness,
 }
 
 impl Connection {
@@ -57,18 +60,33 @@ impl Connection {
     }
 }
 
-/// Connects to `address`. The owner of `pinned` must complete the handshake there within `limit`.
+/// Connects to `address`. The owner of `pinned` must complete the handshake there in time.
 pub(crate) async fn connect(
     identity: &Identity,
     pinned: &PublicKey,
     address: SocketAddr,
     timeout: Duration,
 ) -> Result<Connection, ConnectError> {
-    let config = Arc::new(identity.client(pinned)?);
-    let stream = match tokio::time::timeout(timeout, handshake(config, address)).await {
-        Ok(stream) => stream?,
-        Err(_) => return Err(ConnectError::Unreachable(io::ErrorKind::TimedOut.into())),
-    };
+    over(dial(identity, pinned, address, ALPN, timeout).await?).await
+}
+
+/// Returns an encrypted stream for an application protocol. Otherwise like [`connect`].
+pub(crate) async fn dial(
+    identity: &Identity,
+    pinned: &PublicKey,
+    address: SocketAddr,
+    protocol: &[u8],
+    timeout: Duration,
+) -> Result<TlsStream<TcpStream>, ConnectError> {
+    let handshake =
+        tokio::time::timeout(timeout, handshake(identity.client(pinned)?, protocol, address));
+    handshake.await.unwrap_or_else(|late| Err(ConnectError::Unreachable(late.into())))
+}
+
+/// Makes calls over an encrypted stream, which either end may have opened.
+pub(crate) async fn over(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+) -> Result<Connection, ConnectError> {
     // The scheme is http because the stream below the channel is already encrypted.
     let endpoint = Endpoint::from_static("http://peer.invalid")
         .http2_keep_alive_interval(KEEP_ALIVE)
@@ -90,26 +108,28 @@ pub(crate) async fn connect(
         .await
         .map_err(|error| ConnectError::NotAMessenger(io::Error::other(error)))?;
     let client = PeerServiceClient::new(channel)
-        .max_decoding_message_size(MAX_MESSAGE_BYTES)
+        .max_decoding_message_size(MAX_REPLY_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     Ok(Connection { client, liveness })
 }
 
 async fn handshake(
-    config: Arc<rustls::ClientConfig>,
+    mut config: rustls::ClientConfig,
+    protocol: &[u8],
     address: SocketAddr,
 ) -> Result<TlsStream<TcpStream>, ConnectError> {
+    config.alpn_protocols = vec![protocol.to_vec()];
     let stream = TcpStream::connect(address).await.map_err(ConnectError::Unreachable)?;
     stream.set_nodelay(true).map_err(ConnectError::Unreachable)?;
     // The name is never sent, because SNI is off, and never compared, because the key is.
     let name = ServerName::from(address.ip());
-    let stream = match TlsConnector::from(config).connect(name, stream).await {
+    let stream = match TlsConnector::from(Arc::new(config)).connect(name, stream).await {
         Ok(stream) => stream,
         Err(error) if is_wrong_key(&error) => return Err(ConnectError::WrongKey),
         Err(error) => return Err(ConnectError::NotAMessenger(error)),
     };
     // The TLS handshake also succeeds with a server that ignores ALPN.
-    if stream.get_ref().1.alpn_protocol() == Some(ALPN) {
+    if stream.get_ref().1.alpn_protocol() == Some(protocol) {
         Ok(stream)
     } else {
         Err(ConnectError::NotAMessenger(io::Error::other("it does not speak HTTP/2")))

@@ -1,6 +1,6 @@
 //! State that the parts of a messenger share.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,15 +9,19 @@ use futures_util::future::BoxFuture;
 use telegraph_proto::account::{AccountId, PublicKey, Username};
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
 use telegraph_proto::statement::{self, StatementError};
+use tokio::sync::watch;
 
 use crate::config::MessengerConfig;
+use crate::connection::Connection;
 use crate::directory::{Contact, Directory, DirectoryError};
 use crate::envelope::Sender;
 use crate::event::{Event, Events};
 use crate::message::{DeliveryStage, MessageId};
+use crate::progress::Progress;
 use crate::store::Store;
 use crate::store::error::StoreError;
-use crate::store::peer::PinResult;
+use crate::store::outbox::Origin;
+use crate::store::peer::{Peer, PinResult};
 use crate::tls::Identity;
 
 /// Shared state of one account's messenger on one device: its identity, its store, and the
@@ -33,8 +37,13 @@ pub(crate) struct MessengerContext {
     address_statement: Mutex<Option<SignedStatement>>,
     /// Addresses of a duplicate: another messenger with our own key, which has connected.
     duplicate: Mutex<Option<Vec<SocketAddr>>>,
-    /// Messages that were sent but not acknowledged. Lost at a restart, like the connections.
-    sent: Mutex<HashSet<MessageId>>,
+    pub(crate) progress: Progress,
+    /// Changes whenever a user is blocked, whose connections have to end.
+    pub(crate) blocks: watch::Sender<()>,
+    /// Peers that a hidden messenger has sent something to, and receives from.
+    pub(crate) reached: watch::Sender<BTreeSet<u64>>,
+    /// Connections that hidden users have opened for our calls to them.
+    reverse: Mutex<HashMap<AccountId, Connection>>,
 }
 
 /// Error of a failed lookup of a user.
@@ -42,9 +51,7 @@ pub(crate) struct MessengerContext {
 pub(crate) enum LookupError {
     #[error(transparent)]
     Directory(#[from] DirectoryError),
-    /// The result is this account itself.
-    #[error("that is ourselves")]
-    OwnAccount,
+
     #[error(transparent)]
     Store(#[from] StoreError),
 }
@@ -72,7 +79,10 @@ impl MessengerContext {
             events: Events::default(),
             address_statement: Mutex::default(),
             duplicate: Mutex::default(),
-            sent: Mutex::default(),
+            progress: Progress::default(),
+            blocks: watch::Sender::default(),
+            reached: watch::Sender::default(),
+            reverse: Mutex::default(),
         }
     }
 
@@ -105,23 +115,35 @@ impl MessengerContext {
         if contact.account_id != contact.public_key.account_id() {
             return Err(invalid_answer("the account is not the key's").into());
         }
-        if contact.account_id == self.sender.account_id {
-            return Err(LookupError::OwnAccount);
-        }
+
         Ok(contact)
     }
 
-    async fn store_contact(&self, mut contact: Contact) -> Result<PinResult, LookupError> {
+    /// Pins the key of a user, unless the name is pinned already.
+    pub(crate) async fn store_contact(
+        &self,
+        mut contact: Contact,
+    ) -> Result<PinResult, LookupError> {
         contact.addresses.retain(|address| is_dialable(*address));
         let (account_id, username) = (contact.account_id, contact.username.clone());
         let new_account_id = contact.account_id;
-        let result = self.store.write(move |view| view.pin_contact(&contact)).await?;
+        let is_self = account_id == self.sender.account_id;
+        let pin = self.store.write(move |view| {
+            if is_self {
+                let mut own = view.peer_with_key(&contact.public_key)?;
+                own.state.is_self = true;
+                view.put_peer(&own)?;
+            }
+            view.pin_contact(&contact)
+        });
+        let result = pin.await?;
         match &result {
             PinResult::Pinned { is_newly_named: true, .. } => {
                 self.events.send(&Event::ContactNamed { account_id, username });
             }
             PinResult::KeyChanged { is_new_key: true, .. } => {
                 tracing::warn!(%username, "the directory names another key than the pinned one");
+                self.progress.recheck();
                 self.events.send(&Event::ContactHeld { username, new_account_id });
             }
             PinResult::Pinned { .. } | PinResult::KeyChanged { .. } => {}
@@ -180,37 +202,69 @@ impl MessengerContext {
         update.await
     }
 
-    /// Marks messages as sent, immediately before they are transmitted.
-    pub(crate) fn mark_sent(&self, ids: impl Iterator<Item = MessageId>) {
-        let mut sent = self.sent();
-        for id in ids {
-            if sent.insert(id) {
-                self.events.send(&Event::StageChanged { id, stage: DeliveryStage::Sent });
-            }
+    /// Reports the new stage of a message to `peer`.
+    pub(crate) fn report_stage(
+        &self,
+        peer: u64,
+        id: MessageId,
+        stage: DeliveryStage,
+        is_request: bool,
+    ) {
+        self.progress.report(peer, id, (stage.clone(), is_request));
+        self.events.send(&Event::StageChanged { id, stage });
+    }
+
+    /// Accepts and unblocks a user.
+    pub(crate) async fn accept(&self, peer: u64) -> Result<Peer, StoreError> {
+        let (origin, is_hidden) = (self.origin(), self.config.hidden);
+        let accept = self.store.write(move |view| {
+            view.update_peer(peer, |peer| {
+                peer.is_blocked = false;
+                view.make_known(peer)?;
+                if is_hidden { Ok(()) } else { view.share_profile(origin, peer) }
+            })
+        });
+        let peer = accept.await?;
+        self.events.send(&Event::ContactAccepted { account_id: peer.account_id() });
+        Ok(peer)
+    }
+
+    /// Records that a peer has accepted our user, if it says so and that is new.
+    pub(crate) async fn record_acceptance(
+        &self,
+        peer: &Peer,
+        has_accepted: bool,
+    ) -> Result<(), StoreError> {
+        let number = peer.number;
+        if has_accepted && peer.state.awaits_acceptance {
+            self.store.write(move |view| view.set_awaiting(number, false)).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns `false` if a connection would reveal a hidden user who has sent nothing to `peer`.
+    pub(crate) fn may_connect(&self, peer: u64) -> bool {
+        let is_open = !self.config.hidden || self.reached.borrow().contains(&peer);
+        is_open || self.store.read_now(|view| view.has_envelopes(peer)).unwrap_or(false)
+    }
+
+    /// Lets a hidden messenger receive from `peer` from now on.
+    pub(crate) fn receive_from(&self, peer: u64) {
+        if self.config.hidden {
+            self.reached.send_modify(|peers| _ = peers.insert(peer));
         }
     }
 
-    /// Reports the new stages of messages.
-    pub(crate) fn report_stages(&self, changed: Vec<(MessageId, DeliveryStage)>) {
-        let mut sent = self.sent();
-        for (id, stage) in changed {
-            sent.remove(&id);
-            self.events.send(&Event::StageChanged { id, stage });
-        }
+    pub(crate) fn reverse_connections(&self) -> MutexGuard<'_, HashMap<AccountId, Connection>> {
+        self.reverse.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the current stage of a message. `stage` is the stored one, which does not
-    /// distinguish `Sent` from `Pending`: only this process knows the difference.
-    pub(crate) fn current_stage(&self, id: &MessageId, stage: DeliveryStage) -> DeliveryStage {
-        if stage == DeliveryStage::Pending && self.sent().contains(id) {
-            DeliveryStage::Sent
-        } else {
-            stage
-        }
+    pub(crate) fn unix_ms(&self) -> u64 {
+        self.config.clock.unix_ms()
     }
 
-    fn sent(&self) -> MutexGuard<'_, HashSet<MessageId>> {
-        self.sent.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn origin(&self) -> Origin {
+        Origin { sender: self.sender, unix_ms: self.unix_ms() }
     }
 }
 

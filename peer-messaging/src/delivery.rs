@@ -1,7 +1,7 @@
 //! Delivery of everything that has to be sent. Each peer with pending work has one task, which is
 //! woken by events and, after a failure, by a timer.
 
-mod backoff;
+pub(crate) mod backoff;
 mod error;
 mod registry;
 mod send;
@@ -46,8 +46,12 @@ impl Delivery {
         for peer in store.read(|view| view.peers_to_reach()).await? {
             self.wake(peer, WakeReason::NewWork);
         }
-        let nameless = store.read(|view| view.newest_peers(RECENT, |p| p.username.is_none()));
-        for peer in nameless.await? {
+        let accepts_all = self.registry.context.config.accept_all;
+        let undecided = store.read(move |view| match accepts_all {
+            true => view.newest_peers(usize::MAX, |peer| !peer.is_known || peer.username.is_none()),
+            false => view.newest_peers(RECENT, |peer| peer.username.is_none()),
+        });
+        for peer in undecided.await? {
             self.wake(peer.number, WakeReason::FindName);
         }
         Ok(())
@@ -61,13 +65,18 @@ impl Delivery {
         // Ends when the store is closed.
         while health.changed().await.is_ok() {
             let is_healthy = matches!(&*health.borrow_and_update(), StoreHealth::Healthy);
-            let waiting = self.registry.context.store.read(|view| view.peers_to_reach());
-            if is_healthy && let Ok(waiting) = waiting.await {
-                // The failure was ours, not the peer's. `PeerOnline` skips the current pause.
-                waiting.into_iter().for_each(|peer| self.wake(peer, WakeReason::PeerOnline));
-                self.announce().await;
+            if is_healthy {
+                self.catch_up().await;
             }
         }
+    }
+
+    /// Retries all pending deliveries at once, and announces our address, after an absence of ours.
+    pub(crate) async fn catch_up(&self) {
+        let waiting = self.registry.context.store.read(|view| view.peers_to_reach()).await;
+        // The failure was ours, not the peer's. `PeerOnline` skips the current pause.
+        waiting.into_iter().flatten().for_each(|peer| self.wake(peer, WakeReason::PeerOnline));
+        self.announce().await;
     }
 
     /// Wakes the delivery task of `peer`, or starts one.
@@ -84,6 +93,9 @@ impl Delivery {
     /// Announces our new address to the contacts met last, even if nothing else is pending for
     /// them.
     pub(crate) async fn announce(&self) {
+        if self.registry.context.config.hidden {
+            return;
+        }
         let store = &self.registry.context.store;
         // Only known contacts, so that no number of strangers can displace them.
         let recent = store.read(|view| view.newest_peers(RECENT, |p| p.is_known && !p.is_held()));

@@ -1,29 +1,27 @@
 //! Envelopes: creation, and validation of received ones.
 
+use prost::Message as _;
 use sha2::{Digest, Sha256};
 use telegraph_proto::account::{AccountId, DeviceId};
-use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::{Content, Envelope};
 
+use crate::content::{self, ContentError};
 use crate::message::MessageId;
 
-/// Maximum length of a text in bytes: about eight printed pages.
-pub const MAX_TEXT_BYTES: usize = 16 * 1024;
-/// Maximum number of envelopes in one call.
-pub(crate) const MAX_ENVELOPES: usize = 32;
+/// Maximum size of an envelope in bytes: the longest text with all that can accompany it.
+const MAX_ENVELOPE_BYTES: usize = 24 * 1024;
+/// Maximum number of envelopes, or of read receipts, in one call.
+pub(crate) const MAX_ENVELOPES: usize = 256;
 /// Total size of the envelopes in one call, in bytes. It is well below [`MAX_MESSAGE_BYTES`], and
 /// larger than a single envelope.
 pub(crate) const BATCH_BYTES: usize = 512 * 1024;
-/// Maximum size of a request or reply in bytes.
+/// Maximum size of a request in bytes.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 1024 * 1024;
 /// Highest sequence number. At a thousand messages per second, it is reached after nine thousand
 /// years.
 pub(crate) const MAX_SEQUENCE: u64 = 1 << 48;
-/// Maximum number of sequence numbers that describe messages missing at the reader: two for each
-/// range.
-pub(crate) const MAX_MISSING: usize = 32;
 /// Version of the protocol between messengers.
-pub(crate) const PROTOCOL_VERSION: u32 = 1;
+pub(crate) const PROTOCOL_VERSION: u32 = 2;
 
 /// Sender of an envelope.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +37,8 @@ pub(crate) enum Refusal {
     NotAddressee,
     /// The envelope will never be accepted, for the reason given.
     Refused(&'static str),
+    /// The content will never be accepted.
+    Content(ContentError),
 }
 
 /// Envelope whose fields were all checked.
@@ -50,13 +50,16 @@ pub(crate) struct Checked {
     pub(crate) device_id: DeviceId,
     pub(crate) sequence: u64,
     pub(crate) previous: Vec<u8>,
+    /// Content, or `None` if only a newer program can interpret it.
+    pub(crate) content: Option<Content>,
     /// Encoded envelope, as it is stored.
     pub(crate) encoded: Vec<u8>,
 }
 
-/// Returns the hash that links the next envelope to this one.
-pub(crate) fn hash(encoded: &[u8]) -> [u8; 32] {
-    Sha256::digest(encoded).into()
+/// Returns the hash that links the next envelope to the one with this id. The content is not part
+/// of it: a pending message can be edited or cancelled, and must leave no trace of its first text.
+pub(crate) fn link(id: MessageId) -> Vec<u8> {
+    Sha256::digest(id.as_bytes()).to_vec()
 }
 
 /// Creates an outgoing envelope. `link` is its sequence number and the hash of the previous
@@ -67,7 +70,7 @@ pub(crate) fn compose(
     id: MessageId,
     link: (u64, &[u8]),
     composed_unix_ms: u64,
-    text: String,
+    content: &Content,
 ) -> Envelope {
     let (sequence, previous) = link;
     Envelope {
@@ -78,25 +81,21 @@ pub(crate) fn compose(
         sequence,
         previous: if previous.is_empty() { vec![0; 32] } else { previous.to_vec() },
         composed_unix_ms,
-        content: Some(Content { kind: Some(Kind::Text(text)), in_reply_to: Vec::new() }),
-    }
-}
-
-/// Returns the text of an envelope that was checked or created here.
-pub(crate) fn text(envelope: Envelope) -> String {
-    match envelope.content.and_then(|content| content.kind) {
-        Some(Kind::Text(text)) => text,
-        None => String::new(),
+        content: content.encode_to_vec(),
     }
 }
 
 /// Checks an envelope that `caller` sent to `own`. Fails with the first problem.
 pub(crate) fn check(
-    envelope: &Envelope,
+    encoded: Vec<u8>,
     caller: &AccountId,
     own: &AccountId,
 ) -> Result<Checked, Refusal> {
     let refused = Refusal::Refused;
+    if encoded.len() > MAX_ENVELOPE_BYTES {
+        return Err(refused("the envelope is larger than 24 KiB"));
+    }
+    let envelope = Envelope::decode(encoded.as_slice()).map_err(|_| refused("not an envelope"))?;
     let id = MessageId::from_slice(&envelope.message_id)
         .map_err(|_| refused("the message id is not a UUID of version 7"))?;
     let from = AccountId::from_slice(&envelope.from_account_id)
@@ -117,28 +116,7 @@ pub(crate) fn check(
     if envelope.previous.len() != 32 {
         return Err(refused("the hash of the previous envelope has not 32 bytes"));
     }
-    check_content(envelope.content.as_ref())?;
-    Ok(Checked {
-        id,
-        device_id,
-        sequence: envelope.sequence,
-        previous: envelope.previous.clone(),
-        encoded: prost::Message::encode_to_vec(envelope),
-    })
-}
-
-fn check_content(content: Option<&Content>) -> Result<(), Refusal> {
-    let refused = Refusal::Refused;
-    let content = content.ok_or(refused("there is no content"))?;
-    if !content.in_reply_to.is_empty() && MessageId::from_slice(&content.in_reply_to).is_err() {
-        return Err(refused("what it answers is not a message id"));
-    }
-    match &content.kind {
-        None => Err(refused("a kind of content that is not known here")),
-        Some(Kind::Text(text)) if text.is_empty() => Err(refused("the text is empty")),
-        Some(Kind::Text(text)) if text.len() > MAX_TEXT_BYTES => {
-            Err(refused("the text is longer than 16,384 bytes"))
-        }
-        Some(Kind::Text(_)) => Ok(()),
-    }
+    let content = content::parse(&envelope.content).map_err(Refusal::Content)?;
+    let Envelope { sequence, previous, .. } = envelope;
+    Ok(Checked { id, device_id, sequence, previous, content, encoded })
 }

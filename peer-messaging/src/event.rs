@@ -12,7 +12,7 @@ use crate::message::{Correspondent, DeliveryStage, MessageId};
 /// Maximum number of events queued for one subscriber: three for each of 20,000 messages.
 const CAPACITY: usize = 1 << 16;
 
-/// Event of a messenger.
+/// Event of a running messenger. [`crate::Messenger::updates`] returns the durable ones.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum Event {
@@ -52,6 +52,11 @@ pub enum Event {
     ContactAccepted {
         /// Account of the user.
         account_id: AccountId,
+    },
+    /// A contact is typing. This holds for a few seconds, or until their next message.
+    Typing {
+        /// Contact who is typing.
+        with: Correspondent,
     },
     /// The subscriber fell behind by 65,536 events, and this number of later events was lost. The
     /// store contains the changes that they reported.

@@ -17,8 +17,12 @@
 //!    message is on disk ("delivered"). Strangers have a small quota until they are answered or
 //!    accepted, and blocked senders have none: `store/stranger.rs`, `messenger/contacts.rs`.
 //! 5. The program that displays messages reads them with [`Messenger::unread`] and reports which
-//!    were shown ([`Messenger::mark_shown`]). This raises a watermark, which is returned to the
+//!    were shown ([`Messenger::mark_shown`]). A receipt for each is returned to the
 //!    sender as reliably as messages are delivered: `store/receipt.rs` ("read").
+//!
+//! Edits, deletions and reactions take the same way, and change an earlier message ([`content`],
+//! `store/amendment.rs`). Each commit also keeps the search index ([`search`], `store/index.rs`)
+//! and the journal that [`Messenger::updates`] follows (`store/journal.rs`).
 //!
 //! If the recipient is not reached, the message stays in the outbox, across restarts. Delivery is
 //! retried when the recipient is reported online ([`Messenger::report_online`]), when the recipient
@@ -39,34 +43,42 @@ mod cipher;
 mod clock;
 mod config;
 mod connection;
+pub mod content;
 mod context;
+pub mod conversation;
 mod delivery;
 mod directory;
 mod envelope;
 mod event;
 mod key;
+pub mod link;
 mod listener;
-mod message;
+pub mod message;
 mod messenger;
 mod monitored_stream;
 mod password;
 mod peer_server;
+mod progress;
+pub mod search;
 mod store;
+mod timers;
 mod tls;
 
+pub use clock::Clock;
 pub use config::MessengerConfig;
+pub use content::MAX_TEXT_BYTES;
 pub use directory::{Contact, Directory, DirectoryError};
-pub use envelope::MAX_TEXT_BYTES;
 pub use event::{Event, EventStream};
 pub use key::AccountKey;
 pub use key::error::KeyError;
 pub use key::recovery::RecoveryCode;
 pub use message::{Correspondent, DeliveryStage, Direction, Message, MessageId, NotAMessageId};
 pub use messenger::Messenger;
-pub use messenger::contacts::{ContactStanding, ContactSummary, Cursor};
 pub use messenger::error::{ComposeError, MessengerError};
+pub use messenger::history::Cursor;
 pub use password::{Derived, derive};
 pub use store::Store;
+pub use store::amendment::AmendError;
 pub use store::error::{StoreError, StoreHealth};
 pub use store::stranger::MessageQuota;
 

@@ -5,6 +5,8 @@
 //! others. Half of the slots are for unauthenticated callers and for strangers. A caller that turns
 //! out to be known moves to the other half, which strangers cannot use.
 
+mod reverse;
+
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -15,8 +17,9 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use raft_core_net::{Admission, Admitted, Limits, descriptors};
-use telegraph_proto::account::PublicKey;
+use telegraph_proto::account::{AccountId, PublicKey};
 use telegraph_proto::peer::peer_service_server::PeerServiceServer;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
@@ -143,7 +146,7 @@ impl Listener {
         let account = caller.account_id();
         let found = self.context.store.read(move |view| {
             let Some(peer) = view.peer_of(&account)? else { return Ok(None) };
-            let waits = view.has_work(peer.number)?;
+            let waits = view.has_work(&peer)?;
             Ok(Some((peer, waits)))
         });
         let found = match found.await {
@@ -153,7 +156,7 @@ impl Listener {
         };
         if let Some((peer, waits)) = found {
             if peer.is_blocked {
-                // To a blocked caller, it looks as if no messenger were running here.
+                // The caller's first call fails, which its messenger takes for an unreachable peer.
                 return;
             }
             if peer.is_known {
@@ -164,6 +167,9 @@ impl Listener {
                 // The caller is online, so messages that wait for it can be sent now.
                 self.delivery.wake(peer.number, WakeReason::PeerOnline);
             }
+        }
+        if stream.get_ref().1.alpn_protocol() == Some(tls::ALPN_REVERSE) {
+            return self.offer_to_delivery(stream, account).await;
         }
         let network = self.known.limits().network(from).to_string();
         self.serve(stream, (caller, network)).await;
@@ -182,7 +188,21 @@ impl Listener {
         }
     }
 
-    async fn serve(&self, stream: Stream, caller: (PublicKey, String)) {
+    /// Returns when a user is blocked.
+    async fn blocked(&self, account: AccountId) {
+        let mut blocks = self.context.blocks.subscribe();
+        let peer = || self.context.store.read_now(|view| view.peer_of(&account));
+        while !matches!(peer(), Ok(Some(peer)) if peer.is_blocked) && blocks.changed().await.is_ok()
+        {
+        }
+    }
+
+    async fn serve(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        caller: (PublicKey, String),
+    ) {
+        let account = caller.0.account_id();
         let valid_calls = Arc::new(AtomicU64::new(0));
         let (context, delivery) = (self.context.clone(), self.delivery.clone());
         let server = PeerServer::new(context, delivery, caller, valid_calls.clone());
@@ -209,6 +229,7 @@ impl Listener {
                 }
                 return;
             }
+            () = self.blocked(account) => return,
             () = wait_until_idle(&valid_calls) => {}
             () = self.stop.cancelled() => {}
         }

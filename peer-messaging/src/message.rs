@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use telegraph_proto::account::{AccountId, Username};
+use telegraph_proto::peer::{FileOffer, Span};
 use uuid::Uuid;
 
 /// Permanent id of a message: a UUIDv7 created when it was composed.
@@ -27,6 +28,10 @@ impl MessageId {
         if uuid.get_version_num() == 7 { Ok(Self(uuid)) } else { Err(NotAMessageId) }
     }
 
+    pub(crate) fn to_vec(self) -> Vec<u8> {
+        self.as_bytes().to_vec()
+    }
+
     /// Returns the 16 bytes.
     pub fn as_bytes(&self) -> &[u8; 16] {
         self.0.as_bytes()
@@ -47,11 +52,11 @@ impl FromStr for MessageId {
     }
 }
 
-/// Delivery stage of an outgoing message. `Pending < Sent < Delivered < Read`; the other two are
+/// Delivery stage of an outgoing message. `Pending < Sent < Delivered < Read`; the others are
 /// comparable only with themselves.
 ///
-/// - The first four stages only advance, except that `Sent` becomes `Pending` again after a
-///   restart.
+/// - The first four stages only advance, except that `Sent` becomes `Pending` again if the
+///   attempt fails. After a crash, a message delivered in its last moment is sent once more.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DeliveryStage {
     /// Durable on this device. It is sent as soon as the recipient can be reached.
@@ -65,15 +70,54 @@ pub enum DeliveryStage {
     Read,
     /// Waiting for a decision of the user, for the reason given. No byte is sent before the
     /// decision.
-    Held(String),
-    /// Rejected permanently, for the reason given. It will not be sent again.
+    Held(HoldReason),
+    /// Rejected permanently, for the reason given. It is sent again only on request.
     Failed(String),
+    /// Withdrawn by the user before it was known to be delivered.
+    Cancelled,
+}
+
+/// Reason why the messages to a user are held.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HoldReason {
+    /// The user is blocked.
+    Blocked,
+    /// The directory names another key for the user than the pinned one.
+    KeyChanged,
+}
+
+/// Kind of a message in the history.
+#[derive(Debug, Clone, PartialEq)]
+pub enum MessageKind {
+    /// Text alone.
+    Text,
+    /// Offer of a file or a picture. The text is its caption.
+    File(FileOffer),
+    /// Request to be accepted as a contact.
+    ContactRequest,
+    /// New lifetime of the following messages in seconds; 0 for ever.
+    Timer(u32),
+    /// Place of a message that its author has deleted or cancelled.
+    Deleted,
+    /// Message of a newer program. It is kept, and interpreted after an update.
+    Unknown,
+}
+
+/// Attempts to deliver an outgoing message. Times are in milliseconds since 1970.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Attempts {
+    /// Number of finished attempts, including a successful one.
+    pub count: u64,
+    /// Time of the last one. For a delivered message, this is when it was sent.
+    pub last_unix_ms: Option<u64>,
+    /// Time of the next one by the timer. It is made earlier if the recipient returns.
+    pub next_unix_ms: Option<u64>,
 }
 
 impl DeliveryStage {
     /// Returns `true` if the message makes no further progress by itself.
     pub(crate) fn is_settled(&self) -> bool {
-        matches!(self, Self::Read | Self::Held(_) | Self::Failed(_))
+        matches!(self, Self::Read | Self::Held(_) | Self::Failed(_) | Self::Cancelled)
     }
 
     fn rank(&self) -> Option<u8> {
@@ -82,7 +126,7 @@ impl DeliveryStage {
             Self::Sent => Some(1),
             Self::Delivered => Some(2),
             Self::Read => Some(3),
-            Self::Held(_) | Self::Failed(_) => None,
+            Self::Held(_) | Self::Failed(_) | Self::Cancelled => None,
         }
     }
 }
@@ -113,6 +157,8 @@ pub struct Correspondent {
     pub account_id: AccountId,
     /// Name of the user, if known.
     pub username: Option<Username>,
+    /// Name that our user has given them. It is displayed, and never used as an address.
+    pub nickname: Option<String>,
 }
 
 impl fmt::Display for Correspondent {
@@ -139,11 +185,33 @@ pub struct Message {
     pub sequence: u64,
     /// Whether the other user is a stranger: neither written to nor accepted yet.
     pub is_stranger: bool,
+    /// Whether the conversation is muted.
+    pub is_muted: bool,
     /// Whether the message was received while an earlier one from the same device was missing here.
     pub has_gap: bool,
-    /// Text of the message: 1 to 16,384 bytes with any characters. Escape it before printing it to
+    /// Text of the message: 0 to 16,384 bytes with any characters. Escape it before printing it to
     /// a terminal.
     pub text: String,
+    /// Kind of the message.
+    pub kind: MessageKind,
+    /// Formatted parts of the text.
+    pub spans: Vec<Span>,
+    /// Id of the message that this one answers, and its number if it is in this conversation.
+    pub in_reply_to: Option<(MessageId, Option<u64>)>,
+    /// Whether the text comes from another message.
+    pub is_forwarded: bool,
+    /// Reaction of our user.
+    pub own_reaction: Option<String>,
+    /// Reaction of the other user.
+    pub their_reaction: Option<String>,
+    /// Time of the last edit, on this device's clock.
+    pub edited_unix_ms: Option<u64>,
+    /// Time at which the message disappears, once its timer runs.
+    pub expires_unix_ms: Option<u64>,
+    /// Attempts to deliver an outgoing message.
+    pub attempts: Attempts,
+    /// Whether the recipient had not accepted our user when it last answered.
+    pub awaits_acceptance: bool,
     /// Time when the message was composed, on the sender's clock.
     pub composed_unix_ms: u64,
     /// Time when the message became durable on the recipient's device, on this device's clock: when
@@ -179,7 +247,7 @@ mod tests {
                 && DeliveryStage::Sent < DeliveryStage::Delivered
         );
         assert!(DeliveryStage::Delivered < DeliveryStage::Read);
-        let held = DeliveryStage::Held("x".into());
+        let held = DeliveryStage::Held(HoldReason::Blocked);
         let failed = DeliveryStage::Failed("x".into());
         for other in [
             DeliveryStage::Pending,

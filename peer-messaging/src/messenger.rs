@@ -1,7 +1,8 @@
 //! Handle through which a program sends and receives messages.
 
-pub(crate) mod contacts;
+mod contacts;
 pub(crate) mod error;
+pub(crate) mod history;
 mod messages;
 
 use std::fmt;
@@ -29,6 +30,7 @@ use crate::listener::{Listener, StopTokens, limited_listener};
 use crate::messenger::error::MessengerError;
 use crate::store::Store;
 use crate::store::error::StoreHealth;
+use crate::timers;
 use crate::tls::Identity;
 
 /// Messenger of one account on one device. It accepts messages for other users, delivers them, and
@@ -74,9 +76,10 @@ impl Messenger {
         store.write(move |view| view.claim(&owner)).await?;
         let address = config.listen;
         let listen = |source| MessengerError::Listen { address, source };
-        let socket = raft_core_net::listen(address).map_err(listen)?;
-        let incoming = limited_listener(socket, config.connections).map_err(listen)?;
-        let local_addr = incoming.local_addr().map_err(listen)?;
+        let bind = || limited_listener(raft_core_net::listen(address)?, config.connections);
+        let incoming = (!config.hidden).then(bind).transpose().map_err(listen)?;
+        let nowhere = Ok(SocketAddr::new(address.ip(), 0));
+        let local_addr = incoming.as_ref().map_or(nowhere, |it| it.local_addr()).map_err(listen)?;
         let identity = Identity::new(&key)?;
         let parts = MessengerParts { config, store, identity, sender, cluster_id, directory };
         let context = Arc::new(MessengerContext::new(parts));
@@ -86,7 +89,13 @@ impl Messenger {
         let tokens = StopTokens { stop: stop.clone(), kill: kill.clone() };
         let listener = Listener::new(context.clone(), delivery.clone(), tasks.clone(), tokens)?;
         delivery.resume().await?;
-        tasks.spawn(listener.run(incoming));
+        timers::remove_expired(&context).await?;
+        match incoming {
+            Some(incoming) => tasks.spawn(listener.run(incoming)),
+            None => tasks.spawn(listener.run_hidden()),
+        };
+        let timers = timers::run(context.clone(), delivery.clone(), context.unix_ms());
+        tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
         let (ended, follow) = (stop.clone(), delivery.clone().follow_store());
         tasks.spawn(async move { ended.run_until_cancelled(follow).await });
         let end = [stop.clone().drop_guard(), kill.clone().drop_guard()];
@@ -94,7 +103,7 @@ impl Messenger {
         Ok(Self { inner: Arc::new(inner) })
     }
 
-    /// Returns the address of the listener.
+    /// Returns the address of the listener. A hidden messenger has none, and returns port 0.
     pub fn local_addr(&self) -> SocketAddr {
         self.inner.local_addr
     }
@@ -130,12 +139,15 @@ impl Messenger {
     ///
     /// Must be called within a Tokio runtime.
     pub fn announce(&self, statement: SignedStatement) {
+        if self.inner.context.config.hidden {
+            return;
+        }
         self.inner.context.set_address_statement(statement);
         let (delivery, stop) = (self.inner.delivery.clone(), self.inner.stop.clone());
         self.inner.tasks.spawn(async move {
             tokio::select! {
                 () = stop.cancelled() => {}
-                () = delivery.announce() => {}
+                () = delivery.catch_up() => {}
             }
         });
     }
@@ -152,7 +164,8 @@ impl Messenger {
             connection::connect(&context.identity, own_key, address, timeout_after).await;
         let Ok(connection) = connected else { return false };
         let (mut client, address) = (connection.client.clone(), context.address_statement());
-        let request = KnockRequest { protocol_version: PROTOCOL_VERSION, address };
+        let request =
+            KnockRequest { protocol_version: PROTOCOL_VERSION, address, has_accepted: false };
         // In TLS 1.3, a rejection by the server is visible only at the first call.
         matches!(timeout(context.config.call_timeout, client.knock(request)).await, Ok(Ok(_)))
     }
@@ -185,6 +198,21 @@ impl Messenger {
         names.unwrap_or_default()
     }
 
+    /// Returns `true` while something waits for a user that was not found to be unreachable. A
+    /// program that is about to end can wait for this to be over.
+    pub fn is_delivering(&self) -> bool {
+        let context = &self.inner.context;
+        let peers = context
+            .store
+            .read_now(|view| view.peers_to_reach()?.into_iter().map(|it| view.peer(it)).collect());
+        let peers: Vec<_> = peers.unwrap_or_default();
+        peers.iter().any(|peer| {
+            !peer.is_held()
+                && context.may_connect(peer.number)
+                && !context.progress.is_paused(&peer.account_id())
+        })
+    }
+
     /// Ends the messenger. Finishes incoming calls in progress (2 s at most), closes all
     /// connections, and releases the store. Undelivered messages stay in the store.
     pub async fn shutdown(&self) {
@@ -205,6 +233,7 @@ impl Messenger {
     pub async fn halt(&self) {
         self.inner.kill.cancel();
         self.inner.stop.cancel();
+        self.inner.context.reverse_connections().clear();
         self.inner.context.store.halt().await;
         self.inner.tasks.close();
         self.inner.tasks.wait().await;

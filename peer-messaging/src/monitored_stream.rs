@@ -2,15 +2,14 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_util::sync::CancellationToken;
 
 /// Flag that is set when the stream of a [`MonitoredStream`] has ended.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Liveness(Arc<AtomicBool>);
+pub(crate) struct Liveness(CancellationToken);
 
 /// Stream that forwards all data and detects its end.
 #[derive(Debug)]
@@ -22,11 +21,16 @@ pub(crate) struct MonitoredStream<S> {
 impl Liveness {
     /// Returns `true` if the other end has closed, reading has failed, or the stream was dropped.
     pub(crate) fn has_ended(&self) -> bool {
-        self.0.load(Ordering::Acquire)
+        self.0.is_cancelled()
+    }
+
+    /// Waits until the stream has ended.
+    pub(crate) async fn ended(&self) {
+        self.0.cancelled().await;
     }
 
     fn end(&self) {
-        self.0.store(true, Ordering::Release);
+        self.0.cancel();
     }
 }
 

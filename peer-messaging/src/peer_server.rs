@@ -4,23 +4,21 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use telegraph_proto::account::{AccountId, DeviceId, PublicKey};
+use telegraph_proto::account::{AccountId, PublicKey};
 use telegraph_proto::peer::peer_service_server::PeerService;
 use telegraph_proto::peer::receipt::Outcome;
 use telegraph_proto::peer::{
-    DeliverReply, DeliverRequest, KnockReply, KnockRequest, MarkReadReply, MarkReadRequest, Receipt,
+    DeliverReply, DeliverRequest, KnockReply, KnockRequest, MarkReadReply, MarkReadRequest,
+    Receipt, TypingReply, TypingRequest,
 };
 use tonic::{Request, Response, Status};
 
-use crate::clock::unix_ms;
 use crate::context::MessengerContext;
 use crate::delivery::Delivery;
 use crate::delivery::wake::WakeReason;
-use crate::envelope::{
-    self, Checked, MAX_ENVELOPES, MAX_MISSING, MAX_SEQUENCE, PROTOCOL_VERSION, Refusal,
-};
+use crate::envelope::{self, Checked, MAX_ENVELOPES, PROTOCOL_VERSION, Refusal};
 use crate::event::Event;
-use crate::message::{DeliveryStage, MessageId};
+use crate::message::DeliveryStage;
 use crate::store::error::StoreError;
 use crate::store::inbox::{InboxLimits, UsedSequence};
 use crate::store::peer::Peer;
@@ -28,6 +26,9 @@ use crate::store::peer::Peer;
 /// Reason given if a message cannot be accepted now. It is the same for all senders, so that it
 /// reveals nothing.
 const BUSY_DETAIL: &str = "no more is taken from you now";
+
+/// Minimum interval between two reports that the caller is typing, in milliseconds.
+const TYPING_INTERVAL_MS: u64 = 1000;
 
 /// Handler for the calls of one connection.
 ///
@@ -41,6 +42,7 @@ pub(crate) struct PeerServer {
     network: String,
     account: AccountId,
     valid_calls: Arc<AtomicU64>,
+    last_typing_unix_ms: AtomicU64,
     /// Addresses announced by a caller that was unknown at that time, with their sequence number.
     /// They are stored as soon as the caller is known to the store.
     announcement: Mutex<Option<(Vec<SocketAddr>, u64)>>,
@@ -63,6 +65,7 @@ impl PeerServer {
             account,
             valid_calls,
             announcement: Mutex::default(),
+            last_typing_unix_ms: AtomicU64::new(0),
         }
     }
 
@@ -80,13 +83,13 @@ impl PeerServer {
     async fn store_messages(
         &self,
         checked: Vec<Result<Checked, Refusal>>,
-    ) -> Result<Vec<Receipt>, Status> {
+    ) -> Result<DeliverReply, Status> {
         let fit: Vec<Checked> = checked.iter().filter_map(|c| c.as_ref().ok()).cloned().collect();
-        let mut stored = 0;
+        let (mut stored, mut is_request) = (0, false);
         let mut rest = receipt(Outcome::Busy, BUSY_DETAIL);
         if !fit.is_empty() {
             let (caller, network) = (self.caller, self.network.clone());
-            let (limits, now) = (self.limits(), unix_ms());
+            let (limits, now) = (self.limits(), self.context.unix_ms());
             let write = self
                 .context
                 .store
@@ -96,13 +99,14 @@ impl PeerServer {
                 return Err(unavailable_status());
             }
             stored = result.stored;
+            is_request = !result.is_known && !self.context.config.accept_all;
             if let Some(UsedSequence { up_to, hash }) = result.used {
                 rest =
                     receipt(Outcome::NumberUsed, "another message of that device had the number");
                 (rest.received_up_to, rest.received_hash) = (up_to, hash);
             }
             self.store_announcement(result.peer).await.map_err(|error| store_failure(&error))?;
-            if result.is_nameless && result.new_messages > 0 {
+            if (result.is_nameless || !result.is_known) && result.new_messages > 0 {
                 self.delivery.wake(result.peer, WakeReason::FindName);
             }
             if result.has_repeated {
@@ -118,6 +122,7 @@ impl PeerServer {
             _ if stopped => rest.clone(),
             Err(Refusal::NotAddressee) => receipt(Outcome::NotAddressee, ""),
             Err(Refusal::Refused(why)) => receipt(Outcome::Refused, why),
+            Err(Refusal::Content(why)) => receipt(Outcome::Refused, &why.to_string()),
             Ok(_) if stored > 0 => {
                 stored -= 1;
                 receipt(Outcome::Delivered, "")
@@ -127,33 +132,15 @@ impl PeerServer {
                 rest.clone()
             }
         });
-        Ok(answers.collect())
+        Ok(DeliverReply { receipts: answers.collect(), is_request })
     }
 
-    /// Applies a read watermark, to a limited number of messages at a time. Returns the number of
-    /// messages that became read.
-    async fn apply_watermark(
-        &self,
-        peer: u64,
-        (read_up_to, at): (u64, u64),
-        missing: Vec<u64>,
-    ) -> Result<u32, Status> {
-        let mut from = 0;
-        let mut count: u32 = 0;
-        loop {
-            let missing = missing.clone();
-            let update = self
-                .context
-                .store
-                .write(move |view| view.mark_read(peer, read_up_to, at, (&missing, from)));
-            let marked = update.await.map_err(|error| store_failure(&error))?;
-            count = count.saturating_add(u32::try_from(marked.ids.len()).unwrap_or(u32::MAX));
-            let read = |id: MessageId| (id, DeliveryStage::Read);
-            self.context.report_stages(marked.ids.into_iter().map(read).collect());
-            match marked.next {
-                Some(next) => from = next,
-                None => return Ok(count),
-            }
+    /// Returns the caller's record, if there is one. Fails for a blocked caller.
+    fn peer(&self) -> Result<Option<Peer>, Status> {
+        let peer = self.context.store.read_now(|view| view.peer_of(&self.account));
+        match peer.map_err(|error| store_failure(&error))? {
+            Some(peer) if peer.is_blocked => Err(unavailable_status()),
+            peer => Ok(peer),
         }
     }
 
@@ -186,61 +173,61 @@ impl PeerService for PeerServer {
         let DeliverRequest { protocol_version, envelopes } = request.into_inner();
         check_version(protocol_version)?;
         if envelopes.is_empty() || envelopes.len() > MAX_ENVELOPES {
-            return Err(Status::invalid_argument("a call has 1 to 32 envelopes"));
+            return Err(Status::invalid_argument("a call has 1 to 256 envelopes"));
         }
         let own = self.context.sender.account_id;
+        if self.account == own {
+            return Err(Status::permission_denied("notes to oneself are not delivered"));
+        }
         let checked: Vec<_> =
-            envelopes.iter().map(|e| envelope::check(e, &self.account, &own)).collect();
+            envelopes.into_iter().map(|it| envelope::check(it, &self.account, &own)).collect();
         check_order(&checked)?;
-        let answers = self.store_messages(checked).await?;
+        let reply = self.store_messages(checked).await?;
         self.count_call();
-        let receipts = envelopes.into_iter().zip(answers).map(|(envelope, answer)| {
-            let mut message_id = envelope.message_id;
-            message_id.truncate(16);
-            Receipt { message_id, ..answer }
-        });
-        Ok(Response::new(DeliverReply { receipts: receipts.collect() }))
+        Ok(Response::new(reply))
     }
 
     async fn mark_read(
         &self,
         request: Request<MarkReadRequest>,
     ) -> Result<Response<MarkReadReply>, Status> {
-        let request = request.into_inner();
-        check_version(request.protocol_version)?;
-        let malformed = |_| Status::invalid_argument("an id has the wrong size");
-        let reader = AccountId::from_slice(&request.reader_account_id).map_err(malformed)?;
-        let sender = AccountId::from_slice(&request.sender_account_id).map_err(malformed)?;
-        let device = DeviceId::from_slice(&request.sender_device_id).map_err(malformed)?;
-        if reader != self.account {
-            return Err(Status::permission_denied("the reader is not who calls"));
+        let MarkReadRequest { protocol_version, receipts } = request.into_inner();
+        check_version(protocol_version)?;
+        if receipts.len() > MAX_ENVELOPES {
+            return Err(Status::invalid_argument("a call has at most 256 receipts"));
         }
-        let own = self.context.sender;
-        if sender != own.account_id || device != own.device_id {
-            return Err(Status::not_found("nothing was sent from here by that device"));
+        let mut marked = 0;
+        if let Some(peer) =
+            self.peer()?.filter(|it| it.is_known && self.context.config.read_receipts)
+        {
+            let (peer, now) = (peer.number, self.context.unix_ms());
+            let mark = self.context.store.write(move |view| view.mark_read(peer, &receipts, now));
+            for id in mark.await.map_err(|error| store_failure(&error))? {
+                self.context.report_stage(peer, id, DeliveryStage::Read, false);
+                marked += 1;
+            }
         }
-        let account = self.account;
-        let peer = self.context.store.read(move |view| view.peer_of(&account)).await;
-        let peer = peer.map_err(|error| store_failure(&error))?;
-        let peer = peer.ok_or(Status::not_found("nothing was ever sent to the caller"))?;
-        check_not_blocked(&peer)?;
-        if request.read_up_to == 0 || request.read_up_to > MAX_SEQUENCE {
-            return Err(Status::invalid_argument("no message has that number"));
-        }
-        if request.missing.len() > MAX_MISSING {
-            return Err(Status::invalid_argument("too many stretches are missing"));
-        }
-        // A store restored from a backup lacks the newest messages. The others were read
-        // nevertheless.
-        let read_up_to = request.read_up_to.min(peer.last_sequence);
-        let read = (read_up_to, request.read_unix_ms);
-        let marked = self.apply_watermark(peer.number, read, request.missing).await?;
         self.count_call();
         Ok(Response::new(MarkReadReply { marked }))
     }
 
+    async fn typing(
+        &self,
+        request: Request<TypingRequest>,
+    ) -> Result<Response<TypingReply>, Status> {
+        check_version(request.into_inner().protocol_version)?;
+        let (now, last) = (self.context.unix_ms(), &self.last_typing_unix_ms);
+        if let Some(peer) = self.peer()?.filter(|it| it.is_known && self.context.config.typing)
+            && now.abs_diff(last.load(Ordering::Relaxed)) >= TYPING_INTERVAL_MS
+        {
+            last.store(now, Ordering::Relaxed);
+            self.context.events.send(&Event::Typing { with: peer.correspondent() });
+        }
+        Ok(Response::new(TypingReply {}))
+    }
+
     async fn knock(&self, request: Request<KnockRequest>) -> Result<Response<KnockReply>, Status> {
-        let KnockRequest { protocol_version, address } = request.into_inner();
+        let KnockRequest { protocol_version, address, has_accepted } = request.into_inner();
         check_version(protocol_version)?;
         let announcement =
             address.map(|statement| self.context.verify_address(&statement, &self.caller));
@@ -251,13 +238,12 @@ impl PeerService for PeerServer {
             let addresses = announcement.as_ref().map(|(addresses, _)| addresses.clone());
             self.context.record_duplicate(addresses.unwrap_or_default());
         }
-        let known = self.context.store.read(move |view| {
-            let Some(peer) = view.peer_of(&account)? else { return Ok(None) };
-            let waits = view.has_work(peer.number)?;
-            Ok(Some((peer, waits)))
-        });
-        if let Some((peer, waits)) = known.await.map_err(|error| store_failure(&error))? {
-            check_not_blocked(&peer)?;
+        let peer = self.peer()?;
+        if let Some(peer) = &peer {
+            let recorded = self.context.record_acceptance(peer, has_accepted).await;
+            let waits =
+                recorded.and_then(|()| self.context.store.read_now(|view| view.has_work(peer)));
+            let waits = waits.map_err(|error| store_failure(&error))?;
             if let Some((addresses, sequence)) = announcement
                 && sequence > peer.address_sequence
             {
@@ -271,11 +257,11 @@ impl PeerService for PeerServer {
             *self.announcement() = announcement;
         }
         self.count_call();
-        Ok(Response::new(KnockReply { address: self.context.address_statement() }))
+        let has_accepted = peer.is_some_and(|peer| peer.is_known);
+        Ok(Response::new(KnockReply { address: self.context.address_statement(), has_accepted }))
     }
 }
 
-/// Creates a receipt, without the id of its message.
 fn receipt(outcome: Outcome, detail: &str) -> Receipt {
     Receipt { outcome: outcome.into(), detail: detail.to_owned(), ..Receipt::default() }
 }
@@ -284,7 +270,7 @@ fn check_version(version: u32) -> Result<(), Status> {
     if version == PROTOCOL_VERSION {
         Ok(())
     } else {
-        Err(Status::failed_precondition("this program speaks version 1"))
+        Err(Status::failed_precondition("this program speaks version 2"))
     }
 }
 
@@ -313,12 +299,7 @@ fn store_failure(error: &StoreError) -> Status {
     unavailable_status()
 }
 
-/// Rejects a peer that was blocked while connected. The status is the same as for a failure of the
-/// store, so that it does not reveal the block.
-fn check_not_blocked(peer: &Peer) -> Result<(), Status> {
-    if peer.is_blocked { Err(unavailable_status()) } else { Ok(()) }
-}
-
+/// Returns the status for a failure of the store and for a blocked caller, which look the same.
 fn unavailable_status() -> Status {
     Status::unavailable("not now")
 }

@@ -1,25 +1,36 @@
 //! Persistent storage of a messenger: people, messages in both directions, pending deliveries and
 //! read receipts.
 //!
-//! The store is one file with one owner and one writer thread (`store/writer.rs`). Only
-//! `store/database.rs` depends on the kind of file; `store/table.rs` defines the tables, and
-//! `store/sealer.rs` encrypts their contents.
+//! The store is a database with a write-ahead log (`store/engine.rs`). It has one owner and one
+//! writer thread (`store/writer.rs`). `store/table.rs` defines the tables, and `store/sealer.rs`
+//! encrypts their contents.
 
-pub(crate) mod counts;
+pub(crate) mod amendment;
+mod conversation;
+mod counts;
 mod database;
+mod engine;
 pub(crate) mod error;
-pub(crate) mod history;
+mod history;
 pub(crate) mod inbox;
+mod index;
+mod indexer;
+mod journal;
+mod memtable;
+pub(crate) mod message;
 pub(crate) mod outbox;
 pub(crate) mod peer;
-pub(crate) mod receipt;
-mod record;
+mod postings;
+mod receipt;
+pub(crate) mod record;
 mod sealer;
 #[cfg(test)]
 pub(crate) mod simulated_file;
 pub(crate) mod stranger;
-mod table;
+pub(crate) mod table;
+pub(crate) mod upgrade;
 pub(crate) mod view;
+mod wal;
 mod writer;
 
 use std::fmt;
@@ -30,25 +41,28 @@ use std::thread::JoinHandle;
 
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::store::database::{Database, LockedFile, Reading, Writing};
+use crate::store::database::Files;
+use crate::store::engine::{Commit, Engine, Reading, Slot, Writing};
 use crate::store::error::{StoreError, StoreHealth};
+use crate::store::indexer::Indexer;
 use crate::store::sealer::Sealer;
 use crate::store::table::{Rows, Table, WritableRows};
 use crate::store::view::View;
-use crate::store::writer::{FIRST_PAUSE, Operation, QUEUE, Slot, WriteRequest, Writer};
+use crate::store::writer::{FIRST_PAUSE, Operation, QUEUE, WriteRequest, Writer, empty_change};
 
 /// Version of the file format that this program reads and writes.
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
 /// Plaintext that is stored encrypted in the table `meta`. It distinguishes a wrong key from a
 /// damaged file.
 const CHECK: &[u8] = b"telegraph message store";
 
 /// View of the rows inside a change, on the writer thread.
-pub(crate) type WriteView<'a, 'b> = View<'a, &'b Writing>;
+pub(crate) type WriteView<'a, 'b, 'c> = View<'a, &'b Writing<'c>>;
 /// View of the rows as of the last commit.
-pub(crate) type ReadView<'a, 'b> = View<'a, &'b Reading>;
+pub(crate) type ReadView<'a, 'b> = View<'a, Reading<'b>>;
 
-/// Storage of a messenger: one file, encrypted with one key. Clones share the same store.
+/// Storage of a messenger: one file, encrypted with one key, and its log in a second one with the
+/// extension `.wal`. The log is empty once the store is closed. Clones share the same store.
 ///
 /// - The file has one owner. Opening it a second time, in this process or another, fails.
 /// - A change is on disk (fdatasync) before its caller receives the result.
@@ -56,7 +70,8 @@ pub(crate) type ReadView<'a, 'b> = View<'a, &'b Reading>;
 ///   read. The store resumes by itself when there is space again.
 /// - Values are encrypted with XChaCha20-Poly1305, except for internal numbers and counts. Names
 ///   and ids in keys are replaced by keyed hashes. Visible without the key are the number of
-///   people, the number and lengths of the messages, and how many are waiting.
+///   people, the number and lengths of the messages, how many are waiting, which were written in
+///   the same moment, when disappearing ones expire, and how often words begin with each letter.
 #[derive(Clone)]
 pub struct Store {
     inner: Arc<Inner>,
@@ -68,6 +83,7 @@ struct Inner {
     sealer: Arc<Sealer>,
     halted: Arc<AtomicBool>,
     health: watch::Receiver<StoreHealth>,
+    cursor: watch::Receiver<u64>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -79,39 +95,72 @@ impl Store {
     /// [`StoreError::WrongKey`], with [`StoreError::Version`], and if the file cannot be read or
     /// written.
     pub fn open(path: &Path, store_key: [u8; 32]) -> Result<Self, StoreError> {
-        Self::open_file(LockedFile::open(path)?, store_key)
+        Self::open_files(Files::open(path)?, store_key)
     }
 
-    /// Opens the store in an open file. Otherwise like [`Store::open`].
-    pub(crate) fn open_file(file: LockedFile, store_key: [u8; 32]) -> Result<Self, StoreError> {
+    /// Opens the store in open files. Otherwise like [`Store::open`].
+    pub(crate) fn open_files(files: Files, store_key: [u8; 32]) -> Result<Self, StoreError> {
         let store_key = zeroize::Zeroizing::new(store_key);
         let sealer = Arc::new(Sealer::new(&store_key));
-        let database = Database::open(&file)?;
-        check(&database, &sealer)?;
-        let slot: Slot = Arc::new(RwLock::new(Ok(database)));
+        let engine = Engine::open(&files, &sealer)?;
+        // Format and key have to be found in the database, before the log is read.
+        let format = engine.current().rows().get(Table::Meta, b"format")?;
+        let commit = if format == Some(FORMAT.to_be_bytes().into()) {
+            Commit::Synced
+        } else {
+            Commit::Checkpoint
+        };
+        let cursor = engine.write(commit, |writing| {
+            let view = View::new(writing, &sealer);
+            check(&view)?;
+            view.interpret_unknown()?;
+            view.write_postings()?;
+            view.write_journal()
+        })?;
+        let (cursor_sender, cursor) = watch::channel(cursor);
+        let slot: Slot = Arc::new(RwLock::new(Ok(engine)));
         let (sender, queue) = mpsc::channel(QUEUE);
         let (health_sender, health) = watch::channel(StoreHealth::Healthy);
         let halted = Arc::new(AtomicBool::new(false));
         let writer = Writer {
             queue,
-            file,
+            files,
             slot: slot.clone(),
             sealer: sealer.clone(),
             health: health_sender,
             halted: halted.clone(),
             pause: FIRST_PAUSE,
+            cursor: cursor_sender,
+            sync_due: None,
+            indexer: Indexer::default(),
         };
+        let timer = tokio::runtime::Builder::new_current_thread().enable_time().build();
+        let timer = timer.map_err(StoreError::disk)?;
         let thread = std::thread::Builder::new()
             .name("message-store".into())
-            .spawn(move || writer.run())
+            .spawn(move || writer.run(&timer))
             .map_err(StoreError::disk)?;
         let (queue, thread) = (Mutex::new(Some(sender)), Mutex::new(Some(thread)));
-        Ok(Self { inner: Arc::new(Inner { queue, slot, sealer, halted, health, thread }) })
+        Ok(Self { inner: Arc::new(Inner { queue, slot, sealer, halted, health, cursor, thread }) })
     }
 
     /// Returns a channel with the current and all future health states. It closes with the store.
     pub fn health(&self) -> watch::Receiver<StoreHealth> {
         self.inner.health.clone()
+    }
+
+    /// Returns the bytes of the file that the search index took at the last checkpoint. Blocks
+    /// while it reads the index.
+    pub fn index_bytes(&self) -> Result<u64, StoreError> {
+        self.read_as(true, |view| {
+            Ok(view.rows.1.size_bytes(Table::Postings)?
+                + view.rows.1.size_bytes(Table::Segments)?)
+        })
+    }
+
+    /// Returns a channel with the last cursor of the journal that is on disk.
+    pub(crate) fn cursor(&self) -> watch::Receiver<u64> {
+        self.inner.cursor.clone()
     }
 
     /// Runs `change` on the rows. The change is durable when this function returns. `change` may
@@ -120,11 +169,29 @@ impl Store {
     pub(crate) async fn write<T, F>(&self, change: F) -> Result<T, StoreError>
     where
         T: Send + 'static,
-        F: FnMut(&WriteView<'_, '_>) -> Result<T, StoreError> + Send + 'static,
+        F: FnMut(&WriteView<'_, '_, '_>) -> Result<T, StoreError> + Send + 'static,
+    {
+        self.submit(Commit::Synced, change).await
+    }
+
+    /// Runs `change` like [`Store::write`], but returns as soon as readers see it. It is durable a
+    /// few milliseconds later. Only for changes that are made again if they are lost.
+    pub(crate) async fn write_deferred<T, F>(&self, change: F) -> Result<T, StoreError>
+    where
+        T: Send + 'static,
+        F: FnMut(&WriteView<'_, '_, '_>) -> Result<T, StoreError> + Send + 'static,
+    {
+        self.submit(Commit::Deferred, change).await
+    }
+
+    async fn submit<T, F>(&self, commit: Commit, change: F) -> Result<T, StoreError>
+    where
+        T: Send + 'static,
+        F: FnMut(&WriteView<'_, '_, '_>) -> Result<T, StoreError> + Send + 'static,
     {
         let queue = self.inner.queue().clone().ok_or(StoreError::Closed)?;
         let (reply, answer) = oneshot::channel();
-        let operation: Box<dyn Operation> = Box::new(WriteRequest::new(change, reply));
+        let operation: Box<dyn Operation> = Box::new(WriteRequest::new(commit, change, reply));
         queue.send(operation).await.map_err(|_| StoreError::Closed)?;
         drop(queue);
         answer.await.map_err(|_| StoreError::Closed)?
@@ -137,7 +204,7 @@ impl Store {
         F: FnOnce(&ReadView<'_, '_>) -> Result<T, StoreError> + Send + 'static,
     {
         let store = self.clone();
-        let answer = tokio::task::spawn_blocking(move || store.read_now(question)).await;
+        let answer = tokio::task::spawn_blocking(move || store.read_as(true, question)).await;
         answer.map_err(|_| StoreError::Closed)?
     }
 
@@ -146,15 +213,21 @@ impl Store {
         &self,
         question: impl FnOnce(&ReadView<'_, '_>) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        let answer = self.inner.read(question);
+        self.read_as(false, question)
+    }
+
+    fn read_as<T>(
+        &self,
+        is_long: bool,
+        question: impl FnOnce(&ReadView<'_, '_>) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        let answer = self.inner.read(is_long, question);
         if answer.as_ref().is_err_and(StoreError::is_of_file)
             && let Some(queue) = self.inner.queue().as_ref()
         {
             // The writer thread checks whether the file has to be reopened. If the queue is full,
             // it does so anyway.
-            let (reply, _) = oneshot::channel();
-            let _ =
-                queue.try_send(Box::new(WriteRequest::new(|_: &WriteView<'_, '_>| Ok(()), reply)));
+            let _ = queue.try_send(empty_change());
         }
         answer
     }
@@ -176,11 +249,16 @@ impl Store {
 impl Inner {
     fn read<T>(
         &self,
+        is_long: bool,
         question: impl FnOnce(&ReadView<'_, '_>) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         let slot = self.slot.read().unwrap_or_else(PoisonError::into_inner);
-        let reading = slot.as_ref().map_err(StoreError::clone)?.read()?;
-        question(&View::new(&reading, &self.sealer))
+        let engine = slot.as_ref().map_err(StoreError::clone)?;
+        if is_long {
+            let version = engine.current().clone();
+            return question(&View::new(version.rows(), &self.sealer));
+        }
+        question(&View::new(engine.current().rows(), &self.sealer))
     }
 
     fn queue(&self) -> std::sync::MutexGuard<'_, Option<mpsc::Sender<Box<dyn Operation>>>> {
@@ -208,34 +286,27 @@ impl fmt::Debug for Store {
     }
 }
 
-/// Initializes a new file, or verifies the format and the key of an existing one.
-fn check(database: &Database, sealer: &Sealer) -> Result<(), StoreError> {
-    let writing = database.write()?;
+/// Initializes a new file, or verifies the key of an existing one and upgrades its format.
+fn check(view: &WriteView<'_, '_, '_>) -> Result<(), StoreError> {
     let (format, check) = (b"format".as_slice(), b"check".as_slice());
-    match writing.get(Table::Meta, format)? {
-        None => {
-            writing.put(Table::Meta, format, &FORMAT.to_be_bytes())?;
-            writing.put(Table::Meta, check, &sealer.seal(Table::Meta, check, CHECK)?)?;
-            writing.commit()
+    if let Some(bytes) = view.rows.get(Table::Meta, format)? {
+        let found =
+            u32::from_be_bytes(bytes.try_into().map_err(|_| StoreError::Damaged("format"))?);
+        if !(1..=FORMAT).contains(&found) {
+            return Err(StoreError::Version(found));
         }
-        Some(bytes) => {
-            let bytes = bytes.as_slice().try_into();
-            let found = u32::from_be_bytes(bytes.map_err(|_| StoreError::Damaged("format"))?);
-            if found != FORMAT {
-                return Err(StoreError::Version(found));
-            }
-            let sealed = writing.get(Table::Meta, check)?.ok_or(StoreError::Damaged("check"))?;
-            let plain = sealer.open(Table::Meta, check, &sealed);
-            if plain.is_ok_and(|plain| plain.as_slice() == CHECK) {
-                Ok(())
-            } else {
-                Err(StoreError::WrongKey)
-            }
+        let sealed = view.rows.get(Table::Meta, check)?.ok_or(StoreError::Damaged("check"))?;
+        view.sealer.open(Table::Meta, check, &sealed).map_err(|_| StoreError::WrongKey)?;
+        if found == FORMAT {
+            return Ok(());
         }
+        view.upgrade_from_format_1()?;
     }
+    view.rows.put(Table::Meta, check, &view.sealer.seal(Table::Meta, check, CHECK)?)?;
+    view.rows.put(Table::Meta, format, &FORMAT.to_be_bytes())
 }
 
-impl WriteView<'_, '_> {
+impl WriteView<'_, '_, '_> {
     /// Assigns a new store to `owner`. Fails with [`StoreError::Foreign`] if it belongs to another
     /// owner.
     pub(crate) fn claim(&self, owner: &[u8]) -> Result<(), StoreError> {

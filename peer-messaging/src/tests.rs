@@ -1,16 +1,23 @@
 //! Tests with complete messengers, real sockets and real files.
 
+mod amendments;
 mod changed_keys;
 mod connection_slots;
+mod contents;
+mod conversations;
 mod crash;
 mod damage;
 mod delivery;
+mod features;
 mod full;
-mod harness;
+mod generated_input;
+pub(crate) mod harness;
 mod impostor;
 mod malformed_input;
+mod privacy;
 mod proxy;
 mod read_receipts;
 mod restored_backup;
+mod search;
 mod secrets;
 mod strangers;

@@ -24,6 +24,8 @@ use crate::key::AccountKey;
 
 /// Application protocol: HTTP/2.
 pub(crate) const ALPN: &[u8] = b"h2";
+/// Application protocol of a reverse connection: HTTP/2, with the end that connects as its server.
+pub(crate) const ALPN_REVERSE: &[u8] = b"telegraph-reverse-h2";
 /// Prefix of an Ed25519 key as a SubjectPublicKeyInfo (RFC 8410 section 4). The 32 bytes of the key
 /// follow it.
 const SPKI_HEAD: [u8; 12] = [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0];
@@ -58,7 +60,7 @@ impl Identity {
             .with_protocol_versions(&[&rustls::version::TLS13])?
             .with_client_cert_verifier(verifier)
             .with_cert_resolver(resolver);
-        config.alpn_protocols = vec![ALPN.to_vec()];
+        config.alpn_protocols = vec![ALPN.to_vec(), ALPN_REVERSE.to_vec()];
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         Ok(config)
@@ -89,9 +91,7 @@ impl Identity {
 /// Returns the key of the caller after the handshake. `None` if no key was proven, or if the
 /// protocol is not HTTP/2.
 pub(crate) fn caller(connection: &rustls::ServerConnection) -> Option<PublicKey> {
-    if connection.alpn_protocol() != Some(ALPN) {
-        return None;
-    }
+    connection.alpn_protocol()?;
     from_spki(connection.peer_certificates()?.first()?.as_ref())
 }
 

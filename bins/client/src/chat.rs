@@ -4,28 +4,28 @@ mod command;
 mod delivery_updates;
 mod dispatch;
 mod editor;
-mod event_text;
 mod incoming;
 mod input;
 mod keys;
 mod output_tracker;
+mod requests;
 pub(crate) mod screen;
 mod signals;
-mod stranger_limiter;
 mod tasks;
 mod terminal;
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::io::IsTerminal;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use futures_util::StreamExt;
 use peer_messaging::{
     Cursor, DeliveryStage, Event, EventStream, Message, MessageId, Messenger, MessengerError,
     StoreError,
 };
 use raft_core_net::descriptors;
-use telegraph_proto::account::Username;
+use telegraph_proto::account::{AccountId, Username};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 use tokio::sync::mpsc;
@@ -33,18 +33,21 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::chat::delivery_updates::DeliveryUpdates;
-use crate::chat::event_text::describe;
 use crate::chat::output_tracker::OutputTracker;
+use crate::chat::requests::Requests;
 use crate::chat::screen::Screen;
-use crate::chat::stranger_limiter::StrangerLimiter;
 use crate::chat::tasks::TaskQueue;
 use crate::client::Client;
+use crate::command_error::CommandError;
 use crate::control::ControlServer;
-use crate::error::{ClientError, chain};
+use crate::error::ClientError;
 use crate::escape::for_terminal;
 use crate::event::ClientEvent;
+use crate::event_text::describe;
+use crate::language::t;
 use crate::managers::error::ManagerError;
-use crate::output;
+use crate::row::Progress;
+use crate::{output, subscription};
 
 /// Time that `/quit` allows for tasks under way, which may have to ask managers who a recipient is.
 /// After Ctrl-C, only [`EXIT_TIMEOUT`] applies.
@@ -53,10 +56,6 @@ const QUIT_TIMEOUT: Duration = Duration::from_secs(5);
 const EXIT_TIMEOUT: Duration = Duration::from_millis(300);
 /// Time for which a program that ended by itself keeps the terminal, as the user may be typing.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Time for which a new sender's message waits for their name, which only a manager can provide.
-/// After that it is shown under the account's short id.
-const NAME_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Options of `run`.
 #[derive(Debug, Clone, Copy)]
@@ -79,17 +78,15 @@ struct Chat {
     hint_shown: bool,
     tasks: TaskQueue,
     updates: DeliveryUpdates,
-    /// Messages whose senders have no known name yet, and the time until which each waits for it.
-    /// The oldest is first.
-    unnamed: VecDeque<(Instant, Message)>,
-    contacts_cursor: Cursor,
-    strangers_cursor: Cursor,
+    cursor: Cursor,
     output_tracker: OutputTracker,
     /// Numbers of messages that were shown and are not marked as read yet.
     unmarked: Vec<u64>,
     /// Messages that were read from the store and are not shown yet.
     page: VecDeque<Message>,
-    stranger_limiter: StrangerLimiter,
+    requests: Requests,
+    /// Muted contacts whose messages were passed over.
+    muted: HashSet<AccountId>,
 }
 
 /// Reason for an exit without an error.
@@ -113,7 +110,7 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
     let who = client.whoami().await?;
     let control = ControlServer::bind(client.clone(), client.directory())
         .inspect_err(|error| {
-            output::note(&format!("other commands cannot reach this one: {error}"));
+            output::note(&t!("no-socket", error));
         })
         .ok();
     let screen = Screen;
@@ -150,13 +147,13 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
     drop((chat, client));
     let why = match &outcome {
         Ok(ExitReason::Requested | ExitReason::Interrupted) => return Ok(()),
-        Ok(ExitReason::SessionEnded) => "another command has ended the session".to_owned(),
-        Err(error) => chain(error),
+        Ok(ExitReason::SessionEnded) => t!("ended-by-command"),
+        Err(error) => explain(error),
     };
     // The caller of this function reports errors, too. At a terminal they are printed here, before
     // the wait for the user.
     if screen.is_raw() || outcome.is_ok() {
-        screen.note(&format!("  this ends: {why}"));
+        screen.remark(&t!("ending-because", why));
     }
     if screen.is_raw() {
         wait_for_return(screen, &mut input_lines, &stop).await;
@@ -171,13 +168,13 @@ async fn wait_for_return(
     input_lines: &mut mpsc::Receiver<String>,
     stop: &CancellationToken,
 ) {
-    screen.set_prompt("Enter leads back to the shell> ");
+    screen.set_prompt(&t!("prompt-ended"));
     let seen = async {
         while let Some(line) = input_lines.recv().await {
             if line.trim().is_empty() {
                 return;
             }
-            screen.note("  not sent: this has ended");
+            screen.remark(&t!("ended"));
         }
     };
     tokio::select! {
@@ -196,18 +193,18 @@ impl Chat {
         input_lines: &mut mpsc::Receiver<String>,
     ) -> Result<ExitReason, ClientError> {
         let mut health = self.messenger.store_health();
+        let mut journal =
+            subscription::updates(self.messenger.clone(), self.messenger.last_cursor());
+        self.messenger.conversations().await?.iter().for_each(|it| self.requests.update(it));
         self.show_unread().await?;
         let mut is_input_open = true;
         loop {
-            let name_due = self.unnamed.front().map(|(until, _)| *until);
-            let (strangers_due, updates_due) = (self.stranger_limiter.due(), self.updates.due());
+            let (requests_due, updates_due) = (self.requests.due(), self.updates.due());
             let output_due = self.output_tracker.due();
             tokio::select! {
-                () = sleep_until_due(name_due) => {
-                    self.show_without_name().await?;
-                }
-                () = sleep_until_due(strangers_due) => {
-                    self.report_held_back().await?;
+                () = sleep_until_due(requests_due) => self.report_requests()?,
+                Some(update) = journal.next(), if output_due.is_none() => {
+                    self.show_update(&update)?;
                 }
                 () = sleep_until_due(updates_due) => {
                     self.report_delivery().await;
@@ -215,7 +212,10 @@ impl Chat {
                 () = sleep_until_due(output_due) => {
                     self.show_unread().await?;
                 }
-                Some((task, outcome)) = self.tasks.next() => self.report_task(task, outcome)?,
+                Some((task, outcome)) = self.tasks.next() => {
+                    self.report_task(task, outcome)?;
+                    self.mark_shown().await?;
+                }
                 event = events.recv() => match event {
                     Some(event) => self.handle_event(event).await?,
                     None => return Ok(ExitReason::SessionEnded),
@@ -233,14 +233,14 @@ impl Chat {
                 }
                 line = input_lines.recv(), if is_input_open && self.tasks.has_room() => match line {
                     Some(line) => {
-                        if self.execute(&line).is_break() {
+                        if self.execute(&line).await.is_break() {
                             return Ok(ExitReason::Requested);
                         }
                     }
                     None if std::io::stdin().is_terminal() => return Ok(ExitReason::Requested),
                     None => {
                         is_input_open = false;
-                        self.screen.note("  input ended; this stays online. Ctrl-C ends it");
+                        self.screen.remark(&t!("input-ended"));
                     }
                 },
             }
@@ -270,6 +270,7 @@ impl Chat {
 
     fn new(client: Client, messenger: Messenger, options: RunOptions, screen: Screen) -> Self {
         Self {
+            requests: Requests::new(client.options().accept_all),
             tasks: TaskQueue::new(client.clone(), !options.json),
             client,
             messenger,
@@ -278,31 +279,32 @@ impl Chat {
             recipient: None,
             hint_shown: false,
             updates: DeliveryUpdates::default(),
-            unnamed: VecDeque::new(),
-            contacts_cursor: Cursor::default(),
-            strangers_cursor: Cursor::default(),
+            cursor: Cursor::default(),
+            muted: HashSet::new(),
             output_tracker: OutputTracker::default(),
             unmarked: Vec::new(),
             page: VecDeque::new(),
-            stranger_limiter: StrangerLimiter::default(),
         }
     }
 
     fn print_online(&self, username: &str, address: SocketAddr) -> Result<(), ClientError> {
+        let address = (!self.client.options().hidden).then_some(address);
         if self.options.json {
             let event = serde_json::json!({
-                "event": "online", "username": username, "address": address.to_string(),
+                "event": "online", "username": username, "address": address,
             });
             return self.screen.line(&event.to_string()).map_err(output_error);
         }
-        self.screen.note(&format!("{username} is online at {address}. /help tells what to type."));
+        self.screen.note(&match address {
+            Some(address) => t!("online", username, address),
+            None => t!("online-hidden", username),
+        });
         Ok(())
     }
 
     async fn handle_event(&mut self, event: Event) -> Result<(), ClientError> {
         match event {
-            Event::Received => self.show_unread().await,
-            Event::ContactAccepted { account_id } => self.contact_accepted(account_id).await,
+            Event::Received | Event::ContactAccepted { .. } => self.show_unread().await,
             Event::Missed(count) => {
                 if self.options.json {
                     let event = serde_json::json!({ "event": "missed", "count": count });
@@ -310,17 +312,13 @@ impl Chat {
                 }
                 self.show_unread().await
             }
-            Event::ContactNamed { account_id, username } => {
-                self.contact_named(account_id, &username).await
+            Event::Typing { with } if self.options.json => {
+                let event = serde_json::json!({ "event": "typing", "with": with.to_string() });
+                self.screen.line(&event.to_string()).map_err(output_error)
             }
             Event::StageChanged { id, stage } => self.show_stage(id, &stage).await,
             Event::ContactHeld { username, .. } => {
-                let text = format!(
-                    "the managers name another key for {username} than before: a new \
-                     account of that name, or somebody who pretends. Nothing is sent to \
-                     {username} until you have asked them by another way, and typed \
-                     /accept-key {username}"
-                );
+                let text = t!("contact-held", username);
                 let username = username.to_string();
                 self.report(
                     serde_json::json!({ "event": "contact-held", "username": username }),
@@ -329,11 +327,7 @@ impl Chat {
             }
             Event::ProfileOutdated { with } => self.report(
                 serde_json::json!({ "event": "profile-outdated", "with": with.to_string() }),
-                &format!(
-                    "{with} says to have newer messages of yours than this profile: as after \
-                     a backup was put back, or a copy of it was in use. What was sent since is \
-                     missing here"
-                ),
+                &t!("profile-outdated", with),
             ),
             other => {
                 tracing::debug!(?other, "not shown");
@@ -349,14 +343,18 @@ impl Chat {
         stage: &DeliveryStage,
     ) -> Result<(), ClientError> {
         let message = match self.messenger.own_message(id).await {
-            // The disk is full. `read` and `status` show the stage later.
-            Err(MessengerError::Store(StoreError::Full(_))) => return Ok(()),
+            // The disk is full, and `status` shows the stage later; or the message is gone.
+            Err(MessengerError::Store(StoreError::Full(_)) | MessengerError::UnknownMessage) => {
+                return Ok(());
+            }
             message => message?,
         };
         if self.options.json {
+            let progress =
+                Progress::new(&message.with.to_string(), stage, message.awaits_acceptance);
             let event = serde_json::json!({
                 "event": "stage", "message_id": id.to_string(), "to": message.with.to_string(),
-                "stage": crate::row::stage(stage), "reason": crate::row::reason(stage),
+                "stage": progress.stage, "reason": progress.reason,
             });
             return self.screen.line(&event.to_string()).map_err(output_error);
         }
@@ -368,7 +366,7 @@ impl Chat {
 
     fn report_client_event(&self, event: &ClientEvent) -> Result<(), ClientError> {
         let (name, text) = describe(event);
-        self.report(serde_json::json!({ "event": name }), &text)
+        self.report(serde_json::json!({ "event": name }), &text.to_string())
     }
 
     /// Reports anything but a message: to the user as `text`, to programs as `event`.
@@ -392,4 +390,9 @@ async fn sleep_until_due(due: Option<Instant>) {
 
 fn output_error(error: std::io::Error) -> ClientError {
     ClientError::Output(error)
+}
+
+/// Describes an error in the user's language.
+fn explain(error: &ClientError) -> String {
+    CommandError::from(error).to_string()
 }

@@ -1,14 +1,24 @@
-//! Command line: commands and flags, each flag with its `TELEGRAPH_*` variable.
+//! Command line: commands and flags, each setting with its `TELEGRAPH_*` variable.
 
+pub(crate) mod config;
+pub(crate) mod help;
+
+use std::ffi::OsString;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use clap::builder::BoolishValueParser;
-use clap::error::ContextKind;
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::error::{ContextKind, ErrorKind};
+use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use peer_messaging::MessageId;
 
+use crate::cli::config::{ConfigFile, Setting};
+use crate::command_error::CommandError;
 use crate::error::EXIT_CODES;
+use crate::language::{Language, t};
+use crate::options::Options;
+use crate::request::{MessageRef, Request, TargetStage};
+use crate::time::parse_date;
 
 /// Sends messages directly to other users, found through identity managers.
 ///
@@ -25,21 +35,44 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
-    /// Parses the arguments of this process. Ends the process on wrong usage and on a request for
-    /// help, including `telegraph help --help`.
-    pub(crate) fn read() -> Self {
-        Self::try_parse().unwrap_or_else(|error| {
+    /// Parses the arguments of this process, with the settings file, and chooses the language. Ends
+    /// the process on wrong usage and on a request for help, including `telegraph help --help`.
+    pub(crate) fn read() -> Result<(Self, Vec<Setting>), CommandError> {
+        let words: Vec<OsString> = std::env::args_os().collect();
+        let profile =
+            config::early(&words, "profile").map_or_else(Options::default_profile, Into::into);
+        let file = ConfigFile::read(&profile);
+        config::language(&words, file.as_ref().ok()).choose();
+        let file = file?;
+        config::check_switches(&words)?;
+        let command = help::translate(file.apply(Self::command())?, Language::current());
+        let matches = command.clone().try_get_matches_from(&words).or_else(|error| {
             let unknown = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);
             if !unknown.is_some_and(|word| HELP.contains(&word.as_str())) {
-                error.exit();
+                return Err(error);
             }
-            let words = std::env::args_os();
-            Self::parse_from(words.filter(|word| !HELP.iter().any(|flag| word == flag)))
+            command.try_get_matches_from(
+                words.iter().filter(|word| !HELP.iter().any(|flag| word == flag)),
+            )
+        });
+        let read = matches.and_then(|it| {
+            Ok((Self::from_arg_matches(&it)?, file.effective(Self::command(), &it)))
+        });
+        read.map_err(|error| {
+            let is_mistake = error.use_stderr() && error.kind() != MISSING_COMMAND;
+            let is_worded_here =
+                Language::current() != Language::English || config::wants_json(&words);
+            if is_mistake && is_worded_here {
+                CommandError::usage(help::mistake(&error))
+            } else {
+                error.exit()
+            }
         })
     }
 }
 
 const HELP: [&str; 2] = ["--help", "-h"];
+const MISSING_COMMAND: ErrorKind = ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand;
 
 /// Flags of every command. The profile remembers how `register` and `login` were set to find and
 /// trust managers.
@@ -102,6 +135,28 @@ pub(crate) struct Global {
         default_value = "error"
     )]
     pub(crate) log: String,
+    /// Language of the texts, instead of that of the locale. Logs and --json stay English.
+    #[arg(long, global = true, value_enum, env = "TELEGRAPH_LANGUAGE")]
+    pub(crate) language: Option<Language>,
+    /// Appears offline and announces no address. Only users that you send something to can answer.
+    #[arg(long, env = "TELEGRAPH_HIDDEN", value_name = "on|off")]
+    #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on")]
+    #[arg(action = ArgAction::Set, default_value = "off", global = true)]
+    pub(crate) hidden: bool,
+    /// Sends read receipts, and shows those of others.
+    #[arg(long, env = "TELEGRAPH_RECEIPTS", value_name = "on|off")]
+    #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    #[arg(action = ArgAction::Set, default_value = "on", global = true)]
+    pub(crate) receipts: bool,
+    /// Lets programs on the socket report typing to contacts, and receive theirs.
+    #[arg(long, env = "TELEGRAPH_TYPING", value_name = "on|off")]
+    #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    #[arg(action = ArgAction::Set, default_value = "on", global = true)]
+    pub(crate) typing: bool,
+    /// Treatment of messages from strangers, users you neither wrote to nor accepted.
+    #[arg(long, global = true, value_enum, default_value = "greet", env = "TELEGRAPH_STRANGERS")]
+    pub(crate) strangers: Strangers,
 }
 
 /// Command with its arguments.
@@ -117,110 +172,15 @@ pub(crate) enum Command {
         /// Username of the account; optional in a profile that has one.
         username: Option<String>,
     },
-    /// Ends the session. Account and messages stay in the profile.
-    Logout,
-    /// Shows the profile's account, session and connection.
-    Whoami,
-    /// Lists the users who are online.
-    Peers,
-    /// Lists your contacts, strangers who wrote and were not answered yet, and blocked users.
-    Contacts,
-    /// Lets a stranger continue to write, as an answer also does. Until then, little of what they
-    /// write is accepted.
-    Accept {
-        /// Username, or at least the first eight digits of the account's id.
-        whom: String,
-    },
-    /// Sends to the new key that the managers name for a user. It belongs to a new account of that
-    /// name, or to an impostor: first ask the user in another way.
-    AcceptKey {
-        /// Username.
-        username: String,
-    },
-    /// Stops accepting messages from a user. The user is not notified; messages already here stay.
-    Block {
-        /// Username, or at least the first eight digits of the account's id.
-        whom: String,
-    },
-    /// Accepts messages from a blocked user again.
-    Unblock {
-        /// Username, or at least the first eight digits of the account's id.
-        whom: String,
-    },
-    /// Sends a message.
-    Send {
-        /// Username of the recipient.
-        username: String,
-        /// Text of the message. Several words are joined; `-` alone reads the text from stdin.
-        /// After `--`, a word may begin with a hyphen.
-        #[arg(required = true, num_args = 1..)]
-        text: Vec<String>,
-        /// Stage that the message must reach for this command to succeed.
-        #[arg(long, value_enum, default_value_t = Wait::Delivered, env = "TELEGRAPH_WAIT")]
-        wait: Wait,
-        /// Id of the message, a UUID of version 7. Repeating a `send` with the same id sends the
-        /// message once. A `send` with an unknown outcome prints the id that it used.
-        #[arg(long, value_name = "UUID", env = "TELEGRAPH_ID")]
-        id: Option<MessageId>,
-    },
-    /// Shows the stage that a message you sent has reached.
-    Status {
-        /// Id of the message, as printed by `send` with --json, or by a `send` that failed.
-        id: MessageId,
-    },
+    /// Stays online: prints incoming messages, sends typed ones, delivers pending ones.
+    Run(RunSettings),
+    /// Sends a message. One to your own name is a note.
+    Send(SendArguments),
     /// Shows messages, and marks received ones as read. Starts at the first unread message, or
     /// shows the newest.
-    Read {
-        /// Username of the contact; default: all contacts.
-        username: Option<String>,
-        /// Shows older messages: the newest below this number.
-        #[arg(long, value_name = "NUMBER", env = "TELEGRAPH_BEFORE")]
-        before: Option<u64>,
-        /// Shows all messages from the first one on; with --json, in objects of at most --limit
-        /// messages.
-        #[arg(
-            long,
-            conflicts_with = "before",
-            env = "TELEGRAPH_ALL",
-            value_parser = BoolishValueParser::new()
-        )]
-        all: bool,
-        /// Maximum number of messages.
-        #[arg(
-            long,
-            default_value_t = 100,
-            env = "TELEGRAPH_LIMIT",
-            value_parser = clap::value_parser!(u32).range(1..=1000)
-        )]
-        limit: u32,
-        /// Leaves the messages unread.
-        #[arg(long, env = "TELEGRAPH_PEEK", value_parser = BoolishValueParser::new())]
-        peek: bool,
-    },
-    /// Stays online: prints incoming messages, sends typed ones, delivers pending ones.
-    ///
-    /// Only the first lines of a stranger are printed until you answer or accept them. With --json,
-    /// everything that strangers may leave here is printed, each message with `"stranger":true`.
-    Run {
-        /// Address at which to listen for other clients. Port 0 selects a free port; the default is
-        /// every address, IPv4 and IPv6.
-        #[arg(long, value_name = "IP:PORT", env = "TELEGRAPH_LISTEN", default_value = "[::]:0")]
-        listen: SocketAddr,
-        /// Address to announce to others, if it differs from the one that this machine sees.
-        #[arg(long, value_name = "IP:PORT", env = "TELEGRAPH_ADVERTISE", value_parser = address)]
-        advertise: Option<SocketAddr>,
-        /// Treatment of messages from strangers, users you neither wrote to nor accepted.
-        #[arg(
-            long,
-            value_enum,
-            default_value_t = Strangers::Greet,
-            env = "TELEGRAPH_STRANGERS"
-        )]
-        strangers: Strangers,
-        /// Prints messages without marking them as read or sending read receipts.
-        #[arg(long, env = "TELEGRAPH_PEEK", value_parser = BoolishValueParser::new())]
-        peek: bool,
-    },
+    Read(ReadArguments),
+    #[command(flatten)]
+    Request(Request),
     /// Changes the password. All other sessions end.
     Passwd {
         /// Reads the new password from a file.
@@ -238,6 +198,115 @@ pub(crate) enum Command {
         #[command(subcommand)]
         action: Option<SessionsAction>,
     },
+    /// Prints the events of a running `telegraph run` as lines of JSON. Marks nothing as read.
+    Events {
+        /// Resumes after this cursor, instead of beginning now.
+        #[arg(long, value_name = "CURSOR")]
+        after: Option<u64>,
+    },
+    /// Shows settings. They come from flags, variables, or config.toml in the profile, in this
+    /// order.
+    #[command(subcommand)]
+    Config(ConfigAction),
+    /// Prints completions for a shell.
+    Completions {
+        /// Name of the shell.
+        shell: clap_complete::Shell,
+    },
+    /// Prints the manual page: `telegraph man | man -l -`.
+    Man,
+    /// Prints the JSON Schema of the lines on the profile's socket.
+    Schema,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct RunSettings {
+    /// Address at which to listen for other clients. Port 0 selects a free port; the default is
+    /// every address, IPv4 and IPv6.
+    #[arg(long, value_name = "IP:PORT", env = "TELEGRAPH_LISTEN", default_value = "[::]:0")]
+    pub(crate) listen: SocketAddr,
+    /// Address to announce to others, if it differs from the one that this machine sees.
+    #[arg(long, value_name = "IP:PORT", env = "TELEGRAPH_ADVERTISE", value_parser = address)]
+    pub(crate) advertise: Option<SocketAddr>,
+    /// Asks the router to forward a port, by PCP, NAT-PMP or UPnP. `status` shows the result.
+    #[arg(long, env = "TELEGRAPH_PORT_MAPPING", value_name = "on|off")]
+    #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on")]
+    #[arg(action = ArgAction::Set, default_value = "off")]
+    pub(crate) port_mapping: bool,
+    /// Accepts every registered user who writes. For bots.
+    #[arg(long, env = "TELEGRAPH_ACCEPT_ALL", value_name = "on|off")]
+    #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on")]
+    #[arg(action = ArgAction::Set, default_value = "off")]
+    pub(crate) accept_all: bool,
+    /// Leaves the messages unread.
+    #[arg(long, env = "TELEGRAPH_PEEK", value_parser = BoolishValueParser::new())]
+    pub(crate) peek: bool,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct SendArguments {
+    /// Username of the recipient.
+    pub(crate) username: String,
+    /// Text of the message. Several words are joined; `-` alone reads the text from stdin.
+    /// After `--`, a word may begin with a hyphen.
+    #[arg(required_unless_present_any = ["forward", "request"])]
+    pub(crate) text: Vec<String>,
+    /// Answers the message with this number or id.
+    #[arg(long, value_name = "MESSAGE")]
+    pub(crate) reply: Option<MessageRef>,
+    /// Sends the text of the message with this number or id, without naming its author.
+    #[arg(long, value_name = "MESSAGE", conflicts_with = "text")]
+    pub(crate) forward: Option<MessageRef>,
+    /// Sends a contact request, which needs no text.
+    #[arg(long)]
+    pub(crate) request: bool,
+    /// Converts **bold**, *italic*, ~~strikethrough~~ and `code`.
+    #[arg(long)]
+    pub(crate) markdown: bool,
+    /// Stage that the message must reach for this command to succeed.
+    #[arg(long, value_enum, default_value = "delivered", env = "TELEGRAPH_WAIT")]
+    pub(crate) wait: TargetStage,
+    /// Id of the message, a UUID of version 7. Repeating a `send` with the same id sends the
+    /// message once. A `send` with an unknown outcome prints the id that it used.
+    #[arg(long, value_name = "UUID", env = "TELEGRAPH_ID")]
+    pub(crate) id: Option<MessageId>,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ReadArguments {
+    /// Username; default: all contacts. A request is shown only if its sender is named.
+    pub(crate) username: Option<String>,
+    /// Shows older messages: the newest below this number.
+    #[arg(long, group = "page", value_name = "NUMBER", env = "TELEGRAPH_BEFORE")]
+    pub(crate) before: Option<u64>,
+    /// Shows newer messages: the oldest above this number.
+    #[arg(long, group = "page", value_name = "NUMBER")]
+    pub(crate) after: Option<u64>,
+    /// Shows the messages around the one with this number.
+    #[arg(long, group = "page", value_name = "NUMBER")]
+    pub(crate) around: Option<u64>,
+    /// Begins on this day (UTC), such as 2026-11-23.
+    #[arg(long, group = "page", value_name = "DATE", value_parser = parse_date)]
+    pub(crate) since: Option<u64>,
+    /// Shows all messages from the first one on; with --json, in objects of at most --limit
+    /// messages.
+    #[arg(long, group = "page", env = "TELEGRAPH_ALL", value_parser = BoolishValueParser::new())]
+    pub(crate) all: bool,
+    /// Maximum number of messages.
+    #[arg(long, default_value_t = 100, env = "TELEGRAPH_LIMIT")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub(crate) limit: u32,
+    /// Leaves the messages unread.
+    #[arg(long, env = "TELEGRAPH_PEEK", value_parser = BoolishValueParser::new())]
+    pub(crate) peek: bool,
+}
+
+#[derive(Debug, Clone, Subcommand)]
+pub(crate) enum ConfigAction {
+    /// Prints each setting and where it comes from, in the format of config.toml.
+    Print(RunSettings),
 }
 
 /// Action on sessions.
@@ -253,33 +322,26 @@ pub(crate) enum SessionsAction {
 /// Treatment of messages from strangers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Strangers {
-    /// Accepts and shows a small part of what they write.
+    /// Keeps their first three messages as a request.
     Greet,
-    /// Accepts nothing from them. They are not notified.
+    /// Keeps nothing. To them, it looks like a request without an answer.
     Refuse,
 }
 
-/// Stage that a message must reach.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Wait {
-    /// Stored durably on this machine.
-    Pending,
-    /// Sent to the recipient's client, which proved its identity.
-    Sent,
-    /// Stored durably by the recipient's client.
-    Delivered,
-    /// Shown to the recipient.
-    Read,
+/// Splits a typed line into arguments. Double quotes join words.
+pub(crate) fn words(line: &str) -> impl Iterator<Item = &str> {
+    let parts = line.split('"').enumerate();
+    parts.flat_map(|(at, it)| if at % 2 == 1 { vec![it] } else { it.split_whitespace().collect() })
 }
 
 /// Parses an address that belongs to one machine. For any other text, returns the reason why it is
 /// refused.
 fn address(text: &str) -> Result<SocketAddr, String> {
-    let address: SocketAddr = text.parse().map_err(|_| "not an address such as 192.0.2.1:7000")?;
+    let address: SocketAddr = text.parse().map_err(|_| t!("not-an-address"))?;
     let ip = address.ip();
     let broadcast = ip == IpAddr::V4(Ipv4Addr::BROADCAST);
     if ip.is_unspecified() || ip.is_multicast() || broadcast {
-        return Err(format!("nobody can connect to {ip}: it is no address of one machine"));
+        return Err(t!("not-one-machine", ip));
     }
     Ok(address)
 }
@@ -287,7 +349,6 @@ fn address(text: &str) -> Result<SocketAddr, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn the_command_line_is_consistent() {
@@ -295,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn every_flag_has_a_variable_and_none_takes_a_password() {
+    fn every_setting_has_a_variable_and_none_takes_a_password() {
         let mut root = Arguments::command();
         root.build();
         let mut commands = vec![&root];
@@ -307,7 +368,11 @@ mod tests {
                     continue;
                 }
                 let variable = flag.get_env().and_then(|v| v.to_str()).unwrap_or_default();
-                assert!(variable.starts_with("TELEGRAPH_"), "--{name} has no variable");
+                let is_setting = flag.is_global_set() || command.get_name() == "run";
+                assert!(
+                    !is_setting || variable.starts_with("TELEGRAPH_"),
+                    "--{name} has no variable"
+                );
                 assert!(name != "password", "--{name} takes a secret");
             }
         }
@@ -328,12 +393,14 @@ mod tests {
     fn a_message_has_several_words_and_flags_may_follow_it() {
         let text_of = |arguments: &[&str]| {
             let parsed = Arguments::try_parse_from(arguments).unwrap();
-            let Command::Send { text, wait, .. } = parsed.command else { panic!("not send") };
+            let Command::Send(SendArguments { text, wait, .. }) = parsed.command else {
+                panic!("not send")
+            };
             (text.join(" "), wait)
         };
         let (text, wait) = text_of(&["telegraph", "send", "bob", "a", "-", "b", "--wait", "read"]);
-        assert_eq!((text.as_str(), wait), ("a - b", Wait::Read));
+        assert_eq!((text.as_str(), wait), ("a - b", TargetStage::Read));
         let (text, wait) = text_of(&["telegraph", "send", "bob", "--", "-5", "--wait", "read"]);
-        assert_eq!((text.as_str(), wait), ("-5 --wait read", Wait::Delivered));
+        assert_eq!((text.as_str(), wait), ("-5 --wait read", TargetStage::Delivered));
     }
 }

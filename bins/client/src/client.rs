@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peer_messaging::Messenger;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest;
@@ -62,7 +63,7 @@ struct State {
 }
 
 /// Account, session and presence of a client.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct WhoAmI {
     /// Username; `None` in a profile without an account.
     pub username: Option<String>,
@@ -216,13 +217,17 @@ impl Client {
         Ok(self.managers().sessions().await?)
     }
 
-    /// Fails with [`ManagerError::NotFound`] if a manager reports that no user has this name.
-    /// Succeeds if no manager answers, as the user may exist.
-    pub(crate) async fn expect_user(&self, username: &Username) -> Result<(), ClientError> {
+    /// Returns the account id that a manager gives for a name, not verified. Fails with
+    /// [`ManagerError::NotFound`] if there is none. Returns `None` if no manager answers, as the
+    /// user may exist.
+    pub(crate) async fn expect_user(
+        &self,
+        username: &Username,
+    ) -> Result<Option<String>, ClientError> {
         let asked = self.managers().user(username);
         match tokio::time::timeout(LOOKUP_TIMEOUT, asked).await {
             Ok(Err(error @ ManagerError::NotFound(_))) => Err(error.into()),
-            _ => Ok(()),
+            found => Ok(found.ok().and_then(Result::ok).map(|peer| peer.account_id)),
         }
     }
 
@@ -241,7 +246,7 @@ impl Client {
         self.inner.profile.directory()
     }
 
-    fn options(&self) -> &Options {
+    pub(crate) fn options(&self) -> &Options {
         &self.inner.options
     }
 

@@ -1,6 +1,6 @@
 //! Socket through which other commands reach the process that holds the profile.
 //!
-//! Each connection carries one request and one answer, each a line of JSON. Only the profile's
+//! Requests, replies and events are lines of JSON (`docs/interface.md`). Only the profile's
 //! owner can open the socket: it lies in a directory that other users cannot enter, and its own
 //! mode excludes them as well.
 //!
@@ -11,27 +11,37 @@ use std::fs;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt;
 use raft_core_net::{
     Admission, Admitted, Limits, accept_with, connect_local, descriptors, listen_local,
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
+use tokio::sync::Semaphore;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use zeroize::Zeroizing;
 
 use crate::client::Client;
-use crate::error::ClientError;
+use crate::command_error::CommandError;
+use crate::error::TEMPORARY;
+use crate::language::phrase;
+use crate::perform::perform;
 use crate::profile::Profile;
-use crate::request::{Request, Response, perform};
+use crate::request::Request;
+use crate::response::Response;
+use crate::subscription::{self, EventRow};
 
 /// Maximum number of bytes in a request. The longest message, escaped, fits several times.
 const MAX_REQUEST_BYTES: u64 = 256 << 10;
 /// Maximum number of bytes in an answer: a thousand messages of maximum length.
-const MAX_RESPONSE_BYTES: u64 = 64 << 20;
+const MAX_RESPONSE_BYTES: u64 = 128 << 20;
 /// Maximum number of commands served at a time. Further ones wait in the socket's own queue.
 const MAX_CONNECTIONS: usize = 32;
 /// Percentage of this process's file descriptors that such commands may use.
@@ -40,24 +50,25 @@ const DESCRIPTORS_PERCENT: usize = 10;
 const ADMISSION_RETRY: Duration = Duration::from_millis(20);
 /// Address of all callers: they run on this machine.
 const CALLER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-/// Maximum time for a command to send its request.
-const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum time that the shutdown of the program waits for running commands.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Answer to a request.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum Reply {
     Ok(Response),
     Err(CommandError),
 }
 
-/// Failure of a command, as described by the process that tried it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CommandError {
-    pub(crate) exit_code: u8,
-    pub(crate) message: String,
+/// Line of the local interface of `telegraph`.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "only its schema is used")]
+enum Line {
+    Request(Box<Request>),
+    Reply(Box<Reply>),
+    Event(Box<EventRow>),
 }
 
 /// Reason why the process that holds the profile gave no answer.
@@ -119,14 +130,18 @@ async fn serve(
     let all = descriptors::affordable(MAX_CONNECTIONS, DESCRIPTORS_PERCENT);
     let admission =
         Admission::new(Limits { per_network: all, per_address: all, ..Limits::of(all) });
+    // Subscribers stay, and must leave room for commands.
+    let subscribers = Arc::new(Semaphore::new(all / 2));
     loop {
         let stream = tokio::select! {
             () = stop.cancelled() => return,
             stream = accept(&listener, &admission) => stream,
         };
-        let (client, stop) = (client.clone(), stop.clone());
+        let (client, stop, subscribers) = (client.clone(), stop.clone(), subscribers.clone());
         tasks.spawn(async move {
-            if let Err(error) = serve_command(stream, &client, &stop).await {
+            if let Err(error) =
+                Box::pin(serve_connection(stream, &client, &subscribers, &stop)).await
+            {
                 tracing::debug!(%error, "a command went away");
             }
         });
@@ -144,77 +159,105 @@ async fn accept(listener: &UnixListener, admission: &Admission) -> Admitted<Unix
     }
 }
 
-/// Reads one request and writes one answer.
-async fn serve_command(
-    mut stream: Admitted<UnixStream>,
+/// Answers requests in their order, until the caller leaves or subscribes.
+async fn serve_connection(
+    stream: Admitted<UnixStream>,
     client: &Client,
+    subscribers: &Semaphore,
     stop: &CancellationToken,
 ) -> io::Result<()> {
-    let mut line = Vec::new();
-    let mut limited = BufReader::new((&mut stream).take(MAX_REQUEST_BYTES));
-    tokio::select! {
-        () = stop.cancelled() => return Ok(()),
-        read = tokio::time::timeout(READ_TIMEOUT, limited.read_until(b'\n', &mut line)) => {
-            read??;
+    let mut stream = BufReader::new(stream);
+    loop {
+        let (mut line, mut limited) =
+            (Zeroizing::new(Vec::new()), (&mut stream).take(MAX_REQUEST_BYTES));
+        if stop.run_until_cancelled(limited.read_until(b'\n', &mut line)).await.unwrap_or(Ok(0))?
+            == 0
+        {
+            return Ok(());
         }
+        let _busy = stream.get_ref().slot().busy();
+        if line.len() as u64 == MAX_REQUEST_BYTES {
+            let error = CommandError::usage(phrase!("error-request-too-long"));
+            return write_line(&mut stream, &Reply::Err(error)).await;
+        }
+        let outcome = match serde_json::from_slice(&line) {
+            Ok(request) => Box::pin(perform(client, request)).await.map_err(CommandError::from),
+            Err(error) => Err(CommandError::usage(phrase!("error-request", error))),
+        };
+        let reply = match outcome {
+            Ok(Response::Subscribed { cursor }) => match subscribers.try_acquire() {
+                Ok(_place) => {
+                    return stop
+                        .run_until_cancelled(publish(stream, client, cursor))
+                        .await
+                        .unwrap_or(Ok(()));
+                }
+                Err(_) => Reply::Err(CommandError::new(TEMPORARY, phrase!("error-subscribers"))),
+            },
+            outcome => outcome.map_or_else(Reply::Err, Reply::Ok),
+        };
+        write_line(&mut stream, &reply).await?;
     }
-    let _busy = stream.slot().busy();
-    let reply = match serde_json::from_slice::<Request>(&line) {
-        Ok(request) => match perform(client, request).await {
-            Ok(response) => Reply::Ok(response),
-            Err(error) => Reply::Err(CommandError::from(&error)),
-        },
-        Err(error) => Reply::Err(CommandError {
-            exit_code: 2,
-            message: format!("not a request of this version: {error}"),
-        }),
-    };
-    let mut json = serde_json::to_vec(&reply).map_err(io::Error::other)?;
-    json.push(b'\n');
-    stream.write_all(&json).await?;
-    stream.shutdown().await
 }
 
-/// Sends a request to the process that holds the profile in `directory`, and returns its answer.
+/// Confirms a subscription, and writes its events until the caller closes its end or writes more.
+async fn publish(
+    mut stream: BufReader<Admitted<UnixStream>>,
+    client: &Client,
+    cursor: u64,
+) -> io::Result<()> {
+    let messenger = client.messenger().await.map_err(io::Error::other)?;
+    let mut passing = subscription::passing(client, &messenger);
+    let mut updates = subscription::updates(messenger, cursor);
+    write_line(&mut stream, &Reply::Ok(Response::Subscribed { cursor })).await?;
+    loop {
+        let event = tokio::select! {
+            update = updates.next() => update.as_ref().map(EventRow::from),
+            event = passing.next() => event,
+            _ = stream.fill_buf() => None,
+        };
+        let Some(event) = event else { return Ok(()) };
+        write_line(&mut stream, &event).await?;
+    }
+}
+
+async fn write_line(
+    stream: &mut (impl AsyncWrite + Unpin),
+    value: &impl Serialize,
+) -> io::Result<()> {
+    let mut json = Zeroizing::new(serde_json::to_vec(value)?);
+    json.push(b'\n');
+    stream.write_all(&json).await
+}
+
+/// Sends a request to the process that holds the profile in `directory`. Returns its answer, and
+/// the connection, on which events may follow.
 pub(crate) async fn send_request(
     directory: &Path,
     request: &Request,
-) -> Result<Result<Response, CommandError>, ControlError> {
+) -> Result<(Result<Response, CommandError>, BufReader<UnixStream>), ControlError> {
     let stream = connect_local(&Profile::socket_of(directory)).await;
-    let stream = stream.map_err(ControlError::NotListening)?;
-    exchange(stream, request).await.map_err(ControlError::NoResponse)
-}
-
-async fn exchange(
-    stream: UnixStream,
-    request: &Request,
-) -> io::Result<Result<Response, CommandError>> {
-    let (reading, mut writing) = stream.into_split();
-    let mut json = zeroize::Zeroizing::new(serde_json::to_vec(request).map_err(io::Error::other)?);
-    json.push(b'\n');
-    writing.write_all(&json).await?;
-    let mut line = Vec::new();
-    BufReader::new(reading.take(MAX_RESPONSE_BYTES)).read_until(b'\n', &mut line).await?;
-    if line.last() != Some(&b'\n') {
-        return Err(io::ErrorKind::UnexpectedEof.into());
-    }
-    match serde_json::from_slice(&line).map_err(io::Error::other)? {
-        Reply::Ok(response) => Ok(Ok(response)),
-        Reply::Err(error) => Ok(Err(error)),
+    let mut stream = BufReader::new(stream.map_err(ControlError::NotListening)?);
+    let exchange = async {
+        write_line(&mut stream, request).await?;
+        Ok(serde_json::from_str(&read_line(&mut stream).await?)?)
+    };
+    match exchange.await.map_err(ControlError::NoResponse)? {
+        Reply::Ok(response) => Ok((Ok(response), stream)),
+        Reply::Err(error) => Ok((Err(error), stream)),
     }
 }
 
-impl CommandError {
-    /// Failure to print on stdout.
-    pub(crate) fn output(error: &io::Error) -> Self {
-        Self { exit_code: crate::error::ERROR, message: format!("stdout: {error}") }
-    }
+/// Reads a reply or an event. Fails if the connection ends before the line does.
+pub(crate) async fn read_line(stream: &mut BufReader<UnixStream>) -> io::Result<String> {
+    let mut line = String::new();
+    stream.take(MAX_RESPONSE_BYTES).read_line(&mut line).await?;
+    if line.pop() == Some('\n') { Ok(line) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
 }
 
-impl From<&ClientError> for CommandError {
-    fn from(error: &ClientError) -> Self {
-        Self { exit_code: error.exit_code(), message: crate::error::chain(error) }
-    }
+/// Returns the JSON Schema of all lines.
+pub(crate) fn schema() -> String {
+    format!("{:#}", schemars::schema_for!(Line).as_value())
 }
 
 #[cfg(test)]

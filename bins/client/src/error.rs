@@ -1,5 +1,6 @@
 //! Errors of client operations, and their exit codes.
 
+use peer_messaging::link::NotALink;
 use peer_messaging::{
     ComposeError, KeyError, MessageId, MessengerError, NotAMessageId, StoreError,
 };
@@ -35,6 +36,20 @@ pub enum ClientError {
     /// The text is not a valid message id.
     #[error(transparent)]
     MessageId(#[from] NotAMessageId),
+    /// The text is not a contact link.
+    #[error(transparent)]
+    Link(#[from] NotALink),
+    /// A read receipt is awaited, and none will be taken.
+    #[error("read receipts are off, in both directions: use --wait delivered")]
+    ReceiptsOff,
+    /// The message to be answered belongs to another conversation.
+    #[error("#{number} is in the conversation with {with}: answer there, or use --forward")]
+    OtherConversation {
+        /// Number of the message.
+        number: u64,
+        /// Other user of its conversation.
+        with: String,
+    },
     /// The text is not a valid session id.
     #[error("{0:?} is no session's id, which has 32 hexadecimal digits: see `telegraph sessions`")]
     SessionId(String),
@@ -110,20 +125,23 @@ Exit codes:
    1  error
    2  wrong usage or settings
    4  not found: no account in this profile, or nobody and nothing of that name
-   5  conflict: the name is taken, or the profile is in use or somebody else's
+   5  conflict: the name is taken, the profile is in use or somebody else's, or it is too late
    6  wrong password, no session, or something that is not to be trusted
   69  no manager available
-  75  not finished yet: a message is kept and still pending, or may be; `status` tells";
+  75  not finished yet: a message is kept and still pending, or may be; `status` tells
+  77  not accepted yet: the message is a request, and waits until its recipient accepts you";
 pub(crate) const ERROR: u8 = 1;
 /// Wrong usage, or unusable settings.
 pub(crate) const USAGE: u8 = 2;
 /// No account, user or object of that name.
 pub(crate) const NOT_FOUND: u8 = 4;
-const CONFLICT: u8 = 5;
+pub(crate) const CONFLICT: u8 = 5;
 const AUTHENTICATION: u8 = 6;
 const UNAVAILABLE: u8 = 69;
 /// Accepted, but not finished yet.
 pub(crate) const TEMPORARY: u8 = 75;
+/// Stopped until the recipient accepts the sender.
+pub(crate) const NOT_ACCEPTED: u8 = 77;
 
 impl ClientError {
     /// Returns the exit code of a process that failed with this error.
@@ -144,7 +162,22 @@ impl ClientError {
             Self::Compose(ComposeError::UnknownUser(_))
             | Self::Messenger(MessengerError::UnknownContact(_))
             | Self::Messenger(MessengerError::UnknownMessage) => NOT_FOUND,
-            Self::Messenger(MessengerError::Ambiguous(_)) => USAGE,
+            Self::Link(_)
+            | Self::ReceiptsOff
+            | Self::OtherConversation { .. }
+            | Self::Messenger(
+                MessengerError::Ambiguous(_)
+                | MessengerError::OwnAccount
+                | MessengerError::Query
+                | MessengerError::Content(_)
+                | MessengerError::ForeignLink,
+            ) => USAGE,
+            Self::Messenger(
+                MessengerError::Amend(_)
+                | MessengerError::NotARequest(_)
+                | MessengerError::CursorAhead(_),
+            ) => CONFLICT,
+            Self::Messenger(MessengerError::LinkMismatch(_)) => AUTHENTICATION,
             Self::Messenger(MessengerError::DirectoryUnavailable(_)) => UNAVAILABLE,
             Self::Compose(ComposeError::DirectoryUnavailable(_)) => UNAVAILABLE,
             Self::Profile(_)

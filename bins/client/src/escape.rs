@@ -1,5 +1,9 @@
 //! Makes text of other users safe for a terminal.
 
+use crate::language::t;
+
+/// Length of the preview of a message, in characters.
+const PREVIEW_CHARACTERS: usize = 40;
 /// Maximum number of consecutive empty lines that are shown as such. Longer runs are replaced by
 /// their count.
 const EMPTY_LINES: usize = 3;
@@ -20,13 +24,27 @@ pub(crate) fn for_terminal(text: &str, indent: &str) -> String {
         match empty {
             0 | 1 => lines.push(on_one_line(line)),
             few @ 2..=EMPTY_LINES => lines.resize(lines.len() + few, String::new()),
-            many => lines.push(format!("({many} empty lines)")),
+            many => lines.push(t!("empty-lines", many)),
         }
     }
     lines.join(&format!("\n{indent}"))
 }
 
-fn on_one_line(text: &str) -> String {
+/// Returns the beginning of a message, on one line and in quotation marks.
+pub(crate) fn preview(text: &str) -> String {
+    let mut characters = text.chars();
+    let begun: String = characters.by_ref().take(PREVIEW_CHARACTERS).collect();
+    let more = if characters.next().is_some() { "…" } else { "" };
+    format!("\"{}{more}\"", for_terminal(&begun.replace('\n', " "), " "))
+}
+
+/// Returns a text in quotation marks that it cannot end itself.
+pub(crate) fn quoted(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+}
+
+/// Escapes like [`for_terminal`], and line breaks, too.
+pub(crate) fn on_one_line(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for character in text.chars() {
         match character {

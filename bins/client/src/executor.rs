@@ -8,17 +8,24 @@ use tokio::time::timeout;
 
 use crate::cli::Global;
 use crate::client::Client;
-use crate::control::{self, CommandError, ControlError};
-use crate::error::{ClientError, chain};
+use crate::command_error::CommandError;
+use crate::control::{self, ControlError};
+use crate::error::{CONFLICT, ClientError};
 use crate::event::ClientEvent;
+use crate::event_text::describe;
+use crate::language::{phrase, t};
 use crate::options::Options;
 use crate::output;
 use crate::password::Password;
+use crate::perform::perform;
 use crate::profile::ProfileError;
-use crate::request::{Request, Response, perform};
+use crate::request::{MessageRef, Outgoing, Request, TargetStage};
+use crate::response::Response;
 
 /// Delay between two attempts to open a profile that another command holds.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+/// Time for which a command without `run` stays to deliver what it has caused.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Extra time for another process to answer, beyond the time that the command itself has.
 const RESPONSE_MARGIN: Duration = Duration::from_secs(5);
 /// Maximum number of attempts to send a message when the process that held the profile ends
@@ -52,7 +59,7 @@ impl Executor {
         global: &Global,
         request: &Request,
     ) -> Result<(), CommandError> {
-        let Some((client, _)) = &self.client else { return Ok(()) };
+        let Some((client, _)) = &self.client else { return self.check_privacy(request).await };
         let failure = |error: ClientError| CommandError::from(&error);
         let old = match request {
             // Without a password, `whoami` shows only what is not sealed.
@@ -65,7 +72,7 @@ impl Executor {
             let password = password.map_err(|e| failure(e.into()))?;
             unlock(client, &password).await?;
         }
-        if matches!(request, Request::Send { .. }) {
+        if matches!(request, Request::Send(_)) {
             client.go_online(raft_core_net::everywhere(0), None).await.map_err(failure)?;
         }
         if matches!(request, Request::Whoami) && global.password_file.is_some() {
@@ -82,10 +89,12 @@ impl Executor {
         global: &Global,
         request: &Request,
     ) -> Result<Response, CommandError> {
-        let Request::Send { id, wait, .. } = request else { return self.request(request).await };
+        let Request::Send(Outgoing { id: Some(id), wait, .. }) = request else {
+            return self.request(request).await;
+        };
         let mut lost = match self.attempt(request).await {
             Ok(response) => return response,
-            Err(error @ ControlError::NotListening(_)) => return Err(self.no_response(&error)),
+            Err(error @ ControlError::NotListening(_)) => return Err(no_response(&error)),
             Err(error) => error,
         };
         for _ in 1..ATTEMPTS {
@@ -95,7 +104,8 @@ impl Executor {
             *self = Self::select(global, self.options.clone()).await?;
             if self.prepare(global, request).await.is_err() {
                 // The message cannot be sent now, but it may have been accepted before.
-                let status = Request::Status { id: id.clone(), wait: *wait };
+                let status =
+                    Request::Status { message: Some(MessageRef::Id(id.clone())), wait: *wait };
                 if let Ok(Ok(taken)) = self.attempt(&status).await {
                     return Ok(taken);
                 }
@@ -112,7 +122,7 @@ impl Executor {
 
     /// Performs a request that must not, or need not, be repeated.
     pub(crate) async fn request(&self, request: &Request) -> Result<Response, CommandError> {
-        self.attempt(request).await.unwrap_or_else(|error| Err(self.no_response(&error)))
+        self.attempt(request).await.unwrap_or_else(|error| Err(no_response(&error)))
     }
 
     /// Performs the request here, or sends it to the process that holds the profile. Fails when
@@ -123,7 +133,18 @@ impl Executor {
     ) -> Result<Result<Response, CommandError>, ControlError> {
         match &self.client {
             Some((client, _)) => {
-                let response = perform(client, request.clone()).await;
+                let response = Box::pin(perform(client, request.clone())).await;
+                if response.is_ok()
+                    && request.starts_delivery()
+                    && let Ok(messenger) = client.messenger().await
+                {
+                    let deadline = Instant::now() + DELIVERY_TIMEOUT;
+                    // A hidden client cannot know whether the other side has anything for it.
+                    let listens = self.options.hidden && matches!(request, Request::Connect(_));
+                    while (listens || messenger.is_delivering()) && Instant::now() < deadline {
+                        tokio::time::sleep(RETRY_INTERVAL).await;
+                    }
+                }
                 Ok(response.map_err(|error| CommandError::from(&error)))
             }
             None => {
@@ -133,6 +154,7 @@ impl Executor {
                 timeout(request_timeout, asked)
                     .await
                     .unwrap_or_else(|_| Err(ControlError::NoResponse(TimedOut.into())))
+                    .map(|(outcome, _)| outcome)
             }
         }
     }
@@ -142,18 +164,37 @@ impl Executor {
         let Some((client, mut events)) = self.client else { return Ok(()) };
         client.go_offline().await.map_err(|error| CommandError::from(&error))?;
         while let Ok(event) = events.try_recv() {
-            if let Some(text) = output::few_compared(&event) {
-                output::note(&text);
+            if matches!(event, ClientEvent::FewCompared { .. }) {
+                output::note(&describe(&event).1.to_string());
             }
         }
         Ok(())
     }
 
-    fn no_response(&self, error: &ControlError) -> CommandError {
-        let in_use = ClientError::Profile(ProfileError::InUse(self.options.profile.clone()));
-        let (exit_code, message) = (in_use.exit_code(), chain(error));
-        CommandError { exit_code, message: format!("another process has the profile: {message}") }
+    /// Fails if this command was asked for more privacy than the process has that would perform it.
+    pub(crate) async fn check_privacy(&self, request: &Request) -> Result<(), CommandError> {
+        let Options { hidden, read_receipts, .. } = self.options;
+        let sends = request.starts_delivery()
+            || matches!(request, Request::Send(_) | Request::Add { .. } | Request::Unblock(_));
+        let status = Request::Status { message: None, wait: TargetStage::Pending };
+        if sends
+            && self.client.is_none()
+            && (hidden || !read_receipts)
+            && let Response::Status(running) = self.request(&status).await?
+            && ((hidden && !running.hidden) || (!read_receipts && running.receipts))
+        {
+            return Err(CommandError::new(CONFLICT, phrase!("error-less-private")));
+        }
+        Ok(())
     }
+}
+
+fn no_response(error: &ControlError) -> CommandError {
+    let phrase = match error {
+        ControlError::NotListening(why) => phrase!("error-not-listening", why),
+        ControlError::NoResponse(why) => phrase!("error-no-response", why),
+    };
+    CommandError::new(CONFLICT, phrase)
 }
 
 /// Opens the profile. Waits while another command holds it, but not for `telegraph run`, which
@@ -179,7 +220,7 @@ pub(crate) async fn unlock(client: &Client, password: &Password) -> Result<(), C
 pub(crate) fn password(global: &Global) -> Result<Password, CommandError> {
     match &global.password_file {
         Some(path) => Password::from_file(path),
-        None => Password::prompt("Password: "),
+        None => Password::prompt(&format!("{}: ", t!("password"))),
     }
     .map_err(|e| CommandError::from(&e.into()))
 }

@@ -3,9 +3,11 @@
 
 use std::io;
 
-use crate::control::CommandError;
+use crate::command_error::CommandError;
 use crate::executor::Executor;
-use crate::request::{HistoryPage, Request, Response};
+use crate::language::t;
+use crate::request::{HistoryPage, Request};
+use crate::response::Response;
 use crate::row::MessageRow;
 use crate::{output, stdout};
 
@@ -26,6 +28,9 @@ impl HistoryPrinter {
         executor: &Executor,
         mut request: Request,
     ) -> Result<(), CommandError> {
+        if !self.peek {
+            executor.check_privacy(&Request::Shown { numbers: Vec::new() }).await?;
+        }
         let mut is_first = true;
         loop {
             let response = executor.request(&request).await?;
@@ -44,7 +49,13 @@ impl HistoryPrinter {
                 }
                 (Request::Read { limit, page, .. }, _) if !self.all && !self.json => {
                     let next = if *page == HistoryPage::Next { *more_unread } else { 0 };
-                    self.hint_more(messages, *limit, next);
+                    let is_forward = !matches!(page, HistoryPage::Next | HistoryPage::Before(_));
+                    if let Some(number) =
+                        last.filter(|_| is_forward && *limit == Some(messages.len() as u32))
+                    {
+                        output::note(&t!("more-newer", number));
+                    }
+                    self.hint_more(messages, limit.unwrap_or(u32::MAX), next);
                     return Ok(());
                 }
                 _ => return Ok(()),
@@ -61,7 +72,8 @@ impl HistoryPrinter {
         messages: &[MessageRow],
     ) -> Result<io::Result<()>, CommandError> {
         let (printed, outcome) = self.print_messages(page, messages).await;
-        let unread = messages.iter().take(printed).filter(|message| message.stage == "unread");
+        let unread =
+            messages.iter().take(printed).filter(|message| message.progress.stage == "unread");
         let numbers: Vec<u64> = unread.map(|message| message.number).collect();
         if !self.peek && !numbers.is_empty() {
             executor.request(&Request::Shown { numbers }).await?;
@@ -86,7 +98,7 @@ impl HistoryPrinter {
             return (if outcome.is_ok() { messages.len() } else { 0 }, outcome);
         }
         for (count, message) in messages.iter().enumerate() {
-            if let Err(error) = print_text(Ok(output::message(message))).await {
+            if let Err(error) = print_text(Ok(output::message::in_history(message))).await {
                 return (count, Err(error));
             }
         }
@@ -98,13 +110,13 @@ impl HistoryPrinter {
     fn hint_more(&self, messages: &[MessageRow], limit: u32, next: u64) {
         let is_full = u32::try_from(messages.len()).is_ok_and(|count| count >= limit);
         if let Some(first) = messages.first().filter(|first| is_full && first.number > 1) {
-            output::note(&format!("(older ones: --before {}, or --all)", first.number));
+            output::note(&t!("more-older", number = first.number));
         }
         match (next, self.peek) {
             (0, _) => {}
-            (_, true) => output::note(&format!("({next} more are new)")),
+            (_, true) => output::note(&t!("more-new", next)),
             (_, false) => {
-                output::note(&format!("({next} more are new: the same again shows the next)"));
+                output::note(&t!("more-new-again", next));
             }
         }
     }

@@ -3,9 +3,10 @@
 //! # The life of a sent message, as far as this crate goes
 //!
 //! 1. `telegraph send bob hello` is parsed into arguments (`cli.rs`) and then into a request
-//!    (`request.rs`). If `telegraph run` holds the profile, the request goes through its socket
-//!    (`control.rs`). Otherwise this process opens the profile itself (`profile.rs`): locked,
-//!    closed to other users, with its secrets sealed (`profile/vault.rs`).
+//!    (`request.rs`), which `perform.rs` executes. If `telegraph run` holds the profile, the
+//!    request goes through its socket (`control.rs`). Otherwise this process opens the profile
+//!    itself (`profile.rs`): locked, closed to other users, with its secrets sealed
+//!    (`profile/vault.rs`).
 //! 2. The password opens the account (`client/enrol.rs` → `account.rs`): the key that signs.
 //! 3. [`client::Client::go_online`] (`client/presence.rs`) opens a listener for other clients,
 //!    signs the address and announces it to managers and contacts. Heartbeats keep the lease
@@ -24,31 +25,39 @@
 //! It neither delivers nor stores messages (peer-messaging does), and contains no consensus code.
 //! It accepts no manager without the trusted authority ([`trust`]), takes no password from an
 //! argument ([`password`]), and stores no secret unencrypted. `chat.rs` is a user interface for a
-//! terminal, not an interface for programs: those use `--json`, or this library.
+//! terminal, not an interface for programs: those use the socket (`docs/interface.md`), `--json`,
+//! or this library.
 
 mod account;
 mod chat;
 mod cli;
 pub mod client;
+mod command_error;
 mod control;
 mod directory;
 pub mod error;
 mod escape;
 pub mod event;
+mod event_text;
 mod executor;
 mod history_printer;
+mod language;
 pub mod managers;
+mod markdown;
 pub mod options;
 mod output;
 pub mod password;
+mod perform;
 pub mod person;
 mod presence;
 pub mod profile;
 pub mod program;
 mod request;
+mod response;
 mod row;
 pub mod session;
 mod stdout;
+mod subscription;
 mod telemetry;
 mod time;
 pub mod trust;

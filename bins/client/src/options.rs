@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use peer_messaging::Clock;
 use raft_core_discovery::{AddressRange, Discovery, DnsAlias, Sweep};
 
 use crate::profile::settings::Settings;
@@ -38,6 +39,19 @@ pub struct Options {
     pub max_retry: Duration,
     /// True to accept nothing from users who were neither written to nor accepted.
     pub refuse_strangers: bool,
+    /// True to accept every registered stranger without asking.
+    pub accept_all: bool,
+    /// True to appear offline and announce no address. Messages then arrive only from users that
+    /// this client has sent something to since it started.
+    pub hidden: bool,
+    /// False to neither send nor take read receipts.
+    pub read_receipts: bool,
+    /// False to neither send nor take reports of typing.
+    pub typing: bool,
+    /// True to ask the router to forward a port, by PCP, NAT-PMP or UPnP.
+    pub port_mapping: bool,
+    /// Clock of the messages.
+    pub clock: Clock,
 }
 
 /// Error in the options.
@@ -85,6 +99,12 @@ impl Options {
             first_retry: Duration::from_millis(500),
             max_retry: Duration::from_secs(300),
             refuse_strangers: false,
+            accept_all: false,
+            hidden: false,
+            read_receipts: true,
+            typing: true,
+            port_mapping: false,
+            clock: Clock::default(),
         }
     }
 

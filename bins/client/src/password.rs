@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 use icu_normalizer::ComposingNormalizerBorrowed;
 use zeroize::Zeroizing;
 
+use crate::language::t;
+
 /// Minimum number of bytes in a new password.
 pub const MIN_PASSWORD_BYTES: usize = 8;
 /// Maximum number of bytes in a password: longer than any phrase, and shorter than a file given by
@@ -106,9 +108,10 @@ impl Password {
         what: &str,
         mut ask: impl FnMut(&str) -> Result<Self, PasswordError>,
     ) -> Result<Self, PasswordError> {
-        let first = ask(&format!("{what} (at least {MIN_PASSWORD_BYTES} characters): "))?;
+        let first =
+            ask(&format!("{what} ({}): ", t!("password-rule", count = MIN_PASSWORD_BYTES)))?;
         first.check_new()?;
-        let second = ask("The same again: ")?;
+        let second = ask(&format!("{}: ", t!("password-again")))?;
         if first == second { Ok(first) } else { Err(PasswordError::Mismatch) }
     }
 

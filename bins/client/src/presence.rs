@@ -4,6 +4,7 @@
 pub(crate) mod address;
 mod announcement;
 pub(crate) mod heartbeat;
+pub(crate) mod port_mapping;
 mod second_program;
 
 use std::net::SocketAddr;
@@ -14,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error::ClientError;
 use crate::presence::heartbeat::{HeartbeatTask, PresenceContext};
+use crate::presence::port_mapping::{PortMapper, PortMapping};
 
 /// Lease and announced address of one messenger.
 ///
@@ -27,6 +29,7 @@ pub(crate) struct Presence {
     stop: CancellationToken,
     replaced: CancellationToken,
     task: JoinHandle<()>,
+    mapper: PortMapper,
 }
 
 impl Presence {
@@ -40,16 +43,21 @@ impl Presence {
     ) -> Result<Self, ClientError> {
         let (announced, address) = watch::channel(None);
         let replaced = CancellationToken::new();
+        let mapper = context.mapper.clone();
         let mut heartbeat = HeartbeatTask::new(context, announced, replaced.clone());
         heartbeat.start(manager).await?;
         let stop = CancellationToken::new();
         let task = tokio::spawn(heartbeat.run(stop.clone()));
-        Ok(Self { address, stop, replaced, task })
+        Ok(Self { address, stop, replaced, task, mapper })
     }
 
     /// Returns the announced address, or `None` while no address is known that others could use.
     pub(crate) fn address(&self) -> Option<SocketAddr> {
         *self.address.borrow()
+    }
+
+    pub(crate) fn port_mapping(&self) -> PortMapping {
+        self.mapper.state()
     }
 
     /// Returns `true` if a session of another device has replaced this one, and the messenger is
@@ -62,6 +70,7 @@ impl Presence {
     /// runs out by itself.
     pub(crate) async fn stop(self) {
         self.stop.cancel();
+        self.mapper.stop().await;
         if let Err(error) = self.task.await {
             tracing::error!(%error, "the heartbeat task did not end well");
         }

@@ -143,6 +143,11 @@ impl Profile {
         }
     }
 
+    /// Returns the settings in `directory`, if they can be read. Does not lock the profile.
+    pub(crate) fn settings_of(directory: &Path) -> Option<Settings> {
+        Settings::parse(&read_file(&directory.join("profile.toml")).ok()??).ok()
+    }
+
     /// Returns the saved certificates of the authorities. With `given`, only those that were first
     /// trusted because of it.
     pub fn authority(&self, given: Option<&Trust>) -> Result<Option<Vec<u8>>, ProfileError> {
@@ -208,6 +213,7 @@ impl Profile {
     pub(crate) fn forget_account(&self) -> Result<(), ProfileError> {
         self.remove("vault.json")?;
         self.remove("messages.redb")?;
+        self.remove("messages.redb.wal")?;
         let settings = Settings { username: None, ..self.settings()? };
         self.save_settings(&settings)
     }

@@ -5,65 +5,125 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::CommandFactory;
 use peer_messaging::{MAX_TEXT_BYTES, MessageId};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
 
-use crate::cli::{Arguments, Command, Global, SessionsAction, Strangers, Wait};
-use crate::control::CommandError;
+use crate::cli::config::{self, Setting};
+use crate::cli::{
+    Arguments, Command, Global, ReadArguments, RunSettings, SendArguments, SessionsAction,
+    Strangers, help,
+};
+use crate::command_error::CommandError;
 use crate::error::{self, ClientError};
 use crate::executor::{Executor, open_profile, password, unlock};
 use crate::history_printer::HistoryPrinter;
+use crate::language::{Language, Phrase, phrase, t};
 use crate::options::Options;
 use crate::password::Password;
 use crate::profile::{Profile, ProfileError};
-use crate::request::{ContactAction, HistoryPage, Request, Response, TargetStage};
+use crate::request::{HistoryPage, Outgoing, Request};
+use crate::response::{Response, SendStatus};
 use crate::trust::{Trust, TrustError};
-use crate::{chat, output, stdout, telemetry};
+use crate::{chat, control, output, stdout, telemetry};
 
 /// Parses the command line, runs the command and prints the result. Wrong usage ends the process
 /// with code 2.
 pub async fn run() -> ExitCode {
-    let Arguments { global, command } = Arguments::read();
-    telemetry::start(&global.log);
-    match dispatch(&global, command).await {
+    match Box::pin(dispatch()).await {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            if global.json {
+            if config::wants_json(&std::env::args_os().collect::<Vec<_>>()) {
                 let problem = serde_json::json!({
                     "kind": "error",
                     "exit_code": error.exit_code,
                     "message": error.message,
+                    "code": error.phrase.code,
+                    "arguments": error.phrase.arguments,
                 });
                 // If printing fails, the exit code still reports the error.
                 let _ = stdout::write_line(&problem.to_string());
             }
-            output::note(&format!("telegraph: {}", error.message));
+            output::note(&format!("telegraph: {error}"));
             ExitCode::from(error.exit_code)
         }
     }
 }
 
-async fn dispatch(global: &Global, command: Command) -> Result<u8, CommandError> {
-    let options = options(global)?;
-    let makes_one = matches!(command, Command::Register { .. } | Command::Login { .. });
-    if !makes_one && !Profile::has_account(&options.profile) {
-        return Err(CommandError::from(&ClientError::NoAccount));
+async fn dispatch() -> Result<u8, CommandError> {
+    let (Arguments { global, command }, settings) = Arguments::read()?;
+    telemetry::start(&global.log);
+    let (global, options) = (&global, options(&global)?);
+    let documented = || help::translate(Arguments::command(), Language::current());
+    let text = match command {
+        Command::Completions { shell } => help::completions(documented(), shell),
+        Command::Man => help::manual(&documented()).map_err(|e| CommandError::output(&e))?,
+        Command::Schema => control::schema(),
+        Command::Config(_) => describe_settings(global, &options, settings),
+        Command::Register { username } => return register(global, options, &username).await,
+        Command::Login { username } => return login(global, options, username.as_deref()).await,
+        _ if !Profile::has_account(&options.profile) => return Err(ClientError::NoAccount.into()),
+        Command::Run(settings) => return Box::pin(stay_online(global, options, settings)).await,
+        Command::Events { after } => return print_events(&options.profile, after).await,
+        other => return execute(global, options, other).await,
+    };
+    output::print_text(&text).map(|()| 0).map_err(|e| CommandError::output(&e))
+}
+
+async fn stay_online(
+    global: &Global,
+    options: Options,
+    settings: RunSettings,
+) -> Result<u8, CommandError> {
+    let RunSettings { listen, advertise, port_mapping, accept_all, peek } = settings;
+    if accept_all && options.refuse_strangers {
+        return Err(usage(phrase!(
+            "error-conflict",
+            flag = "--accept-all",
+            other = "--strangers refuse"
+        )));
     }
-    match command {
-        Command::Register { username } => register(global, options, &username).await,
-        Command::Login { username } => login(global, options, username.as_deref()).await,
-        Command::Run { listen, advertise, peek, strangers } => {
-            let options = Options { refuse_strangers: strangers == Strangers::Refuse, ..options };
-            let client = open_profile(global, options).await.map_err(|e| CommandError::from(&e))?;
-            let settings = chat::RunOptions { listen, advertise, peek, json: global.json };
-            let password = password(global)?;
-            unlock(&client, &password).await?;
-            client.renew(&password).await.map_err(|e| CommandError::from(&e))?;
-            chat::run(client, settings).await.map_err(|e| CommandError::from(&e))?;
-            Ok(0)
+    let client = open_profile(global, Options { port_mapping, accept_all, ..options }).await?;
+    let password = password(global)?;
+    unlock(&client, &password).await?;
+    client.renew(&password).await?;
+    chat::run(client, chat::RunOptions { listen, advertise, peek, json: global.json }).await?;
+    Ok(0)
+}
+
+/// Copies the events of the running program to stdout, until either side ends.
+async fn print_events(profile: &Path, after: Option<u64>) -> Result<u8, CommandError> {
+    let ended = || CommandError::new(error::TEMPORARY, phrase!("error-no-events"));
+    let (reply, mut events) =
+        control::send_request(profile, &Request::Subscribe { after }).await.map_err(|_| ended())?;
+    output::print(&reply?, true).map_err(|e| CommandError::output(&e))?;
+    loop {
+        match stdout::write_line(&control::read_line(&mut events).await.map_err(|_| ended())?) {
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(0),
+            written => written.map_err(|e| CommandError::output(&e))?,
         }
-        other => execute(global, options, other).await,
+    }
+}
+
+/// Lists the settings, with what the profile remembers of `register` and `login`.
+fn describe_settings(global: &Global, options: &Options, mut settings: Vec<Setting>) -> String {
+    let saved = Profile::settings_of(&options.profile);
+    for setting in settings.iter_mut().filter(|setting| setting.value.is_none()) {
+        setting.value = saved.clone().and_then(|saved| match setting.name.as_str() {
+            "manager" => Some(saved.managers.join(",")).filter(|list| !list.is_empty()),
+            "dns" => saved.dns,
+            "sweep" => saved.sweep,
+            "ca-fingerprint" => saved.ca_fingerprint,
+            _ => None,
+        });
+        if setting.value.is_some() {
+            setting.source = "profile";
+        }
+    }
+    match global.json {
+        true => serde_json::json!({ "kind": "config", "settings": settings }).to_string(),
+        false => settings.iter().map(Setting::to_toml).collect::<Vec<_>>().join("\n"),
     }
 }
 
@@ -71,16 +131,15 @@ async fn dispatch(global: &Global, command: Command) -> Result<u8, CommandError>
 async fn register(global: &Global, options: Options, username: &str) -> Result<u8, CommandError> {
     let username = parse_name(username)?;
     let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
-    let password = new_password(global.password_file.as_deref(), "Password")?;
-    let enrolled =
-        client.register(&username, &password).await.map_err(|e| CommandError::from(&e))?;
+    let password = new_password(global.password_file.as_deref(), &t!("password"))?;
+    let enrolled = client.register(&username, &password).await?;
     let recovery_code = enrolled.recovery_code.to_string();
     let login = client.login(Some(&username), &password).await;
     let account_id = client.whoami().await.ok().and_then(|who| who.account_id);
     let username = username.to_string();
     // Printed even if the login failed, because the recovery code is shown only now.
     print(global, &Response::Enrolled { username, account_id, recovery_code })?;
-    login.map_err(|e| CommandError::from(&e))?;
+    login?;
     Ok(0)
 }
 
@@ -92,10 +151,10 @@ async fn login(
     let username = username.map(parse_name).transpose()?;
     let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
     let password = password(global)?;
-    client.login(username.as_ref(), &password).await.map_err(|e| CommandError::from(&e))?;
-    let who = client.whoami().await.map_err(|e| CommandError::from(&e))?;
+    client.login(username.as_ref(), &password).await?;
+    let who = client.whoami().await?;
     let name = who.username.unwrap_or_default();
-    print(global, &Response::Done { message: format!("logged in as {name}") })?;
+    print(global, &phrase!("logged-in", name).into())?;
     Ok(0)
 }
 
@@ -103,7 +162,9 @@ async fn login(
 async fn execute(global: &Global, options: Options, command: Command) -> Result<u8, CommandError> {
     let mut executor = Executor::select(global, options).await?;
     let printer = match command {
-        Command::Read { all, peek, .. } => Some(HistoryPrinter { all, peek, json: global.json }),
+        Command::Read(ReadArguments { all, peek, .. }) => {
+            Some(HistoryPrinter { all, peek, json: global.json })
+        }
         _ => None,
     };
     let request = request(global, command)?;
@@ -131,44 +192,48 @@ async fn execute_once(
 fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
     let secret = |password: &Password| Secret(password.expose().to_owned());
     Ok(match command {
-        Command::Whoami => Request::Whoami,
-        Command::Peers => Request::Peers,
-        Command::Contacts => Request::Contacts,
-        Command::Accept { whom } => Request::Decide { decision: ContactAction::Accept, whom },
-        Command::AcceptKey { username } => {
-            Request::Decide { decision: ContactAction::AcceptKey, whom: username }
-        }
-        Command::Block { whom } => Request::Decide { decision: ContactAction::Block, whom },
-        Command::Unblock { whom } => Request::Decide { decision: ContactAction::Unblock, whom },
-        Command::Send { username, text, wait, id } => Request::Send {
-            id: id.unwrap_or_else(MessageId::generate).to_string(),
+        Command::Request(request) => request,
+        Command::Send(SendArguments {
+            username,
+            text,
+            reply,
+            forward,
+            request,
+            markdown,
+            wait,
+            id,
+        }) => Request::Send(Outgoing {
+            id: Some(id.unwrap_or_else(MessageId::generate).to_string()),
             to: username,
-            text: match text.as_slice() {
-                [only] if only == "-" => read_stdin()?,
-                words => words.join(" "),
-            },
-            wait: target_stage(wait),
-            timeout_ms: Duration::from_secs(global.timeout).as_millis() as u64,
-        },
-        Command::Status { id } => {
-            Request::Status { id: id.to_string(), wait: TargetStage::Pending }
-        }
-        Command::Read { username, before, all, limit, .. } => {
-            let page = match before {
-                Some(number) => HistoryPage::Before(number),
-                None if all => HistoryPage::From(0),
-                None => HistoryPage::Next,
-            };
-            Request::Read { with: username, page, limit }
+            text: if text == ["-"] { read_stdin()? } else { text.join(" ") },
+            markdown,
+            reply,
+            forward,
+            request,
+            wait,
+            timeout_ms: Some(global.timeout * 1000),
+        }),
+        Command::Read(ReadArguments {
+            username, before, after, around, since, all, limit, ..
+        }) => {
+            let pages = [
+                before.map(HistoryPage::Before),
+                after.map(|number| HistoryPage::From(number.saturating_add(1))),
+                around.map(HistoryPage::Around),
+                since.map(HistoryPage::Since),
+                all.then_some(HistoryPage::From(0)),
+            ];
+            let page = pages.into_iter().flatten().next().unwrap_or_default();
+            Request::Read { with: username, page, limit: Some(limit) }
         }
         Command::Sessions { action: None } => Request::Sessions,
         Command::Sessions { action: Some(SessionsAction::Revoke { id }) } => {
             Request::Revoke { session_id: id }
         }
-        Command::Logout => Request::Logout,
+
         Command::Passwd { new_password_file } => {
             let old = password(global)?;
-            let new = new_password(new_password_file.as_deref(), "New password")?;
+            let new = new_password(new_password_file.as_deref(), &t!("new-password"))?;
             Request::Passwd { old: secret(&old), new: secret(&new) }
         }
         Command::DeleteAccount { yes } => {
@@ -177,9 +242,7 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
             }
             Request::DeleteAccount { password: secret(&password(global)?) }
         }
-        Command::Register { .. } | Command::Login { .. } | Command::Run { .. } => {
-            return Err(usage("this command is not asked of another process".into()));
-        }
+        _ => unreachable!("`dispatch` runs the other commands itself"),
     })
 }
 
@@ -190,51 +253,49 @@ fn read_stdin() -> Result<String, CommandError> {
     // all messages. The error then names its length, unless the text is longer than this limit.
     let limit = 4 * MAX_TEXT_BYTES as u64;
     let read = io::stdin().lock().take(limit).read_to_string(&mut text);
-    read.map_err(|error| usage(format!("the message on stdin cannot be read: {error}")))?;
+    read.map_err(|error| usage(phrase!("error-stdin", error)))?;
     let text = text.strip_suffix('\n').unwrap_or(&text);
     Ok(text.strip_suffix('\r').unwrap_or(text).to_owned())
-}
-
-fn target_stage(wait: Wait) -> TargetStage {
-    match wait {
-        Wait::Pending => TargetStage::Pending,
-        Wait::Sent => TargetStage::Sent,
-        Wait::Delivered => TargetStage::Delivered,
-        Wait::Read => TargetStage::Read,
-    }
 }
 
 /// Returns the exit code for an answer. A message that did not reach the requested stage is not a
 /// success.
 fn exit_code(response: &Response) -> u8 {
-    match response {
-        Response::Sent(sent) if sent.done => 0,
-        Response::Sent(sent) if sent.reason.is_none() => error::TEMPORARY,
-        Response::Sent(_) => error::ERROR,
-        _ => 0,
+    let Response::Sent(SendStatus { done: false, progress, .. }) = response else { return 0 };
+    match &progress.cause {
+        Some(cause) if cause.code == "not-accepted" => error::NOT_ACCEPTED,
+        None if progress.stage != "cancelled" => error::TEMPORARY,
+        _ => error::ERROR,
     }
 }
 
 fn confirm_deletion() -> Result<(), CommandError> {
     if !io::stdin().is_terminal() {
-        return Err(usage("deleting an account needs --yes where nobody can be asked".into()));
+        return Err(usage(phrase!("error-needs-yes")));
     }
-    output::note("The account, its messages here and its name are gone for ever. Type \"delete\":");
+    output::note(&t!("confirm-deletion"));
     let mut typed = String::new();
-    io::stdin().read_line(&mut typed).map_err(|e| usage(e.to_string()))?;
-    if typed.trim() == "delete" { Ok(()) } else { Err(usage("nothing was deleted".into())) }
+    io::stdin().read_line(&mut typed).map_err(|error| usage(phrase!("error-stdin", error)))?;
+    if typed.trim() == t!("deletion-word") {
+        Ok(())
+    } else {
+        Err(usage(phrase!("error-not-deleted")))
+    }
 }
 
 fn options(global: &Global) -> Result<Options, CommandError> {
     let profile = global.profile.clone().unwrap_or_else(Options::default_profile);
-    let unfit = |error: TrustError| usage(error.to_string());
+    let unfit = |error: TrustError| ClientError::Options(error.into());
     let trust = match (&global.ca, &global.ca_fingerprint) {
-        (Some(path), _) => {
-            let pem =
-                std::fs::read(path).map_err(|e| usage(format!("--ca {}: {e}", path.display())))?;
+        (Some(path), None) => {
+            let pem = std::fs::read(path)
+                .map_err(|why| usage(phrase!("error-ca", why, path = path.display())))?;
             Some(Trust::Authority(pem))
         }
         (None, Some(hex)) => Some(Trust::parse_fingerprint(hex).map_err(unfit)?),
+        (Some(_), Some(_)) => {
+            return Err(usage(phrase!("error-conflict", flag = "ca", other = "ca-fingerprint")));
+        }
         (None, None) => None,
     };
     Ok(Options {
@@ -243,6 +304,10 @@ fn options(global: &Global) -> Result<Options, CommandError> {
         dns: global.dns.clone(),
         sweep: global.sweep.clone(),
         device_name: host_name(),
+        refuse_strangers: global.strangers == Strangers::Refuse,
+        hidden: global.hidden,
+        read_receipts: global.receipts,
+        typing: global.typing,
         timeout: Duration::from_secs(global.timeout),
         ..Options::new(profile)
     })
@@ -263,15 +328,15 @@ fn new_password(file: Option<&Path>, what: &str) -> Result<Password, CommandErro
 }
 
 fn parse_name(text: &str) -> Result<Username, CommandError> {
-    Username::parse(text).map_err(|e| usage(e.to_string()))
+    Username::parse(text).map_err(|error| ClientError::Name(error).into())
 }
 
 fn print(global: &Global, response: &Response) -> Result<(), CommandError> {
     output::print(response, global.json).map_err(|e| CommandError::output(&e))
 }
 
-fn usage(message: String) -> CommandError {
-    CommandError { exit_code: error::USAGE, message }
+fn usage(phrase: Phrase) -> CommandError {
+    CommandError::usage(phrase)
 }
 
 /// Adds advice to the error for a profile in use: `register` and `login` change the profile itself,
@@ -283,3 +348,6 @@ fn in_use_error(error: &ClientError) -> CommandError {
     }
     failure
 }
+
+#[cfg(test)]
+pub(crate) mod tests;

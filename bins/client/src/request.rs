@@ -1,303 +1,323 @@
-//! Requests of commands to a client, in this process or through the socket of the one that holds
-//! the profile.
+//! Requests of the local interface. Most of them are also commands of `telegraph`, and of `run`
+//! after a slash: one definition gives the parser, the help and the schema.
 
-use std::time::Duration;
+use std::str::FromStr;
 
-use peer_messaging::{ComposeError, DeliveryStage, MessageId};
+use clap::builder::BoolishValueParser;
+use clap::{Args, Subcommand, ValueEnum};
+use peer_messaging::{DeliveryStage, MessageId};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
 
-use crate::client::{Client, WhoAmI};
-use crate::error::ClientError;
-use crate::password::Password;
-use crate::row::{ContactRow, MessageRow, PeerRow, SessionRow};
+use crate::language::t;
+use crate::time::{parse_date, parse_duration};
 
-/// Request of one command.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+/// Request to the program that holds a profile.
+#[derive(Debug, Clone, PartialEq, Subcommand, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "command", rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) enum Request {
-    Whoami,
-    Peers,
-    /// Sends a message. Repeating the request with the same id sends nothing more.
-    Send {
-        id: String,
-        to: String,
+    /// Finds messages, newest first. Case and accents do not matter.
+    Search(Search),
+    /// Lists conversations with their last message, pinned ones first.
+    Conversations {
+        /// Lists the archived ones instead.
+        #[arg(long)]
+        #[serde(default)]
+        archived: bool,
+    },
+    /// Sets the nickname or the draft of a conversation, or mutes, archives or pins it.
+    Conversation(ConversationSettings),
+    /// Makes the following messages of a conversation disappear, on both sides.
+    Timer {
+        /// Username.
+        username: String,
+        /// Lifetime of a message, such as 30s, 5m, 8h, 1d or 4w, or off. In JSON: seconds, or 0.
+        #[arg(value_name = "DURATION", value_parser = parse_duration)]
+        seconds: u32,
+    },
+    /// Replaces the text of a message of yours, pending or delivered.
+    Edit {
+        /// Number or id of the message.
+        message: MessageRef,
+        /// New text, as one argument.
         text: String,
-        wait: TargetStage,
-        timeout_ms: u64,
+        /// Converts **bold**, *italic*, ~~strikethrough~~ and `code`.
+        #[arg(long)]
+        #[serde(default)]
+        markdown: bool,
     },
-    /// Returns the stage of a sent message, and whether it has reached `wait`.
+    /// Reacts to a message.
+    React {
+        /// Number or id of the message.
+        message: MessageRef,
+        /// Reaction. Without one, your former reaction is removed.
+        emoji: Option<String>,
+    },
+    /// Deletes a message on this device. A pending one is not sent any more.
+    Delete {
+        /// Number or id of the message.
+        message: MessageRef,
+        /// Deletes a message of yours at its recipient, too.
+        #[arg(long)]
+        #[serde(default)]
+        for_both: bool,
+    },
+    /// Withdraws a message that is not delivered yet.
+    Cancel {
+        /// Number or id of the message.
+        message: MessageRef,
+    },
+    /// Tries now to deliver a pending or failed message.
+    Retry {
+        /// Number or id of the message.
+        message: MessageRef,
+    },
+    /// Tries now to deliver all that waits for a user. While hidden, also receives from that user.
+    Connect(Whom),
+    /// Shows the state of this client, or of one message with its times and attempts.
     Status {
-        id: String,
+        /// Number or id of the message.
+        message: Option<MessageRef>,
+        /// Stage for which the reply says `done`.
+        #[arg(skip)]
+        #[serde(default)]
         wait: TargetStage,
     },
-    /// Returns messages and leaves them unread: the caller reports with `Shown` which ones were
-    /// shown.
-    Read {
-        with: Option<String>,
-        page: HistoryPage,
-        limit: u32,
+    /// Lists the strangers who wait for your decision. `read NAME` shows what one of them wrote.
+    Requests {
+        /// Lists the ignored ones instead.
+        #[arg(long)]
+        #[serde(default)]
+        ignored: bool,
     },
-    /// Marks the messages with these numbers as shown.
-    Shown {
-        numbers: Vec<u64>,
+    /// Lets a user write to you, as an answer also does.
+    Accept(Whom),
+    /// Puts a request aside. Its sender is not notified.
+    Ignore(Whom),
+    /// Stops accepting messages from a user, who is not notified. Alone, lists the blocked users.
+    Block {
+        /// Username, or at least the first eight digits of the account's id.
+        whom: Option<String>,
     },
+    /// Accepts messages from a blocked user again.
+    Unblock(Whom),
+    /// Sends to the new key that the managers name for a user. It belongs to a new account of that
+    /// name, or to an impostor: first ask the user in another way.
+    AcceptKey {
+        /// Username.
+        username: String,
+    },
+    /// Lists your contacts, strangers who wrote, and blocked users.
     Contacts,
-    Decide {
-        decision: ContactAction,
-        whom: String,
+    /// Shows your contact link, and its QR code.
+    Link,
+    /// Adds the contact of a link. Its key is trusted instead of the managers' answer.
+    Add {
+        /// Contact link, in quotes.
+        link: String,
     },
-    Sessions,
-    Revoke {
-        session_id: String,
+    /// Sets the name that your contacts see beside your username.
+    Name {
+        /// Display name, as one argument; empty for none.
+        display_name: String,
     },
+    /// Lists the users who are online.
+    Peers,
+    /// Shows the profile's account, session and connection.
+    Whoami,
+    /// Ends the session. Account and messages stay in the profile.
     Logout,
+    /// Sends a message.
+    #[command(skip)]
+    Send(Outgoing),
+    /// Returns messages and leaves them unread: the caller reports with `shown` which it has shown.
+    #[command(skip)]
+    Read {
+        /// Username or account id. Without it, requests and blocked users are left out.
+        with: Option<String>,
+        #[serde(default)]
+        page: HistoryPage,
+        /// Maximum number of messages: 50 unless given, 1,000 at most.
+        limit: Option<u32>,
+    },
+    /// Marks exactly the messages with these numbers as shown.
+    #[command(skip)]
+    Shown { numbers: Vec<u64> },
+    /// Reports to a contact that the user is typing. Repeat it every few seconds.
+    #[command(skip)]
+    Typing { to: String },
+    /// Turns the connection into a stream of events: those after this cursor, or from now on.
+    #[command(skip)]
+    Subscribe { after: Option<u64> },
+    /// Lists the sessions of the account.
+    #[command(skip)]
+    Sessions,
+    /// Ends a session.
+    #[command(skip)]
+    Revoke { session_id: String },
+    /// Changes the password.
+    #[command(skip)]
     Passwd {
+        #[schemars(with = "String")]
         old: Secret,
+        #[schemars(with = "String")]
         new: Secret,
     },
+    /// Deletes the account.
+    #[command(skip)]
     DeleteAccount {
+        #[schemars(with = "String")]
         password: Secret,
     },
 }
 
-/// Decision about a contact.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum ContactAction {
-    Accept,
-    Block,
-    Unblock,
-    /// Replaces the known key of a contact with the new one.
-    AcceptKey,
+#[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Whom {
+    /// Username, or at least the first eight digits of the account's id.
+    pub(crate) whom: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Search {
+    /// Words, of which a message must contain all. 'holi*' is a prefix, 'see you' a phrase.
+    #[arg(required = true)]
+    pub(crate) words: Vec<String>,
+    /// Searches only the conversation with this user.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) with: Option<String>,
+    /// Begins on this day (UTC), such as 2026-11-23.
+    #[arg(long = "since", value_name = "DATE", value_parser = parse_date)]
+    pub(crate) since_unix_ms: Option<u64>,
+    /// Shows older messages: the newest below this number.
+    #[arg(long, value_name = "NUMBER")]
+    pub(crate) before: Option<u64>,
+    /// Maximum number of messages: 50 unless given, 1,000 at most.
+    #[arg(long)]
+    pub(crate) limit: Option<u32>,
+}
+
+#[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ConversationSettings {
+    /// Username, or at least the first eight digits of the account's id.
+    pub(crate) whom: String,
+    /// Name that only you see; empty for none.
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) nickname: Option<String>,
+    /// Text to be sent later; empty for none.
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) draft: Option<String>,
+    /// Keeps new messages off the screen of `run`. They stay unread.
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new())]
+    #[arg(hide_possible_values = true)]
+    pub(crate) mute: Option<bool>,
+    /// Leaves the conversation out of the list until its next message, or for good if it is muted.
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new())]
+    #[arg(hide_possible_values = true)]
+    pub(crate) archive: Option<bool>,
+    /// Lists the conversation first.
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new())]
+    #[arg(hide_possible_values = true)]
+    pub(crate) pin: Option<bool>,
+}
+
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Outgoing {
+    /// UUID of version 7. Repeating a request with the same id sends nothing more.
+    pub(crate) id: Option<String>,
+    /// Username of the recipient; your own for a note.
+    pub(crate) to: String,
+    #[serde(default)]
+    pub(crate) text: String,
+    /// Whether marks in the text are converted into formatting.
+    #[serde(default)]
+    pub(crate) markdown: bool,
+    /// Message of this conversation that is answered.
+    pub(crate) reply: Option<MessageRef>,
+    /// Message whose text is sent instead of `text`.
+    pub(crate) forward: Option<MessageRef>,
+    /// Whether this is a contact request, which needs no text.
+    #[serde(default)]
+    pub(crate) request: bool,
+    /// Stage that the reply waits for.
+    #[serde(default)]
+    pub(crate) wait: TargetStage,
+    /// Time limit for that: 15 s unless given, an hour at most.
+    pub(crate) timeout_ms: Option<u64>,
+}
+
+/// Number of a message in this profile, or its id.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub(crate) enum MessageRef {
+    Number(u64),
+    Id(String),
 }
 
 /// Part of a history, by message numbers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum HistoryPage {
     /// Starts at the oldest unread message, or shows the newest ones if they include all unread
     /// ones.
+    #[default]
     Next,
     /// Newest messages below a number.
     Before(u64),
     /// Oldest messages from a number on.
     From(u64),
+    /// Messages on both sides of a number.
+    Around(u64),
+    /// Oldest messages written or received here from a time on, in milliseconds since 1970.
+    Since(u64),
 }
 
-/// Stage that a message must reach for `send` to succeed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+/// Stage that a message must reach.
+#[derive(Debug, Clone, Copy, PartialEq, Default, ValueEnum, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum TargetStage {
+    /// Stored durably on this machine.
+    #[default]
     Pending,
+    /// Sent to the recipient's client, which proved its identity.
     Sent,
+    /// Stored durably by the recipient's client.
     Delivered,
+    /// Shown to the recipient.
     Read,
 }
 
-/// Result of a command, in the form that `--json` prints.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "kind", rename_all = "kebab-case")]
-pub(crate) enum Response {
-    Whoami(WhoAmI),
-    Peers {
-        peers: Vec<PeerRow>,
-    },
-    Contacts {
-        contacts: Vec<ContactRow>,
-    },
-    Sent(SendStatus),
-    Messages {
-        messages: Vec<MessageRow>,
-        /// Number of unread messages that are not included here.
-        more_unread: u64,
-    },
-    Sessions {
-        sessions: Vec<SessionRow>,
-    },
-    Enrolled {
-        username: String,
-        account_id: Option<String>,
-        recovery_code: String,
-    },
-    Done {
-        message: String,
-    },
-}
-
-/// Status of a message when `send` returns.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct SendStatus {
-    pub(crate) message_id: String,
-    pub(crate) to: String,
-    /// `pending`, `sent`, `delivered`, `read`, `held` or `failed`.
-    pub(crate) stage: String,
-    /// True when the message reached the requested stage.
-    pub(crate) done: bool,
-    /// Reason why the message is held or failed.
-    pub(crate) reason: Option<String>,
-}
-
-/// Performs a request.
-pub(crate) async fn perform(client: &Client, request: Request) -> Result<Response, ClientError> {
-    let done = |message: &str| Response::Done { message: message.to_owned() };
-    match request {
-        Request::Whoami => Ok(Response::Whoami(client.whoami_confirmed().await?)),
-        Request::Peers => {
-            let own = client.whoami().await?.account_id;
-            let peers = client.peers().await?.into_iter();
-            let peers = peers.map(|peer| PeerRow::from_peer(own.as_deref(), peer)).collect();
-            Ok(Response::Peers { peers })
-        }
-        Request::Send { id, to, text, wait, timeout_ms } => {
-            let timeout = Duration::from_millis(timeout_ms);
-            Ok(Response::Sent(send(client, id.parse()?, (&to, &text), wait, timeout).await?))
-        }
-        Request::Status { id, wait } => {
-            let message = client.own_message(id.parse()?).await?;
-            let to = message.with.to_string();
-            Ok(Response::Sent(SendStatus::new(&to, message.id, &message.stage, wait)))
-        }
-        Request::Read { with, page, limit } => read(client, with.as_deref(), page, limit).await,
-        Request::Shown { numbers } => {
-            client.mark_shown(numbers).await?;
-            Ok(done("marked as read"))
-        }
-        Request::Contacts => {
-            let people = client.messenger().await?.contacts().await?;
-            Ok(Response::Contacts { contacts: people.iter().map(ContactRow::from).collect() })
-        }
-        Request::Decide { decision, whom } => apply_contact_action(client, decision, &whom).await,
-        Request::Sessions => {
-            let sessions = client.sessions().await?;
-            Ok(Response::Sessions {
-                sessions: sessions.into_iter().map(SessionRow::from).collect(),
-            })
-        }
-        Request::Revoke { session_id } => {
-            client.revoke(&session_id).await?;
-            Ok(done("session ended"))
-        }
-        Request::Logout => {
-            client.logout().await?;
-            Ok(done("logged out; account and messages stay in this profile"))
-        }
-        Request::Passwd { old, new } => {
-            client.change_password(&Password::new(&old.0)?, &Password::new(&new.0)?).await?;
-            Ok(done("password changed; every other session has ended"))
-        }
-        Request::DeleteAccount { password } => {
-            client.delete_account(&Password::new(&password.0)?).await?;
-            Ok(done("account deleted"))
-        }
+impl Request {
+    /// Returns `true` if the request can leave something to deliver, and does not wait for that.
+    pub(crate) fn starts_delivery(&self) -> bool {
+        matches!(
+            self,
+            Self::Timer { .. }
+                | Self::Edit { .. }
+                | Self::React { .. }
+                | Self::Delete { .. }
+                | Self::Cancel { .. }
+                | Self::Retry { .. }
+                | Self::Connect(_)
+                | Self::Accept(_)
+                | Self::AcceptKey { .. }
+                | Self::Shown { .. }
+        )
     }
 }
 
-async fn apply_contact_action(
-    client: &Client,
-    decision: ContactAction,
-    whom: &str,
-) -> Result<Response, ClientError> {
-    let messenger = client.messenger().await?;
-    let message = match decision {
-        ContactAction::Accept => {
-            let who = messenger.accept(whom).await?;
-            format!("{who} may write to you")
-        }
-        ContactAction::Block => {
-            let who = messenger.block(whom).await?;
-            format!("{who} is blocked, and is not told; /unblock or `telegraph unblock` ends that")
-        }
-        ContactAction::Unblock => {
-            let who = messenger.unblock(whom).await?;
-            format!("{who} is not blocked any more")
-        }
-        ContactAction::AcceptKey => {
-            messenger.accept_new_key(&Username::parse(whom)?).await?;
-            format!("messages to {whom} go to the key that the managers name")
-        }
-    };
-    Ok(Response::Done { message })
-}
+impl FromStr for MessageRef {
+    type Err = String;
 
-async fn send(
-    client: &Client,
-    id: MessageId,
-    (to, text): (&str, &str),
-    wait: TargetStage,
-    timeout: Duration,
-) -> Result<SendStatus, ClientError> {
-    let to = Username::parse(to)?;
-    client.send_once(id, &to, text).await.map_err(|error| match error {
-        ClientError::Compose(source @ ComposeError::Store(_)) => {
-            ClientError::MaybeSent { id, source: source.into() }
-        }
-        refused => refused,
-    })?;
-    // The message is stored: an error from here on does not mean that it was rejected.
-    let reached =
-        client.wait_for(id, wait.stage(), timeout).await.unwrap_or(DeliveryStage::Pending);
-    Ok(SendStatus::new(to.as_str(), id, &reached, wait))
-}
-
-async fn read(
-    client: &Client,
-    with: Option<&str>,
-    page: HistoryPage,
-    limit: u32,
-) -> Result<Response, ClientError> {
-    let with = with.map(Username::parse).transpose()?;
-    let with = with.as_ref();
-    let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-    let messenger = client.messenger().await?;
-    let (unread, oldest) = messenger.count_unread(with).await?;
-    let messages = match page {
-        HistoryPage::Before(number) => messenger.history_before(with, number, limit).await?,
-        HistoryPage::From(number) => messenger.history_from(with, number, limit).await?,
-        HistoryPage::Next => {
-            let newest = messenger.history(with, limit).await?;
-            match (oldest, newest.first()) {
-                (Some(oldest), Some(first)) if oldest < first.number => {
-                    messenger.history_from(with, oldest, limit).await?
-                }
-                _ => newest,
-            }
-        }
-    };
-    if let Some(username) = with.filter(|_| messages.is_empty()) {
-        client.expect_user(username).await?;
-    }
-    let here = messages.iter().filter(|message| crate::row::is_unread(message)).count();
-    let more_unread = unread.saturating_sub(u64::try_from(here).unwrap_or(u64::MAX));
-    Ok(Response::Messages {
-        messages: messages.iter().map(MessageRow::from).collect(),
-        more_unread,
-    })
-}
-
-impl SendStatus {
-    fn new(to: &str, id: MessageId, stage: &DeliveryStage, wait: TargetStage) -> Self {
-        let reason = crate::row::reason(stage);
-        Self {
-            message_id: id.to_string(),
-            to: to.to_owned(),
-            stage: crate::row::stage(stage).to_owned(),
-            done: reason.is_none() && *stage >= wait.stage(),
-            reason,
-        }
-    }
-}
-
-impl ContactAction {
-    /// Returns the action with this name.
-    pub(crate) fn parse(name: &str) -> Option<Self> {
-        match name {
-            "accept" => Some(Self::Accept),
-            "block" => Some(Self::Block),
-            "unblock" => Some(Self::Unblock),
-            "accept-key" => Some(Self::AcceptKey),
-            _ => None,
+    fn from_str(text: &str) -> Result<Self, String> {
+        match (text.strip_prefix('#').unwrap_or(text).parse(), text.parse::<MessageId>()) {
+            (Ok(number), _) => Ok(Self::Number(number)),
+            (_, Ok(id)) => Ok(Self::Id(id.to_string())),
+            _ => Err(t!("not-a-message")),
         }
     }
 }

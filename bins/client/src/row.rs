@@ -1,13 +1,16 @@
 //! Messages, users and sessions as commands show them: the formats of `--json`.
 
-use std::fmt;
-
-use peer_messaging::{ContactStanding, ContactSummary, DeliveryStage, Direction, Message};
+use peer_messaging::conversation::{ContactStanding, Conversation};
+use peer_messaging::message::{HoldReason, MessageKind};
+use peer_messaging::{DeliveryStage, Direction, Message};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use telegraph_proto::rest;
 
+use crate::language::{Phrase, phrase};
+
 /// One message of the history.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct MessageRow {
     /// Position in the history of this profile, starting at 1.
     pub(crate) number: u64,
@@ -15,42 +18,135 @@ pub(crate) struct MessageRow {
     pub(crate) message_id: String,
     /// The contact: recipient or sender.
     pub(crate) with: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) nickname: Option<String>,
     /// True while the contact was neither answered nor accepted.
     #[serde(default)]
     pub(crate) stranger: bool,
     /// `in` or `out`.
     pub(crate) direction: String,
+    #[serde(flatten)]
+    pub(crate) content: ContentRow,
+    /// Text as it was sent. Escape it before it is shown.
     pub(crate) text: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) spans: Vec<SpanRow>,
+    /// Id of the message that this one answers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reply_to_id: Option<String>,
+    /// Number of that message, if it is in this conversation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reply_to: Option<u64>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) forwarded: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) own_reaction: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) their_reaction: Option<String>,
     /// True for a received message when an earlier one of the same sender is missing here.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) gap: bool,
     /// Time by the sender's clock.
     pub(crate) composed_unix_ms: u64,
-    /// Stage of a sent message; `read` or `unread` for a received one.
-    pub(crate) stage: String,
-    /// Reason why the message is held or failed.
+    #[serde(flatten)]
+    pub(crate) progress: Progress,
+    /// Number of finished attempts to deliver a sent message.
+    pub(crate) attempts: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) reason: Option<String>,
+    pub(crate) last_attempt_unix_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next_attempt_unix_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) delivered_unix_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) read_unix_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) edited_unix_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) expires_unix_ms: Option<u64>,
 }
 
-/// User who sent messages to this account, or received some from it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ContactRow {
+/// Kind of a message.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "content", rename_all = "kebab-case")]
+pub(crate) enum ContentRow {
+    #[default]
+    Text,
+    /// Offer of a file; of a picture if it has a width. The name is not a safe path.
+    File {
+        name: String,
+        size_bytes: u64,
+        media_type: String,
+        width: u32,
+        height: u32,
+    },
+    ContactRequest,
+    /// New lifetime of the following messages; 0 for ever.
+    Timer {
+        seconds: u32,
+    },
+    Deleted,
+    /// Message of a newer program. It is interpreted after an update.
+    Unknown,
+}
+
+/// Formatted part of a text: a range of its bytes in UTF-8, without `end`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct SpanRow {
+    pub(crate) start: usize,
+    pub(crate) end: usize,
+    /// `bold`, `italic`, `strikethrough`, `code` or `plain`.
+    pub(crate) style: String,
+}
+
+/// Stage of a message, and the reason why it gets no further.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Progress {
+    /// `pending`, `sent`, `delivered`, `read`, `held`, `failed` or `cancelled` for a sent message;
+    /// `read` or `unread` for a received one.
+    pub(crate) stage: String,
+    /// Reason in English.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<String>,
+    /// Reason with the code `not-accepted`, `held-blocked`, `held-key-changed` or `refused`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cause: Option<Phrase>,
+}
+
+/// Conversation with a user of any standing.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ConversationRow {
     /// Absent while no name is known for the account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) username: Option<String>,
     pub(crate) account_id: String,
-    /// `known`, `stranger` or `blocked`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) nickname: Option<String>,
+    /// Name that the user has chosen. It proves nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) display_name: Option<String>,
+    /// `known`, `stranger`, `ignored`, `blocked`, or `you` for the notes to oneself.
     pub(crate) standing: String,
+    /// True if the user had not accepted this account when they last answered.
+    pub(crate) awaits_acceptance: bool,
     pub(crate) unread: u64,
+    pub(crate) pending: u64,
+    /// Number of messages that a stranger has left.
+    pub(crate) request_messages: u64,
+    /// Absent unless the user is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) last_message: Option<MessageRow>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) draft: Option<String>,
+    pub(crate) muted: bool,
+    pub(crate) archived: bool,
+    pub(crate) pinned: bool,
+    /// Lifetime of new messages; 0 for ever.
+    pub(crate) timer_seconds: u32,
 }
 
 /// User who is online.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct PeerRow {
     pub(crate) username: String,
     pub(crate) account_id: String,
@@ -64,7 +160,7 @@ pub(crate) struct PeerRow {
 }
 
 /// A session of the account.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct SessionRow {
     pub(crate) session_id: String,
     pub(crate) device_id: String,
@@ -86,28 +182,51 @@ impl PeerRow {
     }
 }
 
-impl From<&ContactSummary> for ContactRow {
-    fn from(contact: &ContactSummary) -> Self {
-        let standing = match contact.standing {
+impl From<&Conversation> for ConversationRow {
+    fn from(it: &Conversation) -> Self {
+        let standing = match it.standing {
+            _ if it.is_self => "you",
             ContactStanding::Known => "known",
             ContactStanding::Stranger => "stranger",
+            ContactStanding::Ignored => "ignored",
             ContactStanding::Blocked => "blocked",
         };
         Self {
-            username: contact.with.username.as_ref().map(ToString::to_string),
-            account_id: contact.with.account_id.to_string(),
+            username: it.with.username.as_ref().map(ToString::to_string),
+            account_id: it.with.account_id.to_string(),
+            nickname: it.with.nickname.clone(),
+            display_name: it.display_name.clone(),
             standing: standing.to_owned(),
-            unread: contact.unread,
+            awaits_acceptance: it.awaits_acceptance,
+            unread: it.unread,
+            pending: it.pending,
+            request_messages: it.request_messages,
+            last_message: it.last_message.as_ref().map(MessageRow::from),
+            draft: it.draft.clone(),
+            muted: it.is_muted,
+            archived: it.is_archived,
+            pinned: it.is_pinned,
+            timer_seconds: it.timer_seconds,
         }
     }
 }
 
-impl fmt::Display for ContactRow {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (name, account) = (self.username.as_deref(), self.account_id.get(..8));
-        let (name, account) = (name.unwrap_or("(no name)"), account.unwrap_or_default());
-        write!(f, "{name:<32} {account} {}", self.standing)?;
-        if self.unread > 0 { write!(f, ", {} new", self.unread) } else { Ok(()) }
+impl From<MessageKind> for ContentRow {
+    fn from(kind: MessageKind) -> Self {
+        match kind {
+            MessageKind::Text => Self::Text,
+            MessageKind::File(it) => Self::File {
+                name: it.name,
+                size_bytes: it.size_bytes,
+                media_type: it.media_type,
+                width: it.width,
+                height: it.height,
+            },
+            MessageKind::ContactRequest => Self::ContactRequest,
+            MessageKind::Timer(seconds) => Self::Timer { seconds },
+            MessageKind::Deleted => Self::Deleted,
+            MessageKind::Unknown => Self::Unknown,
+        }
     }
 }
 
@@ -126,11 +245,12 @@ impl From<rest::Session> for SessionRow {
 
 impl From<&Message> for MessageRow {
     fn from(message: &Message) -> Self {
-        let (direction, stage) = match message.direction {
-            Direction::Outgoing => ("out", stage(&message.stage)),
-            Direction::Incoming if is_unread(message) => ("in", "unread"),
-            Direction::Incoming => ("in", "read"),
-        };
+        let direction = if message.direction == Direction::Outgoing { "out" } else { "in" };
+        let spans = message.spans.iter().map(|span| SpanRow {
+            start: span.start as usize,
+            end: span.end as usize,
+            style: span.style().as_str_name().to_ascii_lowercase(),
+        });
         Self {
             number: message.number,
             message_id: message.id.to_string(),
@@ -140,8 +260,20 @@ impl From<&Message> for MessageRow {
             text: message.text.clone(),
             gap: message.has_gap,
             composed_unix_ms: message.composed_unix_ms,
-            stage: stage.to_owned(),
-            reason: reason(&message.stage),
+            progress: Progress::of(message),
+            nickname: message.with.nickname.clone(),
+            content: message.kind.clone().into(),
+            spans: spans.collect(),
+            reply_to_id: message.in_reply_to.map(|(id, _)| id.to_string()),
+            reply_to: message.in_reply_to.and_then(|(_, number)| number),
+            forwarded: message.is_forwarded,
+            own_reaction: message.own_reaction.clone(),
+            their_reaction: message.their_reaction.clone(),
+            attempts: message.attempts.count,
+            last_attempt_unix_ms: message.attempts.last_unix_ms,
+            next_attempt_unix_ms: message.attempts.next_unix_ms,
+            edited_unix_ms: message.edited_unix_ms,
+            expires_unix_ms: message.expires_unix_ms,
             delivered_unix_ms: message.delivered_unix_ms,
             read_unix_ms: message.read_unix_ms,
         }
@@ -153,22 +285,36 @@ pub(crate) fn is_unread(message: &Message) -> bool {
     message.direction == Direction::Incoming && message.read_unix_ms.is_none()
 }
 
-/// Returns the name of a stage.
-pub(crate) fn stage(stage: &DeliveryStage) -> &'static str {
-    match stage {
-        DeliveryStage::Pending => "pending",
-        DeliveryStage::Sent => "sent",
-        DeliveryStage::Delivered => "delivered",
-        DeliveryStage::Read => "read",
-        DeliveryStage::Held(_) => "held",
-        DeliveryStage::Failed(_) => "failed",
-    }
+/// Returns `true` if a stranger waits for a decision.
+pub(crate) fn is_request(conversation: &Conversation) -> bool {
+    conversation.standing == ContactStanding::Stranger && conversation.request_messages > 0
 }
 
-/// Returns the reason why a message is held or failed.
-pub(crate) fn reason(stage: &DeliveryStage) -> Option<String> {
-    match stage {
-        DeliveryStage::Held(why) | DeliveryStage::Failed(why) => Some(why.to_string()),
-        _ => None,
+impl Progress {
+    pub(crate) fn of(message: &Message) -> Self {
+        if is_unread(message) {
+            return Self { stage: "unread".into(), ..Self::default() };
+        }
+        Self::new(&message.with.to_string(), &message.stage, message.awaits_acceptance)
+    }
+
+    /// Describes a message to `who`.
+    pub(crate) fn new(who: &str, stage: &DeliveryStage, is_request: bool) -> Self {
+        let request = is_request.then(|| phrase!("not-accepted", who));
+        let (stage, cause) = match stage {
+            DeliveryStage::Pending => ("pending", request),
+            DeliveryStage::Sent => ("sent", None),
+            DeliveryStage::Delivered => ("delivered", request),
+            DeliveryStage::Read => ("read", None),
+            DeliveryStage::Cancelled => ("cancelled", None),
+            DeliveryStage::Held(HoldReason::Blocked) => {
+                ("held", Some(phrase!("held-blocked", who)))
+            }
+            DeliveryStage::Held(HoldReason::KeyChanged) => {
+                ("held", Some(phrase!("held-key-changed", who)))
+            }
+            DeliveryStage::Failed(why) => ("failed", Some(phrase!("refused", who, why))),
+        };
+        Self { stage: stage.to_owned(), reason: cause.as_ref().map(Phrase::english), cause }
     }
 }

@@ -1,13 +1,15 @@
-//! State of a profile's session. This module depends only on the formatting of times.
+//! State of a profile's session.
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::language::t;
 use crate::time::date_and_clock;
 
 /// Whether the managers accept this profile's session.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum SessionState {
     /// There is no session.
@@ -39,13 +41,13 @@ impl SessionState {
 
 impl fmt::Display for SessionState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::None => f.write_str("not logged in"),
+        f.write_str(&match self {
+            Self::None => t!("session-none"),
             Self::Live { until_unix_ms } => {
-                write!(f, "logged in until {}", date_and_clock(*until_unix_ms))
+                t!("session-live", until = date_and_clock(*until_unix_ms))
             }
-            Self::Over { why } => write!(f, "not logged in: {why}"),
-            Self::Unconfirmed { why } => write!(f, "not confirmed: {why}"),
-        }
+            Self::Over { why } => t!("session-over", why),
+            Self::Unconfirmed { why } => t!("session-unconfirmed", why),
+        })
     }
 }

@@ -3,7 +3,7 @@
 //! A pipe holds written data until it is read. Data that is still in the pipe when its reader ends
 //! was never seen, and must not count as shown.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -30,6 +30,12 @@ pub(crate) fn write_line(text: &str) -> io::Result<()> {
     let bytes = u64::try_from(text.len()).unwrap_or(u64::MAX).saturating_add(1);
     WRITTEN.fetch_add(bytes, Ordering::AcqRel);
     Ok(())
+}
+
+/// Returns `true` if stdout is a terminal on which styles are wanted.
+pub(crate) fn is_styled() -> bool {
+    let is_plain = std::env::var_os("TERM").is_some_and(|name| name == "dumb");
+    io::stdout().is_terminal() && !is_plain && std::env::var_os("NO_COLOR").is_none() && !cfg!(test)
 }
 
 /// Returns the number of bytes written so far.

@@ -1,8 +1,11 @@
 //! Times formatted for people, in UTC: the standard library supports no other time zone.
 
 use crate::account::unix_ms as now;
+use crate::language::{Phrase, phrase, t};
 
 const SECONDS_A_DAY: u64 = 86_400;
+/// Units of a duration, with their seconds.
+const UNITS: [(char, u32); 5] = [('w', 604_800), ('d', 86_400), ('h', 3600), ('m', 60), ('s', 1)];
 
 /// Returns date and time, such as `2026-11-23 21:08`, in UTC.
 pub(crate) fn date_and_clock(unix_ms: u64) -> String {
@@ -13,6 +16,38 @@ pub(crate) fn date_and_clock(unix_ms: u64) -> String {
 /// Returns only the time, such as `21:08`, for today, and date and time for any other day. UTC.
 pub(crate) fn clock(unix_ms: u64) -> String {
     clock_at(unix_ms, now())
+}
+
+/// Returns date and time with seconds, such as `2026-11-23 21:08:05 UTC`.
+pub(crate) fn precise(unix_ms: u64) -> String {
+    format!("{}:{:02} UTC", date_and_clock(unix_ms), unix_ms / 1000 % 60)
+}
+
+/// Returns the beginning of a day such as `2026-11-23` in UTC, in milliseconds since 1970.
+pub(crate) fn parse_date(text: &str) -> Result<u64, String> {
+    let parse = || {
+        let mut parts = text.splitn(3, '-').map(|part| part.parse::<u16>().ok().map(u64::from));
+        let date = (parts.next()??, parts.next()??, parts.next()??);
+        let years = date.0.checked_sub(1970)?;
+        (years * 365..(years + 1) * 366).find(|days| civil(*days) == date)
+    };
+    parse().map(|days| days * SECONDS_A_DAY * 1000).ok_or_else(|| t!("not-a-date"))
+}
+
+/// Returns the seconds of a duration such as `90s` or `1w`, and 0 for `off`.
+pub(crate) fn parse_duration(text: &str) -> Result<u32, String> {
+    let with =
+        |(unit, seconds): (char, u32)| seconds.checked_mul(text.strip_suffix(unit)?.parse().ok()?);
+    let seconds = if text == "off" { Some(0) } else { UNITS.into_iter().find_map(with) };
+    seconds.ok_or_else(|| t!("not-a-duration"))
+}
+
+/// Describes a timer of disappearing messages.
+pub(crate) fn timer(seconds: u32) -> Phrase {
+    match UNITS.into_iter().find(|(_, size)| seconds > 0 && seconds.is_multiple_of(*size)) {
+        Some((unit, size)) => phrase!("timer-on", time = format!("{}{unit}", seconds / size)),
+        None => phrase!("timer-off"),
+    }
 }
 
 fn clock_at(unix_ms: u64, now_unix_ms: u64) -> String {
@@ -54,6 +89,7 @@ mod tests {
             (4_107_542_400, "2100-03-01 00:00"),
         ] {
             assert_eq!(date_and_clock(seconds * 1000), expected);
+            assert_eq!(parse_date(&expected[..10]), Ok(seconds / 86_400 * 86_400_000));
         }
     }
 

@@ -69,7 +69,7 @@ impl Narrator {
         let base = format!("telegraph --manager {managers} --ca {ca}");
         self.line("\n── The managers keep running. In another terminal (NAME is yours to choose):");
         self.line(&format!("   {base} --profile ./NAME register NAME"));
-        self.line("   telegraph --profile ./NAME run          # stay online; type: OTHER hello");
+        self.line("   telegraph --profile ./NAME run          # stay online; type: @OTHER hello");
         self.line("   telegraph --profile ./NAME send OTHER hello");
         self.line(
             "   `telegraph` is `cargo run --release -p telegraph-client --`. Ctrl-C ends the demo.",

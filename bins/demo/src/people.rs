@@ -98,6 +98,12 @@ impl Person {
         Ok(self.client.wait_for(id, DeliveryStage::Delivered, time).await?)
     }
 
+    /// Accepts the request of a stranger.
+    pub(crate) async fn accept(&self, who: &Username) -> Result<()> {
+        self.client.messenger().await?.accept(who.as_str()).await?;
+        Ok(())
+    }
+
     /// Reads all received messages, which sends read receipts to their senders.
     pub(crate) async fn read_all(&self) -> Result<()> {
         let messages = self.client.history(None, HISTORY).await?;

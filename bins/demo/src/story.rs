@@ -76,9 +76,10 @@ async fn talk(narrator: &mut Narrator, alice: &mut Person, bob: &Person) -> Resu
     alice.wait_for(id, DeliveryStage::Delivered).await?;
     ensure!(bob.copies(&alice.name, text).await? == 1, "bob has alice's message once");
     narrator.done("bob has it on his disk and says so: \"delivered\"");
+    bob.accept(&alice.name).await?;
     bob.read_all().await?;
     alice.wait_for(id, DeliveryStage::Read).await?;
-    narrator.done("bob looked at it; alice has the read receipt");
+    narrator.done("bob accepted her request and read it; alice has the read receipt");
     Ok(())
 }
 

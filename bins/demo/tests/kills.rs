@@ -41,6 +41,7 @@ struct Accepted {
 fn killing_any_process_at_any_time_loses_nothing_that_was_acknowledged() {
     let root = tempfile::tempdir().expect("a temporary directory");
     let mut system = System::start(root.path(), &["alice", "bob"]);
+    assert!(system.command("bob", &["accept", "alice"]).status.success());
     let mut accepted = Accepted::default();
     for kill in 0..KILLS {
         let round = work_while_killing(&mut system, kill);

@@ -40,8 +40,7 @@ impl WorkerRegistry {
     ) -> Result<Option<SemaphorePermit<'_>>, StoreError> {
         // Acquiring fails only if a semaphore is closed, which never happens.
         loop {
-            let is_known = self.context.store.read(move |view| Ok(view.peer(peer)?.is_known));
-            if is_known.await? {
+            if self.context.store.read_now(|view| view.peer(peer))?.is_known {
                 return Ok(self.slots.acquire().await.ok());
             }
             tokio::select! {

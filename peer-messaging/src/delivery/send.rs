@@ -1,56 +1,75 @@
 //! Transmission of messages and read receipts.
 
 use telegraph_proto::peer::receipt::Outcome;
-use telegraph_proto::peer::{DeliverRequest, MarkReadRequest, Receipt};
-use tonic::Status;
+use telegraph_proto::peer::{DeliverReply, DeliverRequest, MarkReadRequest, Receipt};
 
-use crate::clock::unix_ms;
 use crate::context::MessengerContext;
 use crate::delivery::error::DeliveryError;
 use crate::delivery::session::DeliverySession;
 use crate::envelope::{MAX_SEQUENCE, PROTOCOL_VERSION};
 use crate::event::Event;
+use crate::message::DeliveryStage;
 use crate::store::error::StoreError;
 use crate::store::inbox::UsedSequence;
-use crate::store::outbox::{DeliveryResult, Queued};
-use crate::store::peer::Peer;
+use crate::store::outbox::{Answer, DeliveryResult, Queued};
 
 impl DeliverySession {
-    /// Sends `first` and all later messages, in order, one call at a time.
+    /// Sends all pending envelopes, in order.
     pub(crate) async fn send_messages(
         &mut self,
         context: &MessengerContext,
-        first: Vec<Queued>,
     ) -> Result<(), DeliveryError> {
-        let (mut batch, mut renumbered) = (first, false);
-        while !batch.is_empty() {
-            context.mark_sent(batch.iter().map(|queued| queued.id));
-            let envelopes = batch.iter().map(|queued| queued.envelope.clone()).collect();
-            let request = DeliverRequest { protocol_version: PROTOCOL_VERSION, envelopes };
-            let reply = self
-                .call(context, |mut client| async move { client.deliver(request).await })
-                .await?;
-            let (results, error) = evaluate_receipts(&batch, &reply.receipts);
-            let peer = self.peer;
-            let now = unix_ms();
-            if !results.is_empty() {
-                let changed = context
-                    .store
-                    .write(move |view| view.record_results(peer, &results, now))
-                    .await?;
-                context.report_stages(changed);
-            }
-            match error {
-                None => {}
-                Some(DeliveryError::Outdated(used)) if !renumbered => {
-                    renumbered = true;
-                    self.renumber(context, used).await?;
-                }
-                Some(error) => return Err(error),
-            }
-            batch = context.store.read(move |view| view.next_batch(peer)).await?;
+        let mut outcome = self.send_batches(context).await;
+        if let Err(DeliveryError::Outdated(used)) = outcome {
+            outcome = match self.renumber(context, used).await {
+                Ok(()) => self.send_batches(context).await,
+                Err(error) => Err(error.into()),
+            };
         }
-        Ok(())
+        let is_request = matches!(outcome, Err(DeliveryError::Busy))
+            && context.store.read_now(|view| view.peer(self.peer))?.state.awaits_acceptance;
+        for id in context.progress.sent_to(self.peer) {
+            context.report_stage(self.peer, id, DeliveryStage::Pending, is_request);
+        }
+        outcome
+    }
+
+    /// Makes one call at a time. The answer to each is recorded while the next one is under way.
+    async fn send_batches(&mut self, context: &MessengerContext) -> Result<(), DeliveryError> {
+        let (peer, mut after, mut unrecorded) = (self.peer, 0, None);
+        loop {
+            let mut batch = context.store.read_now(|view| match view.peer(peer)?.is_held() {
+                true => Ok(Vec::new()),
+                false => view.next_batch(peer, after),
+            })?;
+            let Some(last) = batch.last() else {
+                return Ok(record(context, peer, unrecorded).await?);
+            };
+            after = last.sequence;
+            for queued in batch.iter().filter(|queued| !queued.entry.is_control) {
+                context.report_stage(peer, queued.id, DeliveryStage::Sent, false);
+            }
+            let envelopes =
+                batch.iter_mut().map(|it| std::mem::take(&mut it.entry.envelope)).collect();
+            let request = DeliverRequest { protocol_version: PROTOCOL_VERSION, envelopes };
+            let sent_unix_ms = context.unix_ms();
+            let call =
+                self.call(context, |mut client| async move { client.deliver(request).await });
+            let (reply, recorded) = tokio::join!(call, record(context, peer, unrecorded));
+            recorded?;
+            let DeliverReply { receipts, is_request } = reply?;
+            let (results, error) = evaluate_receipts(&batch, &receipts);
+            unrecorded = Some(Answer {
+                results,
+                is_request,
+                sent_unix_ms,
+                answered_unix_ms: context.unix_ms(),
+            });
+            if let Some(error) = error {
+                record(context, peer, unrecorded).await?;
+                return Err(error);
+            }
+        }
     }
 
     /// Gives the pending messages numbers that this device has not used yet. Reports once that this
@@ -62,7 +81,7 @@ impl DeliverySession {
     ) -> Result<(), StoreError> {
         let (peer, sender) = (self.peer, context.sender);
         let renumber = context.store.write(move |view| {
-            view.renumber(&sender, peer, &used)?;
+            view.renumber(sender, peer, &used)?;
             Ok(view.peer(peer)?.correspondent())
         });
         let with = renumber.await?;
@@ -73,43 +92,42 @@ impl DeliverySession {
         Ok(())
     }
 
-    /// Sends the pending read receipts.
+    /// Sends the pending read receipts, or drops them if they were turned off since.
     pub(crate) async fn send_read_receipts(
         &mut self,
         context: &MessengerContext,
-        peer: &Peer,
     ) -> Result<(), DeliveryError> {
+        let peer = self.peer;
         loop {
-            let number = self.peer;
-            let due = context.store.read(move |view| view.due_receipts(number)).await?;
-            if due.is_empty() {
+            let due = context.store.read_now(|view| view.due_receipts(&view.peer(peer)?))?;
+            let (rows, receipts): (Vec<_>, Vec<_>) = due.into_iter().unzip();
+            if rows.is_empty() {
                 return Ok(());
             }
-            for watermark in due {
-                let request = MarkReadRequest {
-                    protocol_version: PROTOCOL_VERSION,
-                    reader_account_id: context.sender.account_id.as_bytes().to_vec(),
-                    sender_account_id: peer.account_id().as_bytes().to_vec(),
-                    sender_device_id: watermark.device_id.as_bytes().to_vec(),
-                    read_up_to: watermark.read_up_to,
-                    read_unix_ms: watermark.read_unix_ms,
-                    missing: watermark.missing.clone(),
-                };
-                match self
-                    .call(context, |mut client| async move { client.mark_read(request).await })
-                    .await
-                {
-                    Ok(_) => {}
-                    // The peer no longer has these messages, so no receipt is needed.
-                    Err(DeliveryError::CallFailed(status)) if is_final(&status) => {
-                        tracing::debug!(peer = number, %status, "a watermark is not wanted");
-                    }
-                    Err(error) => return Err(error),
-                }
-                context.store.write(move |view| view.mark_receipt_sent(number, &watermark)).await?;
+            if context.config.read_receipts {
+                let request = MarkReadRequest { protocol_version: PROTOCOL_VERSION, receipts };
+                self.call(context, |mut client| async move { client.mark_read(request).await })
+                    .await?;
             }
+            context.store.write_deferred(move |view| view.remove_receipts(peer, &rows)).await?;
         }
     }
+}
+
+/// Records an answer without waiting for the disk. If a crash takes it, the messages are sent
+/// again, and the recipient recognises them.
+async fn record(
+    context: &MessengerContext,
+    peer: u64,
+    answer: Option<Answer>,
+) -> Result<(), StoreError> {
+    let Some(answer) = answer else { return Ok(()) };
+    let is_request = answer.is_request;
+    let record = context.store.write_deferred(move |view| view.record_answer(peer, &answer));
+    for (id, stage) in record.await? {
+        context.report_stage(peer, id, stage, is_request);
+    }
+    Ok(())
 }
 
 /// Returns the final results from the receipts, and the reason for another attempt if there is one.
@@ -123,9 +141,6 @@ fn evaluate_receipts(
         return (results, Some(DeliveryError::InvalidAnswer));
     }
     for (queued, receipt) in batch.iter().zip(receipts) {
-        if receipt.message_id != queued.id.as_bytes() {
-            return (results, Some(DeliveryError::InvalidAnswer));
-        }
         match receipt.outcome() {
             Outcome::Delivered => results.push((queued.sequence, DeliveryResult::Delivered)),
             Outcome::Refused => {
@@ -152,9 +167,4 @@ fn check_used_number(queued: &Queued, receipt: &Receipt) -> DeliveryError {
         return DeliveryError::InvalidAnswer;
     }
     DeliveryError::Outdated(UsedSequence { up_to, hash: receipt.received_hash.clone() })
-}
-
-/// Returns `true` if the same call will never succeed.
-fn is_final(status: &Status) -> bool {
-    matches!(status.code(), tonic::Code::InvalidArgument | tonic::Code::NotFound)
 }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use telegraph_proto::peer::KnockRequest;
+use telegraph_proto::peer::{KnockRequest, TypingRequest};
 use tokio::time::{Instant, timeout};
 use tonic::{Response, Status};
 
@@ -62,11 +62,7 @@ impl DeliverySession {
         reasons: WakeReasons,
     ) -> Result<AttemptOutcome, DeliveryError> {
         let number = self.peer;
-        let read = context.store.read(move |view| {
-            Ok((view.peer(number)?, view.next_batch(number)?, view.due_receipts(number)?))
-        });
-        let (mut peer, batch, due) = read.await?;
-        let is_idle = batch.is_empty() && due.is_empty();
+        let mut peer = context.store.read_now(|view| view.peer(number))?;
         self.is_nameless = peer.username.is_none();
         let mut name_result = Ok(AttemptOutcome::Complete);
         if self.is_nameless && (reasons.has(WakeReason::FindName) || self.needs_lookup) {
@@ -76,7 +72,18 @@ impl DeliverySession {
                 Err(error) => name_result = Err(error),
             }
         }
-        if is_idle && !self.needs_announcement {
+        if is_accepted_by_policy(context, &peer)? {
+            peer = context.accept(number).await?;
+            self.needs_announcement = true;
+        }
+        if peer.is_blocked || peer.state.is_self || !context.may_connect(number) {
+            self.connection = None;
+            return Ok(AttemptOutcome::Held);
+        }
+        let is_idle = !context.store.read_now(|view| view.has_work(&peer))?;
+
+        let is_typing = reasons.has(WakeReason::Typing) && is_idle;
+        if is_idle && !self.needs_announcement && !is_typing {
             return name_result;
         }
         self.is_only_announcement = is_idle && name_result.is_ok();
@@ -92,8 +99,16 @@ impl DeliverySession {
         {
             return Ok(AttemptOutcome::Held);
         }
-        self.send_messages(context, batch).await?;
-        self.send_read_receipts(context, &peer).await?;
+        if is_typing {
+            let request = TypingRequest { protocol_version: PROTOCOL_VERSION };
+            self.call(context, |mut client| async move { client.typing(request).await }).await?;
+        }
+        let sent = self.send_messages(context).await;
+        // A recipient that takes no more messages still takes receipts.
+        if matches!(sent, Ok(()) | Err(DeliveryError::Busy)) {
+            self.send_read_receipts(context).await?;
+        }
+        sent?;
         name_result
     }
 
@@ -112,6 +127,12 @@ impl DeliverySession {
         {
             return Ok(AttemptOutcome::Complete);
         }
+        if self.connection.is_some() && self.exchange_addresses(context, peer).await.is_ok() {
+            return Ok(AttemptOutcome::Complete);
+        }
+        let reverse = context.reverse_connections().get(&peer.account_id()).cloned();
+        self.connection =
+            reverse.map(|connection| ActiveConnection { connection, last_answer: Instant::now() });
         if self.connection.is_some() && self.exchange_addresses(context, peer).await.is_ok() {
             return Ok(AttemptOutcome::Complete);
         }
@@ -150,7 +171,8 @@ impl DeliverySession {
         for address in addresses {
             let timeout = context.config.connect_timeout;
             let connected =
-                connection::connect(&context.identity, &peer.public_key, *address, timeout).await;
+                connection::connect(&context.identity, &peer.public_key()?, *address, timeout)
+                    .await;
             match connected {
                 Ok(connection) => {
                     self.connection =
@@ -159,7 +181,7 @@ impl DeliverySession {
                     match self.exchange_addresses(context, peer).await {
                         Ok(()) => return Ok(Ok(())),
                         Err(DeliveryError::Store(error)) => return Err(error.into()),
-                        Err(error) => tracing::debug!(%address, %error, "no greeting"),
+                        Err(error) => tracing::debug!(%address, %error, "not reached"),
                     }
                     self.connection = None;
                 }
@@ -182,12 +204,15 @@ impl DeliverySession {
         let request = KnockRequest {
             protocol_version: PROTOCOL_VERSION,
             address: context.address_statement(),
+            has_accepted: peer.is_known,
         };
         let reply =
             self.call(context, |mut client| async move { client.knock(request).await }).await?;
         self.needs_announcement = false;
+        context.receive_from(peer.number);
+        context.record_acceptance(peer, reply.has_accepted).await?;
         let Some(statement) = reply.address else { return Ok(()) };
-        if let Ok((addresses, sequence)) = context.verify_address(&statement, &peer.public_key)
+        if let Ok((addresses, sequence)) = context.verify_address(&statement, &peer.public_key()?)
             && sequence > peer.address_sequence
         {
             peer.set_addresses(&addresses, sequence);
@@ -220,6 +245,16 @@ impl DeliverySession {
     }
 }
 
+/// Returns `true` for a stranger that is accepted without asking. Keys cost nothing, so this needs
+/// an account that the directory has named.
+fn is_accepted_by_policy(context: &MessengerContext, peer: &Peer) -> Result<bool, DeliveryError> {
+    let is_undecided = !peer.is_known && !peer.is_blocked && !peer.state.is_ignored;
+    Ok(context.config.accept_all
+        && is_undecided
+        && peer.username.is_some()
+        && context.store.read_now(|view| view.has_written(peer))?)
+}
+
 /// Looks up the name of a peer that wrote first. It is not an error if the directory does not know
 /// the peer.
 async fn find_name(context: &MessengerContext, peer: Peer) -> Result<Peer, DeliveryError> {
@@ -245,7 +280,7 @@ async fn look_up(context: &MessengerContext, peer: Peer) -> Result<Peer, Deliver
         Ok(PinResult::KeyChanged { peer: found, .. }) if found.number == peer.number => Ok(found),
         // The name was given to another account by our own decision, or belongs to another one.
         Ok(_) => Ok(peer),
-        Err(error @ (LookupError::Directory(_) | LookupError::OwnAccount)) => {
+        Err(error @ LookupError::Directory(_)) => {
             tracing::debug!(peer = peer.number, %error, "not found in the directory");
             Ok(peer)
         }

@@ -17,6 +17,8 @@ pub(crate) enum WakeReason {
     Announce,
     /// Look up the name of the peer.
     FindName,
+    /// Report that our user is typing.
+    Typing,
 }
 
 /// Reasons for waking a delivery task since it last checked.
@@ -38,6 +40,7 @@ impl WakeReason {
             Self::PeerMoved => 4,
             Self::Announce => 8,
             Self::FindName => 16,
+            Self::Typing => 32,
         }
     }
 }

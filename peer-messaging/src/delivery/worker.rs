@@ -117,6 +117,12 @@ impl DeliveryWorker {
     async fn pause(&mut self, began: Instant) {
         let now = Instant::now();
         let mut until = now + self.backoff.pause();
+        let (context, peer) = (&self.registry.context, self.session.peer);
+        let failed = context.unix_ms();
+        // A store that cannot count the attempt has reported that itself.
+        let count = context.store.write_deferred(move |view| view.record_failure(peer, failed));
+        let account = count.await.ok();
+        let plan = |next| account.map(|account| context.progress.set_next_attempt(account, next));
         let first = now + self.registry.context.config.first_retry;
         loop {
             let reasons = self.signal.peek();
@@ -126,13 +132,15 @@ impl DeliveryWorker {
                 until = until.min(first);
             }
             if Instant::now() >= until {
-                return;
+                break;
             }
+            plan(Some(failed + (until - now).as_millis() as u64));
             tokio::select! {
                 () = self.signal.wait() => {}
-                () = sleep_until(until) => return,
+                () = sleep_until(until) => break,
             }
         }
+        plan(None);
     }
 
     async fn attempt(&mut self, reasons: WakeReasons) -> Result<AttemptOutcome, DeliveryError> {

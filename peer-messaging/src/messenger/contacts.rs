@@ -1,121 +1,41 @@
 //! Control over who can leave messages here, and how many: known users, strangers and blocked
 //! users.
 
-use std::collections::HashMap;
-
 use telegraph_proto::account::Username;
 
+use crate::content::{ContentError, MAX_TEXT_BYTES, check_label};
 use crate::context::LookupError;
+use crate::conversation::{Conversation, Preferences};
 use crate::delivery::wake::WakeReason;
-use crate::directory::DirectoryError;
+use crate::directory::{Contact, DirectoryError};
 use crate::event::Event;
-use crate::message::{Correspondent, Message};
+use crate::link::ContactLink;
+use crate::message::Correspondent;
 use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
-use crate::store::counts::MessageCounts;
 use crate::store::error::StoreError;
 use crate::store::peer::{Peer, PinResult};
 
 /// Minimum number of digits that identify an account by its id: as many as are displayed.
 const SHORTEST_ID: usize = 8;
-/// Maximum number of users that [`Messenger::contacts`] returns.
-const MAX_CONTACTS: usize = 100_000;
-
-/// Standing of another user: whether their messages are accepted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ContactStanding {
-    /// We wrote to the user, or accepted the user.
-    Known,
-    /// The user wrote, and was not answered yet. Strangers have a small quota.
-    Stranger,
-    /// No messages are accepted from the user, and none are sent.
-    Blocked,
-}
-
-/// Another user that this account has contact with.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ContactSummary {
-    /// The other user.
-    pub with: Correspondent,
-    /// Standing of the user.
-    pub standing: ContactStanding,
-    /// Number of messages from the user that were not shown yet.
-    pub unread: u64,
-    /// Number of messages to the user that were not delivered yet.
-    pub pending: u64,
-}
-
-/// Position in the unread messages: the last message that was returned, for each sender.
-#[derive(Debug, Clone, Default)]
-pub struct Cursor(HashMap<u64, u64>);
 
 impl Messenger {
-    /// Returns all users that this account has contact with, most recently met first.
-    pub async fn contacts(&self) -> Result<Vec<ContactSummary>, MessengerError> {
-        let contacts = self.inner.context.store.read(|view| {
-            let mut contacts = Vec::new();
-            for peer in view.newest_peers(MAX_CONTACTS, |_| true)? {
-                let standing = match &peer {
-                    peer if peer.is_blocked => ContactStanding::Blocked,
-                    peer if peer.is_known => ContactStanding::Known,
-                    peer if view.has_written(peer)? => ContactStanding::Stranger,
-                    // This user was only looked up.
-                    _ => continue,
-                };
-                let MessageCounts { unread, pending } = view.counts(peer.number)?;
-                contacts.push(ContactSummary {
-                    with: peer.correspondent(),
-                    standing,
-                    unread,
-                    pending,
-                });
-            }
-            Ok(contacts)
-        });
-        Ok(contacts.await?)
+    /// Returns the conversations with all users, of every standing: pinned ones first, then by
+    /// their last message, newest first.
+    pub async fn conversations(&self) -> Result<Vec<Conversation>, MessengerError> {
+        let context = &self.inner.context;
+        let mut all = context.store.read(|view| view.conversations()).await?;
+        all.iter_mut()
+            .flat_map(|it| &mut it.last_message)
+            .for_each(|it| context.progress.complete(it));
+        Ok(all)
     }
 
-    /// Returns the oldest `limit` messages (10,000 at most) that were not shown and that `cursor`
-    /// has not passed, either from known users or from strangers. Moves the cursor past them.
-    ///
-    /// To show all messages, call this until a page is empty. Show each page, then mark exactly its
-    /// messages with [`Messenger::mark_shown`]. [`crate::Event::Received`] reports when to
-    /// continue. Messages that were not marked are returned again for the next cursor.
-    pub async fn unread(
-        &self,
-        cursor: &mut Cursor,
-        of_strangers: bool,
-        limit: usize,
-    ) -> Result<Vec<Message>, MessengerError> {
-        let limit = limit.min(crate::messenger::messages::MAX_HISTORY);
-        let mut passed = cursor.0.clone();
-        let unread = self.inner.context.store.read(move |view| {
-            let page = view.unread(&passed, of_strangers, limit)?;
-            for message in &page {
-                if let Some(peer) = view.peer_of(&message.with.account_id)? {
-                    passed.insert(peer.number, message.number);
-                }
-            }
-            Ok((page, passed))
-        });
-        let (page, passed) = unread.await?;
-        cursor.0 = passed;
-        Ok(page)
-    }
-
-    /// Returns the number of messages that were not shown, from one user or from all who are not
-    /// blocked, and the [`Message::number`] of the first of them.
-    pub async fn count_unread(
-        &self,
-        with: Option<&Username>,
-    ) -> Result<(u64, Option<u64>), MessengerError> {
-        let with = with.cloned();
-        let counted = self.inner.context.store.read(move |view| {
-            let Some(name) = with else { return view.unread_of(None) };
-            let peer = view.peer_named(&name)?;
-            peer.map_or(Ok((0, None)), |peer| view.unread_of(Some(&peer)))
-        });
-        Ok(counted.await?)
+    /// Returns `true` if the user `who` was written to or accepted. A message received from a user
+    /// does not make the user known.
+    pub fn is_known(&self, who: &Username) -> bool {
+        let peer = self.inner.context.store.read_now(|view| view.peer_named(who));
+        matches!(peer, Ok(Some(peer)) if peer.is_known)
     }
 
     /// Allows a user to continue writing, as an answer does, and unblocks the user. `whom` is a
@@ -124,46 +44,164 @@ impl Messenger {
     /// Fails with [`MessengerError::UnknownContact`] if no user here matches and the directory does
     /// not know the name, and with [`MessengerError::Ambiguous`] if several users match.
     pub async fn accept(&self, whom: &str) -> Result<Correspondent, MessengerError> {
-        self.update_contact(whom, |peer| peer.is_blocked = false, true).await
+        let peer = self.inner.context.accept(self.find_contact(whom).await?.number).await?;
+        // The user may have messages that exceeded the quota. They can be sent now.
+        self.inner.delivery.wake(peer.number, WakeReason::Announce);
+        Ok(peer.correspondent())
+    }
+
+    /// Puts a request aside without notifying its sender. Fails like [`Messenger::accept`], and
+    /// with [`MessengerError::NotARequest`] for a known user.
+    pub async fn ignore(&self, whom: &str) -> Result<Correspondent, MessengerError> {
+        match self.decide(whom, |peer| peer.state.is_ignored = !peer.is_known).await? {
+            peer if peer.is_known => Err(MessengerError::NotARequest(whom.to_owned())),
+            peer => Ok(peer.correspondent()),
+        }
     }
 
     /// Blocks a user: no more messages are accepted from the user, and none are sent. Stored
     /// messages stay. The user is not notified. `whom` and the errors are those of
     /// [`Messenger::accept`].
     pub async fn block(&self, whom: &str) -> Result<Correspondent, MessengerError> {
-        self.update_contact(whom, |peer| peer.is_blocked = true, false).await
+        let peer = self.decide(whom, |peer| peer.is_blocked = true).await?;
+        // Connections in both directions end, as they do when a user goes offline.
+        self.inner.context.blocks.send_replace(());
+        self.inner.delivery.wake(peer.number, WakeReason::PeerOnline);
+        self.inner.context.progress.recheck();
+        Ok(peer.correspondent())
     }
 
     /// Reverses [`Messenger::block`]. The user's earlier standing applies again.
     pub async fn unblock(&self, whom: &str) -> Result<Correspondent, MessengerError> {
-        self.update_contact(whom, |peer| peer.is_blocked = false, false).await
-    }
-
-    async fn update_contact(
-        &self,
-        whom: &str,
-        change: fn(&mut Peer),
-        accept: bool,
-    ) -> Result<Correspondent, MessengerError> {
-        let number = self.find_contact(whom).await?.number;
-        let changed = self.inner.context.store.write(move |view| {
-            let mut peer = view.peer(number)?;
-            change(&mut peer);
-            if accept {
-                view.make_known(&mut peer)?;
-            } else if peer.is_blocked {
-                // No more messages from this user can follow, so their quota becomes free for other
-                // strangers.
-                view.release_stranger_quota(&mut peer)?;
-            }
-            view.put_peer(&peer)?;
-            Ok(peer)
-        });
-        let peer = changed.await?;
-        if !peer.is_blocked {
+        let peer = self.decide(whom, |peer| peer.is_blocked = false).await?;
+        if peer.is_known {
             self.notify_accepted(&peer);
         }
         Ok(peer.correspondent())
+    }
+
+    /// Accepts the key that the directory now returns for `username`. New and waiting messages are
+    /// then sent to that key. Before this call, nothing is sent to either key. Fails with
+    /// [`MessengerError::UnknownContact`]. Without a new key, nothing changes.
+    pub async fn accept_new_key(&self, username: &Username) -> Result<(), MessengerError> {
+        let context = &self.inner.context;
+        let old = context.store.read_now(|view| view.peer_named(username))?;
+        let old = old.ok_or_else(|| MessengerError::UnknownContact(username.to_string()))?.number;
+        let sender = context.sender;
+        let transfer = context.store.write(move |view| {
+            let Some(mut new) = view.transfer_username(&mut view.peer(old)?)? else {
+                return Ok(None);
+            };
+            view.readdress(sender, old, &mut new).map(|()| Some(new.number))
+        });
+        if let Some(new) = transfer.await? {
+            self.inner.delivery.wake(new, WakeReason::PeerMoved);
+        }
+        Ok(())
+    }
+
+    /// Returns the link with which others add our user, whose name is `username`.
+    pub fn link(&self, username: Username) -> ContactLink {
+        let context = &self.inner.context;
+        ContactLink {
+            username,
+            public_key: context.identity.public_key,
+            cluster_id: context.cluster_id,
+        }
+    }
+
+    /// Pins the key of a link without asking the directory, and accepts the user. If the directory
+    /// names another key later, messages are held. Fails with [`MessengerError::ForeignLink`], and
+    /// with [`MessengerError::LinkMismatch`] if the name or the key is pinned otherwise.
+    pub async fn add_contact(&self, link: ContactLink) -> Result<Correspondent, MessengerError> {
+        let context = &self.inner.context;
+        let ContactLink { username, public_key, cluster_id } = link;
+        if cluster_id != context.cluster_id {
+            return Err(MessengerError::ForeignLink);
+        }
+        let account_id = public_key.account_id();
+        let (named, owner) = context
+            .store
+            .read_now(|view| Ok((view.peer_named(&username)?, view.peer_of(&account_id)?)))?;
+        if named.is_some_and(|peer| peer.account_id() != account_id)
+            || owner.and_then(|peer| peer.username).is_some_and(|name| name != username)
+        {
+            return Err(MessengerError::LinkMismatch(username.to_string()));
+        }
+        let contact = Contact {
+            account_id,
+            username,
+            public_key,
+            addresses: Vec::new(),
+            address_sequence: 0,
+            is_online: false,
+        };
+        context.store_contact(contact).await.map_err(|error| not_found(error, ""))?;
+        self.accept(&account_id.to_string()).await
+    }
+
+    /// Changes settings of a conversation, and returns it. Fails like [`Messenger::accept`], and
+    /// with [`MessengerError::Content`] if the nickname or the draft is too long.
+    pub async fn set_preferences(
+        &self,
+        whom: &str,
+        new: Preferences,
+    ) -> Result<Conversation, MessengerError> {
+        check_label(new.nickname.as_deref().unwrap_or_default())?;
+        if let Some(draft) = new.draft.as_ref().filter(|draft| draft.len() > MAX_TEXT_BYTES) {
+            return Err(ContentError::TooLong(draft.len()).into());
+        }
+        let (store, peer) = (&self.inner.context.store, self.find_contact(whom).await?.number);
+        Ok(store.write(move |view| view.conversation(&view.set_preferences(peer, &new)?)).await?)
+    }
+
+    /// Returns the display name of our user; empty if there is none.
+    pub fn display_name(&self) -> Result<String, MessengerError> {
+        Ok(self.inner.context.store.read_now(|view| view.display_name())?)
+    }
+
+    /// Sets the display name of our user. Each contact receives it with the next message, and a
+    /// stranger when accepted. Fails with [`MessengerError::Content`] beyond 64 bytes.
+    pub async fn set_display_name(&self, name: String) -> Result<(), MessengerError> {
+        check_label(&name)?;
+        Ok(self.inner.context.store.write(move |view| view.set_display_name(&name)).await?)
+    }
+
+    /// Reports to a contact that our user is typing, if the contact can be reached now. Repeat it
+    /// every few seconds. Nothing is stored or retried.
+    pub fn report_typing(&self, to: &Username) {
+        let context = &self.inner.context;
+        if let Ok(Some(peer)) = context.store.read_now(|view| view.peer_named(to))
+            && peer.is_contact()
+            && context.config.typing
+        {
+            self.inner.delivery.wake(peer.number, WakeReason::Typing);
+        }
+    }
+
+    /// Tries at once to deliver all that waits for a user. A hidden messenger also receives from
+    /// the user from now on. Fails like [`Messenger::accept`].
+    pub async fn retry_all(&self, whom: &str) -> Result<Correspondent, MessengerError> {
+        let peer = self.find_contact(whom).await?;
+        self.inner.context.receive_from(peer.number);
+        self.inner.delivery.wake(peer.number, WakeReason::PeerMoved);
+        Ok(peer.correspondent())
+    }
+
+    /// Applies a decision other than acceptance. It frees the space that a request takes from
+    /// others.
+    async fn decide(&self, whom: &str, change: fn(&mut Peer)) -> Result<Peer, MessengerError> {
+        let Peer { number, state, .. } = self.find_contact(whom).await?;
+        if state.is_self {
+            return Err(MessengerError::OwnAccount);
+        }
+        let decide = self.inner.context.store.write(move |view| {
+            view.update_peer(number, |peer| {
+                change(peer);
+                view.release_shared_quota(peer)
+            })
+        });
+        Ok(decide.await?)
     }
 
     /// Reports that a user can write here again, or write more, and announces our address to the
@@ -175,40 +213,52 @@ impl Messenger {
         self.inner.delivery.wake(peer.number, WakeReason::Announce);
     }
 
-    /// Finds the user with this name, or whose account id begins with these digits.
+    /// Finds a user in the store, or else in the directory.
     async fn find_contact(&self, whom: &str) -> Result<Peer, MessengerError> {
-        let unknown = || MessengerError::UnknownContact(whom.to_owned());
+        if let Some(peer) = self.find_stored(whom).await? {
+            return Ok(peer);
+        }
+        let name =
+            Username::parse(whom).map_err(|_| MessengerError::UnknownContact(whom.to_owned()))?;
+        match self.inner.context.look_up(&name).await.map_err(|error| not_found(error, whom))? {
+            PinResult::Pinned { peer, .. } | PinResult::KeyChanged { peer, .. } => Ok(peer),
+        }
+    }
+
+    /// Finds the user with this name, or whose account id begins with these digits.
+    pub(super) async fn find_stored(&self, whom: &str) -> Result<Option<Peer>, MessengerError> {
         let name = Username::parse(whom).ok();
         let id = whom.to_ascii_lowercase();
         let is_id = id.len() >= SHORTEST_ID && id.bytes().all(|digit| digit.is_ascii_hexdigit());
-        let asked = name.clone();
         let matches = self.inner.context.store.read(move |view| {
             let mut matches: Vec<Peer> = Vec::new();
             if is_id {
                 let is_meant = |peer: &Peer| peer.account_id().to_string().starts_with(&id);
                 matches = view.newest_peers(2, is_meant)?;
             }
-            let named = asked.map(|name| view.peer_named(&name)).transpose()?.flatten();
+            let named = name.map(|name| view.peer_named(&name)).transpose()?.flatten();
             matches.extend(
                 named.filter(|named| matches.iter().all(|peer| peer.number != named.number)),
             );
             Ok::<_, StoreError>(matches)
         });
         let mut matches = matches.await?;
-        match (matches.pop(), name) {
-            (Some(peer), _) if matches.is_empty() => Ok(peer),
-            (Some(_), _) => Err(MessengerError::Ambiguous(whom.to_owned())),
-            (None, None) => Err(unknown()),
-            (None, Some(name)) => match self.inner.context.look_up(&name).await {
-                Ok(PinResult::Pinned { peer, .. } | PinResult::KeyChanged { peer, .. }) => Ok(peer),
-                Err(LookupError::Store(error)) => Err(error.into()),
-                Err(LookupError::Directory(DirectoryError::Unavailable(why))) => {
-                    Err(MessengerError::DirectoryUnavailable(why))
-                }
-                Err(LookupError::OwnAccount | LookupError::Directory(DirectoryError::Unknown)) => {
-                    Err(unknown())
-                }
-            },
+        if matches.len() > 1 {
+            Err(MessengerError::Ambiguous(whom.to_owned()))
+        } else {
+            Ok(matches.pop())
+        }
+    }
+}
+
+fn not_found(error: LookupError, whom: &str) -> MessengerError {
+    match error {
+        LookupError::Store(error) => error.into(),
+        LookupError::Directory(DirectoryError::Unavailable(why)) => {
+            MessengerError::DirectoryUnavailable(why)
+        }
+        LookupError::Directory(DirectoryError::Unknown) => {
+            MessengerError::UnknownContact(whom.to_owned())
         }
     }
 }

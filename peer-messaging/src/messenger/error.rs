@@ -1,12 +1,12 @@
 //! Errors of a messenger.
 
-use crate::envelope::MAX_TEXT_BYTES;
+use crate::content::ContentError;
 use crate::message::MessageId;
+use crate::store::amendment::AmendError;
 use crate::store::error::StoreError;
 
 /// Error of a messenger that did not start, or of a failed request to it.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum MessengerError {
     /// A setting is invalid.
     #[error("{0}")]
@@ -24,10 +24,10 @@ pub enum MessengerError {
     #[error("TLS cannot be set up")]
     Tls(#[from] rustls::Error),
     /// No message has that id.
-    #[error("there is no such message")]
+    #[error("there is no such message: `telegraph read` shows their numbers")]
     UnknownMessage,
     /// No known user has that name or account id.
-    #[error("{0} is not known here")]
+    #[error("{0} is not known here: `telegraph contacts` lists who is")]
     UnknownContact(String),
     /// Several users match the name or account id.
     #[error("{0} may be more than one person: give the whole account id")]
@@ -35,24 +35,43 @@ pub enum MessengerError {
     /// The user was never met, and the directory cannot identify the user now.
     #[error("it cannot be found out who that is: {0}")]
     DirectoryUnavailable(String),
+    /// A text, a name or a reaction is invalid.
+    #[error(transparent)]
+    Content(#[from] ContentError),
+    /// The message cannot be changed in this way.
+    #[error(transparent)]
+    Amend(#[from] AmendError),
+    /// The query has no word, or is too long.
+    #[error("a search needs a word, and has at most 512 bytes")]
+    Query,
+    /// The cursor is ahead of the journal, which ends at this one. It belongs to another profile,
+    /// or this one was restored from a backup.
+    #[error("the events of this profile end at cursor {0}: read the history, and go on from there")]
+    CursorAhead(u64),
+    /// The user is our own, who cannot be blocked or ignored.
+    #[error("that is your own account")]
+    OwnAccount,
+    /// Only a request can be ignored.
+    #[error("{0} is a contact: mute or block them instead")]
+    NotARequest(String),
+    /// The contact link belongs to another cluster of managers.
+    #[error("the link is for other managers than those of this profile")]
+    ForeignLink,
+    /// The contact link has another key for the name than the pinned one.
+    #[error("the link has another key for {0} than the one known: ask {0} in another way")]
+    LinkMismatch(String),
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
-/// Error of a message that was not accepted. Nothing was stored.
+/// Error of a message that was not accepted. Nothing was stored, unless the store failed amid the
+/// write.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ComposeError {
-    /// The text is empty, or contains only white space.
-    #[error("a message needs some text")]
-    Empty,
-    /// The text is too long: it has this number of bytes.
-    #[error("a message has at most {MAX_TEXT_BYTES} bytes, this one has {0}")]
-    TooLong(usize),
-    /// The recipient is the sender's own account.
-    #[error("a message to yourself goes nowhere")]
-    ToYourself,
+    /// The content is invalid.
+    #[error(transparent)]
+    Content(#[from] ContentError),
     /// No account has that name. The directory is certain of it.
     #[error("nobody here is called {0}")]
     UnknownUser(String),

@@ -1,37 +1,39 @@
-//! Methods of the messenger for messages.
+//! Methods of the messenger for sending and changing messages.
 
 use std::time::Duration;
 
 use telegraph_proto::account::Username;
-use tokio::time::{Instant, timeout_at};
+use telegraph_proto::peer::content::Kind;
+use telegraph_proto::peer::{Content, Timer};
 
-use crate::clock::unix_ms;
+use crate::content::{NewMessage, check_label, of_kind};
 use crate::context::LookupError;
 use crate::delivery::wake::WakeReason;
 use crate::directory::DirectoryError;
-use crate::envelope::MAX_TEXT_BYTES;
-use crate::event::{Event, EventStream};
-use crate::message::{DeliveryStage, Message, MessageId};
+use crate::message::{DeliveryStage, MessageId};
 use crate::messenger::Messenger;
 use crate::messenger::error::{ComposeError, MessengerError};
-use crate::store::history::Span;
-use crate::store::outbox::{CHUNK, ComposeResult, OutboxLimits};
-use crate::store::peer::{Peer, PinResult};
-
-/// Maximum number of messages that [`Messenger::history`] and [`Messenger::unread`] return.
-pub(super) const MAX_HISTORY: usize = 10_000;
+use crate::progress::Report;
+use crate::store::amendment::Amendment;
+use crate::store::outbox::{ComposeResult, OutboxLimits};
 
 impl Messenger {
     /// Accepts a message for delivery. The message is on disk when this returns. It is delivered as
-    /// soon as `to` can be reached, by this process or a later one.
+    /// soon as `to` can be reached, by this process or a later one. A message to our user's own
+    /// name is a note, which stays on this device.
     ///
     /// A recipient met before is not looked up in the directory, and is no longer a stranger. On an
-    /// error, nothing is stored. Fails with [`ComposeError::UnknownUser`] if the directory is
-    /// certain that the name does not exist, with [`ComposeError::DirectoryUnavailable`] if it
-    /// cannot answer at first contact, and if the text is too long or the outbox is full.
-    pub async fn compose(&self, to: &Username, text: String) -> Result<MessageId, ComposeError> {
+    /// error, nothing is stored; only after [`ComposeError::Store`] is that unknown. Fails with
+    /// [`ComposeError::UnknownUser`] if the directory is certain that the name does not exist, with
+    /// [`ComposeError::DirectoryUnavailable`] if it cannot answer at first contact, and if the text
+    /// is too long or the outbox is full.
+    pub async fn compose(
+        &self,
+        to: &Username,
+        message: NewMessage,
+    ) -> Result<MessageId, ComposeError> {
         let id = MessageId::generate();
-        self.compose_once(id, to, text).await?;
+        self.compose_once(id, to, message).await?;
         Ok(id)
     }
 
@@ -42,41 +44,70 @@ impl Messenger {
         &self,
         id: MessageId,
         to: &Username,
-        text: String,
+        message: NewMessage,
     ) -> Result<(), ComposeError> {
-        match text.len() {
-            _ if text.trim().is_empty() => return Err(ComposeError::Empty),
-            bytes if bytes > MAX_TEXT_BYTES => return Err(ComposeError::TooLong(bytes)),
-            _ => {}
-        }
-        let context = &self.inner.context;
-        let peer = self.find_recipient(to).await?;
-        let (sender, number, now) = (context.sender, peer.number, unix_ms());
-        let limits = OutboxLimits {
-            per_recipient: context.config.outbox_per_recipient,
-            total: context.config.outbox,
-        };
-        let result = context
-            .store
-            .write(move |view| view.compose(&sender, number, (id, &text, now), limits))
-            .await?;
-        match result {
-            ComposeResult::Full { waiting } => Err(ComposeError::OutboxFull { waiting }),
-            ComposeResult::Blocked => Err(ComposeError::Blocked(to.to_string())),
-            ComposeResult::IdTaken => Err(ComposeError::IdTaken(id)),
-            ComposeResult::Queued => {
-                if peer.is_known {
-                    self.inner.delivery.wake(number, WakeReason::NewWork);
-                } else {
-                    self.notify_accepted(&peer);
-                }
-                Ok(())
-            }
-        }
+        self.compose_content(id, to, message.into_content()?).await
     }
 
-    /// Waits until an outgoing message has reached `stage`, is held or failed, or until `timeout`
-    /// has passed. Returns the stage that it has reached.
+    /// Sets the lifetime of the following messages of both sides; 0 turns it off. The change
+    /// appears in both histories. A message's time runs from its delivery at the sender, and from
+    /// its display at the recipient. Fails like [`Messenger::compose`].
+    pub async fn set_timer(
+        &self,
+        with: &Username,
+        seconds: u32,
+    ) -> Result<MessageId, ComposeError> {
+        let (id, timer) = (MessageId::generate(), Timer { seconds, revision: 0 });
+        self.compose_content(id, with, of_kind(Kind::Timer(timer))).await.map(|()| id)
+    }
+
+    /// Gives the outgoing message with this [`crate::Message::number`] the text and formatting of
+    /// `new`, on both sides. The old text of a pending message does not leave this device any more.
+    ///
+    /// Fails with [`MessengerError::UnknownMessage`], [`MessengerError::Amend`] and
+    /// [`MessengerError::Content`].
+    pub async fn edit(&self, number: u64, new: NewMessage) -> Result<(), MessengerError> {
+        let new = NewMessage { spans: new.spans, ..new.text.into() }.into_content()?;
+        self.amend(number, Amendment::Edit(new.into())).await
+    }
+
+    /// Sets our reaction to a message; an empty one removes it. Fails like [`Messenger::edit`].
+    pub async fn react(&self, number: u64, emoji: &str) -> Result<(), MessengerError> {
+        check_label(emoji)?;
+        self.amend(number, Amendment::React(emoji.to_owned())).await
+    }
+
+    /// Withdraws a message that is not known to be delivered. If it has arrived all the same, it is
+    /// deleted there. Fails like [`Messenger::edit`].
+    pub async fn cancel(&self, number: u64) -> Result<(), MessengerError> {
+        self.amend(number, Amendment::Cancel).await
+    }
+
+    /// Deletes the content of an outgoing message on both sides. The other side is trusted to do
+    /// so. Fails like [`Messenger::edit`].
+    pub async fn delete_for_both(&self, number: u64) -> Result<(), MessengerError> {
+        self.amend(number, Amendment::DeleteForBoth).await
+    }
+
+    /// Removes any message from this device, and cancels it if it is pending. Fails with
+    /// [`MessengerError::UnknownMessage`].
+    pub async fn delete_for_me(&self, number: u64) -> Result<(), MessengerError> {
+        self.amend(number, Amendment::DeleteForMe).await
+    }
+
+    /// Tries at once to deliver a pending message with all before it, or sends a failed one again.
+    /// Fails with [`MessengerError::UnknownMessage`].
+    pub async fn retry(&self, number: u64) -> Result<(), MessengerError> {
+        let sender = self.inner.context.sender;
+        let peer = self.inner.context.store.write(move |view| view.retry(sender, number)).await?;
+        self.inner
+            .delivery
+            .wake(peer.ok_or(MessengerError::UnknownMessage)?, WakeReason::PeerMoved);
+        Ok(())
+    }
+
+    /// Waits until an outgoing message has reached `stage`, is held, failed or cancelled, or until
+    /// `timeout` has passed. Returns the stage that it has reached.
     ///
     /// Fails with [`MessengerError::UnknownMessage`] if there is no such message.
     pub async fn wait_for(
@@ -85,178 +116,110 @@ impl Messenger {
         stage: DeliveryStage,
         timeout: Duration,
     ) -> Result<DeliveryStage, MessengerError> {
-        let until = Instant::now() + timeout;
-        // Subscribe before the stage is read, so that no change between the two is missed.
-        let mut events = self.events();
-        loop {
-            let now = self.stage(id).await?;
-            if now >= stage || now.is_settled() {
-                return Ok(now);
-            }
-            match timeout_at(until, next_event_of(&mut events, id)).await {
-                Ok(true) => {}
-                Ok(false) | Err(_) => return self.stage(id).await,
-            }
-        }
+        Ok(self.wait_until(id, timeout, |(now, _)| *now >= stage).await?.0)
+    }
+
+    /// Waits like [`Messenger::wait_for`], but also ends when the recipient answers that it has yet
+    /// to accept our user. Returns the stage, and whether that is the answer.
+    pub async fn wait_unless_request(
+        &self,
+        id: MessageId,
+        stage: DeliveryStage,
+        timeout: Duration,
+    ) -> Result<(DeliveryStage, bool), MessengerError> {
+        self.wait_until(id, timeout, |(now, is_request)| *now >= stage || *is_request).await
     }
 
     /// Returns the stage of an outgoing message. Fails with [`MessengerError::UnknownMessage`].
     pub async fn stage(&self, id: MessageId) -> Result<DeliveryStage, MessengerError> {
-        let context = &self.inner.context;
-        let stage = context.store.read(move |view| view.stage(&id)).await?;
-        Ok(context.current_stage(&id, stage.ok_or(MessengerError::UnknownMessage)?))
+        Ok(self.own_message(id).await?.stage)
     }
 
-    /// Returns an outgoing message. Fails with [`MessengerError::UnknownMessage`].
-    pub async fn own_message(&self, id: MessageId) -> Result<Message, MessengerError> {
-        let context = &self.inner.context;
-        let message = context.store.read(move |view| {
-            let row = view.own_row(&id)?;
-            row.map(|row| view.message(row)).transpose()
-        });
-        let mut message = message.await?.ok_or(MessengerError::UnknownMessage)?;
-        message.stage = context.current_stage(&id, message.stage);
-        Ok(message)
-    }
-
-    /// Returns `true` if the user `who` was written to or accepted. A message received from a user
-    /// does not make the user known.
-    pub fn is_known(&self, who: &Username) -> bool {
-        let peer = self.inner.context.store.read_now(|view| view.peer_named(who));
-        matches!(peer, Ok(Some(peer)) if peer.is_known)
-    }
-
-    /// Returns the newest `limit` messages (10,000 at most), oldest first, with one user or with
-    /// all. The result is empty for a user never met.
-    pub async fn history(
+    async fn wait_until(
         &self,
-        with: Option<&Username>,
-        limit: usize,
-    ) -> Result<Vec<Message>, MessengerError> {
-        self.page(with, Span::Before(u64::MAX), limit).await
-    }
-
-    /// Returns the newest `limit` messages before the one with this [`Message::number`].
-    pub async fn history_before(
-        &self,
-        with: Option<&Username>,
-        number: u64,
-        limit: usize,
-    ) -> Result<Vec<Message>, MessengerError> {
-        self.page(with, Span::Before(number), limit).await
-    }
-
-    /// Returns at most `limit` messages, from this [`Message::number`] on.
-    pub async fn history_from(
-        &self,
-        with: Option<&Username>,
-        number: u64,
-        limit: usize,
-    ) -> Result<Vec<Message>, MessengerError> {
-        self.page(with, Span::From(number), limit).await
-    }
-
-    /// Marks exactly the messages with these [`Message::number`]s as shown, with as few durable
-    /// writes as possible. Outgoing messages are ignored.
-    ///
-    /// The senders are notified now or as soon as they can be reached, even if this process ends.
-    /// They are not notified of messages that they sent after one that was not shown.
-    pub async fn mark_shown(
-        &self,
-        numbers: impl IntoIterator<Item = u64>,
-    ) -> Result<(), MessengerError> {
-        let numbers: Vec<u64> = numbers.into_iter().collect();
-        let now = unix_ms();
-        for rows in numbers.chunks(CHUNK) {
-            let rows = rows.to_vec();
-            let update = self.inner.context.store.write(move |view| view.mark_shown(&rows, now));
-            for peer in update.await? {
-                self.inner.delivery.wake(peer, WakeReason::NewWork);
-            }
+        id: MessageId,
+        timeout: Duration,
+        is_enough: impl Fn(&Report) -> bool,
+    ) -> Result<Report, MessengerError> {
+        // Registered before the stage is read, so that no change between the two is missed.
+        let mut waiter = self.inner.context.progress.wait_for(id);
+        let mut end = std::pin::pin!(tokio::time::timeout(timeout, self.ended()));
+        let mut report = self.stored_report(id).await?;
+        while !is_enough(&report) && !report.0.is_settled() {
+            report = tokio::select! {
+                next = waiter.next() => match next {
+                    Some(report) => report,
+                    None => self.stored_report(id).await?,
+                },
+                _ = &mut end => break,
+            };
         }
+        Ok(report)
+    }
+
+    async fn stored_report(&self, id: MessageId) -> Result<Report, MessengerError> {
+        let message = self.own_message(id).await?;
+        // Before the first answer about this message, the recipient may have accepted unnoticed.
+        let is_request = message.awaits_acceptance && message.stage == DeliveryStage::Delivered;
+        Ok((message.stage, is_request))
+    }
+
+    async fn amend(&self, row: u64, amendment: Amendment) -> Result<(), MessengerError> {
+        let context = &self.inner.context;
+        let origin = context.origin();
+        let amend = context.store.write(move |view| {
+            let Some(record) = view.message_row(row)? else { return Ok(None) };
+            let (peer, id, was_pending) = (record.peer, record.id()?, record.is_pending());
+            let outcome = view.amend(origin, (row, record), &amendment)?;
+            let is_cancelled =
+                was_pending && view.message_row(row)?.is_none_or(|it| it.is_cancelled);
+            Ok(Some(outcome.map(|()| (peer, is_cancelled.then_some(id)))))
+        });
+        let (peer, cancelled) = amend.await?.ok_or(MessengerError::UnknownMessage)??;
+        if let Some(id) = cancelled {
+            context.report_stage(peer, id, DeliveryStage::Cancelled, false);
+        }
+        self.inner.delivery.wake(peer, WakeReason::NewWork);
         Ok(())
     }
 
-    /// Accepts the key that the directory now returns for `username`. New and waiting messages are
-    /// then sent to that key. Before this call, nothing is sent to either key. Fails with
-    /// [`MessengerError::UnknownContact`]. Without a new key, nothing changes.
-    pub async fn accept_new_key(&self, username: &Username) -> Result<(), MessengerError> {
-        let context = &self.inner.context;
-        let (name, sender) = (username.clone(), context.sender);
-        let transferred = context.store.write(move |view| {
-            let Some(mut old) = view.peer_named(&name)? else { return Ok(None) };
-            let new = view.transfer_username(&mut old)?;
-            Ok(Some((old.number, new.map(|new| new.number))))
-        });
-        let known = transferred.await?;
-        let (old, new) =
-            known.ok_or_else(|| MessengerError::UnknownContact(username.to_string()))?;
-        let Some(new) = new else { return Ok(()) };
-        loop {
-            let moved = context.store.write(move |view| view.readdress(&sender, old, new)).await?;
-            if moved.is_empty() {
-                break;
-            }
-            context
-                .report_stages(moved.into_iter().map(|id| (id, DeliveryStage::Pending)).collect());
-        }
-        self.inner.delivery.wake(new, WakeReason::PeerMoved);
-        Ok(())
-    }
-
-    /// Returns the user with this name, from the store or from the directory.
-    async fn find_recipient(&self, to: &Username) -> Result<Peer, ComposeError> {
-        let context = &self.inner.context;
-        let name = to.clone();
-        if let Some(peer) = context.store.read(move |view| view.peer_named(&name)).await? {
-            return Ok(peer);
-        }
-        match context.look_up(to).await {
-            Ok(PinResult::Pinned { peer, .. } | PinResult::KeyChanged { peer, .. }) => Ok(peer),
-            Err(LookupError::Store(error)) => Err(error.into()),
-            Err(LookupError::OwnAccount) => Err(ComposeError::ToYourself),
-            Err(LookupError::Directory(DirectoryError::Unknown)) => {
-                Err(ComposeError::UnknownUser(to.to_string()))
-            }
-            Err(LookupError::Directory(DirectoryError::Unavailable(why))) => {
-                Err(ComposeError::DirectoryUnavailable(why))
-            }
-        }
-    }
-
-    async fn page(
+    async fn compose_content(
         &self,
-        with: Option<&Username>,
-        span: Span,
-        limit: usize,
-    ) -> Result<Vec<Message>, MessengerError> {
-        let (with, limit) = (with.cloned(), limit.min(MAX_HISTORY));
-        let page = self.inner.context.store.read(move |view| {
-            let Some(name) = with else { return view.history(None, span, limit) };
-            match view.peer_named(&name)? {
-                Some(peer) => view.history(Some(&peer), span, limit),
-                None => Ok(Vec::new()),
-            }
+        id: MessageId,
+        to: &Username,
+        content: Content,
+    ) -> Result<(), ComposeError> {
+        let context = &self.inner.context;
+        let unknown = || ComposeError::UnknownUser(to.to_string());
+        if context.store.read_now(|view| view.number_named(to))?.is_none() {
+            context.look_up(to).await.map_err(|error| match error {
+                LookupError::Store(error) => error.into(),
+                LookupError::Directory(DirectoryError::Unknown) => unknown(),
+                LookupError::Directory(DirectoryError::Unavailable(why)) => {
+                    ComposeError::DirectoryUnavailable(why)
+                }
+            })?;
+        }
+        let (origin, name) = (context.origin(), to.clone());
+        let limits = OutboxLimits {
+            per_recipient: context.config.outbox_per_recipient,
+            total: context.config.outbox,
+        };
+        let compose = context.store.write(move |view| {
+            let Some(peer) = view.peer_named(&name)? else { return Ok(None) };
+            Ok(Some((view.compose(origin, peer.clone(), (id, content.clone()), limits)?, peer)))
         });
-        let mut page = page.await?;
-        for message in &mut page {
-            let stage = std::mem::replace(&mut message.stage, DeliveryStage::Pending);
-            message.stage = self.inner.context.current_stage(&message.id, stage);
+        match compose.await?.ok_or_else(unknown)? {
+            (ComposeResult::Full { waiting }, _) => {
+                return Err(ComposeError::OutboxFull { waiting });
+            }
+            (ComposeResult::Blocked, _) => return Err(ComposeError::Blocked(to.to_string())),
+            (ComposeResult::IdTaken, _) => return Err(ComposeError::IdTaken(id)),
+            (ComposeResult::Queued, peer) if peer.is_known => {
+                self.inner.delivery.wake(peer.number, WakeReason::NewWork)
+            }
+            (ComposeResult::Queued, peer) => self.notify_accepted(&peer),
         }
-        Ok(page)
-    }
-}
-
-/// Waits for an event that may concern `id`, or for a loss of events. Returns false if no more
-/// events will come.
-async fn next_event_of(events: &mut EventStream, id: MessageId) -> bool {
-    loop {
-        match events.recv().await {
-            Some(Event::StageChanged { id: about, .. }) if about == id => return true,
-            // A changed key changes the stage of all messages that wait for the contact.
-            Some(Event::ContactHeld { .. } | Event::Missed(_)) => return true,
-            Some(_) => {}
-            None => return false,
-        }
+        Ok(())
     }
 }

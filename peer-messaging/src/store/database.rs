@@ -1,4 +1,4 @@
-//! Database file. This is the only module that uses redb.
+//! Files of a store, and the database in one of them.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -8,19 +8,20 @@ use std::sync::Arc;
 
 use raft_core_disk::{Disk as _, FileLock, RealDisk};
 use redb::{
-    Durability, ReadTransaction, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
-    WriteTransaction,
+    ReadOnlyTable, ReadableDatabase, ReadableTableMetadata, StorageBackend, TableDefinition,
 };
 
 use crate::store::error::StoreError;
-use crate::store::table::{Order, Row, Rows, Table, WritableRows};
+use crate::store::memtable::Memtable;
+use crate::store::sealer::Sealer;
+use crate::store::table::{Order, Row, Rows, Table};
 
 /// Size of the page cache of a store, in bytes. It is small because a messenger is one of many
 /// programs on a user's computer.
 const CACHE_BYTES: usize = 16 << 20;
-/// Free space, in bytes, that is required before a full disk counts as usable again. It equals the
-/// maximum size of one call from another messenger.
-const MIN_FREE_BYTES: usize = 1 << 20;
+/// Free space, in bytes, that is required before a full disk counts as usable again. It suffices
+/// for a checkpoint.
+const MIN_FREE_BYTES: usize = 16 << 20;
 
 type Definition<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
 type Scanned<'a> = Result<
@@ -28,7 +29,14 @@ type Scanned<'a> = Result<
     redb::StorageError,
 >;
 
-/// Database file, locked against all other owners until the last clone is dropped. The lock remains
+/// Database, and its write-ahead log.
+#[derive(Debug)]
+pub(crate) struct Files {
+    pub(crate) database: LockedFile,
+    pub(crate) wal: LockedFile,
+}
+
+/// File that is locked against all other owners until the last clone is dropped. The lock remains
 /// while no [`Database`] is open on the file.
 #[derive(Debug, Clone)]
 pub(crate) struct LockedFile(Arc<dyn StorageBackend>);
@@ -44,36 +52,36 @@ struct RealFile(FileLock);
 #[derive(Debug)]
 pub(crate) struct Database(redb::Database);
 
-/// Read transaction. It contains what was committed when it began.
-pub(crate) struct Reading(ReadTransaction);
+/// Rows of the database as of one checkpoint, decrypted when they are read.
+pub(crate) struct Snapshot {
+    tables: Vec<ReadOnlyTable<&'static [u8], &'static [u8]>>,
+    pub(crate) sealer: Arc<Sealer>,
+}
 
-/// Write transaction. If it is dropped without [`Writing::commit`], its changes are discarded.
-pub(crate) struct Writing(WriteTransaction);
-
-impl LockedFile {
-    /// Opens and locks the file `path`. Creates it if necessary, accessible only to this user.
-    /// Fails with [`StoreError::InUse`] if another owner has locked it.
+impl Files {
+    /// Opens and locks `path` and `path.wal`. Creates them if necessary, accessible only to this
+    /// user. Fails with [`StoreError::InUse`] if another owner has locked it.
     pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
-        let is_missing =
-            || path.symlink_metadata().is_err_and(|it| it.kind() == ErrorKind::NotFound);
-        if is_missing() {
+        let wal = LockedFile::lock(&path.with_added_extension("wal"))?;
+        if path.symlink_metadata().is_err_and(|it| it.kind() == ErrorKind::NotFound) {
             // redb 4.6 refuses for ever a file whose creation was interrupted, so the file gets its
             // name afterwards.
             let unfinished = path.with_added_extension("new");
-            let file = Self::lock(&unfinished)?;
-            // Another owner may have completed it meanwhile.
-            if is_missing() {
-                file.set_len(0).map_err(StoreError::disk)?;
-                drop(Database::open(&file)?);
-                fs::rename(&unfinished, path).map_err(StoreError::disk)?;
-            }
+            let file = LockedFile::lock(&unfinished)?;
+            // A log that is left belongs to a database that was removed.
+            wal.set_len(0).and_then(|()| wal.sync_data()).map_err(StoreError::disk)?;
+            file.set_len(0).map_err(StoreError::disk)?;
+            drop(Database::open(&file)?);
+            fs::rename(&unfinished, path).map_err(StoreError::disk)?;
         }
-        let file = Self::lock(path)?;
+        let database = LockedFile::lock(path)?;
         // The directory entry must survive a crash, like the contents.
         RealDisk.sync_dir(path.parent().unwrap_or(path)).map_err(StoreError::disk)?;
-        Ok(file)
+        Ok(Self { database, wal })
     }
+}
 
+impl LockedFile {
     fn lock(path: &Path) -> Result<Self, StoreError> {
         let file = OpenOptions::new()
             .read(true)
@@ -159,40 +167,65 @@ impl Database {
         // Reads the whole file once and refuses a damaged one. Without this check, redb may panic
         // on damaged data later.
         builder.set_check_integrity_on_open(true);
-        let database = Self(builder.create_with_backend(file.clone()).map_err(failed)?);
-        let writing = database.write()?;
+        let database = builder.create_with_backend(file.clone()).map_err(failed)?;
+        let transaction = database.begin_write().map_err(failed)?;
         for table in Table::ALL {
-            writing.0.open_table(definition(table)).map_err(failed)?;
+            transaction.open_table(definition(table)).map_err(failed)?;
         }
-        writing.commit()?;
-        Ok(database)
+        transaction.commit().map_err(failed)?;
+        Ok(Self(database))
     }
 
-    pub(crate) fn read(&self) -> Result<Reading, StoreError> {
-        Ok(Reading(self.0.begin_read().map_err(failed)?))
+    pub(crate) fn snapshot(&self, sealer: Arc<Sealer>) -> Result<Snapshot, StoreError> {
+        let transaction = self.0.begin_read().map_err(failed)?;
+        let tables = Table::ALL.into_iter().map(|table| transaction.open_table(definition(table)));
+        Ok(Snapshot { tables: tables.collect::<Result<_, _>>().map_err(failed)?, sealer })
     }
 
-    /// Starts a write transaction. Blocks until the previous one has ended.
-    pub(crate) fn write(&self) -> Result<Writing, StoreError> {
-        let mut transaction = self.0.begin_write().map_err(failed)?;
-        transaction.set_durability(Durability::Immediate).map_err(failed)?;
-        Ok(Writing(transaction))
+    /// Applies changes in their order, all or none. Returns when they are on disk (fdatasync).
+    pub(crate) fn commit(&self, changes: &[&Memtable], sealer: &Sealer) -> Result<(), StoreError> {
+        let transaction = self.0.begin_write().map_err(failed)?;
+        // The first commit to a store of format 1 is its upgrade.
+        for name in Table::RETIRED {
+            transaction.delete_table(Definition::new(name)).map_err(failed)?;
+        }
+        for table in Table::ALL {
+            let mut open = transaction.open_table(definition(table)).map_err(failed)?;
+            for (key, value) in changes.iter().flat_map(|changes| changes.rows(table)) {
+                let outcome = match value {
+                    Some(plain) if table.is_sealed() => {
+                        open.insert(key, &*sealer.seal(table, key, plain)?)
+                    }
+                    Some(value) => open.insert(key, value),
+                    None => open.remove(key),
+                };
+                outcome.map_err(failed)?;
+            }
+        }
+        transaction.commit().map_err(failed)
     }
 }
 
-impl Writing {
-    /// Returns when the changes are on disk (fdatasync). After an error it is unknown whether they
-    /// are.
-    pub(crate) fn commit(self) -> Result<(), StoreError> {
-        self.0.commit().map_err(failed)
+impl Snapshot {
+    /// Returns the size of all pages of a table in bytes, including their unused parts.
+    pub(crate) fn size_bytes(&self, table: Table) -> Result<u64, StoreError> {
+        let stats = self.tables[table as usize].stats().map_err(failed)?;
+        Ok(stats.stored_bytes() + stats.metadata_bytes() + stats.fragmented_bytes())
+    }
+
+    fn plain(&self, table: Table, key: &[u8], value: &[u8]) -> Result<Vec<u8>, StoreError> {
+        Ok(if table.is_sealed() {
+            std::mem::take(&mut *self.sealer.open(table, key, value)?)
+        } else {
+            value.to_vec()
+        })
     }
 }
 
-impl Rows for Reading {
+impl Rows for Snapshot {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        let table = self.0.open_table(definition(table)).map_err(failed)?;
-        let found = table.get(key).map_err(failed)?;
-        Ok(found.map(|value| value.value().to_vec()))
+        let found = self.tables[table as usize].get(key).map_err(failed)?;
+        found.map(|value| self.plain(table, key, value.value())).transpose()
     }
 
     fn scan(
@@ -203,46 +236,19 @@ impl Rows for Reading {
         order: Order,
         limit: usize,
     ) -> Result<Vec<Row>, StoreError> {
-        let table = self.0.open_table(definition(table)).map_err(failed)?;
-        collect(&table, first, last, order, limit)
+        let range = self.tables[table as usize].range(first..=last).map_err(failed)?;
+        let own = |row: Scanned<'_>| {
+            let (key, value) = row.map_err(failed)?;
+            Ok((key.value().to_vec(), self.plain(table, key.value(), value.value())?))
+        };
+        match order {
+            Order::Ascending => range.take(limit).map(own).collect(),
+            Order::Descending => range.rev().take(limit).map(own).collect(),
+        }
     }
 }
 
-impl Rows for Writing {
-    fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        let table = self.0.open_table(definition(table)).map_err(failed)?;
-        let found = table.get(key).map_err(failed)?;
-        Ok(found.map(|value| value.value().to_vec()))
-    }
-
-    fn scan(
-        &self,
-        table: Table,
-        first: &[u8],
-        last: &[u8],
-        order: Order,
-        limit: usize,
-    ) -> Result<Vec<Row>, StoreError> {
-        let table = self.0.open_table(definition(table)).map_err(failed)?;
-        collect(&table, first, last, order, limit)
-    }
-}
-
-impl WritableRows for Writing {
-    fn put(&self, table: Table, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
-        let mut table = self.0.open_table(definition(table)).map_err(failed)?;
-        table.insert(key, value).map_err(failed)?;
-        Ok(())
-    }
-
-    fn remove(&self, table: Table, key: &[u8]) -> Result<(), StoreError> {
-        let mut table = self.0.open_table(definition(table)).map_err(failed)?;
-        table.remove(key).map_err(failed)?;
-        Ok(())
-    }
-}
-
-fn failed(error: impl Into<redb::Error>) -> StoreError {
+pub(crate) fn failed(error: impl Into<redb::Error>) -> StoreError {
     let error = error.into();
     match &error {
         redb::Error::Io(cause) if is_disk_full(cause) => StoreError::Full(Arc::new(error)),
@@ -257,26 +263,4 @@ fn is_disk_full(error: &io::Error) -> bool {
 
 fn definition(table: Table) -> Definition<'static> {
     TableDefinition::new(table.name())
-}
-
-fn collect(
-    table: &impl ReadableTable<&'static [u8], &'static [u8]>,
-    first: &[u8],
-    last: &[u8],
-    order: Order,
-    limit: usize,
-) -> Result<Vec<Row>, StoreError> {
-    // redb treats a range that ends before it begins as an error.
-    if first > last {
-        return Ok(Vec::new());
-    }
-    let range = table.range(first..=last).map_err(failed)?;
-    let own = |row: Scanned<'_>| {
-        let (key, value) = row.map_err(failed)?;
-        Ok((key.value().to_vec(), value.value().to_vec()))
-    };
-    match order {
-        Order::Ascending => range.take(limit).map(own).collect(),
-        Order::Descending => range.rev().take(limit).map(own).collect(),
-    }
 }

@@ -7,7 +7,6 @@ use crate::cipher::CipherError;
 
 /// Reason why the store did not open or an operation failed.
 #[derive(Debug, Clone, thiserror::Error)]
-#[non_exhaustive]
 pub enum StoreError {
     /// Another process, or another messenger in this process, has the store open.
     #[error("the message store is in use by another program")]
@@ -16,7 +15,7 @@ pub enum StoreError {
     #[error("the message store does not open under this key")]
     WrongKey,
     /// The store was created by another version of this program.
-    #[error("the message store has format {0}, this program reads format 1")]
+    #[error("the message store has format {0}, this program reads formats 1 and 2")]
     Version(u32),
     /// The store belongs to another account, device or cluster.
     #[error("the message store belongs to another account, device or cluster")]

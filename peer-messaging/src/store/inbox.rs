@@ -2,19 +2,23 @@
 
 use telegraph_proto::account::{DeviceId, PublicKey};
 
-use crate::envelope::{self, Checked, MAX_MISSING};
-use crate::message::MessageId;
+use crate::content::is_control;
+use crate::envelope::{self, Checked};
 use crate::store::error::StoreError;
 use crate::store::peer::Peer;
 use crate::store::record::{DeviceRow, MessageRow};
 use crate::store::stranger::MessageQuota;
-use crate::store::table::{Rows, Table, WritableRows, pair};
+use crate::store::table::{Rows, Table, WritableRows};
 use crate::store::view::View;
+
+/// Size that a control message counts for at least. It can leave the record of a new stranger.
+const MIN_CONTROL_BYTES: u64 = 1024;
 
 /// Limits for messages from others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct InboxLimits {
-    /// Maximum number of unread messages from one known person.
+    /// Maximum number of unread messages from one known person, and of control messages that
+    /// arrive while our user neither reads nor writes in the conversation.
     pub(crate) per_sender: u64,
     /// Quota for one stranger. Read messages count, too.
     pub(crate) per_stranger: MessageQuota,
@@ -39,6 +43,8 @@ pub(crate) struct InboxResult {
     pub(crate) is_blocked: bool,
     /// Whether the username of the sender is not known yet.
     pub(crate) is_nameless: bool,
+    /// Whether the sender is known.
+    pub(crate) is_known: bool,
     pub(crate) peer: u64,
 }
 
@@ -46,15 +52,11 @@ pub(crate) struct InboxResult {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct UsedSequence {
     pub(crate) up_to: u64,
-    /// SHA-256 of the envelope with that number.
+    /// Link to the message with that number.
     pub(crate) hash: Vec<u8>,
 }
 
 impl<R: Rows> View<'_, R> {
-    pub(crate) fn their_key(&self, peer: &Peer, id: &MessageId) -> [u8; 16] {
-        self.sealer.hash("in", &[peer.account_id().as_bytes(), id.as_bytes()])
-    }
-
     pub(crate) fn device_key(&self, peer: u64, device: &DeviceId) -> [u8; 24] {
         let mut key = [0; 24];
         key[..8].copy_from_slice(&peer.to_be_bytes());
@@ -78,53 +80,61 @@ impl<C: WritableRows> View<'_, C> {
             return Ok(InboxResult { is_blocked: true, ..InboxResult::default() });
         }
         let quota = self.remaining_quota(known.as_ref(), network, limits)?;
-        let fits = |checked: &Checked| quota.after_message(checked.encoded.len()).is_some();
-        if known.is_none() && !envelopes.first().is_some_and(fits) {
+        let Some(first) = envelopes.first().filter(|it| known.is_some() || quota.covers(cost(it)))
+        else {
             // Otherwise an unlimited number of strangers could fill the disk with their peer
             // records.
             return Ok(InboxResult::default());
-        }
-        let mut peer = self.peer_with_key(sender)?;
-        let (mut quota, mut added) = (quota, MessageQuota::default());
-        let (mut stored, mut used, mut has_repeated) = (0, None, false);
+        };
+        let before = known.map_or_else(|| self.peer_with_key(sender), Ok)?;
+        let mut peer = before.clone();
+        let device_key = self.device_key(peer.number, &first.device_id);
+        let mut device: DeviceRow = self.record(Table::Devices, &device_key)?.unwrap_or_default();
+        let (mut result, mut added) = (InboxResult::default(), MessageQuota::default());
         for checked in envelopes {
-            let id_key = self.their_key(&peer, &checked.id);
-            let device_key = self.device_key(peer.number, &checked.device_id);
-            let device = self.record::<DeviceRow>(Table::Devices, &device_key)?.unwrap_or_default();
-            if self.number(Table::Ids, &id_key)?.is_some() {
-                has_repeated |= self.reschedule_receipt(&device_key, &device)?;
-            } else {
-                if checked.sequence <= device.received_up_to {
-                    used = Some(UsedSequence {
-                        up_to: device.received_up_to,
-                        hash: device.received_hash,
-                    });
-                    break;
+            let (id_key, cost) = (self.id_key(peer.number, checked.id), cost(checked));
+            if let Some(row) = self.number(Table::Ids, &id_key)? {
+                // Format 1 has recorded another link.
+                if checked.sequence == device.received_up_to {
+                    device.received_hash = envelope::link(checked.id);
                 }
-                let Some(rest) = quota.after_message(checked.encoded.len()) else { break };
-                added.messages += 1;
-                added.bytes += quota.bytes - rest.bytes;
-                quota = rest;
-                let row = self.insert_message(&peer, checked, (device_key, device), now_unix_ms)?;
+                // A device that sends a message twice may have lost the read receipt, too.
+                if let Some(record) = self.message_row(row)? {
+                    result.has_repeated |= self.schedule_receipt(row, &record)?;
+                }
+            } else if checked.sequence <= device.received_up_to {
+                let hash = device.received_hash.clone();
+                result.used = Some(UsedSequence { up_to: device.received_up_to, hash });
+                break;
+            } else if quota.covers(added.plus(cost))
+                && (cost.messages > 0 || peer.state.controls < limits.per_sender)
+            {
+                added = added.plus(cost);
+                let row = self.receive(&mut peer, &mut device, checked, now_unix_ms)?;
                 self.put_number(Table::Ids, &id_key, row)?;
+            } else {
+                break;
             }
-            stored += 1;
+            result.stored += 1;
         }
-        let new_messages = added.messages;
-        let more = i64::try_from(new_messages).unwrap_or(i64::MAX);
-        self.count_unread(peer.number, more)?;
-        if !peer.is_known && more > 0 {
-            self.count_stranger_messages(&mut peer, network, added)?;
+        if added.bytes > 0 {
+            self.put_record(Table::Devices, &device_key, &device)?;
+            if !peer.is_known {
+                self.count_stranger_messages(&mut peer, network, added)?;
+            }
+            if !peer.is_known && !peer.state.is_ignored && added.messages > 0 {
+                self.journal_conversation(&peer);
+            }
         }
-        let (is_nameless, peer) = (peer.username.is_none(), peer.number);
+        if peer != before {
+            self.put_peer(&peer)?;
+        }
         Ok(InboxResult {
-            new_messages,
-            stored,
-            used,
-            has_repeated,
-            is_blocked: false,
-            is_nameless,
-            peer,
+            new_messages: added.messages,
+            is_nameless: peer.username.is_none(),
+            is_known: peer.is_known,
+            peer: peer.number,
+            ..result
         })
     }
 
@@ -147,52 +157,46 @@ impl<C: WritableRows> View<'_, C> {
         }
     }
 
-    /// Schedules the read receipt for a device again. A device that sends a message twice may have
-    /// lost more than the delivery receipt. Returns whether there is a read receipt to send.
-    fn reschedule_receipt(
+    /// Takes a new envelope. Returns its row, or 0 for a control message. The caller has to save
+    /// the peer and the device.
+    fn receive(
         &self,
-        device_key: &[u8; 24],
-        device: &DeviceRow,
-    ) -> Result<bool, StoreError> {
-        let is_read = device.read_up_to > 0;
-        if is_read {
-            self.rows.put(Table::Due, device_key, &[])?;
-        }
-        Ok(is_read)
-    }
-
-    fn insert_message(
-        &self,
-        peer: &Peer,
+        peer: &mut Peer,
+        device: &mut DeviceRow,
         checked: &Checked,
-        (device_key, mut device): ([u8; 24], DeviceRow),
         now_unix_ms: u64,
     ) -> Result<u64, StoreError> {
         assert!(checked.sequence > device.received_up_to, "numbers of one device only rise");
-        let row = self.highest(Table::Messages)?.saturating_add(1);
-        let has_gap = follows_gap(&device, checked);
-        if checked.sequence - device.received_up_to > 1 {
-            device.missing.extend([device.received_up_to + 1, checked.sequence - 1]);
-            let forgotten = device.missing.len().saturating_sub(MAX_MISSING);
-            device.missing.drain(..forgotten);
-        }
-        device.device_id = checked.device_id.as_bytes().to_vec();
+        device.has_gap |= follows_gap(device, checked);
         device.received_up_to = checked.sequence;
-        device.received_hash = envelope::hash(&checked.encoded).to_vec();
-        self.put_record(Table::Devices, &device_key, &device)?;
+        device.received_hash = envelope::link(checked.id);
+        if let Some(content) = &checked.content {
+            self.apply_incoming(peer, content, now_unix_ms)?;
+            if is_control(content) {
+                peer.state.controls += 1;
+                return Ok(0);
+            }
+        }
         let record = MessageRow {
             peer: peer.number,
-            is_outgoing: false,
             envelope: checked.encoded.clone(),
-            delivered_unix_ms: now_unix_ms.max(1),
-            read_unix_ms: 0,
-            failed: String::new(),
-            has_gap,
+            delivered_unix_ms: now_unix_ms,
+            has_gap: std::mem::take(&mut device.has_gap),
+            is_unknown: checked.content.is_none(),
+            ..MessageRow::default()
         };
-        self.put_record(Table::Messages, &row.to_be_bytes(), &record)?;
-        self.rows.put(Table::Conversations, &pair(peer.number, row), &[])?;
-        self.rows.put(Table::Unread, &pair(peer.number, row), &[])?;
-        Ok(row)
+        let row = self.next_row()?;
+        self.add_message(peer, row, &record).map(|()| row)
+    }
+}
+
+/// Returns the part of a quota that an envelope takes.
+fn cost(checked: &Checked) -> MessageQuota {
+    let is_control = checked.content.as_ref().is_some_and(is_control);
+    let bytes = checked.encoded.len() as u64;
+    match is_control {
+        true => MessageQuota { messages: 0, bytes: bytes.max(MIN_CONTROL_BYTES) },
+        false => MessageQuota { messages: 1, bytes },
     }
 }
 

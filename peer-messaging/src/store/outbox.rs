@@ -1,20 +1,31 @@
 //! Outgoing messages: composing them, preparing them for delivery, and recording the answers.
 
 use prost::Message as _;
-use telegraph_proto::peer::Envelope;
+use telegraph_proto::account::AccountId;
+use telegraph_proto::peer::content::Kind;
+use telegraph_proto::peer::{ContactRequest, Content, Profile};
 
+use crate::content::{is_control, of_kind};
+use crate::conversation::UpdateKind;
 use crate::envelope::{self, BATCH_BYTES, MAX_ENVELOPES, Sender};
 use crate::message::{DeliveryStage, MessageId};
 use crate::store::error::StoreError;
 use crate::store::inbox::UsedSequence;
+use crate::store::message::{OWN, stage_of};
 use crate::store::peer::Peer;
-use crate::store::record::MessageRow;
-use crate::store::table::{Order, Rows, Table, WritableRows, number, pair, second};
-use crate::store::view::View;
+use crate::store::record::{MessageRow, OutboxRow, content_of, decode, id_of};
+use crate::store::table::{Rows, Table, WritableRows, pair, second};
+use crate::store::view::{View, decode_record};
 
-/// Maximum number of messages that one change moves or marks as read. Further messages are handled
-/// in further changes.
-pub(crate) const CHUNK: usize = 512;
+/// Size of a first message that fits into the quota of a stranger, with a few control messages.
+const MAX_FIRST_BYTES: usize = 12 << 10;
+
+/// Author and time of an outgoing envelope.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Origin {
+    pub(crate) sender: Sender,
+    pub(crate) unix_ms: u64,
+}
 
 /// Limits for pending outgoing messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,12 +47,12 @@ pub(crate) enum ComposeResult {
     Blocked,
 }
 
-/// Outgoing message in the outbox.
+/// Envelope in the outbox.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Queued {
     pub(crate) id: MessageId,
     pub(crate) sequence: u64,
-    pub(crate) envelope: Envelope,
+    pub(crate) entry: OutboxRow,
 }
 
 /// Final answer of the recipient.
@@ -51,49 +62,47 @@ pub(crate) enum DeliveryResult {
     Refused(String),
 }
 
+/// Answer to one call that delivered envelopes.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Answer {
+    /// Sequence numbers with their results.
+    pub(crate) results: Vec<(u64, DeliveryResult)>,
+    /// Whether the recipient has yet to accept our user.
+    pub(crate) is_request: bool,
+    pub(crate) sent_unix_ms: u64,
+    pub(crate) answered_unix_ms: u64,
+}
+
 impl<R: Rows> View<'_, R> {
-    /// Returns the oldest messages to a peer that have no final answer, as many as fit into one
-    /// call.
-    pub(crate) fn next_batch(&self, peer: u64) -> Result<Vec<Queued>, StoreError> {
-        let (first, last) = (pair(peer, 0), pair(peer, u64::MAX));
-        let rows = self.rows.scan(Table::Outbox, &first, &last, Order::Ascending, MAX_ENVELOPES)?;
-        let mut batch = Vec::new();
-        let mut bytes = 0;
-        for (key, row) in rows {
-            let (_, record) = self.message_row(number(&row)?)?;
-            bytes += record.envelope.len();
-            if bytes > BATCH_BYTES && !batch.is_empty() {
+    /// Returns the oldest envelopes to a peer with sequence numbers above `after`, as many as fit
+    /// into one call.
+    pub(crate) fn next_batch(&self, peer: u64, after: u64) -> Result<Vec<Queued>, StoreError> {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        for (key, value) in self.rows_of(Table::Outbox, peer, after + 1, MAX_ENVELOPES)? {
+            bytes += value.len();
+            if bytes > BATCH_BYTES {
                 break;
             }
-            let envelope = decode(&record.envelope)?;
-            batch.push(Queued { id: id_of(&envelope)?, sequence: second(&key)?, envelope });
+            let entry: OutboxRow = decode_record(&value)?;
+            let id = id_of(&decode(&entry.envelope)?)?;
+            batch.push(Queued { id, sequence: second(&key)?, entry });
         }
         Ok(batch)
     }
 
-    /// Returns the row of an outgoing message.
-    pub(crate) fn own_row(&self, id: &MessageId) -> Result<Option<u64>, StoreError> {
-        self.number(Table::Ids, &self.own_key(id))
-    }
-
-    /// Returns the stage of an outgoing message, or `None` if no message has this id.
-    pub(crate) fn stage(&self, id: &MessageId) -> Result<Option<DeliveryStage>, StoreError> {
-        let Some(row) = self.own_row(id)? else { return Ok(None) };
-        let (_, record) = self.message_row(row)?;
-        let peer = self.peer(record.peer)?;
-        Ok(Some(stage_of(&record, &peer)))
-    }
-
-    /// Returns the key and the record of a message. Fails with [`StoreError::Damaged`] if the
-    /// record is missing.
-    pub(crate) fn message_row(&self, row: u64) -> Result<([u8; 8], MessageRow), StoreError> {
-        let key = row.to_be_bytes();
-        let record = self.record(Table::Messages, &key)?;
-        Ok((key, record.ok_or(StoreError::Damaged("a message without a record"))?))
-    }
-
-    fn own_key(&self, id: &MessageId) -> [u8; 16] {
-        self.sealer.hash("out", &[id.as_bytes()])
+    /// Returns the envelopes to a peer that satisfy `is_match`, in order.
+    pub(crate) fn queued(
+        &self,
+        peer: u64,
+        is_match: impl Fn(&Queued) -> bool,
+    ) -> Result<Vec<Queued>, StoreError> {
+        let (mut found, mut after) = (Vec::new(), 0);
+        loop {
+            let batch = self.next_batch(peer, after)?;
+            let Some(last) = batch.last() else { return Ok(found) };
+            after = last.sequence;
+            found.extend(batch.into_iter().filter(&is_match));
+        }
     }
 }
 
@@ -101,202 +110,243 @@ impl<C: WritableRows> View<'_, C> {
     /// Stores a new message for `peer`, and marks `peer` as known.
     pub(crate) fn compose(
         &self,
-        sender: &Sender,
-        peer: u64,
-        message: (MessageId, &str, u64),
+        origin: Origin,
+        mut peer: Peer,
+        (id, mut content): (MessageId, Content),
         limits: OutboxLimits,
     ) -> Result<ComposeResult, StoreError> {
-        let mut peer = self.peer(peer)?;
-        let (id, text, composed_unix_ms) = message;
-        if let Some(row) = self.own_row(&id)? {
-            let known = self.message(row)?;
-            let is_same = known.with.account_id == peer.account_id() && known.text == text;
-            return Ok(if is_same { ComposeResult::Queued } else { ComposeResult::IdTaken });
+        let id_key = self.id_key(OWN, id);
+        if let Some(row) = self.number(Table::Ids, &id_key)? {
+            return self.repeated(row, &peer, &content);
         }
         if peer.is_blocked {
             return Ok(ComposeResult::Blocked);
         }
-        let waiting = self.counts(peer.number)?.pending;
-        let total = self.pending_total()?;
-        if waiting >= limits.per_recipient {
-            return Ok(ComposeResult::Full { waiting });
+        let (own, all) = (self.counts(peer.number)?.pending, self.pending_total()?);
+        for (waiting, limit) in [(own, limits.per_recipient), (all, limits.total)] {
+            if waiting >= limit {
+                return Ok(ComposeResult::Full { waiting });
+            }
         }
-        if total >= limits.total {
-            return Ok(ComposeResult::Full { waiting: total });
+        if content.encoded_len() > MAX_FIRST_BYTES
+            && !peer.state.is_self
+            && self.rows_of(Table::Conversations, peer.number, 0, 1)?.is_empty()
+        {
+            // Otherwise the recipient would keep nothing, and have no request to accept.
+            let request = (MessageId::generate(), of_kind(Kind::ContactRequest(ContactRequest {})));
+            self.compose(origin, peer.clone(), request, limits)?;
+            peer = self.peer(peer.number)?;
         }
         self.make_known(&mut peer)?;
-        let row = self.highest(Table::Messages)?.saturating_add(1);
-        self.enqueue(sender, &mut peer, row, (id, text.to_owned(), composed_unix_ms))?;
-        self.rows.put(Table::Conversations, &pair(peer.number, row), &[])?;
-        self.put_number(Table::Ids, &self.own_key(&id), row)?;
-        self.count_pending(peer.number, 1)?;
+        self.share_profile(origin, &mut peer)?;
+        if let Some(Kind::Timer(timer)) = &mut content.kind {
+            // The time lets a new device, which knows no revision, overrule older settings.
+            timer.revision = origin.unix_ms.max(peer.state.timer_revision.saturating_add(1));
+            (peer.state.timer_revision, peer.state.timer_seconds) = (timer.revision, timer.seconds);
+            self.journal_conversation(&peer);
+        } else {
+            content.expires_after_seconds = peer.state.timer_seconds;
+        }
+        if self.draft(&peer)?.is_some_and(|draft| draft == content.text) {
+            self.rows.remove(Table::Drafts, &peer.number.to_be_bytes())?;
+        }
+        let row = self.next_row()?;
+        let mut record = MessageRow {
+            peer: peer.number,
+            is_outgoing: true,
+            envelope: self.enqueue(origin, &mut peer, row, id, &content)?,
+            earlier_failures: peer.state.failures,
+            ..MessageRow::default()
+        };
+        if peer.state.is_self {
+            (record.delivered_unix_ms, record.read_unix_ms) = (origin.unix_ms, origin.unix_ms);
+            self.start_timer(row, &mut record, origin.unix_ms)?;
+        }
+        peer.state.controls = 0;
+        self.add_message(&mut peer, row, &record)?;
+        self.put_number(Table::Ids, &id_key, row)?;
         self.put_peer(&peer)?;
         Ok(ComposeResult::Queued)
     }
 
-    /// Records the answers of the recipient. Returns the new stage of each message, except for
-    /// messages that already had a final answer.
-    pub(crate) fn record_results(
+    /// Judges a message with the id of an earlier one.
+    fn repeated(
+        &self,
+        row: u64,
+        peer: &Peer,
+        content: &Content,
+    ) -> Result<ComposeResult, StoreError> {
+        let Some(record) = self.message_row(row)? else { return Ok(ComposeResult::Queued) };
+        let is_changed = record.is_deleted || record.edited_unix_ms > 0;
+        let is_same =
+            record.peer == peer.number && (is_changed || record.open()?.1.text == content.text);
+        Ok(if is_same { ComposeResult::Queued } else { ComposeResult::IdTaken })
+    }
+
+    /// Sends our display name, unless the peer has it. The caller has to save the peer.
+    pub(crate) fn share_profile(&self, origin: Origin, peer: &mut Peer) -> Result<(), StoreError> {
+        let display_name = self.display_name()?;
+        if display_name != peer.state.sent_display_name {
+            peer.state.sent_display_name.clone_from(&display_name);
+            let content = of_kind(Kind::Profile(Profile { display_name }));
+            self.enqueue(origin, peer, 0, MessageId::generate(), &content)?;
+        }
+        Ok(())
+    }
+
+    /// Records the answers of the recipient. Returns the new stage of each message.
+    pub(crate) fn record_answer(
         &self,
         peer: u64,
-        results: &[(u64, DeliveryResult)],
-        now_unix_ms: u64,
+        answer: &Answer,
     ) -> Result<Vec<(MessageId, DeliveryStage)>, StoreError> {
-        let peer = self.peer(peer)?;
-        let mut changed = Vec::new();
-        for (sequence, result) in results {
-            let row_key = pair(peer.number, *sequence);
-            let Some(row) = self.number(Table::Outbox, &row_key)? else { continue };
-            let (key, mut record) = self.message_row(row)?;
+        let peer = self.set_awaiting(peer, answer.is_request)?;
+        let (mut changed, mut settled) = (Vec::new(), 0);
+        for (sequence, result) in &answer.results {
+            let key = pair(peer.number, *sequence);
+            let entry = self.record::<OutboxRow>(Table::Outbox, &key)?;
+            self.rows.remove(Table::Outbox, &key)?;
+            let Some(OutboxRow { row, is_control: false, .. }) = entry else { continue };
+            settled += 1;
+            let Some(mut record) = self.message_row(row)? else { continue };
             match result {
+                _ if !record.is_pending() => {}
                 DeliveryResult::Refused(why) => record.failed.clone_from(why),
-                DeliveryResult::Delivered => {
-                    record.delivered_unix_ms = now_unix_ms.max(1);
-                    if *sequence <= peer.read_up_to {
-                        record.read_at(peer.read_unix_ms);
-                    } else {
-                        self.put_number(Table::Delivered, &row_key, row)?;
-                    }
-                }
+                DeliveryResult::Delivered => record.delivered_unix_ms = answer.answered_unix_ms,
             }
-            self.rows.remove(Table::Outbox, &row_key)?;
-            self.put_record(Table::Messages, &key, &record)?;
-            changed.push((id_of(&decode(&record.envelope)?)?, stage_of(&record, &peer)));
+            if record.failed.is_empty() {
+                self.start_timer(row, &mut record, answer.answered_unix_ms)?;
+            }
+            record.attempts = peer.state.failures.saturating_sub(record.earlier_failures) + 1;
+            record.sent_unix_ms = answer.sent_unix_ms;
+            self.save_message(UpdateKind::Stage, &peer, row, &record)?;
+            changed.push((record.id()?, stage_of(&record, &peer)));
         }
-        let settled = i64::try_from(changed.len()).unwrap_or(i64::MAX);
         self.count_pending(peer.number, -settled)?;
         Ok(changed)
     }
 
-    /// Moves at most [`CHUNK`] pending messages from `from` to `to`, the peer that now has the
-    /// username. Ids and texts stay the same. Returns the ids of the moved messages; the list is
-    /// empty when no messages are left.
-    pub(crate) fn readdress(
+    /// Counts a failed attempt for all messages that are pending for a peer. Returns its account.
+    pub(crate) fn record_failure(
         &self,
-        sender: &Sender,
-        from: u64,
-        to: u64,
-    ) -> Result<Vec<MessageId>, StoreError> {
-        let mut to = self.peer(to)?;
-        let (first, last) = (pair(from, 0), pair(from, u64::MAX));
-        let rows = self.rows.scan(Table::Outbox, &first, &last, Order::Ascending, CHUNK)?;
-        let mut ids = Vec::new();
-        for (row_key, row) in rows {
-            let row = number(&row)?;
-            self.rows.remove(Table::Outbox, &row_key)?;
-            self.rows.remove(Table::Conversations, &pair(from, row))?;
-            ids.push(self.enqueue_again(sender, &mut to, row)?);
-            self.rows.put(Table::Conversations, &pair(to.number, row), &[])?;
-        }
-        let moved = i64::try_from(ids.len()).unwrap_or(i64::MAX);
-        self.count_pending(from, -moved)?;
-        self.count_pending(to.number, moved)?;
-        self.put_peer(&to)?;
-        Ok(ids)
+        peer: u64,
+        now_unix_ms: u64,
+    ) -> Result<AccountId, StoreError> {
+        let mut peer = self.peer(peer)?;
+        peer.state.failures += 1;
+        peer.state.last_failure_unix_ms = now_unix_ms;
+        self.put_peer(&peer).map(|()| peer.account_id())
     }
 
-    /// Gives the pending messages for `peer` new sequence numbers above `used`, the highest number
-    /// that this device has used according to the recipient. Ids, texts and order stay the same. To
-    /// keep the order, all messages change at once: at most as many as may be pending for one
-    /// person.
+    /// Moves the pending messages of `from` to `to`, the peer that now has the username. Ids, texts
+    /// and order stay the same. Control messages and receipts concern what the old key has, and are
+    /// dropped.
+    pub(crate) fn readdress(
+        &self,
+        sender: Sender,
+        from: u64,
+        to: &mut Peer,
+    ) -> Result<(), StoreError> {
+        for Queued { entry, .. } in self.take_outbox(from)? {
+            if !entry.is_control {
+                self.enqueue_again(sender, to, &entry)?;
+            }
+        }
+        for (key, _) in self.rows_of(Table::Due, from, 0, usize::MAX)? {
+            self.rows.remove(Table::Due, &key)?;
+        }
+        self.put_peer(to)
+    }
+
+    /// Gives the pending envelopes for `peer` new sequence numbers above `used`, the highest number
+    /// that this device has used according to the recipient. Ids, texts and order stay the same.
     pub(crate) fn renumber(
         &self,
-        sender: &Sender,
+        sender: Sender,
         peer: u64,
         used: &UsedSequence,
     ) -> Result<(), StoreError> {
-        let mut peer = self.peer(peer)?;
-        let (first, last) = (pair(peer.number, 0), pair(peer.number, u64::MAX));
-        let rows = self.rows.scan(Table::Outbox, &first, &last, Order::Ascending, usize::MAX)?;
-        let first = rows.first().map_or(Ok(u64::MAX), |(row_key, _)| second(row_key))?;
-        if used.up_to < first {
-            // No pending message has a number that was used.
+        if self.next_batch(peer, 0)?.first().is_none_or(|first| used.up_to < first.sequence) {
             return Ok(());
         }
         // All pending messages follow this number, so the recipient does not notice a gap.
+        let mut peer = self.peer(peer)?;
         peer.last_sequence = used.up_to;
         peer.last_hash.clone_from(&used.hash);
-        // A new number may be the old number of another pending message. Therefore all old entries
-        // are removed before the first new one is added.
-        for (row_key, _) in &rows {
-            self.rows.remove(Table::Outbox, row_key)?;
-        }
-        for (_, row) in rows {
-            self.enqueue_again(sender, &mut peer, number(&row)?)?;
+        for Queued { entry, .. } in self.take_outbox(peer.number)? {
+            self.enqueue_again(sender, &mut peer, &entry)?;
         }
         self.put_peer(&peer)
     }
 
-    /// Gives a message a new sequence number and a new envelope for `to`. Returns its id.
+    /// Puts a refused message back into the outbox. Returns the peer of any message.
+    pub(crate) fn retry(&self, sender: Sender, row: u64) -> Result<Option<u64>, StoreError> {
+        let Some(record) = self.message_row(row)? else { return Ok(None) };
+        if !record.failed.is_empty()
+            && !record.is_deleted
+            && !self.peer(record.peer)?.state.is_superseded
+        {
+            let entry = OutboxRow { envelope: record.envelope, row, is_control: false };
+            self.update_peer(record.peer, |peer| self.enqueue_again(sender, peer, &entry))?;
+        }
+        Ok(Some(record.peer))
+    }
+
+    fn take_outbox(&self, peer: u64) -> Result<Vec<Queued>, StoreError> {
+        let all = self.queued(peer, |_| true)?;
+        for queued in &all {
+            self.rows.remove(Table::Outbox, &pair(peer, queued.sequence))?;
+            self.count_pending(peer, -i64::from(!queued.entry.is_control))?;
+        }
+        Ok(all)
+    }
+
+    /// Gives an envelope a new sequence number for `to`, and updates its message.
     fn enqueue_again(
         &self,
-        sender: &Sender,
+        sender: Sender,
         to: &mut Peer,
-        row: u64,
-    ) -> Result<MessageId, StoreError> {
-        let (_, record) = self.message_row(row)?;
-        let envelope = decode(&record.envelope)?;
-        let (id, composed) = (id_of(&envelope)?, envelope.composed_unix_ms);
-        self.enqueue(sender, to, row, (id, envelope::text(envelope), composed))?;
-        Ok(id)
+        entry: &OutboxRow,
+    ) -> Result<(), StoreError> {
+        let (old, row) = (decode(&entry.envelope)?, entry.row);
+        let origin = Origin { sender, unix_ms: old.composed_unix_ms };
+        let envelope = self.enqueue(origin, to, row, id_of(&old)?, &content_of(&old)?)?;
+        let Some(old) = self.message_row(row)?.filter(|_| !entry.is_control) else { return Ok(()) };
+        let new = MessageRow { peer: to.number, envelope, failed: String::new(), ..old.clone() };
+        if old.peer != new.peer {
+            self.set_indexed(row, &old, false)?;
+            self.set_indexed(row, &new, true)?;
+            self.rows.remove(Table::Conversations, &pair(old.peer, row))?;
+            self.rows.put(Table::Conversations, &pair(new.peer, row), &[])?;
+        }
+        // A peer can ask for new numbers again and again, which must not enlarge the journal.
+        if old.peer != new.peer || !old.failed.is_empty() {
+            self.journal_message(UpdateKind::Stage, to, row);
+        }
+        self.put_record(Table::Messages, &row.to_be_bytes(), &new)
     }
 
-    /// Gives a message its sequence number and envelope, and adds it to the outbox.
-    fn enqueue(
+    /// Gives a content its sequence number and envelope, and adds it to the outbox unless it is a
+    /// note to oneself or for a replaced key. Returns the envelope. The caller has to save the
+    /// peer.
+    pub(crate) fn enqueue(
         &self,
-        sender: &Sender,
+        origin: Origin,
         peer: &mut Peer,
         row: u64,
-        message: (MessageId, String, u64),
-    ) -> Result<(), StoreError> {
-        let (id, text, composed_unix_ms) = message;
-        let sequence = peer.last_sequence.saturating_add(1);
-        assert!(sequence > peer.last_sequence, "numbers of messages only rise");
-        let link = (sequence, peer.last_hash.as_slice());
-        let envelope =
-            envelope::compose(sender, &peer.account_id(), id, link, composed_unix_ms, text);
-        let envelope = envelope.encode_to_vec();
-        peer.last_sequence = sequence;
-        peer.last_hash = envelope::hash(&envelope).to_vec();
-        let record =
-            MessageRow { peer: peer.number, is_outgoing: true, envelope, ..MessageRow::default() };
-        self.put_record(Table::Messages, &row.to_be_bytes(), &record)?;
-        self.put_number(Table::Outbox, &pair(peer.number, sequence), row)
+        id: MessageId,
+        content: &Content,
+    ) -> Result<Vec<u8>, StoreError> {
+        peer.last_sequence += 1;
+        let previous = std::mem::replace(&mut peer.last_hash, envelope::link(id));
+        let (to, link) = (peer.account_id(), (peer.last_sequence, previous.as_slice()));
+        let envelope = envelope::compose(&origin.sender, &to, id, link, origin.unix_ms, content);
+        let entry =
+            OutboxRow { envelope: envelope.encode_to_vec(), row, is_control: is_control(content) };
+        if !peer.state.is_self && !peer.state.is_superseded {
+            self.put_record(Table::Outbox, &pair(peer.number, peer.last_sequence), &entry)?;
+            self.count_pending(peer.number, (!entry.is_control).into())?;
+        }
+        Ok(entry.envelope)
     }
-}
-
-/// Returns the stage of an outgoing or incoming message.
-pub(crate) fn stage_of(record: &MessageRow, peer: &Peer) -> DeliveryStage {
-    if !record.failed.is_empty() {
-        DeliveryStage::Failed(record.failed.clone())
-    } else if record.read_unix_ms > 0 {
-        DeliveryStage::Read
-    } else if record.delivered_unix_ms > 0 {
-        DeliveryStage::Delivered
-    } else {
-        pending_stage(peer)
-    }
-}
-
-/// Returns the stage of the messages that are pending for `peer`.
-pub(crate) fn pending_stage(peer: &Peer) -> DeliveryStage {
-    let name = peer.correspondent();
-    if peer.is_blocked {
-        DeliveryStage::Held(format!("{name} is blocked"))
-    } else if peer.is_held() {
-        DeliveryStage::Held(format!(
-            "the directory names another key for {name} than the one known here"
-        ))
-    } else {
-        DeliveryStage::Pending
-    }
-}
-
-pub(crate) fn decode(envelope: &[u8]) -> Result<Envelope, StoreError> {
-    Envelope::decode(envelope).map_err(|_| StoreError::Damaged("an envelope does not decode"))
-}
-
-pub(crate) fn id_of(envelope: &Envelope) -> Result<MessageId, StoreError> {
-    MessageId::from_slice(&envelope.message_id)
-        .map_err(|_| StoreError::Damaged("an envelope without an id"))
 }

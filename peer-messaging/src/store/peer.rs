@@ -7,7 +7,7 @@ use telegraph_proto::account::{AccountId, PublicKey, Username};
 use crate::directory::Contact;
 use crate::message::Correspondent;
 use crate::store::error::StoreError;
-use crate::store::record::PeerRow;
+use crate::store::record::{ConversationRow, PeerRow, optional};
 use crate::store::table::{Order, Rows, Table, WritableRows, number};
 use crate::store::view::View;
 
@@ -26,18 +26,16 @@ const PAGE: usize = 256;
 pub(crate) struct Peer {
     /// Number of this peer in this store, starting at 1.
     pub(crate) number: u64,
-    pub(crate) public_key: PublicKey,
+    account_id: AccountId,
+    /// Encoded key. Decoding it takes longer than storing a message.
+    public_key: Vec<u8>,
     pub(crate) username: Option<Username>,
     pub(crate) addresses: Vec<SocketAddr>,
     pub(crate) address_sequence: u64,
     /// Sequence number of our last message to this person.
     pub(crate) last_sequence: u64,
-    /// SHA-256 of the envelope of that message. Empty before the first message.
+    /// Link to that message. Empty before the first message.
     pub(crate) last_hash: Vec<u8>,
-    /// Sequence number up to which this person has read our messages. `read_unix_ms` is the time of
-    /// reading.
-    pub(crate) read_up_to: u64,
-    pub(crate) read_unix_ms: u64,
     /// Whether we wrote to this person or accepted them. Otherwise they are a stranger.
     pub(crate) is_known: bool,
     /// Whether messages from and to this person are blocked.
@@ -49,6 +47,7 @@ pub(crate) struct Peer {
     pub(crate) new_public_key: Option<PublicKey>,
     /// Number of the peer that had the username before, or 0 if there is none.
     pub(crate) predecessor: u64,
+    pub(crate) state: ConversationRow,
 }
 
 /// Result of processing an answer from the directory.
@@ -73,36 +72,30 @@ pub(crate) enum PinResult {
 
 impl Peer {
     pub(crate) fn account_id(&self) -> AccountId {
-        self.public_key.account_id()
+        self.account_id
+    }
+
+    pub(crate) fn public_key(&self) -> Result<PublicKey, StoreError> {
+        PublicKey::from_slice(&self.public_key).map_err(|_| StoreError::Damaged("a person's key"))
     }
 
     pub(crate) fn correspondent(&self) -> Correspondent {
-        Correspondent { account_id: self.account_id(), username: self.username.clone() }
-    }
-
-    /// Returns `true` if nothing may be sent to this person, because they are blocked or because
-    /// the user has to decide about a new key.
-    pub(crate) fn is_held(&self) -> bool {
-        self.is_blocked || self.new_public_key.is_some()
-    }
-
-    fn new(number: u64, public_key: PublicKey) -> Self {
-        Self {
-            number,
-            public_key,
-            username: None,
-            addresses: Vec::new(),
-            address_sequence: 0,
-            last_sequence: 0,
-            last_hash: Vec::new(),
-            read_up_to: 0,
-            read_unix_ms: 0,
-            is_known: false,
-            is_blocked: false,
-            network: String::new(),
-            new_public_key: None,
-            predecessor: 0,
+        Correspondent {
+            account_id: self.account_id(),
+            username: self.username.clone(),
+            nickname: optional(&self.state.nickname),
         }
+    }
+
+    /// Returns `true` if nothing may be sent to this person, because they are blocked or have a new
+    /// key.
+    pub(crate) fn is_held(&self) -> bool {
+        self.is_blocked || self.new_public_key.is_some() || self.state.is_superseded
+    }
+
+    /// Returns `true` if the person is known and not blocked.
+    pub(crate) fn is_contact(&self) -> bool {
+        self.is_known && !self.is_blocked
     }
 
     /// Replaces the addresses, unless `sequence` is older than that of the current ones. Returns
@@ -120,7 +113,7 @@ impl Peer {
 
     fn from_row(number: u64, row: PeerRow) -> Result<Self, StoreError> {
         let damaged = |_| StoreError::Damaged("a person's record");
-        let public_key = PublicKey::from_slice(&row.public_key).map_err(damaged)?;
+        let account_id = AccountId::from_slice(&row.account_id).map_err(damaged)?;
         let username = if row.username.is_empty() {
             None
         } else {
@@ -133,14 +126,14 @@ impl Peer {
         };
         Ok(Self {
             number,
-            public_key,
+            account_id,
+            public_key: row.public_key,
             username,
             addresses: row.addresses.iter().filter_map(|a| a.parse().ok()).collect(),
             address_sequence: row.address_sequence,
             last_sequence: row.last_sequence,
             last_hash: row.last_hash,
-            read_up_to: row.read_up_to,
-            read_unix_ms: row.read_unix_ms,
+            state: row.state,
             is_known: row.is_known,
             is_blocked: row.is_blocked,
             network: row.network,
@@ -152,14 +145,13 @@ impl Peer {
     fn to_row(&self) -> PeerRow {
         PeerRow {
             account_id: self.account_id().as_bytes().to_vec(),
-            public_key: self.public_key.as_bytes().to_vec(),
+            public_key: self.public_key.clone(),
             username: self.username.as_ref().map(ToString::to_string).unwrap_or_default(),
             addresses: self.addresses.iter().map(ToString::to_string).collect(),
             address_sequence: self.address_sequence,
             last_sequence: self.last_sequence,
             last_hash: self.last_hash.clone(),
-            read_up_to: self.read_up_to,
-            read_unix_ms: self.read_unix_ms,
+            state: self.state.clone(),
             is_known: self.is_known,
             is_blocked: self.is_blocked,
             network: self.network.clone(),
@@ -183,8 +175,11 @@ impl<R: Rows> View<'_, R> {
     }
 
     pub(crate) fn peer_named(&self, name: &Username) -> Result<Option<Peer>, StoreError> {
-        let number = self.number(Table::Names, &self.name_key(name))?;
-        number.map(|number| self.peer(number)).transpose()
+        self.number_named(name)?.map(|number| self.peer(number)).transpose()
+    }
+
+    pub(crate) fn number_named(&self, name: &Username) -> Result<Option<u64>, StoreError> {
+        self.number(Table::Names, &self.name_key(name))
     }
 
     /// Returns up to `limit` peers that satisfy `is_match`, most recently added first.
@@ -214,10 +209,14 @@ impl<R: Rows> View<'_, R> {
         }
     }
 
-    /// Returns `true` if the peer is a stranger with messages in this store.
-    pub(crate) fn has_written(&self, peer: &Peer) -> Result<bool, StoreError> {
-        let unread = self.counts(peer.number)?.unread;
-        Ok(!peer.is_known && (unread > 0 || self.stranger_usage(peer.number)?.messages > 0))
+    /// Returns the person and the peers that had the username before.
+    pub(crate) fn with_predecessors(&self, peer: &Peer) -> Result<Vec<u64>, StoreError> {
+        let (mut peers, mut before) = (vec![peer.number], peer.predecessor);
+        while before != 0 && !peers.contains(&before) {
+            peers.push(before);
+            before = self.peer(before)?.predecessor;
+        }
+        Ok(peers)
     }
 
     fn account_key(&self, account: &AccountId) -> [u8; 16] {
@@ -242,7 +241,10 @@ impl<C: WritableRows> View<'_, C> {
             return Ok(peer);
         }
         let number = self.highest(Table::Peers)?.saturating_add(1);
-        let peer = Peer::new(number, *public_key);
+        let (account_id, public_key) =
+            (account.as_bytes().to_vec(), public_key.as_bytes().to_vec());
+        let peer =
+            Peer::from_row(number, PeerRow { account_id, public_key, ..PeerRow::default() })?;
         self.put_peer(&peer)?;
         self.put_number(Table::Accounts, &self.account_key(&account), number)?;
         Ok(peer)
@@ -259,9 +261,12 @@ impl<C: WritableRows> View<'_, C> {
             self.set_username(&mut peer, &contact.username)?;
             peer.set_addresses(&contact.addresses, contact.address_sequence);
             self.put_peer(&peer)?;
+            if is_newly_named {
+                self.journal_conversation(&peer);
+            }
             return Ok(PinResult::Pinned { peer, is_newly_named, is_released: false });
         };
-        if peer.public_key == contact.public_key {
+        if peer.account_id == contact.account_id {
             let before = peer.clone();
             let is_released = peer.new_public_key.take().is_some();
             peer.set_addresses(&contact.addresses, contact.address_sequence);
@@ -273,19 +278,10 @@ impl<C: WritableRows> View<'_, C> {
         let is_new_key = peer.new_public_key != Some(contact.public_key);
         if is_new_key {
             peer.new_public_key = Some(contact.public_key);
+            self.journal_conversation(&peer);
             self.put_peer(&peer)?;
         }
         Ok(PinResult::KeyChanged { peer, is_new_key })
-    }
-
-    /// Marks the person as known and stops counting their messages against the quotas for
-    /// strangers. The caller has to save the peer.
-    pub(crate) fn make_known(&self, peer: &mut Peer) -> Result<(), StoreError> {
-        if !peer.is_known {
-            self.release_stranger_quota(peer)?;
-            peer.is_known = true;
-        }
-        Ok(())
     }
 
     /// Transfers the username of `old` to the peer with its new key, and returns that peer. `old`
@@ -298,6 +294,13 @@ impl<C: WritableRows> View<'_, C> {
         self.set_username(&mut new, &name)?;
         self.make_known(&mut new)?;
         new.predecessor = old.number;
+        // The choices of our user stay with the name.
+        new.state = ConversationRow {
+            display_name: String::new(),
+            sent_display_name: String::new(),
+            ..old.state.clone()
+        };
+        old.state.is_superseded = true;
         self.put_peer(old)?;
         self.put_peer(&new)?;
         Ok(Some(new))

@@ -1,6 +1,12 @@
 //! Records that are stored encrypted. They are encoded in protobuf so that fields can be added.
 //! Field numbers are never reused.
 
+use prost::Message as _;
+use telegraph_proto::peer::{Content, Envelope};
+
+use crate::message::MessageId;
+use crate::store::error::StoreError;
+
 /// Person, identified by the pinned account.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct PeerRow {
@@ -18,14 +24,10 @@ pub(crate) struct PeerRow {
     /// Sequence number of our last message to this person, or 0 if there is none.
     #[prost(uint64, tag = "6")]
     pub(crate) last_sequence: u64,
-    /// SHA-256 of the envelope of that message, or empty if there is none.
+    /// Link to that message, or empty if there is none.
     #[prost(bytes = "vec", tag = "7")]
     pub(crate) last_hash: Vec<u8>,
-    /// Sequence number up to which this person has read our messages.
-    #[prost(uint64, tag = "8")]
-    pub(crate) read_up_to: u64,
-    #[prost(uint64, tag = "9")]
-    pub(crate) read_unix_ms: u64,
+    // Format 1 used the numbers 8 and 9.
     /// Whether we wrote to this person or accepted them.
     #[prost(bool, tag = "10")]
     pub(crate) is_known: bool,
@@ -42,6 +44,47 @@ pub(crate) struct PeerRow {
     /// Whether messages from and to this person are blocked.
     #[prost(bool, tag = "14")]
     pub(crate) is_blocked: bool,
+    #[prost(message, required, tag = "15")]
+    pub(crate) state: ConversationRow,
+}
+
+/// State of the conversation with a person. Empty texts stand for none.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct ConversationRow {
+    #[prost(string, tag = "1")]
+    pub(crate) nickname: String,
+    #[prost(string, tag = "2")]
+    pub(crate) display_name: String,
+    /// Display name of our user that this person was sent last.
+    #[prost(string, tag = "3")]
+    pub(crate) sent_display_name: String,
+    #[prost(bool, tag = "4")]
+    pub(crate) is_self: bool,
+    #[prost(bool, tag = "5")]
+    pub(crate) is_ignored: bool,
+    #[prost(bool, tag = "6")]
+    pub(crate) is_muted: bool,
+    #[prost(bool, tag = "7")]
+    pub(crate) is_archived: bool,
+    #[prost(bool, tag = "8")]
+    pub(crate) is_pinned: bool,
+    #[prost(bool, tag = "9")]
+    pub(crate) awaits_acceptance: bool,
+    #[prost(uint32, tag = "10")]
+    pub(crate) timer_seconds: u32,
+    #[prost(uint64, tag = "11")]
+    pub(crate) timer_revision: u64,
+    /// Number of all failed attempts to deliver to this person.
+    #[prost(uint64, tag = "12")]
+    pub(crate) failures: u64,
+    #[prost(uint64, tag = "13")]
+    pub(crate) last_failure_unix_ms: u64,
+    /// Number of control messages received since our user last read or wrote here.
+    #[prost(uint64, tag = "14")]
+    pub(crate) controls: u64,
+    /// Whether the username has passed to another key. This one may be stolen, and is sent nothing.
+    #[prost(bool, tag = "15")]
+    pub(crate) is_superseded: bool,
 }
 
 /// Incoming or outgoing message.
@@ -51,7 +94,7 @@ pub(crate) struct MessageRow {
     pub(crate) peer: u64,
     #[prost(bool, tag = "2")]
     pub(crate) is_outgoing: bool,
-    /// Encoded envelope, as transmitted.
+    /// Encoded envelope, with the current content.
     #[prost(bytes = "vec", tag = "3")]
     pub(crate) envelope: Vec<u8>,
     #[prost(uint64, tag = "4")]
@@ -63,9 +106,79 @@ pub(crate) struct MessageRow {
     pub(crate) failed: String,
     #[prost(bool, tag = "7")]
     pub(crate) has_gap: bool,
+    /// Whether the content needs a newer program.
+    #[prost(bool, tag = "8")]
+    pub(crate) is_unknown: bool,
+    /// Whether the author has deleted the content.
+    #[prost(bool, tag = "9")]
+    pub(crate) is_deleted: bool,
+    #[prost(bool, tag = "10")]
+    pub(crate) is_cancelled: bool,
+    #[prost(uint64, tag = "11")]
+    pub(crate) edited_unix_ms: u64,
+    #[prost(uint64, tag = "12")]
+    pub(crate) expires_unix_ms: u64,
+    #[prost(string, tag = "13")]
+    pub(crate) own_reaction: String,
+    #[prost(string, tag = "14")]
+    pub(crate) their_reaction: String,
+    /// [`ConversationRow::failures`] when the message was composed.
+    #[prost(uint64, tag = "15")]
+    pub(crate) earlier_failures: u64,
+    /// Number of attempts, and time of the last one, once there is a final answer.
+    #[prost(uint64, tag = "16")]
+    pub(crate) attempts: u64,
+    #[prost(uint64, tag = "17")]
+    pub(crate) sent_unix_ms: u64,
+    /// Whether an incoming message was shown without a read receipt.
+    #[prost(bool, tag = "18")]
+    pub(crate) is_read_privately: bool,
+}
+
+/// Envelope that waits for its delivery. It is independent of the history.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct OutboxRow {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(crate) envelope: Vec<u8>,
+    /// Row of the message that the envelope contains or changes; 0 if there is none.
+    #[prost(uint64, tag = "2")]
+    pub(crate) row: u64,
+    #[prost(bool, tag = "3")]
+    pub(crate) is_control: bool,
+}
+
+/// Changes of one commit.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct JournalRow {
+    /// [`crate::conversation::UpdateKind`] of each change.
+    #[prost(int32, repeated, tag = "1")]
+    pub(crate) kinds: Vec<i32>,
+    /// Row number, or peer number, of each change.
+    #[prost(uint64, repeated, tag = "2")]
+    pub(crate) subjects: Vec<u64>,
 }
 
 impl MessageRow {
+    /// Returns the envelope and its content. The content is empty if it is unknown or deleted.
+    pub(crate) fn open(&self) -> Result<(Envelope, Content), StoreError> {
+        let envelope = decode(&self.envelope)?;
+        let content = if self.is_unknown { Content::default() } else { content_of(&envelope)? };
+        Ok((envelope, content))
+    }
+
+    pub(crate) fn id(&self) -> Result<MessageId, StoreError> {
+        id_of(&decode(&self.envelope)?)
+    }
+
+    /// Returns `true` for an outgoing message without a final answer.
+    pub(crate) fn is_pending(&self) -> bool {
+        self.delivered_unix_ms == 0 && self.failed.is_empty() && !self.is_cancelled
+    }
+
+    pub(crate) fn is_unread(&self) -> bool {
+        !self.is_outgoing && self.read_unix_ms == 0
+    }
+
     /// Sets the time of reading, which may come from the clock of either side. It is never earlier
     /// than the time of delivery.
     pub(crate) fn read_at(&mut self, unix_ms: u64) {
@@ -76,24 +189,40 @@ impl MessageRow {
 /// Device that sends messages to us.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct DeviceRow {
-    #[prost(bytes = "vec", tag = "1")]
-    pub(crate) device_id: Vec<u8>,
     /// Highest sequence number received.
     #[prost(uint64, tag = "2")]
     pub(crate) received_up_to: u64,
-    /// SHA-256 of the envelope with that number.
+    /// Link to the message with that number.
     #[prost(bytes = "vec", tag = "3")]
     pub(crate) received_hash: Vec<u8>,
-    /// Sequence number up to which the messages of this device were shown here. `read_unix_ms` is
-    /// the time at which they were shown.
-    #[prost(uint64, tag = "4")]
-    pub(crate) read_up_to: u64,
-    #[prost(uint64, tag = "5")]
-    pub(crate) read_unix_ms: u64,
-    /// Sequence number up to which the sender was notified that the messages were shown.
+    // Format 1 also used the numbers 1, 4, 5 and 7.
+    /// Sequence number up to which format 1 had sent read receipts.
     #[prost(uint64, tag = "6")]
     pub(crate) notified_up_to: u64,
-    /// Sequence numbers that never arrived: the first and the last of each range.
-    #[prost(uint64, repeated, tag = "7")]
-    pub(crate) missing: Vec<u64>,
+    /// Whether envelopes are missing that no message in the history shows yet.
+    #[prost(bool, tag = "8")]
+    pub(crate) has_gap: bool,
+}
+
+pub(crate) fn decode(envelope: &[u8]) -> Result<Envelope, StoreError> {
+    Envelope::decode(envelope).map_err(|_| StoreError::Damaged("an envelope does not decode"))
+}
+
+pub(crate) fn id_of(envelope: &Envelope) -> Result<MessageId, StoreError> {
+    MessageId::from_slice(&envelope.message_id)
+        .map_err(|_| StoreError::Damaged("an envelope without an id"))
+}
+
+pub(crate) fn content_of(envelope: &Envelope) -> Result<Content, StoreError> {
+    Content::decode(envelope.content.as_slice()).map_err(|_| StoreError::Damaged("a content"))
+}
+
+/// Returns an encoded envelope with another content.
+pub(crate) fn with_content(envelope: &[u8], content: &Content) -> Result<Vec<u8>, StoreError> {
+    Ok(Envelope { content: content.encode_to_vec(), ..decode(envelope)? }.encode_to_vec())
+}
+
+/// Returns a stored text, or `None` if it is empty.
+pub(crate) fn optional(text: &str) -> Option<String> {
+    (!text.is_empty()).then(|| text.to_owned())
 }

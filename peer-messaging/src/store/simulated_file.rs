@@ -8,22 +8,25 @@ use raft_core_disk::sim::SimDisk;
 use raft_core_disk::{Disk as _, DiskFile};
 use redb::StorageBackend;
 
-use crate::store::database::LockedFile;
+use crate::store::database::{Files, LockedFile};
 
-/// Opens the only file of the disk, or creates it, durably.
-pub(crate) fn simulated_file(disk: &SimDisk) -> io::Result<LockedFile> {
-    let path = Path::new(PATH);
-    if disk.paths().is_empty() {
-        disk.put(path, Vec::new());
-    }
-    let file = disk.open_writable(path)?;
-    Ok(LockedFile::new(SimulatedFile { disk: disk.clone(), file }))
+/// Opens the only files of the disk, or creates them, durably.
+pub(crate) fn simulated_files(disk: &SimDisk) -> io::Result<Files> {
+    let is_new = disk.paths().is_empty();
+    let open = |path: &'static str| {
+        let path = Path::new(path);
+        if is_new {
+            disk.put(path, Vec::new());
+        }
+        disk.open_writable(path)
+            .map(|file| LockedFile::new(SimulatedFile { path, disk: disk.clone(), file }))
+    };
+    Ok(Files { database: open("/messages.redb")?, wal: open("/messages.redb.wal")? })
 }
-
-const PATH: &str = "/messages.redb";
 
 #[derive(Debug)]
 struct SimulatedFile {
+    path: &'static Path,
     disk: SimDisk,
     file: Arc<dyn DiskFile>,
 }
@@ -41,7 +44,7 @@ impl StorageBackend for SimulatedFile {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.disk.resize(Path::new(PATH), len)
+        self.disk.resize(self.path, len)
     }
 
     fn sync_data(&self) -> io::Result<()> {

@@ -1,10 +1,11 @@
 //! Quotas for messages from strangers.
 //!
-//! The messages of a stranger count until the user writes to that person, accepts them or blocks
+//! The messages of a stranger count until the user writes to that person, or accepts
 //! them. Showing the messages does not end the count. Otherwise a stranger who writes faster than
 //! the user reads could fill the disk. Creating keys costs nothing, so the quota for all strangers
 //! is divided by the network from which they first wrote.
 
+use crate::conversation::UpdateKind;
 use crate::store::error::StoreError;
 use crate::store::peer::Peer;
 use crate::store::table::{Rows, Table, WritableRows, number, pair, second};
@@ -28,14 +29,9 @@ pub struct MessageQuota {
 impl MessageQuota {
     pub(crate) const UNLIMITED: Self = Self { messages: u64::MAX, bytes: u64::MAX };
 
-    /// Returns the space that remains after one more message, or `None` if the message does not
-    /// fit.
-    pub(crate) fn after_message(self, bytes: usize) -> Option<Self> {
-        let bytes = u64::try_from(bytes).ok()?;
-        Some(Self {
-            messages: self.messages.checked_sub(1)?,
-            bytes: self.bytes.checked_sub(bytes)?,
-        })
+    /// Returns `true` if there is space for `more`.
+    pub(crate) fn covers(self, more: Self) -> bool {
+        self.messages >= more.messages && self.bytes >= more.bytes
     }
 
     fn minus(self, other: Self) -> Self {
@@ -45,7 +41,7 @@ impl MessageQuota {
         }
     }
 
-    fn plus(self, other: Self) -> Self {
+    pub(crate) fn plus(self, other: Self) -> Self {
         Self {
             messages: self.messages.saturating_add(other.messages),
             bytes: self.bytes.saturating_add(other.bytes),
@@ -86,6 +82,12 @@ impl<R: Rows> View<'_, R> {
         Ok(own.smaller(of_network.minus(usage)))
     }
 
+    /// Returns `true` if the peer is a stranger who has left something in this store.
+    pub(crate) fn has_written(&self, peer: &Peer) -> Result<bool, StoreError> {
+        let unread = self.counts(peer.number)?.unread;
+        Ok(!peer.is_known && (unread > 0 || self.stranger_usage(peer.number)?.bytes > 0))
+    }
+
     fn usage(&self, key: &[u8]) -> Result<MessageQuota, StoreError> {
         let Some(bytes) = self.rows.get(Table::Strangers, key)? else {
             return Ok(MessageQuota::default());
@@ -101,36 +103,56 @@ impl<R: Rows> View<'_, R> {
 
 impl<C: WritableRows> View<'_, C> {
     /// Counts further messages from a stranger. The first call determines the network whose quota
-    /// is charged from then on.
+    /// is charged from then on. The caller has to save the peer.
     pub(crate) fn count_stranger_messages(
         &self,
         peer: &mut Peer,
         network: &str,
         more: MessageQuota,
     ) -> Result<(), StoreError> {
-        if peer.network.is_empty() {
+        let own = self.stranger_usage(peer.number)?;
+        if own == MessageQuota::default() && !peer.state.is_ignored {
             network.clone_into(&mut peer.network);
-            self.put_peer(peer)?;
         }
-        for key in self.usage_keys(peer) {
-            self.put_usage(&key, self.usage(&key)?.plus(more))?;
-        }
-        Ok(())
+        self.put_usage(&peer.number.to_be_bytes(), own.plus(more))?;
+        self.update_shared_usage(peer, |usage| usage.plus(more))
     }
 
-    /// Stops counting the messages that `peer` left as a stranger. The caller has to save the peer.
-    pub(crate) fn release_stranger_quota(&self, peer: &mut Peer) -> Result<(), StoreError> {
+    /// Frees the space that `peer` takes from other strangers, because our user has decided about
+    /// the request. The person's own quota stays used. The caller has to save the peer.
+    pub(crate) fn release_shared_quota(&self, peer: &mut Peer) -> Result<(), StoreError> {
         let own = self.stranger_usage(peer.number)?;
-        for key in self.usage_keys(peer) {
-            self.put_usage(&key, self.usage(&key)?.minus(own))?;
-        }
+        self.update_shared_usage(peer, |usage| usage.minus(own))?;
         peer.network.clear();
         Ok(())
     }
 
-    fn usage_keys(&self, peer: &Peer) -> [Vec<u8>; 3] {
-        let own = peer.number.to_be_bytes().to_vec();
-        [own, self.network_key(&peer.network).to_vec(), ALL.to_vec()]
+    /// Accepts a person: their request becomes a conversation. The caller has to save the peer.
+    pub(crate) fn make_known(&self, peer: &mut Peer) -> Result<(), StoreError> {
+        if peer.is_known {
+            return Ok(());
+        }
+        self.release_shared_quota(peer)?;
+        self.put_usage(&peer.number.to_be_bytes(), MessageQuota::default())?;
+        (peer.is_known, peer.state.is_ignored) = (true, false);
+        self.journal_conversation(peer);
+        for (key, _) in self.rows_of(Table::Conversations, peer.number, 0, usize::MAX)? {
+            self.journal_message(UpdateKind::Added, peer, second(&key)?);
+        }
+        Ok(())
+    }
+
+    fn update_shared_usage(
+        &self,
+        peer: &Peer,
+        update: impl Fn(MessageQuota) -> MessageQuota,
+    ) -> Result<(), StoreError> {
+        if !peer.network.is_empty() {
+            for key in [self.network_key(&peer.network).as_slice(), &ALL] {
+                self.put_usage(key, update(self.usage(key)?))?;
+            }
+        }
+        Ok(())
     }
 
     fn put_usage(&self, key: &[u8], usage: MessageQuota) -> Result<(), StoreError> {

@@ -3,11 +3,13 @@
 use crate::store::error::StoreError;
 
 /// Tables of the store. Keys contain fixed texts, internal numbers and keyed hashes, but never
-/// names of people. Values are encrypted unless stated otherwise. The names of the tables are part
-/// of the disk format and are never reused.
+/// names of people. Values are encrypted unless stated otherwise. The names and the order of the
+/// tables are part of the disk format, and names are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Table {
-    /// Maps fixed texts to values: `format` (unencrypted), `check` and `owner`.
+    /// Maps fixed texts to values: `check`, `owner` and `profile`; and to numbers (unencrypted):
+    /// `format`, `generation`, `revision`, `contents` (version last interpreted), `removed` and
+    /// `indexed` (highest rows).
     Meta,
     /// Maps a peer number to a [`crate::store::record::PeerRow`].
     Peers,
@@ -20,21 +22,18 @@ pub(crate) enum Table {
     Messages,
     /// Peer and row number of each message, without a value. Lists the messages of one person.
     Conversations,
-    /// Maps the hash of direction and message id to a row number (unencrypted). For incoming
-    /// messages, the hash includes the account of the sender. Used for deduplication and lookup.
+    /// Maps the hash of a message id, followed by the peer number of its author (0 for ours), to a
+    /// row number (unencrypted; 0 for a control message). Entries outlive their messages, so that a
+    /// repeated delivery brings none back.
     Ids,
-    /// Maps peer number and sequence number to a row number (unencrypted), for outgoing messages
-    /// without a final answer.
+    /// Maps peer number and sequence number to a [`crate::store::record::OutboxRow`], for outgoing
+    /// envelopes without a final answer.
     Outbox,
-    /// Maps peer number and sequence number to a row number (unencrypted), for outgoing messages
-    /// that were delivered but not read.
-    Delivered,
     /// Peer and row number of each incoming message that was not shown, without a value.
     Unread,
     /// Maps peer number and hash of a device id to a [`crate::store::record::DeviceRow`].
     Devices,
-    /// Peer number and hash of a device id for each read watermark that was not sent yet, without a
-    /// value.
+    /// Maps peer and row number to a read receipt that was not sent yet.
     Due,
     /// Maps a peer number to two counts (unencrypted): outgoing messages without a final answer,
     /// and incoming messages that were not shown. Number 0 has the total of all outgoing messages;
@@ -44,11 +43,23 @@ pub(crate) enum Table {
     /// bytes. The hash of a network has the total of all strangers who first wrote from there.
     /// Number 0 has the total of all strangers.
     Strangers,
+    /// Maps a peer number to an unsent text.
+    Drafts,
+    /// Time and row number of each message whose timer runs, without a value.
+    Expiries,
+    /// Row number of each message of a newer program, without a value.
+    Unknown,
+    /// Maps the last cursor of a commit to a [`crate::store::record::JournalRow`].
+    Journal,
+    /// Maps the first row of a segment of the search index to its size in bytes (unencrypted).
+    Segments,
+    /// Maps segment, bucket and chunk to a part of the search index.
+    Postings,
 }
 
 impl Table {
     /// All tables, used to create them.
-    pub(crate) const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 19] = [
         Self::Meta,
         Self::Peers,
         Self::Accounts,
@@ -57,13 +68,36 @@ impl Table {
         Self::Conversations,
         Self::Ids,
         Self::Outbox,
-        Self::Delivered,
         Self::Unread,
         Self::Devices,
         Self::Due,
         Self::Counts,
         Self::Strangers,
+        Self::Drafts,
+        Self::Expiries,
+        Self::Unknown,
+        Self::Journal,
+        Self::Segments,
+        Self::Postings,
     ];
+
+    /// Names of the tables that only format 1 had.
+    pub(crate) const RETIRED: [&str; 4] = ["ids", "outbox", "delivered", "due"];
+
+    /// Returns `true` if the database encrypts each value. [`Table::Meta`] and [`Table::Postings`]
+    /// are given encrypted values.
+    pub(crate) fn is_sealed(self) -> bool {
+        matches!(
+            self,
+            Self::Peers
+                | Self::Messages
+                | Self::Outbox
+                | Self::Devices
+                | Self::Due
+                | Self::Drafts
+                | Self::Journal
+        )
+    }
 
     /// Returns the name on disk.
     pub(crate) fn name(self) -> &'static str {
@@ -74,14 +108,19 @@ impl Table {
             Self::Names => "names",
             Self::Messages => "messages",
             Self::Conversations => "conversations",
-            Self::Ids => "ids",
-            Self::Outbox => "outbox",
-            Self::Delivered => "delivered",
+            Self::Ids => "message-ids",
+            Self::Outbox => "envelopes",
             Self::Unread => "unread",
             Self::Devices => "devices",
-            Self::Due => "due",
+            Self::Due => "receipts",
             Self::Counts => "tallies",
             Self::Strangers => "strangers",
+            Self::Drafts => "drafts",
+            Self::Expiries => "expiries",
+            Self::Unknown => "unknown",
+            Self::Journal => "journal",
+            Self::Segments => "segments",
+            Self::Postings => "postings",
         }
     }
 }
@@ -165,4 +204,9 @@ pub(crate) fn number(bytes: &[u8]) -> Result<u64, StoreError> {
 /// Returns the second number of a [`pair`].
 pub(crate) fn second(key: &[u8]) -> Result<u64, StoreError> {
     number(key.get(8..).unwrap_or_default())
+}
+
+/// Returns the first number of a [`pair`].
+pub(crate) fn first(key: &[u8]) -> Result<u64, StoreError> {
+    number(key.get(..8).unwrap_or_default())
 }

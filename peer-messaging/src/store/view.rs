@@ -1,20 +1,28 @@
-//! Decrypted view of the rows, used by the rest of the store.
+//! Typed view of the rows, used by the rest of the store.
+
+use std::cell::RefCell;
 
 use prost::Message;
 
 use crate::store::error::StoreError;
+use crate::store::postings::Posting;
+use crate::store::record::JournalRow;
 use crate::store::sealer::Sealer;
-use crate::store::table::{Order, Rows, Table, WritableRows, number};
+use crate::store::table::{Order, Row, Rows, Table, WritableRows, first, number, pair};
 
-/// Rows of one transaction. Values are decrypted when read and encrypted when written.
+/// Rows of one transaction.
 pub(crate) struct View<'a, R> {
     pub(crate) rows: R,
     pub(crate) sealer: &'a Sealer,
+    /// Entries of the journal, collected until the end of the transaction.
+    pub(crate) journal: RefCell<JournalRow>,
+    /// Changes of the search index, collected until the end of the transaction.
+    pub(crate) postings: RefCell<Vec<Posting>>,
 }
 
 impl<'a, R> View<'a, R> {
     pub(crate) fn new(rows: R, sealer: &'a Sealer) -> Self {
-        Self { rows, sealer }
+        Self { rows, sealer, journal: RefCell::default(), postings: RefCell::default() }
     }
 }
 
@@ -25,11 +33,40 @@ impl<R: Rows> View<'_, R> {
         table: Table,
         key: &[u8],
     ) -> Result<Option<M>, StoreError> {
-        let Some(sealed) = self.rows.get(table, key)? else { return Ok(None) };
-        let plain = self.sealer.open(table, key, &sealed)?;
-        let record = M::decode(plain.as_slice())
-            .map_err(|_| StoreError::Damaged("a record does not decode"))?;
-        Ok(Some(record))
+        self.rows.get(table, key)?.map(|value| decode_record(&value)).transpose()
+    }
+
+    /// Returns the first `limit` rows whose key is a pair of `peer` and a number of at least
+    /// `from`.
+    pub(crate) fn rows_of(
+        &self,
+        table: Table,
+        peer: u64,
+        from: u64,
+        limit: usize,
+    ) -> Result<Vec<Row>, StoreError> {
+        self.rows.scan(table, &pair(peer, from), &pair(peer, u64::MAX), Order::Ascending, limit)
+    }
+
+    /// Returns the first `limit` rows whose key begins with a number of at least `from`.
+    pub(crate) fn rows_from(
+        &self,
+        table: Table,
+        from: u64,
+        limit: usize,
+    ) -> Result<Vec<Row>, StoreError> {
+        self.rows.scan(table, &from.to_be_bytes(), &[0xff; 16], Order::Ascending, limit)
+    }
+
+    /// Returns the different numbers with which the keys of a table begin.
+    pub(crate) fn peers_in(&self, table: Table) -> Result<Vec<u64>, StoreError> {
+        let mut peers = Vec::new();
+        while let Some((key, _)) =
+            self.rows_from(table, peers.last().map_or(0, |it| it + 1), 1)?.pop()
+        {
+            peers.push(first(&key)?);
+        }
+        Ok(peers)
     }
 
     /// Returns a number that is stored unencrypted.
@@ -51,8 +88,8 @@ impl<R: WritableRows> View<'_, R> {
         key: &[u8],
         record: &M,
     ) -> Result<(), StoreError> {
-        let plain = zeroize::Zeroizing::new(record.encode_to_vec());
-        self.rows.put(table, key, &self.sealer.seal(table, key, &plain)?)
+        assert!(table.is_sealed(), "records are secret");
+        self.rows.put(table, key, &record.encode_to_vec())
     }
 
     pub(crate) fn put_number(
@@ -63,4 +100,8 @@ impl<R: WritableRows> View<'_, R> {
     ) -> Result<(), StoreError> {
         self.rows.put(table, key, &value.to_be_bytes())
     }
+}
+
+pub(crate) fn decode_record<M: Message + Default>(value: &[u8]) -> Result<M, StoreError> {
+    M::decode(value).map_err(|_| StoreError::Damaged("a record does not decode"))
 }

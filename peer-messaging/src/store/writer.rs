@@ -7,14 +7,17 @@
 
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
+use tokio::runtime::Runtime;
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::store::database::{Database, LockedFile, Writing};
+use crate::store::database::Files;
+use crate::store::engine::{Commit, Engine, Slot, Writing, with_engine};
 use crate::store::error::{StoreError, StoreHealth};
+use crate::store::indexer::Indexer;
 use crate::store::sealer::Sealer;
 use crate::store::view::View;
 
@@ -23,6 +26,8 @@ pub(crate) const QUEUE: usize = 1024;
 /// Maximum number of changes in one commit. It limits how long one change waits for the others.
 const GROUP: usize = 256;
 
+/// Maximum time for which a deferred commit waits for a synced one to take it along.
+const MAX_DEFERRAL: Duration = Duration::from_millis(5);
 /// Pause between a failure of the file and the first retry.
 pub(crate) const FIRST_PAUSE: Duration = Duration::from_millis(100);
 /// Maximum pause between two retries.
@@ -30,35 +35,42 @@ const MAX_PAUSE: Duration = Duration::from_secs(2);
 /// Interval at which the queue is checked while all changes are refused.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Open database, or the reason why there is none.
-pub(crate) type Slot = Arc<RwLock<Result<Database, StoreError>>>;
-
 /// Change that can run more than once. If one change in a group fails, all changes of the group run
 /// again one by one.
 pub(crate) trait Operation: Send {
-    fn run(&mut self, view: &View<'_, &Writing>) -> Result<(), StoreError>;
+    fn commit(&self) -> Commit;
+    fn run(&mut self, view: &View<'_, &Writing<'_>>) -> Result<(), StoreError>;
     fn answer(self: Box<Self>, outcome: Result<(), StoreError>);
 }
 
 /// Closure with the channel for its result.
 pub(crate) struct WriteRequest<F, T> {
+    commit: Commit,
     change: F,
     result: Option<T>,
     reply: oneshot::Sender<Result<T, StoreError>>,
 }
 
 impl<F, T> WriteRequest<F, T> {
-    pub(crate) fn new(change: F, reply: oneshot::Sender<Result<T, StoreError>>) -> Self {
-        Self { change, result: None, reply }
+    pub(crate) fn new(
+        commit: Commit,
+        change: F,
+        reply: oneshot::Sender<Result<T, StoreError>>,
+    ) -> Self {
+        Self { commit, change, result: None, reply }
     }
 }
 
 impl<F, T> Operation for WriteRequest<F, T>
 where
-    F: FnMut(&View<'_, &Writing>) -> Result<T, StoreError> + Send,
+    F: FnMut(&View<'_, &Writing<'_>>) -> Result<T, StoreError> + Send,
     T: Send,
 {
-    fn run(&mut self, view: &View<'_, &Writing>) -> Result<(), StoreError> {
+    fn commit(&self) -> Commit {
+        self.commit
+    }
+
+    fn run(&mut self, view: &View<'_, &Writing<'_>>) -> Result<(), StoreError> {
         self.result = Some((self.change)(view)?);
         Ok(())
     }
@@ -78,7 +90,7 @@ where
 /// State of the writer thread.
 pub(crate) struct Writer {
     pub(crate) queue: mpsc::Receiver<Box<dyn Operation>>,
-    pub(crate) file: LockedFile,
+    pub(crate) files: Files,
     pub(crate) slot: Slot,
     pub(crate) sealer: Arc<Sealer>,
     pub(crate) health: watch::Sender<StoreHealth>,
@@ -86,13 +98,19 @@ pub(crate) struct Writer {
     pub(crate) halted: Arc<AtomicBool>,
     /// Pause before the next retry after a failure.
     pub(crate) pause: Duration,
+    /// Last cursor of the journal that is on disk.
+    pub(crate) cursor: watch::Sender<u64>,
+    /// Time by which the deferred commits have to be synced, if there are any.
+    pub(crate) sync_due: Option<Instant>,
+    pub(crate) indexer: Indexer,
 }
 
 impl Writer {
-    /// Runs until the queue is closed and empty, and then closes the file.
-    pub(crate) fn run(mut self) {
+    /// Runs until the queue is closed and empty, and then closes the file. `timer` only serves to
+    /// wait for the queue with a time limit.
+    pub(crate) fn run(mut self, timer: &Runtime) {
         let mut group: Vec<Box<dyn Operation>> = Vec::new();
-        while let Some(first) = self.queue.blocking_recv() {
+        while let Some(first) = timer.block_on(self.next()) {
             group.push(first);
             while group.len() < GROUP
                 && let Ok(next) = self.queue.try_recv()
@@ -101,9 +119,10 @@ impl Writer {
             }
             if self.halted.load(Ordering::Acquire) {
                 group.clear();
+                self.sync_due = None;
                 continue;
             }
-            match self.commit(&mut group) {
+            match self.commit(&mut group).and_then(|()| self.extend_index()) {
                 Ok(()) => self.pause = FIRST_PAUSE,
                 Err(error) => {
                     if self.recover(error).is_break() {
@@ -112,12 +131,43 @@ impl Writer {
                 }
             }
         }
+        if !self.halted.load(Ordering::Acquire)
+            && let Err(error) = self
+                .indexer
+                .finish(&self.slot, &self.sealer)
+                .and_then(|()| with_engine(&self.slot, Engine::close))
+        {
+            tracing::debug!(%error, "the last changes stay in the log");
+        }
         self.replace(Err(StoreError::Closed));
+    }
+
+    /// Indexes the newest messages if there are enough, after their callers were answered. Fails
+    /// only if the file failed.
+    fn extend_index(&mut self) -> Result<(), StoreError> {
+        match self.indexer.step(&self.slot, &self.sealer) {
+            Err(error) if error.is_of_file() => return Err(error),
+            Err(error) => tracing::warn!(%error, "the search index is not extended"),
+            Ok(()) => {}
+        }
+        Ok(())
+    }
+
+    /// Waits for the next change. Returns an empty one when deferred commits have to be synced.
+    async fn next(&mut self) -> Option<Box<dyn Operation>> {
+        let Some(due) = self.sync_due else { return self.queue.recv().await };
+        if Instant::now() < due
+            && let Ok(Some(next)) = tokio::time::timeout_at(due.into(), self.queue.recv()).await
+        {
+            return Some(next);
+        }
+        self.sync_due = None;
+        Some(empty_change())
     }
 
     /// Commits a group of changes and answers the callers. Fails only if the file failed. The file
     /// then has to be reopened.
-    fn commit(&self, group: &mut Vec<Box<dyn Operation>>) -> Result<(), StoreError> {
+    fn commit(&mut self, group: &mut Vec<Box<dyn Operation>>) -> Result<(), StoreError> {
         let mut outcome = self.attempt(group);
         let is_of_file =
             |outcome: &Result<(), StoreError>| outcome.as_ref().is_err_and(StoreError::is_of_file);
@@ -134,14 +184,22 @@ impl Writer {
         if is_of_file(&outcome) { outcome } else { Ok(()) }
     }
 
-    fn attempt(&self, group: &mut [Box<dyn Operation>]) -> Result<(), StoreError> {
+    fn attempt(&mut self, group: &mut [Box<dyn Operation>]) -> Result<(), StoreError> {
         let slot = self.slot.read().unwrap_or_else(PoisonError::into_inner);
-        let writing = slot.as_ref().map_err(StoreError::clone)?.write()?;
-        let view = View::new(&writing, &self.sealer);
-        for operation in group {
-            operation.run(&view)?;
+        let commit = group.iter().map(|it| it.commit()).max().unwrap_or(Commit::Synced);
+        let cursor = slot.as_ref().map_err(StoreError::clone)?.write(commit, |writing| {
+            let view = View::new(writing, &self.sealer);
+            group.iter_mut().try_for_each(|operation| operation.run(&view))?;
+            view.write_postings()?;
+            view.write_journal()
+        })?;
+        if commit == Commit::Deferred {
+            self.sync_due.get_or_insert(Instant::now() + MAX_DEFERRAL);
+        } else {
+            self.sync_due = None;
+            self.cursor.send_if_modified(|last| std::mem::replace(last, cursor) != cursor);
         }
-        writing.commit()
+        Ok(())
     }
 
     /// Reopens the file and waits until it can be written. Breaks if the store is closed before
@@ -149,11 +207,13 @@ impl Writer {
     fn recover(&mut self, mut error: StoreError) -> ControlFlow<()> {
         tracing::warn!(?error, "the message store failed: opening it anew");
         self.health.send_replace(StoreHealth::Waiting(error.clone()));
+        // Its work may rest on deferred commits, which are lost.
+        self.indexer = Indexer::default();
         // Existing data can be read while the file cannot be written.
         let opened = self.reopen();
         loop {
             self.refuse(&error)?;
-            let checked = self.file.check_free_space();
+            let checked = self.files.database.check_free_space();
             match checked.and_then(|()| if opened.is_ok() { Ok(()) } else { self.reopen() }) {
                 Ok(()) => break,
                 Err(full @ StoreError::Full(_)) => error = full,
@@ -169,7 +229,7 @@ impl Writer {
         let mut slot = self.slot.write().unwrap_or_else(PoisonError::into_inner);
         // The old database has to be closed before the file is opened again.
         *slot = Err(StoreError::Closed);
-        *slot = Database::open(&self.file);
+        *slot = Engine::open(&self.files, &self.sealer);
         slot.as_ref().map(|_| ()).map_err(StoreError::clone)
     }
 
@@ -202,7 +262,13 @@ impl Writer {
     }
 
     /// Replaces the database. Blocks until the current readers have finished.
-    fn replace(&self, with: Result<Database, StoreError>) {
+    fn replace(&self, with: Result<Engine, StoreError>) {
         *self.slot.write().unwrap_or_else(PoisonError::into_inner) = with;
     }
+}
+
+/// Returns a synced change without an effect of its own.
+pub(crate) fn empty_change() -> Box<dyn Operation> {
+    let change = |_: &View<'_, &Writing<'_>>| Ok(());
+    Box::new(WriteRequest::new(Commit::Synced, change, oneshot::channel().0))
 }

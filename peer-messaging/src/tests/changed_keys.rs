@@ -38,6 +38,12 @@ async fn a_new_key_holds_what_waits_until_it_is_accepted() {
     // The history includes the messages sent to the old key.
     let texts: Vec<String> = alice.history(Some(&bob)).await.into_iter().map(|m| m.text).collect();
     assert_eq!(texts, ["to the bob i know", "secret", "secret too"]);
+
+    // The old key may be stolen, and gets no new text.
+    alice.messenger().edit(1, "new secret".into()).await.unwrap();
+    let mut alice = alice;
+    alice.stop().await;
+    assert_eq!(alice.open_store().read_now(|view| view.next_batch(1, 0)).unwrap(), []);
 }
 
 #[tokio::test]

@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 
-use crate::tests::harness::{Person, TIMEOUT, TestDirectory, numbers};
-use crate::{Cursor, DeliveryStage};
+use crate::DeliveryStage;
+use crate::tests::harness::{Person, TIMEOUT, TestDirectory};
 
 /// Number of connections that each stranger opens before alice sends a message. Together they
 /// exceed the places for callers without a proven key.
@@ -74,9 +74,7 @@ async fn a_stranger_at_an_address_where_nobody_answers_delays_no_message_to_othe
     mallory.publish_address(silent.local_addr().unwrap());
     let id = mallory.send(&bob, "read this").await;
     mallory.reaches(id, DeliveryStage::Delivered).await;
-    let unread = bob.messenger().unread(&mut Cursor::default(), true, 1).await.unwrap();
-    bob.messenger().mark_shown(numbers(&unread)).await.unwrap();
-    // Bob now tries to send a read receipt to mallory.
+    // Bob now tries to notify mallory, who is accepted without asking.
     let _held = silent.accept().await.unwrap();
     let id = bob.send(&alice, "hello").await;
     bob.reaches(id, DeliveryStage::Delivered).await;

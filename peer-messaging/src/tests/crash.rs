@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft_core_disk::sim::{Crash, Fault, Flaw, SimDisk};
 
-use crate::store::history::Span;
+use crate::conversation::Page;
 use crate::tests::harness::{Person, TestDirectory, draw, eventually, seed};
 use crate::{AccountKey, Messenger, Store, StoreError};
 
@@ -26,7 +26,7 @@ async fn nothing_is_lost_or_doubled_when_either_side_dies_at_any_time() {
         let burst = draw(&mut seed, 12);
         for n in 0..burst {
             let text = format!("{round}.{n}");
-            if alice.messenger().compose(&bob.name, text.clone()).await.is_ok() {
+            if alice.messenger().compose(&bob.name, text.as_str().into()).await.is_ok() {
                 accepted.push(text);
             }
         }
@@ -67,7 +67,7 @@ async fn nothing_is_lost_or_doubled_when_either_side_loses_power_at_any_time() {
         disk.fail_after(draw(&mut seed, 60), Fault::PowerOff);
         for n in 0..draw(&mut seed, 12) {
             let text = format!("{round}.{n}");
-            match alice.messenger().compose(&bob.name, text.clone()).await {
+            match alice.messenger().compose(&bob.name, text.as_str().into()).await {
                 Ok(_) => accepted.push(text),
                 Err(_) => drop(unsure.insert(text)),
             }
@@ -138,7 +138,7 @@ async fn a_child_that_talks_until_it_is_killed() {
     let messenger = Box::pin(bound).await.unwrap();
     for n in 0.. {
         let text = format!("{round}.{n}");
-        messenger.compose(&bob.name, text.clone()).await.unwrap();
+        messenger.compose(&bob.name, text.as_str().into()).await.unwrap();
         println!("accepted {text}");
     }
 }
@@ -190,6 +190,8 @@ fn nothing_accepted_is_lost_when_the_process_is_killed() {
 
 fn texts_in(path: &std::path::Path) -> Result<Vec<String>, StoreError> {
     let store = Store::open(path, super::harness::STORE_KEY)?;
-    let history = store.read_now(|view| view.history(None, Span::Before(u64::MAX), 10_000))?;
+    let history = store.read_now(|view| {
+        view.history(&view.peers_with_history()?, Page::Before(u64::MAX), 10_000)
+    })?;
     Ok(history.into_iter().map(|message| message.text).collect())
 }

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use crate::store::history::Span;
+use crate::conversation::Page;
 use crate::tests::harness::{Person, STORE_KEY, TestDirectory, draw, seed};
 use crate::{Message, Store, StoreError};
 
@@ -12,13 +12,13 @@ fn use_it(path: &Path) -> Result<Vec<Message>, StoreError> {
     let store = Store::open(path, STORE_KEY)?;
     let history = store.read_now(|view| {
         for peer in view.newest_peers(100, |_| true)? {
-            view.next_batch(peer.number)?;
-            view.due_receipts(peer.number)?;
+            view.next_batch(peer.number, 0)?;
+            view.due_receipts(&peer)?;
         }
-        view.history(None, Span::Before(u64::MAX), 1000)
+        view.history(&view.peers_with_history()?, Page::Before(u64::MAX), 1000)
     })?;
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    runtime.block_on(store.write(|view| view.mark_shown(&[1, 2, 3], 1)))?;
+    runtime.block_on(store.write(|view| view.mark_shown(&[1, 2, 3], 1, true)))?;
     Ok(history)
 }
 
@@ -68,5 +68,9 @@ fn what_is_no_store_is_refused() {
     std::fs::write(&path, b"these are notes of mine").unwrap();
     assert!(matches!(Store::open(&path, STORE_KEY), Err(StoreError::Disk(_))));
     assert_eq!(std::fs::read(&path).unwrap(), b"these are notes of mine");
-    assert!(matches!(Store::open(files.path(), STORE_KEY), Err(StoreError::Disk(_))));
+    std::fs::create_dir(files.path().join("folder")).unwrap();
+    assert!(matches!(
+        Store::open(&files.path().join("folder"), STORE_KEY),
+        Err(StoreError::Disk(_))
+    ));
 }

@@ -4,6 +4,8 @@ use std::sync::atomic::Ordering;
 
 use telegraph_proto::account::Username;
 
+use crate::content::ContentError;
+use crate::conversation::{Page, Scope};
 use crate::tests::harness::{Person, TIMEOUT, TestDirectory, eventually, next, numbers};
 use crate::tests::proxy::Proxy;
 use crate::{
@@ -159,11 +161,13 @@ async fn a_thousand_messages_flow_when_somebody_returns() {
     // Pages fit together, regardless of their size.
     let all = bob.history(Some(alice)).await;
     let newest = bob.messenger().history(Some(&alice.name), 300).await.unwrap();
-    let older = bob.messenger().history_before(None, newest[0].number, 700).await.unwrap();
+    let older =
+        bob.messenger().page(&Scope::All, Page::Before(newest[0].number), 700).await.unwrap();
     assert_eq!([older, newest].concat(), all);
-    let first = bob.messenger().history_from(Some(&alice.name), 0, 400).await.unwrap();
+    let first = bob.messenger().page(&Scope::Contacts, Page::From(0), 400).await.unwrap();
     let rest = first[399].number + 1;
-    let rest = bob.messenger().history_from(Some(&alice.name), rest, 1000).await.unwrap();
+    let rest =
+        bob.messenger().page(&Scope::With("alice".into()), Page::From(rest), 1000).await.unwrap();
     assert_eq!([first, rest].concat(), all);
 }
 
@@ -229,7 +233,7 @@ async fn who_writes_first_is_named_as_soon_as_the_directory_answers() {
 }
 
 #[tokio::test]
-async fn a_stranger_hears_of_the_reading_without_a_directory() {
+async fn an_accepted_stranger_hears_of_the_reading_without_a_directory() {
     let directory = TestDirectory::new();
     let (alice, bob) =
         (Person::online(&directory, "alice").await, Person::online(&directory, "bob").await);
@@ -237,6 +241,7 @@ async fn a_stranger_hears_of_the_reading_without_a_directory() {
     let id = alice.messenger().compose(&bob.name, "hello".into()).await.unwrap();
     directory.is_closed.store(true, Ordering::Relaxed);
     bob.receives(1).await;
+    bob.messenger().accept(&alice.key.account_id().short()).await.unwrap();
     let shown = bob.history(None).await;
     bob.messenger().mark_shown(numbers(&shown)).await.unwrap();
     alice.reaches(id, DeliveryStage::Read).await;
@@ -250,18 +255,22 @@ async fn what_cannot_be_sent_is_refused_and_not_kept() {
     alice.config.outbox = 4;
     alice.start().await;
     let (bob, carol) = (Person::new(&directory, "bob"), Person::new(&directory, "carol"));
-    let compose = async |to: &Username, text: String| alice.messenger().compose(to, text).await;
+    let compose =
+        async |to: &Username, text: String| alice.messenger().compose(to, text.into()).await;
     let nobody = Username::parse("nobody").unwrap();
     assert!(matches!(compose(&nobody, "x".into()).await, Err(ComposeError::UnknownUser(_))));
-    assert!(matches!(compose(&bob.name, String::new()).await, Err(ComposeError::Empty)));
+    assert!(matches!(
+        compose(&bob.name, String::new()).await,
+        Err(ComposeError::Content(ContentError::Empty))
+    ));
     let long = "x".repeat(MAX_TEXT_BYTES + 1);
-    assert!(matches!(compose(&bob.name, long).await, Err(ComposeError::TooLong(16_385))));
-    let own = compose(&alice.name, "x".into()).await;
-    assert!(matches!(own, Err(ComposeError::ToYourself)));
+    assert!(matches!(
+        compose(&bob.name, long).await,
+        Err(ComposeError::Content(ContentError::TooLong(16_385)))
+    ));
     assert_eq!(alice.messenger().pending(), 0);
-    compose(&bob.name, "x".repeat(MAX_TEXT_BYTES)).await.unwrap();
-    for _ in 0..2 {
-        compose(&bob.name, "x".into()).await.unwrap();
+    for bytes in [1, MAX_TEXT_BYTES, 1] {
+        compose(&bob.name, "x".repeat(bytes)).await.unwrap();
     }
     let full = compose(&bob.name, "x".into()).await;
     assert!(matches!(full, Err(ComposeError::OutboxFull { waiting: 3 })));
@@ -290,41 +299,12 @@ async fn messages_of_the_largest_size_fill_several_calls() {
     let directory = TestDirectory::new();
     let alice = Person::online(&directory, "alice").await;
     let mut bob = Person::new(&directory, "bob");
-    bob.config.quota_per_stranger = crate::MessageQuota { messages: 80, bytes: 2 << 20 };
     let texts: Vec<String> =
         (0..80).map(|n| format!("{n:>width$}", width = MAX_TEXT_BYTES)).collect();
     alice.send_all(&bob, texts.iter().cloned()).await;
     bob.start().await;
     alice.messenger().report_online(&bob.name);
-    assert_eq!(bob.receives(80).await, texts);
-}
-
-#[tokio::test]
-async fn too_much_from_a_stranger_waits_at_the_sender_until_they_are_accepted() {
-    let directory = TestDirectory::new();
-    let alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::new(&directory, "bob");
-    bob.config.quota_per_stranger.messages = 5;
-    bob.start().await;
-    alice.send_all(&bob, (0..9).map(|n| n.to_string())).await;
-    assert_eq!(bob.receives(5).await, ["0", "1", "2", "3", "4"]);
-    let alice = &alice;
-    eventually("receipts of five", async || (alice.messenger().pending() == 4).then_some(())).await;
-    assert_eq!(bob.received().await.len(), 5);
-    // A stranger whose messages were read remains a stranger. The stored messages still count.
-    let shown = bob.history(None).await;
-    bob.messenger().mark_shown(numbers(&shown)).await.unwrap();
-    let id = shown[4].id;
-    alice.reaches(id, DeliveryStage::Read).await;
-    let more = alice.send(&bob, "9").await;
-    alice.messenger().report_online(&bob.name);
-    eventually("another try", async || {
-        (alice.stage(more).await == DeliveryStage::Sent).then_some(())
-    })
-    .await;
-    assert_eq!(bob.received().await.len(), 5);
-    bob.messenger().accept(alice.name.as_str()).await.unwrap();
-    assert_eq!(bob.receives(10).await.len(), 10);
+    assert_eq!(bob.receives(81).await[1..], texts);
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use std::process::Command;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::timeout;
 
-use crate::store::history::Span;
+use crate::conversation::Page;
 use crate::tests::harness::{Person, STORE_KEY, TIMEOUT, TestDirectory, eventually};
 use crate::{ComposeError, DeliveryStage, Store, StoreError, StoreHealth};
 
@@ -107,11 +107,7 @@ async fn a_child_that_receives_without_room() {
     let mut health = bob.messenger().store_health();
     wait_for_health(&mut health, |health| matches!(health, StoreHealth::Waiting(_))).await;
     let ids = [alice.send(&bob, "one").await, alice.send(&bob, "two").await];
-    let first = &alice;
-    eventually("she tries", async || {
-        (first.stage(ids[0]).await == DeliveryStage::Sent).then_some(())
-    })
-    .await;
+    alice.tries(ids[0], 1).await;
     assert_eq!(bob.received().await, ["we know each other"]);
     limit(None);
     alice.reaches(ids[1], DeliveryStage::Delivered).await;
@@ -154,7 +150,7 @@ async fn fill(from: &Person, to: &Person, count: Option<usize>) -> Vec<String> {
     let mut accepted = Vec::new();
     while count.is_none_or(|count| accepted.len() < count) {
         let text = format!("{} {}", accepted.len(), "x".repeat(8000));
-        match from.messenger().compose(&to.name, text.clone()).await {
+        match from.messenger().compose(&to.name, text.as_str().into()).await {
             Ok(_) => accepted.push(text),
             Err(ComposeError::Store(StoreError::Full(_))) if count.is_none() => break,
             Err(error) => panic!("{error:?}"),
@@ -181,7 +177,8 @@ async fn wait_for_health(
 
 fn texts_in(path: &Path) -> Vec<String> {
     let store = Store::open(path, STORE_KEY).unwrap();
-    let history =
-        store.read_now(|view| view.history(None, Span::Before(u64::MAX), 10_000)).unwrap();
+    let history = store
+        .read_now(|view| view.history(&view.peers_with_history()?, Page::Before(u64::MAX), 10_000))
+        .unwrap();
     history.into_iter().map(|message| message.text).collect()
 }

@@ -10,10 +10,12 @@ use futures_util::future::{BoxFuture, ready};
 use raft_core_disk::sim::{Crash, SimDisk};
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::identity::{AddressBody, StatementKind};
+use telegraph_proto::peer::Content;
 use tempfile::TempDir;
 use tokio::time::timeout;
 
-use crate::store::simulated_file::simulated_file;
+use crate::conversation::Conversation;
+use crate::store::simulated_file::simulated_files;
 use crate::{
     AccountKey, Contact, DeliveryStage, Directory, DirectoryError, Event, EventStream, Message,
     MessageId, Messenger, MessengerConfig, Store,
@@ -104,6 +106,7 @@ pub(crate) fn test_config() -> MessengerConfig {
         listen: ([127, 0, 0, 1], 0).into(),
         first_retry: Duration::from_millis(20),
         max_retry: Duration::from_millis(200),
+        accept_all: true,
         ..MessengerConfig::default()
     }
 }
@@ -134,9 +137,54 @@ impl Person {
         person
     }
 
+    /// Returns a person who is online, and decides about each stranger.
+    pub(crate) async fn wary(directory: &Arc<TestDirectory>, name: &str) -> Self {
+        let mut person = Self::new(directory, name);
+        person.config.accept_all = false;
+        person.start().await;
+        person
+    }
+
+    /// Sends a message, and returns it once it is delivered, with all that was sent before.
+    pub(crate) async fn deliver(&self, to: &Person, text: &str) -> Message {
+        let id = self.send(to, text).await;
+        self.reaches(id, DeliveryStage::Delivered).await;
+        self.message(id).await
+    }
+
+    pub(crate) async fn message(&self, id: MessageId) -> Message {
+        self.messenger().message_by_id(id).await.unwrap()
+    }
+
+    /// Waits until `count` attempts to deliver a message have failed, and the next one is planned.
+    pub(crate) async fn tries(&self, id: MessageId, count: u64) -> Message {
+        let is_paused =
+            |it: &Message| it.attempts.count >= count && it.attempts.next_unix_ms.is_some();
+        Box::pin(eventually("attempts fail", async || {
+            Some(self.message(id).await).filter(is_paused)
+        }))
+        .await
+    }
+
+    pub(crate) async fn conversation(&self, with: &Person) -> Conversation {
+        let all = self.messenger().conversations().await.unwrap();
+        all.into_iter().find(|it| it.with.account_id == with.key.account_id()).unwrap()
+    }
+
+    pub(crate) async fn show_all(&self) {
+        self.messenger().mark_shown(numbers(&self.history(None).await)).await.unwrap();
+    }
+
+    /// Restarts the messenger with other settings.
+    pub(crate) async fn restart(&mut self, change: impl FnOnce(&mut MessengerConfig)) {
+        self.stop().await;
+        change(&mut self.config);
+        self.start().await;
+    }
+
     pub(crate) fn open_store(&self) -> Store {
         if let Some(disk) = &self.disk {
-            return Store::open_file(simulated_file(disk).unwrap(), STORE_KEY).unwrap();
+            return Store::open_files(simulated_files(disk).unwrap(), STORE_KEY).unwrap();
         }
         Store::open(&self.files.path().join("messages.redb"), STORE_KEY).unwrap()
     }
@@ -204,7 +252,7 @@ impl Person {
     }
 
     pub(crate) async fn send(&self, to: &Person, text: &str) -> MessageId {
-        self.messenger().compose(&to.name, text.to_owned()).await.unwrap()
+        self.messenger().compose(&to.name, text.into()).await.unwrap()
     }
 
     pub(crate) async fn send_all(&self, to: &Person, texts: impl Iterator<Item = String>) {
@@ -243,6 +291,25 @@ impl Person {
     }
 }
 
+/// Returns alice and bob, who are online and have accepted each other.
+pub(crate) async fn contacts() -> (Person, Person) {
+    let directory = TestDirectory::new();
+    let (alice, bob) =
+        (Person::wary(&directory, "alice").await, Person::wary(&directory, "bob").await);
+    alice.messenger().accept("bob").await.unwrap();
+    bob.messenger().accept("alice").await.unwrap();
+    (alice, bob)
+}
+
+/// Turns retries by the timer off.
+pub(crate) fn without_timer(config: &mut MessengerConfig) {
+    (config.first_retry, config.max_retry) = (1_000_000 * TIMEOUT, 1_000_000 * TIMEOUT);
+}
+
+pub(crate) fn text(text: &str) -> Content {
+    Content { text: text.into(), ..Content::default() }
+}
+
 /// Returns the numbers of `messages`, as needed by [`crate::Messenger::mark_shown`].
 pub(crate) fn numbers(messages: &[Message]) -> impl Iterator<Item = u64> {
     messages.iter().map(|message| message.number)
@@ -273,12 +340,12 @@ pub(crate) async fn next<T>(events: &mut EventStream, picks: impl Fn(Event) -> O
     timeout(TIMEOUT, wait).await.expect("an event")
 }
 
-/// Returns a random seed. Prints it, so that a failure can be reproduced.
+/// Returns a random seed. Prints it, so that a failure can be reproduced with `SEED`.
 #[expect(clippy::print_stdout, reason = "the test runner shows it with a failure")]
 pub(crate) fn seed() -> u64 {
     let mut bytes = [0; 8];
     getrandom::fill(&mut bytes).unwrap();
-    let seed = u64::from_be_bytes(bytes);
+    let seed = std::env::var("SEED").map_or(u64::from_be_bytes(bytes), |it| it.parse().unwrap());
     println!("seed {seed}");
     seed
 }

@@ -10,7 +10,9 @@ use rustls::{ClientConfig, RootCertStore};
 use telegraph_proto::account::{AccountId, DeviceId};
 use telegraph_proto::identity::{SignedStatement, StatementKind};
 use telegraph_proto::peer::receipt::Outcome;
-use telegraph_proto::peer::{Content, DeliverRequest, Envelope, KnockRequest, MarkReadRequest};
+use telegraph_proto::peer::{
+    Content, DeliverRequest, Envelope, KnockRequest, MarkReadRequest, ReadReceipt,
+};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -19,19 +21,22 @@ use tonic::Code;
 use crate::connection::{self, PeerClient};
 use crate::envelope::{self, MAX_ENVELOPES, PROTOCOL_VERSION, Sender};
 use crate::message::MessageId;
-use crate::tests::harness::{CLUSTER, Person, TIMEOUT, TestDirectory};
+use crate::tests::harness::{CLUSTER, Person, TIMEOUT, TestDirectory, text};
 use crate::tls::Identity;
 use crate::{AccountKey, DeliveryStage};
 
 /// Caller that uses the protocol directly, without a messenger.
-struct Caller {
+pub(super) struct Caller {
     key: AccountKey,
-    client: PeerClient,
+    pub(super) client: PeerClient,
     sender: Sender,
 }
 
-async fn caller(of: &Person) -> Caller {
-    let key = AccountKey::generate().unwrap();
+pub(super) async fn caller(of: &Person) -> Caller {
+    caller_as(AccountKey::generate().unwrap(), of).await
+}
+
+pub(super) async fn caller_as(key: AccountKey, of: &Person) -> Caller {
     let identity = Identity::new(&key).unwrap();
     let address = of.messenger().local_addr();
     let client = connection::connect(&identity, &of.key.public_key(), address, TIMEOUT)
@@ -43,13 +48,14 @@ async fn caller(of: &Person) -> Caller {
 }
 
 impl Caller {
-    fn envelope(&self, to: &AccountId, sequence: u64) -> Envelope {
+    pub(super) fn envelope(&self, to: &AccountId, sequence: u64) -> Envelope {
         let link = (sequence, [].as_slice());
-        envelope::compose(&self.sender, to, MessageId::generate(), link, 1, "noise".into())
+        envelope::compose(&self.sender, to, MessageId::generate(), link, 1, &text("noise"))
     }
 
-    async fn deliver(&mut self, envelopes: Vec<Envelope>) -> Result<Vec<Outcome>, Code> {
-        let request = DeliverRequest { protocol_version: PROTOCOL_VERSION, envelopes };
+    pub(super) async fn deliver(&mut self, envelopes: Vec<Envelope>) -> Result<Vec<Outcome>, Code> {
+        let request =
+            DeliverRequest { protocol_version: PROTOCOL_VERSION, envelopes: encoded(&envelopes) };
         let reply = self.client.deliver(request).await.map_err(|status| status.code())?;
         Ok(reply.into_inner().receipts.iter().map(|receipt| receipt.outcome()).collect())
     }
@@ -79,13 +85,13 @@ async fn envelopes_that_are_wrong_in_any_field_are_refused_and_not_kept() {
         ("a number out of bounds", |e| e.sequence = (1 << 48) + 1, Outcome::Refused),
         ("no hash", |e| e.previous.clear(), Outcome::Refused),
         ("a long hash", |e| e.previous.push(0), Outcome::Refused),
-        ("no content", |e| e.content = None, Outcome::Refused),
-        ("content of no kind", |e| e.content = Some(Content::default()), Outcome::Refused),
+        ("no content", |e| e.content.clear(), Outcome::Refused),
+        ("bytes that are no content", |e| e.content = vec![0xff; 9], Outcome::Refused),
         ("no text", |e| set_text(e, ""), Outcome::Refused),
         ("a long text", |e| set_text(e, &"x".repeat(16_385)), Outcome::Refused),
         (
             "an answer to nothing",
-            |e| e.content.as_mut().unwrap().in_reply_to = vec![1; 15],
+            |e| e.content = Content { in_reply_to: vec![1; 15], ..text("x") }.encode_to_vec(),
             Outcome::Refused,
         ),
     ];
@@ -103,15 +109,14 @@ async fn envelopes_that_are_wrong_in_any_field_are_refused_and_not_kept() {
 
 #[tokio::test]
 async fn numbers_of_a_device_are_used_once_and_what_is_missing_is_marked() {
-    let directory = TestDirectory::new();
-    let bob = Person::online(&directory, "bob").await;
-    let mut mallory = caller(&bob).await;
+    let (alice, bob) = super::harness::contacts().await;
+    let mut mallory = caller_as(alice.key.clone(), &bob).await;
     let own = bob.key.account_id();
     let mut previous = Vec::new();
     for sequence in [1, 2, 7, 8] {
         let mut envelope = mallory.envelope(&own, sequence);
         envelope.previous = if sequence == 1 { vec![0; 32] } else { previous };
-        previous = envelope::hash(&envelope.encode_to_vec()).to_vec();
+        previous = envelope::link(MessageId::from_slice(&envelope.message_id).unwrap());
         assert_eq!(mallory.deliver(vec![envelope]).await, Ok(vec![Outcome::Delivered]));
     }
     let gaps = async || -> Vec<u64> {
@@ -122,7 +127,7 @@ async fn numbers_of_a_device_are_used_once_and_what_is_missing_is_marked() {
     // Another message with a used number is refused, together with all messages after it. The
     // receipts contain the number at which to continue.
     let again = vec![mallory.envelope(&own, 7), mallory.envelope(&own, 9)];
-    let request = DeliverRequest { protocol_version: PROTOCOL_VERSION, envelopes: again };
+    let request = DeliverRequest { protocol_version: PROTOCOL_VERSION, envelopes: encoded(&again) };
     let receipts = mallory.client.deliver(request).await.unwrap().into_inner().receipts;
     for receipt in receipts {
         assert_eq!(receipt.outcome(), Outcome::NumberUsed);
@@ -137,9 +142,12 @@ async fn numbers_of_a_device_are_used_once_and_what_is_missing_is_marked() {
     assert_eq!(gaps().await, [7, 3]);
 }
 
-fn set_text(envelope: &mut Envelope, text: &str) {
-    let kind = Some(telegraph_proto::peer::content::Kind::Text(text.to_owned()));
-    envelope.content = Some(Content { kind, in_reply_to: Vec::new() });
+fn set_text(envelope: &mut Envelope, new: &str) {
+    envelope.content = text(new).encode_to_vec();
+}
+
+fn encoded(envelopes: &[Envelope]) -> Vec<Vec<u8>> {
+    envelopes.iter().map(Envelope::encode_to_vec).collect()
 }
 
 #[tokio::test]
@@ -148,7 +156,7 @@ async fn calls_of_the_wrong_shape_are_refused_and_change_nothing() {
     let bob = Person::online(&directory, "bob").await;
     let mut mallory = caller(&bob).await;
     let own = bob.key.account_id();
-    let many: Vec<Envelope> = (1..=40).map(|n| mallory.envelope(&own, n)).collect();
+    let many: Vec<Envelope> = (1..=300).map(|n| mallory.envelope(&own, n)).collect();
     assert_eq!(mallory.deliver(Vec::new()).await, Err(Code::InvalidArgument));
     let too_many = many[..=MAX_ENVELOPES].to_vec();
     assert_eq!(mallory.deliver(too_many).await, Err(Code::InvalidArgument));
@@ -157,89 +165,43 @@ async fn calls_of_the_wrong_shape_are_refused_and_change_nothing() {
     let mut other_device = many[..2].to_vec();
     other_device[1].from_device_id = vec![8; 16];
     assert_eq!(mallory.deliver(other_device).await, Err(Code::InvalidArgument));
-    let envelopes = vec![many[0].clone()];
-    let newer = DeliverRequest { protocol_version: 2, envelopes };
+    let envelopes = encoded(&many[..1]);
+    let newer = DeliverRequest { protocol_version: 3, envelopes };
     let status = mallory.client.deliver(newer).await.unwrap_err();
     assert_eq!(status.code(), Code::FailedPrecondition);
     // More than 1 MiB.
     let mut large = mallory.envelope(&own, 1);
     set_text(&mut large, &"x".repeat(1 << 20));
     let mut client = mallory.client.clone().max_encoding_message_size(usize::MAX);
-    let request = DeliverRequest { protocol_version: PROTOCOL_VERSION, envelopes: vec![large] };
+    let request =
+        DeliverRequest { protocol_version: PROTOCOL_VERSION, envelopes: encoded(&[large]) };
     assert_eq!(client.deliver(request).await.unwrap_err().code(), Code::OutOfRange);
     assert!(bob.history(None).await.is_empty());
 }
 
 #[tokio::test]
-async fn watermarks_that_cannot_be_are_refused_and_change_nothing() {
+async fn a_receipt_counts_only_from_the_recipient() {
     let directory = TestDirectory::new();
     let (alice, bob) =
         (Person::online(&directory, "alice").await, Person::online(&directory, "bob").await);
-    let id = alice.send(&bob, "hello").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
-    let mut mallory = caller(&alice).await;
-    let read = MarkReadRequest {
+    let carol = Person::new(&directory, "carol");
+    alice.messenger().accept("carol").await.unwrap();
+    let id = alice.deliver(&bob, "hello").await.id;
+    let receipt = ReadReceipt { message_id: id.to_vec(), read_unix_ms: 5 };
+    let read = |count| MarkReadRequest {
         protocol_version: PROTOCOL_VERSION,
-        reader_account_id: mallory.key.account_id().as_bytes().to_vec(),
-        sender_account_id: alice.key.account_id().as_bytes().to_vec(),
-        sender_device_id: alice.device.as_bytes().to_vec(),
-        read_up_to: 1,
-        read_unix_ms: 5,
-        missing: Vec::new(),
+        receipts: vec![receipt.clone(); count],
     };
-    let bob_id = bob.key.account_id().as_bytes().to_vec();
-    let mut cases = vec![
-        (read.clone(), Code::NotFound, "nothing was sent to mallory"),
-        (
-            MarkReadRequest { reader_account_id: bob_id.clone(), ..read.clone() },
-            Code::PermissionDenied,
-            "in bob's name",
-        ),
-        (
-            MarkReadRequest { sender_account_id: bob_id.clone(), ..read.clone() },
-            Code::NotFound,
-            "about bob's messages",
-        ),
-        (
-            MarkReadRequest { sender_device_id: vec![1; 16], ..read.clone() },
-            Code::NotFound,
-            "another device",
-        ),
-        (
-            MarkReadRequest { protocol_version: 0, ..read.clone() },
-            Code::FailedPrecondition,
-            "no version",
-        ),
-    ];
-    for bytes in [0, 31, 33] {
-        let odd = MarkReadRequest { reader_account_id: vec![1; bytes], ..read.clone() };
-        cases.push((odd, Code::InvalidArgument, "a reader of odd size"));
-        let odd = MarkReadRequest { sender_account_id: vec![1; bytes], ..read.clone() };
-        cases.push((odd, Code::InvalidArgument, "a sender of odd size"));
-        let odd = MarkReadRequest { sender_device_id: vec![1; bytes], ..read.clone() };
-        cases.push((odd, Code::InvalidArgument, "a device of odd size"));
+    for mut other in [caller(&alice).await, caller_as(carol.key.clone(), &alice).await] {
+        assert_eq!(other.client.mark_read(read(1)).await.unwrap().into_inner().marked, 0);
     }
-    for (request, code, what) in cases {
-        assert_eq!(mallory.client.mark_read(request).await.unwrap_err().code(), code, "{what}");
-    }
+    let mut client = caller_as(bob.key.clone(), &alice).await.client;
+    assert_eq!(client.mark_read(read(257)).await.unwrap_err().code(), Code::InvalidArgument);
     assert_eq!(alice.stage(id).await, DeliveryStage::Delivered);
-    // Some numbers are impossible, even when they come from bob, the recipient.
-    let (identity, key) = (Identity::new(&bob.key).unwrap(), alice.key.public_key());
-    let address = alice.messenger().local_addr();
-    let connection = connection::connect(&identity, &key, address, TIMEOUT).await;
-    let mut client = connection.unwrap().client;
-    let read = MarkReadRequest { reader_account_id: bob_id, ..read };
-    let odd = [0, (1 << 48) + 1, u64::MAX];
-    let odd = odd.map(|read_up_to| MarkReadRequest { read_up_to, ..read.clone() });
-    let many = MarkReadRequest { missing: vec![1; 33], ..read.clone() };
-    for request in odd.into_iter().chain([many]) {
-        assert_eq!(client.mark_read(request).await.unwrap_err().code(), Code::InvalidArgument);
-    }
-    assert_eq!(alice.stage(id).await, DeliveryStage::Delivered);
-    assert_eq!(client.mark_read(read).await.unwrap().into_inner().marked, 1);
-    assert_eq!(alice.stage(id).await, DeliveryStage::Read);
-    let read = alice.history(None).await.remove(0);
-    assert_eq!(read.read_unix_ms, read.delivered_unix_ms, "by his clock long before that");
+
+    assert_eq!(client.mark_read(read(2)).await.unwrap().into_inner().marked, 1);
+    let read = alice.message(id).await;
+    assert_eq!(read.read_unix_ms, read.delivered_unix_ms, "by bob's clock long before that");
 }
 
 #[tokio::test]
@@ -259,7 +221,8 @@ async fn a_knock_moves_nobody_but_the_caller() {
     let wrong_cluster = mallory.key.sign([4; 16], StatementKind::Address, 99, &body);
     let wrongs = [stolen, damaged, wrong_kind, wrong_cluster, SignedStatement::default()];
     for address in wrongs.map(Some) {
-        let request = KnockRequest { protocol_version: PROTOCOL_VERSION, address };
+        let request =
+            KnockRequest { protocol_version: PROTOCOL_VERSION, address, has_accepted: true };
         let status = mallory.client.knock(request).await.unwrap_err();
         assert_eq!(status.code(), Code::InvalidArgument);
     }

@@ -22,26 +22,27 @@ async fn waiting(count: usize) -> (Person, Person, Vec<MessageId>) {
 #[tokio::test]
 async fn exactly_what_was_shown_is_read_and_the_sender_is_told_no_more() {
     let (alice, bob, ids) = waiting(6).await;
-    let unread = bob.messenger().unread(&mut Cursor::default(), false, 10).await.unwrap();
+    let unread = bob.messenger().unread(&mut Cursor::default(), 10).await.unwrap();
     assert_eq!(unread.len(), 6);
     // Marks the newest messages first, like a user who looks at the end of a conversation.
     bob.messenger().mark_shown(numbers(&unread[4..])).await.unwrap();
-    let left = bob.messenger().unread(&mut Cursor::default(), false, 10).await.unwrap();
+    let left = bob.messenger().unread(&mut Cursor::default(), 10).await.unwrap();
     assert_eq!(left, unread[..4]);
     assert_eq!(
-        bob.messenger().count_unread(Some(&alice.name)).await.unwrap(),
+        bob.messenger().count_unread(&Some(&alice.name).into()).await.unwrap(),
         (4, Some(unread[0].number))
     );
     bob.messenger().mark_shown(numbers(&unread[..2])).await.unwrap();
     alice.reaches(ids[1], DeliveryStage::Read).await;
-    for id in &ids[2..] {
+    alice.reaches(ids[5], DeliveryStage::Read).await;
+    for id in &ids[2..4] {
         assert_eq!(alice.stage(*id).await, DeliveryStage::Delivered);
     }
     bob.messenger().mark_shown(numbers(&unread[2..4])).await.unwrap();
     for id in &ids {
         alice.reaches(*id, DeliveryStage::Read).await;
     }
-    assert_eq!(bob.messenger().count_unread(None).await.unwrap(), (0, None));
+    assert_eq!(bob.messenger().count_unread(&None.into()).await.unwrap(), (0, None));
 }
 
 #[tokio::test]
@@ -50,7 +51,7 @@ async fn a_cursor_passes_each_message_once_and_changes_nothing() {
     let mut cursor = Cursor::default();
     let mut seen = Vec::new();
     loop {
-        let page = bob.messenger().unread(&mut cursor, false, 2).await.unwrap();
+        let page = bob.messenger().unread(&mut cursor, 2).await.unwrap();
         if page.is_empty() {
             break;
         }
@@ -59,11 +60,11 @@ async fn a_cursor_passes_each_message_once_and_changes_nothing() {
     assert_eq!(seen, ids);
     alice.send(&bob, "one more").await;
     let more = eventually("one more comes", async || {
-        let page = bob.messenger().unread(&mut cursor.clone(), false, 2).await.unwrap();
+        let page = bob.messenger().unread(&mut cursor.clone(), 2).await.unwrap();
         (!page.is_empty()).then_some(page)
     });
     assert_eq!(Box::pin(more).await.len(), 1);
-    assert_eq!(bob.messenger().count_unread(None).await.unwrap().0, 6);
+    assert_eq!(bob.messenger().count_unread(&None.into()).await.unwrap().0, 6);
     assert_eq!(alice.stage(ids[0]).await, DeliveryStage::Delivered);
 }
 

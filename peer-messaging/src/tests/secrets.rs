@@ -24,7 +24,8 @@ async fn neither_texts_nor_names_nor_keys_are_readable_in_the_store() {
     let mut bob = Person::online(&directory, "bob-canary-name").await;
     let mut absent = Person::new(&directory, "carol-canary-name");
     let id = alice.send(&bob, CANARY).await;
-    alice.send(&absent, CANARY).await;
+    // Enough of them to be in the search index.
+    alice.send_all(&absent, (0..100).map(|_| CANARY.into())).await;
     alice.reaches(id, DeliveryStage::Delivered).await;
     bob.messenger().mark_shown(numbers(&bob.history(None).await)).await.unwrap();
     alice.reaches(id, DeliveryStage::Read).await;
@@ -33,7 +34,7 @@ async fn neither_texts_nor_names_nor_keys_are_readable_in_the_store() {
     absent.start().await;
     absent.stop().await;
     for person in [&alice, &bob] {
-        for name in ["alice-canary", "bob-canary", "carol-canary", "canary"] {
+        for name in ["alice-canary", "bob-canary", "carol-canary", "canary", "butler"] {
             assert!(!finds(person, name.as_bytes()), "{name}");
         }
         for other in [&alice, &bob] {

@@ -4,13 +4,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use telegraph_proto::account::{AccountId, DeviceId};
 
+use crate::conversation::{ContactStanding, Conversation, Page, Scope, Subject};
 use crate::envelope::{self, Checked, Sender};
 use crate::message::MessageId;
 use crate::store::inbox::InboxLimits;
-use crate::tests::harness::{Person, STORE_KEY, TestDirectory, eventually, numbers};
+use crate::tests::harness::{
+    Person, STORE_KEY, TIMEOUT, TestDirectory, contacts, eventually, text, without_timer,
+};
+use crate::tests::malformed_input::caller;
 use crate::{
-    AccountKey, ComposeError, ContactStanding, ContactSummary, Cursor, DeliveryStage, MessageQuota,
-    Messenger, MessengerError, Store,
+    AccountKey, ComposeError, Cursor, DeliveryStage, Event, MessageQuota, Messenger,
+    MessengerError, Store,
 };
 
 const TEXT: &str = "buy now";
@@ -19,8 +23,8 @@ fn message(from: &AccountKey, number: u64) -> Checked {
     let (own, device_id) = (AccountId::from_slice(&[1; 32]).unwrap(), DeviceId::new([9; 16]));
     let sender = Sender { account_id: from.account_id(), device_id };
     let link = (number, [].as_slice());
-    let sealed = envelope::compose(&sender, &own, MessageId::generate(), link, 1, TEXT.into());
-    envelope::check(&sealed, &sender.account_id, &own).unwrap()
+    let sealed = envelope::compose(&sender, &own, MessageId::generate(), link, 1, &text(TEXT));
+    envelope::check(prost::Message::encode_to_vec(&sealed), &sender.account_id, &own).unwrap()
 }
 
 /// Next sequence number. Each number is used only once.
@@ -92,35 +96,121 @@ async fn a_few_networks_leave_room_for_somebody_from_elsewhere() {
 
 /// Returns the standing of `who` with the messenger `of`.
 async fn standing(of: &Messenger, who: &Person) -> Option<ContactStanding> {
-    let contacts = of.contacts().await.unwrap();
-    let is_them = |contact: &&ContactSummary| contact.with.account_id == who.key.account_id();
+    let contacts = of.conversations().await.unwrap();
+    let is_them = |contact: &&Conversation| contact.with.account_id == who.key.account_id();
     contacts.iter().find(is_them).map(|contact| contact.standing)
 }
 
-#[tokio::test]
-async fn a_stranger_is_one_until_answered() {
+async fn strangers() -> (Person, Person) {
     let directory = TestDirectory::new();
-    let (alice, bob) =
-        (Person::online(&directory, "alice").await, Person::online(&directory, "bob").await);
-    let id = alice.send(&bob, "hello").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
-    let bobs = bob.messenger();
-    eventually("alice has a name", async || {
-        bobs.history(Some(&alice.name), 1).await.unwrap().pop()
-    })
-    .await;
-    let unread = bobs.unread(&mut Cursor::default(), true, 10).await.unwrap();
-    assert!(
-        unread[0].is_stranger
-            && bobs.unread(&mut Cursor::default(), false, 10).await.unwrap().is_empty()
+    (Person::wary(&directory, "alice").await, Person::wary(&directory, "bob").await)
+}
+
+#[tokio::test]
+async fn a_request_is_shown_on_demand_and_reported_as_read_only_after_an_answer() {
+    let (alice, bob) = strangers().await;
+    let (id, bobs) = (alice.send(&bob, "hello").await, bob.messenger());
+    let waited = alice.messenger().wait_unless_request(id, DeliveryStage::Read, TIMEOUT).await;
+    assert_eq!(waited.unwrap(), (DeliveryStage::Delivered, true));
+
+    let request = bob.conversation(&alice).await;
+    assert_eq!(
+        (request.standing, request.request_messages, request.last_message),
+        (ContactStanding::Stranger, 1, None)
     );
-    bobs.mark_shown(numbers(&unread)).await.unwrap();
-    assert!(!bobs.is_known(&alice.name) && alice.messenger().is_known(&bob.name));
-    assert_eq!(standing(bobs, &alice).await, Some(ContactStanding::Stranger));
+    assert_eq!(bobs.unread(&mut Cursor::default(), 10).await.unwrap(), []);
+    assert_eq!(bobs.page(&Scope::Contacts, Page::From(0), 10).await.unwrap(), []);
+    let updates = bobs.updates(0, 10).await.unwrap();
+    assert!(updates.iter().all(|update| matches!(update.subject, Subject::Conversation(_))));
+
+    bob.show_all().await;
+    assert_eq!(bobs.waiting_for(), []);
+    alice.deliver(&bob, "anybody there?").await;
+    assert_eq!(alice.stage(id).await, DeliveryStage::Delivered);
     bob.send(&alice, "who is that?").await;
-    assert!(bobs.is_known(&alice.name));
+    alice.reaches(id, DeliveryStage::Read).await;
+    assert!(!alice.conversation(&bob).await.awaits_acceptance);
     assert_eq!(standing(bobs, &alice).await, Some(ContactStanding::Known));
-    assert!(!bob.history(Some(&alice)).await[0].is_stranger);
+}
+
+#[tokio::test]
+async fn too_much_from_a_stranger_waits_at_the_sender_until_they_are_accepted() {
+    // Of the longest text, only a contact request that precedes it is kept.
+    for (bytes, kept) in [(1, 3), (8000, 2), (16_384, 1)] {
+        let (alice, bob) = strangers().await;
+        alice.send_all(&bob, (0..4).map(|_| "x".repeat(bytes))).await;
+        let last = alice.send(&bob, "last").await;
+        let waited = alice.messenger().wait_unless_request(last, DeliveryStage::Delivered, TIMEOUT);
+        assert_eq!(waited.await.unwrap(), (DeliveryStage::Pending, true));
+
+        // Neither reading nor ignoring makes room, and the sender notices neither.
+        bob.show_all().await;
+        bob.messenger().ignore("alice").await.unwrap();
+        let attempts = alice.message(last).await.attempts.count;
+        assert!(alice.tries(last, attempts + 2).await.awaits_acceptance);
+        assert_eq!(bob.received().await.len(), kept);
+        assert_eq!(bob.conversation(&alice).await.standing, ContactStanding::Ignored);
+
+        bob.messenger().accept("alice").await.unwrap();
+        alice.reaches(last, DeliveryStage::Delivered).await;
+    }
+}
+
+#[tokio::test]
+async fn a_bot_accepts_accounts_and_not_bare_keys() {
+    let (alice, mut bot) = strangers().await;
+    alice.deliver(&bot, "before it accepts all").await;
+    bot.restart(|config| config.accept_all = true).await;
+    let mut mallory = caller(&bot).await;
+    mallory.deliver(vec![mallory.envelope(&bot.key.account_id(), 1)]).await.unwrap();
+    let carol = Person::online(&alice.directory, "carol").await;
+    for person in [&alice, &carol] {
+        person.send_all(&bot, (0..4).map(|n| n.to_string())).await;
+        person.deliver(&bot, "beyond the quota").await;
+    }
+    let all = bot.messenger().conversations().await.unwrap();
+    let is_known: Vec<_> = all.iter().map(|it| it.standing == ContactStanding::Known).collect();
+    assert_eq!(is_known, [true, true, false]);
+}
+
+#[tokio::test]
+async fn a_blocked_sender_sees_what_it_sees_of_a_person_who_cannot_be_reached() {
+    let mut seen = Vec::new();
+    for is_blocked in [true, false] {
+        let (mut alice, mut bob) = contacts().await;
+        alice.deliver(&bob, "hello").await;
+        match is_blocked {
+            true => drop(bob.messenger().block("alice").await.unwrap()),
+            false => bob.stop().await,
+        }
+        alice.stop().await;
+        without_timer(&mut alice.config);
+        alice.start_quietly().await;
+        let mut events = alice.messenger().events();
+        let id = alice.send(&bob, "still there?").await;
+        let mut states = Vec::new();
+        for attempt in 1..=3 {
+            let it = alice.tries(id, attempt).await;
+            states.push((it.stage, it.attempts.count, it.awaits_acceptance));
+            alice.messenger().retry(it.number).await.unwrap();
+        }
+        seen.push((states, std::iter::from_fn(|| events.try_recv()).collect::<Vec<Event>>()));
+    }
+    assert_eq!(seen[0], seen[1]);
+}
+
+#[tokio::test]
+async fn blocking_ends_the_connections_of_the_sender() {
+    let (alice, bob) = contacts().await;
+    let (identity, key) = (crate::tls::Identity::new(&alice.key).unwrap(), bob.key.public_key());
+    let connect =
+        crate::connection::connect(&identity, &key, bob.messenger().local_addr(), TIMEOUT);
+    let mut connection = connect.await.unwrap();
+    let request =
+        telegraph_proto::peer::TypingRequest { protocol_version: envelope::PROTOCOL_VERSION };
+    connection.client.typing(request).await.unwrap();
+    bob.messenger().block("alice").await.unwrap();
+    tokio::time::timeout(TIMEOUT / 2, connection.liveness.ended()).await.unwrap();
 }
 
 #[tokio::test]

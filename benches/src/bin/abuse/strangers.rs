@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, ready};
 use peer_messaging::{
-    AccountKey, Contact, Directory, DirectoryError, MAX_TEXT_BYTES, Messenger, MessengerConfig,
-    Store,
+    AccountKey, Contact, Directory, DirectoryError, Messenger, MessengerConfig, Store,
 };
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use tokio::io::copy_bidirectional;
@@ -21,6 +20,8 @@ use crate::person::Whereabouts;
 
 /// Number of prepared messages per stranger: enough to send without a break, and little to store.
 const READY: u64 = 500;
+/// Length of a text: three of them fill the quota of a stranger.
+const TEXT_BYTES: usize = 5000;
 /// Pause before the next attempt if the queue is full.
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -64,10 +65,10 @@ impl Stranger {
         Ok(Stranger { messenger: bound.await?, to: to.name.clone(), _relay: relays })
     }
 
-    /// Sends messages of the maximum length as fast as they are accepted, without end.
+    /// Sends long messages as fast as they are accepted, without end.
     pub(crate) async fn write(&self) {
         loop {
-            if self.messenger.compose(&self.to, "x".repeat(MAX_TEXT_BYTES)).await.is_err() {
+            if self.messenger.compose(&self.to, "x".repeat(TEXT_BYTES).into()).await.is_err() {
                 sleep(PAUSE).await;
             }
         }

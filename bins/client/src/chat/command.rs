@@ -1,32 +1,26 @@
 //! Parser for typed lines.
 
-use crate::request::ContactAction;
+use clap::error::ErrorKind;
+use clap::{Command, FromArgMatches, Subcommand};
 
-/// Output of `/help`.
-pub(crate) const HELP: &str = "  \
-  TEXT         goes to whom you have chosen, whatever word it begins with
-  /to NAME     chooses NAME: nobody else does, whoever writes
-  @NAME TEXT   sends only this to NAME
-  /peers       who is online
-  /contacts    whom you know, who is new, and who is blocked
-  /accept NAME lets somebody new go on writing, as an answer does
-  /block NAME  nothing comes from NAME any more; /unblock NAME ends that
-  /accept-key NAME  sends to the new key of NAME, when you have been told of one
-  /help        this
-  /quit        ends the program; so do Ctrl-C and Ctrl-D
-  //TEXT       a message that begins with /, as @@TEXT with @";
+use crate::cli::{help, words};
+use crate::language::{Language, t};
+use crate::request::{HistoryPage, MessageRef, Request};
+
+/// Number of messages that `/read` shows.
+const READ_LIMIT: u32 = 10;
 
 /// A typed line.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq)]
 pub(crate) enum ChatCommand<'a> {
     /// Blank.
     Empty,
     Quit,
     Help,
-    Peers,
-    Contacts,
-    /// Decision whether an account may write to this one.
-    Decide(ContactAction, &'a str),
+    /// Request of the local interface.
+    Perform(Request),
+    /// Number of the message to be answered, and the answer.
+    Reply(u64, &'a str),
     /// Recipient of the following lines, or `None`. The name is not checked yet.
     SetRecipient(Option<&'a str>),
     /// Message to the current recipient.
@@ -54,7 +48,7 @@ impl<'a> ChatCommand<'a> {
                 Some((name, text)) if !name.is_empty() && !text.trim().is_empty() => {
                     Self::SendTo(name, text)
                 }
-                _ => Self::Invalid("@NAME TEXT sends TEXT to NAME, @@ begins a message".into()),
+                _ => Self::Invalid(t!("typed-at")),
             },
             _ => Self::Send(typed),
         }
@@ -63,28 +57,47 @@ impl<'a> ChatCommand<'a> {
     fn parse_slash(typed: &'a str) -> Self {
         let (name, rest) = typed.split_once(char::is_whitespace).unwrap_or((typed, ""));
         let rest = Some(rest.trim()).filter(|rest| !rest.is_empty());
-        let one = rest.filter(|rest| !rest.contains(char::is_whitespace));
-        let alone = match name {
-            "quit" | "q" => Self::Quit,
-            "help" | "h" | "?" => Self::Help,
-            "peers" => Self::Peers,
-            "contacts" => Self::Contacts,
-            "to" => return Self::SetRecipient(rest),
-            _ => {
-                return match (ContactAction::parse(name), one) {
-                    (Some(decision), Some(whom)) => Self::Decide(decision, whom),
-                    (Some(_), None) => Self::Invalid(format!("/{name} takes one name")),
-                    (None, _) => Self::Invalid(format!(
-                        "there is no command /{name}: /help lists them, // begins a message"
-                    )),
-                };
+        let about = rest.and_then(|rest| rest.split_once(char::is_whitespace));
+        let about = about.and_then(|(message, text)| Some((message.parse().ok()?, text)));
+        match (name, rest, about) {
+            ("quit" | "q", None, _) => Self::Quit,
+            ("help" | "h" | "?", ..) => Self::Help,
+            ("quit" | "q", ..) => Self::Invalid(t!("typed-alone", name)),
+            ("to", ..) => Self::SetRecipient(rest),
+            ("read", Some(rest), _) if rest.starts_with('-') || rest.contains(' ') => {
+                Self::Invalid(t!("typed-read"))
             }
-        };
-        match rest {
-            None => alone,
-            Some(_) => Self::Invalid(format!("/{name} takes nothing after it: not done")),
+            ("read", ..) => Self::Perform(Request::Read {
+                with: rest.map(Into::into),
+                page: HistoryPage::Next,
+                limit: Some(READ_LIMIT),
+            }),
+            ("reply", _, Some((MessageRef::Number(number), text))) => Self::Reply(number, text),
+            ("edit", _, Some((message, text))) => {
+                Self::Perform(Request::Edit { message, text: text.into(), markdown: false })
+            }
+            ("reply" | "edit", ..) => Self::Invalid(t!("typed-about", name)),
+            _ => parse_request(name, rest.unwrap_or_default())
+                .map_or_else(Self::Invalid, Self::Perform),
         }
     }
+}
+
+/// Parses a command of `telegraph`.
+fn parse_request(name: &str, arguments: &str) -> Result<Request, String> {
+    let commands = help::translate(
+        Request::augment_subcommands(Command::new("telegraph")),
+        Language::current(),
+    );
+    if commands.find_subcommand(name).is_none() {
+        return Err(t!("typed-unknown", name));
+    }
+    let matches =
+        commands.try_get_matches_from(["telegraph", name].into_iter().chain(words(arguments)));
+    matches.and_then(|it| Request::from_arg_matches(&it)).map_err(|error| match error.kind() {
+        ErrorKind::DisplayHelp => error.to_string(),
+        _ => help::mistake(&error).to_string(),
+    })
 }
 
 #[cfg(test)]
@@ -109,8 +122,12 @@ mod tests {
             ("/to bob", ChatCommand::SetRecipient(Some("bob"))),
             ("/to bob smith", ChatCommand::SetRecipient(Some("bob smith"))),
             ("/to", ChatCommand::SetRecipient(None)),
-            ("/peers", ChatCommand::Peers),
-            ("/block 1a2b3c4d", ChatCommand::Decide(ContactAction::Block, "1a2b3c4d")),
+            ("/peers", ChatCommand::Perform(Request::Peers)),
+            (
+                "/block 1a2b3c4d",
+                ChatCommand::Perform(Request::Block { whom: Some("1a2b3c4d".into()) }),
+            ),
+            ("/reply #7 -5 \"degrees", ChatCommand::Reply(7, "-5 \"degrees")),
             ("/quit", ChatCommand::Quit),
             ("/help ", ChatCommand::Help),
             ("//etc/passwd", ChatCommand::Send("/etc/passwd")),
@@ -125,7 +142,9 @@ mod tests {
             "/etc/passwd",
             "/peers carol",
             "/quit now",
-            "/block",
+            "/accept",
+            "/reply 7",
+            "/edit x y",
             "/block a b",
             "@bob",
             "@bob  ",

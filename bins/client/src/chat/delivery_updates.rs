@@ -10,7 +10,9 @@ use peer_messaging::{DeliveryStage, Message, MessageId};
 use tokio::time::Instant;
 
 use crate::escape::for_terminal;
-use crate::row;
+use crate::language::t;
+use crate::output::message::progress;
+use crate::row::Progress;
 
 /// Delay between the first change and its report.
 const REPORT_DELAY: Duration = Duration::from_secs(1);
@@ -56,16 +58,18 @@ pub(crate) fn summarize(messages: &[Message]) -> Vec<String> {
     let mut alike: BTreeMap<(String, String), Vec<u64>> = BTreeMap::new();
     for message in messages {
         let to = message.with.to_string();
-        let stage = match (&message.stage, row::reason(&message.stage)) {
-            (DeliveryStage::Pending, _) => format!("pending until {to} can be reached"),
-            (DeliveryStage::Sent, _) => format!("handed to {to}, who has not confirmed it yet"),
-            (stage, None) => row::stage(stage).to_owned(),
-            (stage, Some(reason)) => format!("{}: {reason}", row::stage(stage)),
+        let stage = match message.stage {
+            DeliveryStage::Pending if !message.awaits_acceptance => t!("progress-pending", to),
+            DeliveryStage::Sent => t!("progress-sent", to),
+            _ => progress(&Progress::of(message)),
         };
-        alike.entry((to, stage)).or_default().push(message.sequence);
+        alike.entry((to, stage)).or_default().push(message.number);
     }
     let line = |((to, stage), numbers): ((String, String), Vec<u64>)| {
-        for_terminal(&format!("  {} to {to}: {stage}", format_ranges(numbers)), " ")
+        for_terminal(
+            &format!("  {}", t!("progress", to, stage, numbers = format_ranges(numbers))),
+            " ",
+        )
     };
     alike.into_iter().map(line).collect()
 }
@@ -89,6 +93,7 @@ fn format_ranges(mut numbers: Vec<u64>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use peer_messaging::message::{Attempts, HoldReason, MessageKind};
     use peer_messaging::{Correspondent, Direction};
     use telegraph_proto::account::{AccountId, Username};
 
@@ -101,8 +106,19 @@ mod tests {
         Message {
             id: MessageId::from_slice(&id).unwrap(),
             direction: Direction::Outgoing,
-            with: Correspondent { account_id, username },
+            with: Correspondent { account_id, username, nickname: None },
             is_stranger: false,
+            is_muted: false,
+            kind: MessageKind::Text,
+            spans: Vec::new(),
+            in_reply_to: None,
+            is_forwarded: false,
+            own_reaction: None,
+            their_reaction: None,
+            edited_unix_ms: None,
+            expires_unix_ms: None,
+            attempts: Attempts::default(),
+            awaits_acceptance: false,
             number: number.into(),
             sequence: number.into(),
             has_gap: false,
@@ -133,8 +149,8 @@ mod tests {
     #[test]
     fn many_messages_of_which_the_same_is_true_are_one_line() {
         let to_bob = [1, 2, 3, 7].map(|number| message("bob", number, DeliveryStage::Read));
-        let held = message("carol", 1, DeliveryStage::Held("a new key".into()));
+        let held = message("carol", 1, DeliveryStage::Held(HoldReason::Blocked));
         let told = summarize(&[&to_bob[..], &[held]].concat());
-        assert_eq!(told, ["  #1-#3, #7 to bob: read", "  #1 to carol: held: a new key"]);
+        assert_eq!(told, ["  #1-#3, #7 to bob: read", "  #1 to carol: held: carol is blocked"]);
     }
 }

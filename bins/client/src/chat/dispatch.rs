@@ -7,23 +7,20 @@ use telegraph_proto::account::Username;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::{Duration, Instant, timeout, timeout_at};
 
-use crate::chat::command::{ChatCommand, HELP};
+use crate::chat::command::ChatCommand;
 use crate::chat::tasks::{Task, TaskOutput};
-use crate::chat::{Chat, delivery_updates, output_error};
-use crate::error::{ClientError, chain};
-use crate::escape::for_terminal;
+use crate::chat::{Chat, delivery_updates, explain, output_error};
+use crate::error::ClientError;
+use crate::escape::{for_terminal, preview};
+use crate::language::t;
 use crate::output;
-use crate::request::{Request, Response};
-use crate::time::clock;
+use crate::request::MessageRef;
+use crate::response::Response;
 
 /// Maximum number of lines of a response that are shown between messages.
 const MAX_LINES: usize = 50;
 /// Maximum number of unsent lines that are reported one by one.
 const MAX_UNSENT: usize = 5;
-/// Length of the preview of a message, in characters.
-const PREVIEW_CHARACTERS: usize = 40;
-/// Prefix of the second and further lines of a message.
-const CONTINUATION: &str = "      | ";
 /// Time that an exit allows for a message that only has to be written to the store.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time that an exit allows for the delivery of the last messages.
@@ -31,17 +28,18 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Chat {
     /// Starts what a typed line asks for. Returns `Break` if the user wants to exit.
-    pub(super) fn execute(&mut self, typed: &str) -> ControlFlow<()> {
+    pub(super) async fn execute(&mut self, typed: &str) -> ControlFlow<()> {
         match ChatCommand::parse(typed) {
             ChatCommand::Empty => {}
             ChatCommand::Quit => return ControlFlow::Break(()),
-            ChatCommand::Help => self.screen.note(HELP),
-            ChatCommand::Peers => self.tasks.add(Task::Perform(Request::Peers)),
-            ChatCommand::Contacts => self.tasks.add(Task::Perform(Request::Contacts)),
-            ChatCommand::Decide(decision, whom) => {
-                let whom = whom.to_owned();
-                self.tasks.add(Task::Perform(Request::Decide { decision, whom }));
-            }
+            ChatCommand::Help => self.screen.remark(&t!("typed-help")),
+            ChatCommand::Perform(request) => self.tasks.add(Task::Perform(request)),
+            ChatCommand::Reply(number, text) => match self.messenger.message(number).await {
+                Ok(original) => {
+                    self.send(original.with.username, text, Some(MessageRef::Number(number)))
+                }
+                Err(error) => self.report_unsent(None, text, &explain(&error.into())),
+            },
             ChatCommand::SetRecipient(None) => self.set_recipient(None),
             ChatCommand::SetRecipient(Some(name)) => match Username::parse(name) {
                 Ok(who) => {
@@ -52,29 +50,33 @@ impl Chat {
                 }
                 // The following lines are not meant for the previous recipient.
                 Err(error) => {
-                    self.screen.note(&format!("  {error}"));
+                    self.screen.remark(&explain(&error.into()));
                     self.set_recipient(None);
                 }
             },
-            ChatCommand::Send(text) => match self.recipient.clone() {
-                Some(to) => self.tasks.add(Task::Send { to, text: text.to_owned() }),
-                None => self.report_unsent(None, text, "nobody is chosen, /to NAME does that"),
-            },
+            ChatCommand::Send(text) => self.send(self.recipient.clone(), text, None),
             ChatCommand::SendTo(name, text) => match Username::parse(name) {
-                Ok(to) => self.tasks.add(Task::Send { to, text: text.to_owned() }),
-                Err(error) => self.report_unsent(None, text, &error.to_string()),
+                Ok(to) => self.tasks.add(Task::Send { to, text: text.to_owned(), reply: None }),
+                Err(error) => self.report_unsent(None, text, &explain(&error.into())),
             },
-            ChatCommand::Invalid(why) => self.screen.note(&format!("  {why}")),
+            ChatCommand::Invalid(why) => self.screen.remark(&why),
         }
         ControlFlow::Continue(())
+    }
+
+    fn send(&mut self, to: Option<Username>, text: &str, reply: Option<MessageRef>) {
+        match to {
+            Some(to) => self.tasks.add(Task::Send { to, text: text.to_owned(), reply }),
+            None => self.report_unsent(None, text, &t!("no-recipient")),
+        }
     }
 
     /// Makes `who` the recipient of the following lines.
     fn set_recipient(&mut self, who: Option<Username>) {
         if !self.screen.is_raw() {
-            self.screen.note(&match &who {
-                Some(who) => format!("  to {who}; /to alone ends that"),
-                None => "  to nobody; /to NAME chooses somebody".to_owned(),
+            self.screen.remark(&match &who {
+                Some(who) => t!("chosen", who),
+                None => t!("none-chosen"),
             });
         }
         self.screen.show_recipient(who.as_ref());
@@ -97,21 +99,21 @@ impl Chat {
             (_, Ok(TaskOutput::Queued(_, message))) => {
                 if let Some(message) = message {
                     self.show_sent(&message);
-                    self.updates.add(message, Instant::now());
+                    self.updates.add(*message, Instant::now());
                 }
             }
             (_, Ok(TaskOutput::UserExists)) => {}
             (_, Ok(TaskOutput::Response(response))) => self.show_response(&response),
-            (Task::Send { to, text }, Err(error)) => {
-                self.report_unsent(Some(&to), &text, &chain(&error))
+            (Task::Send { to, text, .. }, Err(error)) => {
+                self.report_unsent(Some(&to), &text, &explain(&error))
             }
             (Task::Lookup(who), Err(error)) => {
-                self.screen.note(&format!("  {who}: {}", chain(&error)));
+                self.screen.note(&format!("  {who}: {}", explain(&error)));
                 if self.recipient.as_ref() == Some(&who) {
                     self.set_recipient(None);
                 }
             }
-            (Task::Perform(_), Err(error)) => self.screen.note(&format!("  {}", chain(&error))),
+            (Task::Perform(_), Err(error)) => self.screen.remark(&explain(&error)),
         }
         Ok(())
     }
@@ -120,11 +122,11 @@ impl Chat {
     pub(super) async fn report_delivery(&mut self) {
         let mut messages = self.updates.take();
         for message in
-            messages.iter_mut().filter(|message| message.stage < DeliveryStage::Delivered)
+            messages.iter_mut().filter(|message| message.stage <= DeliveryStage::Delivered)
         {
             // The message may have reached a later stage, whose event has not arrived yet.
             if let Ok(now) = self.messenger.own_message(message.id).await {
-                message.stage = now.stage;
+                *message = now;
             }
         }
         for line in delivery_updates::summarize(&messages) {
@@ -148,7 +150,7 @@ impl Chat {
                 return;
             };
             if let Err(error) = self.report_task(task, outcome) {
-                self.screen.note(&format!("  {}", chain(&error)));
+                self.screen.remark(&explain(&error));
             }
         }
     }
@@ -169,13 +171,10 @@ impl Chat {
     pub(super) fn report_unsent_input(&mut self, typed: &mut Receiver<String>) {
         let mut unsent: Vec<(Option<Username>, String)> = Vec::new();
         for (task, is_begun) in self.tasks.cancel() {
-            let Task::Send { to, text } = task else { continue };
+            let Task::Send { to, text, .. } = task else { continue };
             if is_begun && self.messenger.is_known(&to) {
                 let text = preview(&text);
-                self.screen.note(&format!(
-                    "  {text} may be sent to {to} or not: the disk takes too long. `telegraph read \
-                     {to}` tells"
-                ));
+                self.screen.remark(&t!("maybe-sent", text, to));
             } else {
                 unsent.push((Some(to), text));
             }
@@ -188,26 +187,23 @@ impl Chat {
         // Programs get all of them.
         let limit = if self.options.json { unsent.len() } else { MAX_UNSENT };
         for (to, text) in unsent.iter().take(limit) {
-            self.report_unsent(to.as_ref(), text, "this ends");
+            self.report_unsent(to.as_ref(), text, &t!("ending"));
         }
         if let Some(more @ 1..) = unsent.len().checked_sub(limit) {
-            self.screen.note(&format!("  nor were {more} more lines"));
+            self.screen.remark(&t!("more-unsent", more));
         }
     }
 
     /// Reports which recipients have messages that are not delivered yet.
     pub(super) async fn report_pending(&self) {
-        let people = self.messenger.contacts().await.unwrap_or_default();
+        let people = self.messenger.conversations().await.unwrap_or_default();
         let waiting: Vec<String> = people
             .iter()
             .filter(|person| person.pending > 0)
-            .map(|person| format!("{} to {}", person.pending, person.with))
+            .map(|person| t!("count-to", count = person.pending, who = person.with))
             .collect();
         if !waiting.is_empty() {
-            self.screen.note(&format!(
-                "  not delivered yet: {}. It leaves when you are online again: `telegraph run`",
-                waiting.join(", "),
-            ));
+            self.screen.remark(&t!("still-pending", waiting = waiting.join(", ")));
         }
     }
 
@@ -220,20 +216,18 @@ impl Chat {
             // If the reader is gone, the next received message will show it.
             let _ = self.screen.line(&event.to_string());
         }
-        let to = to.map_or(String::new(), |to| format!(" to {to}"));
-        self.screen.note(&format!("  not sent{to}: {}: {why}", preview(text)));
+        let head = to.map_or(t!("not-sent"), |to| t!("not-sent-to", to));
+        self.screen.remark(&format!("{head}: {}: {why}", preview(text)));
     }
 
     /// Shows a sent message in its place among the received ones.
     fn show_sent(&self, message: &Message) {
         if self.screen.is_raw() {
-            let (when, number) = (clock(message.composed_unix_ms), message.sequence);
-            let text = for_terminal(&message.text, CONTINUATION);
-            self.screen.note(&format!("{when} #{number} → {}: {text}", message.with));
+            self.screen.note(&output::message::in_chat(&message.into()));
         }
     }
 
-    fn show_response(&self, response: &Response) {
+    fn show_response(&mut self, response: &Response) {
         let text = match response {
             Response::Peers { peers } if !peers.is_empty() => {
                 let names = peers.iter().map(|peer| for_terminal(&peer.username, " "));
@@ -241,20 +235,22 @@ impl Chat {
             }
             other => output::to_text(other),
         };
+        if let Response::Messages { messages, more_unread: next } = response {
+            self.screen.remark(&text);
+            if *next > 0 {
+                self.screen.remark(&t!("more-new", next));
+            }
+            // Stderr is known to have a reader only at a terminal.
+            if self.screen.is_raw() {
+                self.unmarked.extend(messages.iter().map(|message| message.number));
+            }
+            return;
+        }
         for line in text.lines().take(MAX_LINES) {
             self.screen.note(&format!("  {line}"));
         }
         if let Some(more @ 1..) = text.lines().count().checked_sub(MAX_LINES) {
-            self.screen
-                .note(&format!("  and {more} more, which another `telegraph` command lists"));
+            self.screen.remark(&t!("more-lines", more));
         }
     }
-}
-
-/// Returns the beginning of a message, on one line and in quotation marks.
-fn preview(text: &str) -> String {
-    let mut characters = text.chars();
-    let begun: String = characters.by_ref().take(PREVIEW_CHARACTERS).collect();
-    let more = if characters.next().is_some() { "…" } else { "" };
-    format!("\"{}{more}\"", for_terminal(&begun.replace('\n', " "), " "))
 }

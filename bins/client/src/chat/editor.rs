@@ -8,6 +8,7 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::chat::keys::{Key, MAX_PASTE_BYTES};
 use crate::escape::for_terminal;
+use crate::language::t;
 
 /// Maximum number of earlier lines that the key Up brings back.
 const MAX_HISTORY: usize = 50;
@@ -163,10 +164,7 @@ impl Editor {
             self.history.pop_front();
         }
         if has_invalid_utf8 && line.contains(REPLACEMENT) {
-            return EditorEvent::Rejected(format!(
-                "not sent: what stands as {REPLACEMENT} came as bytes that are no UTF-8. The key \
-                 Up brings the line back"
-            ));
+            return EditorEvent::Rejected(t!("typed-no-utf8"));
         }
         EditorEvent::Line(line)
     }
@@ -224,9 +222,7 @@ fn rendered(cluster: &str) -> String {
 }
 
 fn too_long(bytes: usize) -> EditorEvent {
-    EditorEvent::Rejected(format!(
-        "not taken: {bytes} bytes are too many, a message has at most {MAX_TEXT_BYTES}"
-    ))
+    EditorEvent::Rejected(t!("typed-too-long", bytes, limit = MAX_TEXT_BYTES))
 }
 
 #[cfg(test)]

@@ -1,21 +1,19 @@
-//! Received messages on the screen: those of contacts in full, those of strangers within limits.
+//! Received messages on the screen. Of a request, only its sender is shown.
 //!
 //! Messages are always read from the store. An event only reports that there are some. Exactly
 //! those messages that the reader has taken are marked as read.
 
 use std::collections::VecDeque;
 
-use peer_messaging::{
-    ContactStanding, Correspondent, Message, MessengerError, StoreError, StoreHealth,
-};
-use telegraph_proto::account::{AccountId, Username};
-use tokio::time::Instant;
+use peer_messaging::conversation::{Subject, Update, UpdateKind};
+use peer_messaging::{Correspondent, Direction, Message, MessengerError, StoreError, StoreHealth};
 
-use crate::chat::stranger_limiter::StrangerDisplay;
-use crate::chat::{Chat, NAME_TIMEOUT, output_error};
-use crate::error::{ClientError, chain};
+use crate::chat::{Chat, explain, output_error};
+use crate::error::ClientError;
+use crate::language::t;
 use crate::output;
-use crate::row::MessageRow;
+use crate::row::{MessageRow, is_unread};
+use crate::subscription::EventRow;
 
 /// Maximum number of messages that are read from the store at a time, and marked with one durable
 /// write.
@@ -39,44 +37,29 @@ impl Chat {
                 return Ok(());
             }
             match self.page.pop_front() {
-                Some(message) => self.show_next(message)?,
+                Some(message) if message.is_muted && !self.options.json => {
+                    self.muted.insert(message.with.account_id);
+                }
+                // Its author may have changed it while a slow reader took those before it.
+                Some(message) => match self.messenger.message(message.number).await {
+                    Err(MessengerError::UnknownMessage) => {}
+                    current => self.show(&current.unwrap_or(message))?,
+                },
                 None if self.load_page().await? => {}
                 None => return Ok(()),
             }
         }
     }
 
-    /// Reads the next messages from the store: first those of contacts, then those of strangers.
-    /// Returns false if there are no more.
+    /// Reads the next messages from the store. Returns false if there are no more.
     async fn load_page(&mut self) -> Result<bool, ClientError> {
-        let mut page = self.messenger.unread(&mut self.contacts_cursor, false, PAGE_SIZE).await;
-        if page.as_ref().is_ok_and(Vec::is_empty) {
-            let cursor = if self.options.json {
-                &mut self.contacts_cursor
-            } else {
-                &mut self.strangers_cursor
-            };
-            page = self.messenger.unread(cursor, true, PAGE_SIZE).await;
-        }
+        let page = self.messenger.unread(&mut self.cursor, PAGE_SIZE).await;
         self.page = match page {
             // Reading continues when there is space again.
             Err(MessengerError::Store(StoreError::Full(_))) => VecDeque::new(),
             page => page?.into(),
         };
         Ok(!self.page.is_empty())
-    }
-
-    fn show_next(&mut self, message: Message) -> Result<(), ClientError> {
-        if !message.is_stranger {
-            return self.show(&message);
-        }
-        let Some(username) = message.with.username.clone() else {
-            self.unnamed.push_back((Instant::now() + NAME_TIMEOUT, message));
-            return Ok(());
-        };
-        // Messages that wait for this name were written earlier.
-        self.show_unnamed_of(message.with.account_id, &username)?;
-        self.show_stranger(message)
     }
 
     /// Marks the messages that were shown and taken by the reader.
@@ -116,105 +99,60 @@ impl Chat {
         let (name, text) = match health {
             StoreHealth::Failed(error) => return Err(error.into()),
             StoreHealth::Waiting(error) => {
-                ("store-waiting", format!("{}. Nothing is received until there is", chain(&error)))
+                ("store-waiting", t!("store-waiting", why = explain(&error.into())))
             }
-            StoreHealth::Healthy => ("store-well", "messages are received again".to_owned()),
+            StoreHealth::Healthy => ("store-well", t!("store-well")),
         };
         self.report(serde_json::json!({ "event": name }), &text)?;
         self.show_unread().await
     }
 
-    /// Shows the messages that waited for the name of this sender.
-    pub(super) async fn contact_named(
-        &mut self,
-        account_id: AccountId,
-        username: &Username,
-    ) -> Result<(), ClientError> {
-        self.show_unnamed_of(account_id, username)?;
-        self.show_unread().await
-    }
-
-    fn show_unnamed_of(&mut self, who: AccountId, username: &Username) -> Result<(), ClientError> {
-        for mut message in self.take_unnamed(who) {
-            message.with.username = Some(username.clone());
-            self.show_stranger(message)?;
+    /// Shows what the other side has changed about a message, and notes requests.
+    pub(super) fn show_update(&mut self, update: &Update) -> Result<(), ClientError> {
+        let is_change = matches!(
+            update.kind,
+            UpdateKind::Edited | UpdateKind::Deleted | UpdateKind::Reacted | UpdateKind::Removed
+        );
+        match &update.subject {
+            Subject::Conversation(it) => {
+                self.requests.update(it);
+                if !it.is_muted && self.muted.remove(&it.with.account_id) && it.unread > 0 {
+                    self.screen.remark(&t!("unmuted", count = it.unread, who = it.with));
+                }
+            }
+            _ if !is_change => {}
+            _ if self.options.json => {
+                let event = serde_json::json!(EventRow::from(update));
+                self.screen.line(&event.to_string()).map_err(output_error)?;
+            }
+            Subject::Message(message) if !message.is_muted => {
+                let is_theirs = match update.kind {
+                    UpdateKind::Reacted => message.their_reaction.is_some(),
+                    _ => message.direction == Direction::Incoming,
+                };
+                if is_theirs && (self.options.peek || !is_unread(message)) {
+                    let line = output::message::in_chat(&message.as_ref().into());
+                    self.screen
+                        .remark(&line.lines().take(MAX_LINES).collect::<Vec<_>>().join("\n"));
+                }
+            }
+            _ => {}
         }
         Ok(())
     }
 
-    /// Shows all messages that were held back from a stranger who is now a contact.
-    pub(super) async fn contact_accepted(
-        &mut self,
-        account_id: AccountId,
-    ) -> Result<(), ClientError> {
-        let waited = self.take_unnamed(account_id);
+    /// Reports the strangers who have written since the last report, without their texts.
+    pub(super) fn report_requests(&mut self) -> Result<(), ClientError> {
+        let new = self.requests.take();
         if self.options.json {
-            self.page.extend(waited.into_iter().map(|m| Message { is_stranger: false, ..m }));
-        } else {
-            // The store returns them again, as those of a contact.
-            self.page.retain(|message| message.with.account_id != account_id);
-        }
-        self.show_unread().await
-    }
-
-    fn take_unnamed(&mut self, account_id: AccountId) -> VecDeque<Message> {
-        let all = std::mem::take(&mut self.unnamed);
-        let (waited, others): (VecDeque<_>, _) =
-            all.into_iter().partition(|(_, message)| message.with.account_id == account_id);
-        self.unnamed = others;
-        waited.into_iter().map(|(_, message)| message).collect()
-    }
-
-    /// Shows the oldest message that waits for a name, as it has waited long enough.
-    pub(super) async fn show_without_name(&mut self) -> Result<(), ClientError> {
-        if let Some((_, message)) = self.unnamed.pop_front() {
-            self.show_stranger(message)?;
-        }
-        self.show_unread().await
-    }
-
-    /// Shows a stranger's message within the limits, and after the first one how to accept or block
-    /// the sender. Programs get all messages.
-    pub(super) fn show_stranger(&mut self, message: Message) -> Result<(), ClientError> {
-        if self.options.json {
-            return self.show(&message);
-        }
-        let who = message.with.clone();
-        let is_first =
-            match self.stranger_limiter.admit(who.account_id, &message.text, Instant::now()) {
-                StrangerDisplay::HeldBack => return Ok(()),
-                StrangerDisplay::Full(is_first) => {
-                    self.show(&message)?;
-                    is_first
-                }
-                StrangerDisplay::Truncated(text, is_first) => {
-                    self.print(&Message { text, ..message })?;
-                    self.hint_reply(&who);
-                    is_first
-                }
-            };
-        if is_first {
-            self.screen.note(&format!(
-                "  ({who} is new to you: an answer or /accept {who} lets them go on, /block {who} \
-                 ends it)"
-            ));
-        }
-        Ok(())
-    }
-
-    /// Reports how many messages of strangers were held back.
-    pub(super) async fn report_held_back(&mut self) -> Result<(), ClientError> {
-        self.stranger_limiter.reported(Instant::now());
-        let mut waiting = self.client.messenger().await?.contacts().await?;
-        waiting.retain(|person| person.standing == ContactStanding::Stranger && person.unread > 0);
-        let messages: u64 = waiting.iter().map(|person| person.unread).sum();
-        if let Some(newest) = waiting.first() {
-            self.screen.note(&format!(
-                "  (more from strangers waits, messages: {messages}, people: {}, the newest {}: \
-                 /contacts lists them, /accept NAME shows what they wrote)",
-                waiting.len(),
-                newest.with,
-            ));
+            for with in new {
+                let event = serde_json::json!({ "event": "request", "with": with });
+                self.screen.line(&event.to_string()).map_err(output_error)?;
+            }
+        } else if let [who] = new.as_slice() {
+            self.screen.remark(&t!("new-request", who));
+        } else if !new.is_empty() {
+            self.screen.remark(&t!("new-requests", count = new.len()));
         }
         Ok(())
     }
@@ -225,7 +163,7 @@ impl Chat {
             let begun: Vec<&str> = message.text.lines().take(MAX_LINES).collect();
             self.print(&Message { text: begun.join("\n"), ..message.clone() })?;
             let (more, with) = (lines - MAX_LINES, &message.with);
-            self.screen.note(&format!("  ({more} more lines: `telegraph read {with}` shows all)"));
+            self.screen.remark(&t!("long-message", more, with));
             return Ok(());
         }
         self.print(message)?;
@@ -238,7 +176,7 @@ impl Chat {
     fn hint_reply(&mut self, who: &Correspondent) {
         let needs_hint = self.recipient.is_none() && !self.hint_shown && !self.options.json;
         if let Some(name) = who.username.as_ref().filter(|_| needs_hint) {
-            self.screen.note(&format!("  (/to {name} chooses {name}; then type)"));
+            self.screen.remark(&t!("hint-reply", name));
             self.hint_shown = true;
         }
     }
@@ -254,7 +192,7 @@ impl Chat {
             }
             event.to_string()
         } else {
-            output::arrived(&row)
+            output::message::in_chat(&row)
         };
         self.screen.line(&text).map_err(output_error)
     }

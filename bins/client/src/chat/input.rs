@@ -13,6 +13,7 @@ use tokio::sync::mpsc::{self, Receiver, Sender};
 use crate::chat::editor::EditorEvent;
 use crate::chat::keys::{KeyParser, MAX_PASTE_BYTES};
 use crate::chat::screen::Screen;
+use crate::language::t;
 
 /// Maximum number of lines read ahead from a pipe. Further lines wait in the pipe.
 const PIPE_QUEUE: usize = 16;
@@ -42,12 +43,12 @@ pub(super) fn spawn_reader(screen: Screen) -> Receiver<String> {
                 cut,
                 |line| sender.blocking_send(line).is_ok(),
                 |text| {
-                    screen.note(text);
+                    screen.remark(text);
                 },
             )
         };
         if let Err(error) = ended {
-            screen.note(&format!("  what is typed cannot be read any more: {error}"));
+            screen.remark(&t!("input-failed", error));
         }
     });
     receiver
@@ -64,15 +65,12 @@ fn read_keys(screen: Screen, lines: &Sender<String>) -> io::Result<()> {
         for key in keys.read(bytes.get(..count).unwrap_or_default()) {
             match screen.press(key) {
                 EditorEvent::None => {}
-                EditorEvent::Rejected(why) => screen.note(&format!("  {why}")),
+                EditorEvent::Rejected(why) => screen.remark(&why),
                 EditorEvent::Suspend => screen.suspend(),
                 EditorEvent::Eof => return Ok(()),
                 EditorEvent::Line(line) => match lines.try_send(line) {
                     Ok(()) => {}
-                    Err(TrySendError::Full(_)) => screen.note(
-                        "  not sent: too many lines before it are not done. The key Up brings it \
-                         back",
-                    ),
+                    Err(TrySendError::Full(_)) => screen.remark(&t!("input-full")),
                     Err(TrySendError::Closed(_)) => return Ok(()),
                 },
             }
@@ -104,20 +102,17 @@ fn read_lines(
         let text = text.strip_suffix(b"\r").unwrap_or(text);
         let refused = if missing > 0 {
             let bytes = line.len() + missing;
-            format!("{bytes} bytes are too many, a message has at most {MAX_TEXT_BYTES}")
+            t!("line-too-long", bytes, limit = MAX_TEXT_BYTES)
         } else if cut.is_some_and(|cut| text.len() >= cut) {
-            format!(
-                "the terminal cuts lines of {} bytes. `telegraph send NAME -` does not",
-                text.len()
-            )
+            t!("line-cut", bytes = text.len())
         } else {
             match str::from_utf8(text) {
                 Ok(text) if take(text.to_owned()) => continue,
                 Ok(_) => return Ok(()),
-                Err(_) => "it is no UTF-8".to_owned(),
+                Err(_) => t!("line-no-utf8"),
             }
         };
-        tell(&format!("  line {number} is not sent: {refused}"));
+        tell(&t!("line-refused", number, refused));
     }
 }
 

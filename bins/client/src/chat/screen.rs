@@ -10,12 +10,11 @@ use unicode_width::UnicodeWidthStr;
 use crate::chat::editor::{Editor, EditorEvent};
 use crate::chat::keys::Key;
 use crate::chat::terminal;
+use crate::language::t;
 use crate::{output, stdout};
 
 /// Minimum number of columns for typed text. In a narrower window, the prompt is left out.
 const MIN_INPUT_COLUMNS: usize = 20;
-/// Prompt while no recipient is chosen. It cannot be confused with a username.
-const NO_RECIPIENT: &str = "(nobody chosen)> ";
 /// Returns to the first column and erases everything after it. In a window that became smaller, the
 /// line may continue on further rows.
 const ERASE: &str = "\r\x1b[J";
@@ -50,6 +49,11 @@ impl Screen {
         write_above(&self.input_line(), || output::note(text));
     }
 
+    /// Writes a note that is indented, so that it does not look like a message.
+    pub(super) fn remark(&self, text: &str) {
+        self.note(&format!("  {}", text.replace('\n', "\n  ")));
+    }
+
     /// Puts the terminal into raw mode. Returns `None` if there is no suitable terminal.
     pub(super) fn enter_raw_mode(&self) -> Option<RawMode> {
         if !terminal::enter_raw_mode() {
@@ -68,13 +72,13 @@ impl Screen {
 
     /// Shows the recipient of typed lines in the prompt.
     pub(super) fn show_recipient(&self, who: Option<&Username>) {
-        self.set_prompt(&who.map_or(NO_RECIPIENT.to_owned(), |who| format!("to {who}> ")));
+        self.set_prompt(&who.map_or(t!("prompt-none"), |who| t!("prompt", who)));
     }
 
     /// Sets the prompt, which is shown before the typed text.
     pub(super) fn set_prompt(&self, prompt: &str) {
         if let Some(input_line) = self.input_line().as_mut() {
-            prompt.clone_into(&mut input_line.prompt);
+            input_line.prompt = format!("{prompt}> ");
             input_line.draw();
         }
     }

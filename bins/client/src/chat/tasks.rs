@@ -14,7 +14,9 @@ use telegraph_proto::account::Username;
 
 use crate::client::Client;
 use crate::error::ClientError;
-use crate::request::{Request, Response, perform};
+use crate::perform::perform;
+use crate::request::{MessageRef, Outgoing, Request, Whom};
+use crate::response::Response;
 
 /// Maximum number of waiting tasks. Further lines stay in the queue of the input.
 const MAX_QUEUED: usize = 100;
@@ -25,7 +27,7 @@ const MAX_ACTIVE: usize = 16;
 #[derive(Debug, Clone)]
 pub(crate) enum Task {
     /// Puts a message into the outbox.
-    Send { to: Username, text: String },
+    Send { to: Username, text: String, reply: Option<MessageRef> },
     /// Checks whether a user has this name.
     Lookup(Username),
     /// Performs the request of another command.
@@ -37,9 +39,9 @@ pub(crate) enum Task {
 pub(crate) enum TaskOutput {
     /// Id of a message that is now in the outbox. The message is included if sent messages are
     /// shown.
-    Queued(MessageId, Option<Message>),
+    Queued(MessageId, Option<Box<Message>>),
     UserExists,
-    Response(Response),
+    Response(Box<Response>),
 }
 
 type TaskResult = (Task, Result<TaskOutput, ClientError>);
@@ -121,31 +123,43 @@ impl Task {
     fn subject(&self) -> &str {
         match self {
             Self::Send { to: who, .. } | Self::Lookup(who) => who.as_str(),
-            Self::Perform(Request::Decide { whom, .. }) => whom,
-            Self::Perform(Request::Contacts) => "(contacts)",
-            Self::Perform(_) => "(managers)",
+            Self::Perform(
+                Request::Accept(Whom { whom })
+                | Request::Ignore(Whom { whom })
+                | Request::Unblock(Whom { whom })
+                | Request::Block { whom: Some(whom) }
+                | Request::AcceptKey { username: whom }
+                | Request::Timer { username: whom, .. },
+            ) => whom,
+            Self::Perform(Request::Peers | Request::Whoami | Request::Logout) => "(managers)",
+            Self::Perform(_) => "(store)",
         }
     }
 }
 
 async fn perform_task(client: Client, task: Task, loads_sent: bool) -> TaskResult {
     let outcome = match &task {
-        Task::Send { to, text } => send(&client, to, text, loads_sent).await,
-        Task::Lookup(who) => client.expect_user(who).await.map(|()| TaskOutput::UserExists),
-        Task::Perform(request) => perform(&client, request.clone()).await.map(TaskOutput::Response),
+        Task::Send { to, text, reply } => {
+            let (to, text, reply) = (to.to_string(), text.clone(), reply.clone());
+            send(&client, Outgoing { to, text, reply, ..Outgoing::default() }, loads_sent).await
+        }
+        Task::Lookup(who) => client.expect_user(who).await.map(|_| TaskOutput::UserExists),
+        Task::Perform(request) => {
+            perform(&client, request.clone()).await.map(|it| TaskOutput::Response(it.into()))
+        }
     };
     (task, outcome)
 }
 
 async fn send(
     client: &Client,
-    to: &Username,
-    text: &str,
+    outgoing: Outgoing,
     loads_sent: bool,
 ) -> Result<TaskOutput, ClientError> {
-    let id = client.send(to, text).await?;
+    let id = MessageId::generate();
+    perform(client, Request::Send(Outgoing { id: Some(id.to_string()), ..outgoing })).await?;
     // The message will be sent even if it cannot be read back.
-    let message = if loads_sent { client.own_message(id).await.ok() } else { None };
+    let message = if loads_sent { client.own_message(id).await.ok().map(Box::new) } else { None };
     Ok(TaskOutput::Queued(id, message))
 }
 

@@ -58,42 +58,8 @@ mod tests {
     use crate::error::ClientError;
     use crate::options::Options;
     use crate::password::Password;
-    use crate::trust::Trust;
-    use std::net::TcpListener;
-    use std::path::Path;
-    use telegraph_manager::certs::generate_authority;
-    use telegraph_manager::{Manager, ManagerConfig};
+    use crate::program::tests::manager;
     use telegraph_proto::account::Username;
-
-    async fn manager(directory: &Path) -> (Manager, String, Trust) {
-        let credentials = generate_authority().unwrap().issue(&[]).unwrap();
-        let free = || TcpListener::bind("127.0.0.1:0").unwrap();
-        let ports = [free(), free()].map(|listener| listener.local_addr().unwrap());
-        let [address, service_address] = ports.map(|address| address.to_string());
-        let member = raft_core::membership::Member {
-            id: 1,
-            address,
-            service_address: service_address.clone(),
-            ..raft_core::membership::Member::default()
-        };
-        let node = raft_core::Config {
-            node_id: 1,
-            data_dir: directory.join("manager"),
-            listen: ports[0],
-            members: vec![member],
-            tls: Some(credentials.clone().into()),
-            ..raft_core::Config::default()
-        };
-        let config = ManagerConfig {
-            node,
-            rest_listen: ports[1],
-            discovery_listen: None,
-            bcrypt_cost: 4,
-            ..ManagerConfig::default()
-        };
-        let manager = Box::pin(Manager::bind(config)).await.unwrap();
-        (manager, service_address, Trust::Authority(credentials.ca_pem))
-    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn an_account_of_old_opens_as_it_was_typed_and_after_a_login_from_every_keyboard() {

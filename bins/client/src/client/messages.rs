@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use peer_messaging::content::NewMessage;
+use peer_messaging::link::ContactLink;
 use peer_messaging::{DeliveryStage, Message, MessageId};
 use telegraph_proto::account::Username;
 
@@ -16,7 +18,7 @@ impl Client {
     /// answers, if the text is too long, and if the outbox is full.
     pub async fn send(&self, to: &Username, text: &str) -> Result<MessageId, ClientError> {
         let id = MessageId::generate();
-        self.send_once(id, to, text).await?;
+        self.send_once(id, to, text.into()).await?;
         Ok(id)
     }
 
@@ -26,10 +28,21 @@ impl Client {
         &self,
         id: MessageId,
         to: &Username,
-        text: &str,
+        message: NewMessage,
     ) -> Result<(), ClientError> {
         let messenger = self.messenger().await?;
-        Ok(messenger.compose_once(id, to, text.to_owned()).await?)
+        let own = self.link().await?;
+        // A note to oneself needs no manager.
+        if own.username == *to && !messenger.is_known(to) {
+            messenger.add_contact(own).await?;
+        }
+        Ok(messenger.compose_once(id, to, message).await?)
+    }
+
+    /// Returns the link with which others add this user.
+    pub async fn link(&self) -> Result<ContactLink, ClientError> {
+        let username = self.state().await.account()?.username.clone();
+        Ok(self.messenger().await?.link(username))
     }
 
     /// Waits until a message has reached `stage`, is held or has failed, or until the timeout.

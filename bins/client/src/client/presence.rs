@@ -11,15 +11,18 @@ use crate::account::Account;
 use crate::client::{Client, State};
 use crate::directory::ManagerDirectory;
 use crate::error::ClientError;
-use crate::options;
+use crate::options::{self, Options};
 use crate::presence::Presence;
 use crate::presence::address::towards_managers;
 use crate::presence::heartbeat::PresenceContext;
+use crate::presence::port_mapping::{PortMapper, PortMapping};
 use crate::profile::settings::Settings;
 
 /// Time limit for resolving names of managers when going online. If it is exceeded, this machine's
 /// own address is guessed.
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum pause between two attempts of a hidden client, which learns of no return.
+const HIDDEN_MAX_RETRY: Duration = Duration::from_secs(30);
 
 impl Client {
     /// Accepts messages at `listen`, announces this address (or `advertise`, if given), and keeps
@@ -46,7 +49,11 @@ impl Client {
         disconnect(&mut state).await?;
         let (messenger, directory) = self.open_messenger(&account, listen).await?;
         let manager = self.manager_address(&state.settings).await;
+        let Options { hidden, port_mapping, .. } = *self.options();
+        let is_mapped = port_mapping && !hidden && advertise.is_none();
         let context = PresenceContext {
+            is_hidden: hidden,
+            mapper: PortMapper::start(is_mapped.then(|| messenger.local_addr())),
             advertise,
             account,
             managers: self.managers().clone(),
@@ -73,6 +80,10 @@ impl Client {
     /// client is already offline.
     pub async fn go_offline(&self) -> Result<(), ClientError> {
         disconnect(&mut *self.state().await).await
+    }
+
+    pub(crate) async fn port_mapping(&self) -> PortMapping {
+        self.state().await.presence.as_ref().map_or(PortMapping::Off, Presence::port_mapping)
     }
 
     /// Stops at once, like a killed process: nothing is finished or flushed.
@@ -117,12 +128,21 @@ impl Client {
         // Opening may repair a store that was not closed, so it runs off the async threads.
         let store = tokio::task::spawn_blocking(move || Store::open(&path, key)).await;
         let store = store.map_err(|_| ClientError::Stopped)??;
+        let Options { accept_all, hidden, read_receipts, typing, .. } = *self.options();
         let mut config = MessengerConfig {
+            accept_all,
+            hidden,
+            read_receipts,
+            typing,
+            clock: self.options().clock.clone(),
             listen,
             first_retry: self.options().first_retry,
             max_retry: self.options().max_retry,
             ..MessengerConfig::default()
         };
+        if hidden {
+            config.max_retry = config.max_retry.min(HIDDEN_MAX_RETRY).max(config.first_retry);
+        }
         if self.options().refuse_strangers {
             config.quota_per_stranger = MessageQuota::default();
         }

@@ -57,7 +57,7 @@ fn is_loopback(address: SocketAddr) -> bool {
 
 /// Returns the source address that the system would use. No packet is sent: connecting a UDP socket
 /// is a local operation.
-fn own_ip_towards(target: SocketAddr) -> Option<IpAddr> {
+pub(super) fn own_ip_towards(target: SocketAddr) -> Option<IpAddr> {
     let any: SocketAddr = if target.is_ipv4() {
         (Ipv4Addr::UNSPECIFIED, 0).into()
     } else {

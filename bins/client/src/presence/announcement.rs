@@ -22,6 +22,13 @@ const SIGNING_ATTEMPTS: usize = 3;
 impl HeartbeatTask {
     /// Returns the address that should be announced.
     pub(super) fn current_address(&self) -> Option<SocketAddr> {
+        self.context.mapper.address().or(self.unmapped_address())
+    }
+
+    fn unmapped_address(&self) -> Option<SocketAddr> {
+        if self.context.is_hidden {
+            return None;
+        }
         advertised(
             self.context.messenger.local_addr(),
             self.context.advertise,
@@ -33,7 +40,9 @@ impl HeartbeatTask {
     /// The last address stays announced until a new one is known.
     pub(super) fn update_address(&mut self) -> Result<(), SaveError> {
         let found = self.current_address();
-        let Some(address) = found.filter(|_| found != *self.announced.borrow()) else {
+        let is_new =
+            found != *self.announced.borrow() || self.local_address != self.unmapped_address();
+        let Some(address) = found.filter(|_| is_new) else {
             return Ok(());
         };
         self.announce(address)
@@ -58,7 +67,12 @@ impl HeartbeatTask {
     /// Signs a statement that this client is at `address`, and sends it to contacts. The managers
     /// receive it with the next [`HeartbeatTask::publish`].
     pub(super) fn announce(&mut self, address: SocketAddr) -> Result<(), SaveError> {
-        let statement = self.context.account.sign_address(&[address])?;
+        // Many routers forward a mapped port only for callers from outside.
+        let local = self.unmapped_address();
+        let addresses: Vec<_> =
+            [address].into_iter().chain(local.filter(|it| *it != address)).collect();
+        let statement = self.context.account.sign_address(&addresses)?;
+        self.local_address = local;
         self.context.messenger.announce(statement.clone());
         self.statement = Some(statement);
         self.published = false;
@@ -69,6 +83,10 @@ impl HeartbeatTask {
     /// Announces the address to the managers, if there is one. Signs it again if its sequence
     /// number was used in the meantime.
     pub(super) async fn publish(&mut self) -> Result<(), LeaseError> {
+        if self.context.is_hidden {
+            // A program that was killed may have left a lease.
+            return Ok(self.context.managers.leave().await?);
+        }
         let mut last = None;
         for _ in 0..SIGNING_ATTEMPTS {
             let address = *self.announced.borrow();

@@ -18,6 +18,7 @@ use crate::error::{ClientError, chain};
 use crate::event::{ClientEvent, EventSender};
 use crate::managers::ManagerClient;
 use crate::managers::error::ManagerError;
+use crate::presence::port_mapping::PortMapper;
 use crate::presence::second_program::SecondProgram;
 
 /// Interval until the next heartbeat after one that reached no manager, or for which no address
@@ -36,6 +37,8 @@ const MAX_INTERVAL: Duration = Duration::from_secs(60);
 /// service. This is a minute at the interval that managers request. While they are unreachable,
 /// every attempt includes a search.
 const BEATS_PER_DISCOVERY: u32 = 12;
+/// Interval at which a hidden client checks its session, in milliseconds.
+const HIDDEN_INTERVAL_MS: u64 = 15_000;
 /// Maximum number of names that a heartbeat watches (`rest.rs`).
 const MAX_WATCHED: usize = 100;
 
@@ -49,6 +52,9 @@ pub(crate) struct PresenceContext {
     pub(crate) events: EventSender,
     /// Address to announce, regardless of the addresses of this machine.
     pub(crate) advertise: Option<SocketAddr>,
+    pub(crate) mapper: PortMapper,
+    /// Whether to hold no lease and announce nothing. Only the session is watched then.
+    pub(crate) is_hidden: bool,
 }
 
 /// State of the heartbeat task.
@@ -58,6 +64,8 @@ pub(super) struct HeartbeatTask {
     pub(super) context: PresenceContext,
     pub(super) announced: watch::Sender<Option<SocketAddr>>,
     pub(super) statement: Option<SignedStatement>,
+    /// Address in the local network that the statement contains.
+    pub(super) local_address: Option<SocketAddr>,
     /// Whether the managers have accepted the statement.
     pub(super) published: bool,
     /// Address of this client that was last reported to the user.
@@ -98,6 +106,7 @@ impl HeartbeatTask {
             context,
             announced,
             statement: None,
+            local_address: None,
             published: false,
             reported_address: None,
             managers_reachable: true,
@@ -118,6 +127,7 @@ impl HeartbeatTask {
         self.reported_address = self.current_address();
         match self.reported_address {
             Some(found) => self.announce(found)?,
+            None if self.context.is_hidden => {}
             None => self.context.events.send(ClientEvent::NoAddress),
         }
         match timeout(REQUEST_TIMEOUT, self.publish()).await {
@@ -197,6 +207,9 @@ impl HeartbeatTask {
     }
 
     async fn send_heartbeat(&mut self) -> Result<Heartbeat, LeaseError> {
+        if self.context.is_hidden {
+            return self.check_session().await;
+        }
         let needs_discovery = self.beats_until_discovery == 0;
         if needs_discovery {
             self.locate_managers().await;
@@ -244,6 +257,19 @@ impl HeartbeatTask {
             }
         }
         Ok(answer)
+    }
+
+    /// Takes the place of a heartbeat while hidden: it extends the session, and notices its end.
+    async fn check_session(&mut self) -> Result<Heartbeat, LeaseError> {
+        self.publish().await?;
+        self.context.managers.refresh_cluster().await?;
+        self.managers_found();
+        Ok(Heartbeat {
+            lease_ms: 0,
+            interval_ms: HIDDEN_INTERVAL_MS,
+            watched: Vec::new(),
+            address_sequence: None,
+        })
     }
 
     /// Makes the messenger retry the users who came online or have a new address.

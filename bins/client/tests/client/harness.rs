@@ -108,6 +108,7 @@ impl Site {
             timeout: TIMEOUT,
             first_retry: Duration::from_millis(50),
             max_retry: Duration::from_millis(500),
+            accept_all: true,
             ..Options::new(self.profile(profile))
         }
     }

@@ -4,10 +4,13 @@
 mod account;
 mod diagnostics;
 mod harness;
+mod interface;
 mod messaging;
+mod port_mapping;
 mod presence;
 mod profile;
 mod program;
 mod read_marks;
+mod settings;
 mod strangers;
 mod terminal;

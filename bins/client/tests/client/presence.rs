@@ -177,3 +177,26 @@ async fn within_a_network_of_its_own() {
     assert_eq!(told(&mut events, changed).await.ip(), Ipv4Addr::new(10, 9, 9, 2));
     assert_eq!(site.peers(&bob, &["bob"]).await[0].ip.as_deref(), Some("10.9.9.2"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_managers_say_of_a_hidden_person_what_they_say_of_one_who_is_offline() {
+    let site = Site::at(Ipv4Addr::LOCALHOST, Duration::from_secs(3600));
+    let _manager = site.manager().await;
+    let alice = site.online("alice").await;
+    // The lease of the killed program is still running.
+    site.online("bob").await.halt().await;
+    let bob = Client::open(Options { hidden: true, ..site.options("bob") }).unwrap();
+    bob.unlock(&password(PASSWORD)).await.unwrap();
+    bob.go_online(anywhere(), None).await.unwrap();
+    site.peers(&alice, &["alice"]).await;
+    for (from, to) in [(&bob, "alice"), (&alice, "bob")] {
+        let (id, delivered) = (
+            from.send(&name(to), "hello").await.unwrap(),
+            peer_messaging::DeliveryStage::Delivered,
+        );
+        assert_eq!(from.wait_for(id, delivered.clone(), TIMEOUT).await.unwrap(), delivered);
+    }
+    let seen = alice.managers().user(&name("bob")).await.unwrap();
+    assert_eq!(seen.status, telegraph_proto::rest::Status::Offline);
+    assert_eq!((seen.ip, seen.port, seen.address_statement), (None, None, None));
+}

@@ -35,6 +35,7 @@ impl Person {
         for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("TELEGRAPH_")) {
             command.env_remove(name);
         }
+        command.env("LC_ALL", "C");
         command.args(arguments).arg("--profile").arg(&self.profile);
         command.arg("--password-file").arg(&self.password);
         if !arguments.contains(&"--timeout") {
@@ -56,9 +57,19 @@ impl Person {
         json(&output)
     }
 
-    /// Starts `telegraph run`, and waits until it is online.
+    /// Starts `telegraph run`, which accepts all, and waits until it is online.
     pub(crate) fn run(&self) -> Running {
+        self.run_with(&["--accept-all"])
+    }
+
+    pub(crate) fn run_with(&self, flags: &[&str]) -> Running {
         let mut command = self.command(&["run", "--json", "--listen", "127.0.0.1:0"]);
+        command.args(flags);
+        Self::start(command)
+    }
+
+    /// Starts a `telegraph run --json`, and waits until it is online.
+    pub(crate) fn start(mut command: Command) -> Running {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
         let (said, lines) = channel();
@@ -99,7 +110,7 @@ impl Running {
         writeln!(self.child.stdin.as_mut().unwrap(), "{line}").unwrap();
     }
 
-    fn ends(&mut self) -> Option<i32> {
+    pub(crate) fn ends(&mut self) -> Option<i32> {
         let end = Instant::now() + TIMEOUT;
         while Instant::now() < end {
             if let Some(status) = self.child.try_wait().unwrap() {

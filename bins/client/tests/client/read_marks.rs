@@ -247,7 +247,7 @@ async fn a_message_that_is_sent_again_under_its_id_is_sent_once() {
         }
         assert_eq!(code(&send()), 0);
         let status = alice.does(&["status", &id]);
-        assert_eq!(String::from_utf8(status.stdout).unwrap(), "delivered to bob\n");
+        assert!(String::from_utf8(status.stdout).unwrap().contains("pay 10  [delivered]"));
         let other = alice.does(&["send", "bob", "pay 20", "--id", &id]);
         assert_eq!(code(&other), 1, "{other:?}");
         assert_eq!(code(&alice.does(&["status", &MessageId::generate().to_string()])), 4);

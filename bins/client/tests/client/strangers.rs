@@ -10,7 +10,7 @@ use std::time::Instant;
 use crate::harness::{Site, TIMEOUT};
 use crate::program::{Person, code, json, person};
 
-/// Number of messages of a stranger: more than get a line of their own.
+/// Number of messages of a stranger: more than a request keeps.
 const MANY: usize = 12;
 
 /// Running `telegraph run`, with the lines of its stdout and stderr.
@@ -89,7 +89,7 @@ fn texts(lines: &[String]) -> Vec<&str> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stranger_has_a_few_lines_and_the_rest_once_accepted() {
+async fn a_stranger_has_one_line_without_text_until_accepted() {
     let site = Site::new();
     let _manager = site.manager().await;
     tokio::task::block_in_place(|| {
@@ -102,14 +102,22 @@ async fn a_stranger_has_a_few_lines_and_the_rest_once_accepted() {
         for text in &all {
             at_alice.types(text);
         }
-        let shown = at_bob.until("more from strangers waits");
-        assert_eq!(texts(&shown), ["number 1", "number 2", "number 3"]);
-        assert!(shown.iter().any(|line| line.contains("/block alice")), "{shown:?}");
+        let shown = at_bob.until("is new to you");
+        assert!(!shown.concat().contains("number"), "{shown:?}");
+        let who = shown.last().unwrap().trim()[1..].split(' ').next().unwrap();
+        at_bob.types(&format!("/read {who}"));
+        at_bob.until("→: number 1");
         let contacts = json(&bob.does(&["contacts", "--json"]));
         assert_eq!(contacts["contacts"][0]["standing"], "stranger", "{contacts}");
         assert_eq!(code(&bob.does(&["accept", "alice"])), 0);
         let shown = at_bob.until(&format!("number {MANY}"));
-        assert_eq!(texts(&shown), all[3..]);
+        assert_eq!(texts(&shown), all);
+
+        at_bob.types("/to alice");
+        at_bob.types("/reply 2 which one?");
+        at_alice.until("#13 bob (reply to #2): which one?");
+        at_alice.types("/edit 2 the second");
+        at_bob.until("#2 alice (edited): the second");
 
         at_bob.types("/block alice");
         at_bob.until("alice is blocked");
@@ -123,8 +131,8 @@ async fn a_stranger_has_a_few_lines_and_the_rest_once_accepted() {
         let at_bob = Terminal::with(&bob, &["--strangers", "refuse"]);
         let carol = person(&site, "carol");
         carol.register("carol");
-        let refused = carol.does(&["send", "bob", "do you know me?", "--timeout", "2"]);
-        assert_eq!(code(&refused), 75, "{refused:?}");
+        let refused = carol.does(&["send", "bob", "do you know me?"]);
+        assert_eq!(code(&refused), 77, "{refused:?}");
         assert_eq!(code(&alice.does(&["send", "bob", "but me"])), 0);
         let shown = at_bob.until("but me");
         assert!(!shown.iter().any(|line| line.contains("do you know me")), "{shown:?}");

@@ -31,7 +31,8 @@ struct Terminal {
 
 impl Terminal {
     fn run(person: &Person, flags: &[&str]) -> Self {
-        let mut terminal = Self::start(&person.command(&[&["run"], flags].concat()));
+        let mut terminal =
+            Self::start(&person.command(&[&["run", "--accept-all"], flags].concat()));
         terminal.until("is online at");
         terminal.until_typed("(nobody chosen)> ");
         terminal

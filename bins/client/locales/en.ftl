@@ -1,0 +1,249 @@
+# Texts of `telegraph` in English, in the format of Project Fluent.
+# The English help and errors are in the sources, beside what they describe.
+
+## Values on the command line
+
+not-a-date = not a date such as 2026-11-23
+not-a-duration = not a duration such as 30s, 5m, 8h, 1d or 4w, nor off
+not-a-message = neither the number of a message, as `read` shows it, nor its id
+
+## Stages of a message
+
+not-accepted = { $who } has not accepted you yet
+held-blocked = { $who } is blocked
+held-key-changed = the directory names another key for { $who } than the one known here
+refused = the program of { $who } refuses it ({ $why })
+stage =
+    { $stage ->
+        [unread] new
+       *[other] { $stage }
+    }
+standing =
+    { $standing ->
+       *[other] { $standing }
+    }
+
+## Results of commands
+
+marked = marked as read
+revoked = session ended
+logged-out = logged out; account and messages stay in this profile
+password-changed = password changed; every other session has ended
+account-deleted = account deleted
+done = done
+trying = trying to reach { $who } now
+accepted = { $who } may write to you
+ignored = { $who } is ignored, and is not told; `telegraph requests --ignored` lists them
+blocked = { $who } is blocked, and is not told; /unblock or `telegraph unblock` ends that
+unblocked = { $who } is not blocked any more
+added = { $who } is a contact, with the key of the link
+key-accepted = messages to { $who } go to the key that the managers name
+named = each contact gets the name with your next message
+timer-on = messages disappear after { $time }
+timer-off = messages no longer disappear
+edited = #{ $number } is edited; on the other side as soon as you are both online
+deleted-for-both = #{ $number } is deleted; on the other side as soon as you are both online
+deleted-here = #{ $number } is deleted on this device
+cancelled = #{ $number } is cancelled
+
+## Lists and tables
+
+no-peers = nobody is online
+no-contacts = nobody yet
+no-requests = no requests
+no-conversations = no conversations here: `telegraph send NAME TEXT` begins one, `telegraph requests` lists strangers
+no-messages = no messages
+enrolled =
+    { $username } is registered and logged in.
+
+    Recovery code, shown this once. Write it down, and keep it apart from this machine:
+not-reachable = not reachable
+this-session = this one
+unnamed = unnamed
+period = { $since } until { $until }
+request =
+    { $who } has left { $count } { $count ->
+        [one] message
+       *[other] messages
+    }. To look: read { $who }. To decide: accept, ignore or block { $who }
+draft = draft: { $text }
+mark-notes = notes to yourself
+mark-unread = { $count } new
+mark-pending = { $count } pending
+mark-awaiting = has not accepted you yet
+mark-pinned = pinned
+mark-muted = muted
+mark-archived = archived
+mark-display-name = goes by { $name }
+locked = not shown while the profile is locked
+label-username = username
+label-account = account
+label-device = device
+label-cluster = cluster
+no-cluster = none yet
+label-session = session
+label-address = address
+not-online = not online
+label-pending = pending
+label-managers = managers
+on = on
+off = off
+mapping-searching = asking the router
+mapping-failed = the router grants none ({ $why }): forward a port by hand, and use --listen and --advertise
+hidden = hidden
+label-display-name = display name
+label-port-mapping = port mapping
+label-receipts = read receipts
+label-typing = typing
+label-accept-all = accept all
+label-unread = unread
+label-requests = requests
+label-written = written
+label-attempts = attempts
+label-last-attempt = last try
+label-next-attempt = next try
+label-expires = disappears
+sent-pending = pending: kept here, not delivered yet. It goes out as soon as you and { $to } are online together: during `telegraph run`, or at the next `telegraph send`. To ask for it: `telegraph status { $message_id }`
+sent-unconfirmed = sent: handed to { $to }, who has not confirmed it yet
+sent-delivered = delivered to { $to }
+sent-read = read by { $to }
+session-none = not logged in
+session-live = logged in until { $until }
+session-over = not logged in: { $why }
+session-unconfirmed = not confirmed: { $why }
+
+## Messages
+
+note-file = offers the file { $name }, { $size_bytes } bytes
+note-picture = offers the picture { $name }, { $width }×{ $height }
+note-request = contact request
+note-deleted = deleted
+note-unknown = sent by a newer program: update telegraph to see it
+note-reply = reply to #{ $number }
+note-reply-gone = reply to a message that is not here
+note-forwarded = forwarded
+note-edited = edited
+note-own-reaction = you { $emoji }
+gap = what { $with } sent before this is missing in this profile
+empty-lines = ({ $many } empty lines)
+more-older = (older ones: --before { $number }, or --all)
+more-new = ({ $next } more are new)
+more-new-again = ({ $next } more are new: the same again shows the next)
+
+## Running a command
+
+error-stdout = stdout: { $error }
+error-request-too-long = a request has less than 256 KiB
+error-request = not a request of this version: { $error }
+error-subscribers = too many programs follow the events: end one of them
+password = Password
+error-less-private = `telegraph run` was started without --hidden or --receipts off, and would do this openly: start it again with that setting
+error-not-listening = another process has the profile: nobody answers for it: { $why }
+error-no-response = another process has the profile: it ended before it answered, and may have done it: { $why }
+password-rule = at least { $count } characters
+password-again = The same again
+not-an-address = not an address such as 192.0.2.1:7000
+not-one-machine = nobody can connect to { $ip }: it is no address of one machine
+error-config = { $path } cannot be read: { $why }
+error-config-key = { $path }: { $key } is no setting. There are: { $names }
+error-config-value = { $path }: { $key } cannot be "{ $value }". It takes the values of --{ $key }
+source = { $source }
+error-conflict = { $flag } cannot be used with { $other }
+error-no-events = no connection to `telegraph run`: start it, and resume with --after and the last cursor
+new-password = New password
+logged-in = logged in as { $name }
+deletion-word = delete
+error-ca = --ca { $path }: { $why }
+error-stdin = the message on stdin cannot be read: { $error }
+error-needs-yes = deleting an account needs --yes where nobody can be asked
+confirm-deletion = The account, its messages here and its name are gone for ever. Type "delete":
+error-not-deleted = nothing was deleted
+error-command = there is no command { $name }: `help` lists them
+error-argument = { $flag } is not expected here: see --help
+error-missing = { $flag } is missing: see --help
+error-value = { $flag } cannot be "{ $value }": see --help
+error-usage = the arguments do not fit: see --help
+
+## Events
+
+few-compared = who { $username } is was asked of { $compared } of the { $wanted } managers that should agree on it: if that is a bad one, it can have named a stranger
+session-replaced = { $why }. Messages go there from now on; this client is offline. What waits to be sent stays in this profile until `telegraph login`
+session-ended = { $why }. With people already known messages go on; for a new session: Ctrl-C, then `telegraph login`
+managers-away = no manager can be reached ({ $why }). With people already known messages go on
+managers-back = managers are back
+managers-restored = the managers were restored from an earlier state. What they were told since then is lost to them: a newer password, for example, is the older one again
+not-announced = others are not told where you are ({ $why }). It is tried again
+no-address = this machine has no address yet at which others could reach you. It is looked for
+address-changed = others reach you at { $address } from now on
+address-restored = others were sent to { $abandoned }, where nobody is: another program had run with this profile. They reach you at { $address } again
+second-program-newer = another program runs with a copy of this profile at { $address }. Messages come to that one, as it started last. End one of the two: another machine needs a profile of its own, which `telegraph login` makes
+second-program-older = another program runs with a copy of this profile at { $address }. Messages come here. End one of the two: another machine needs a profile of its own, which `telegraph login` makes
+
+## The prompt of `run`
+
+prompt-none = (nobody chosen)
+prompt = to { $who }
+typed-no-utf8 = not sent: what stands as � came as bytes that are no UTF-8. The key Up brings the line back
+typed-too-long = not taken: { $bytes } bytes are too many, a message has at most { $limit }
+input-failed = what is typed cannot be read any more: { $error }
+input-full = not sent: too many lines before it are not done. The key Up brings it back
+line-too-long = { $bytes } bytes are too many, a message has at most { $limit }
+line-cut = the terminal cuts lines of { $bytes } bytes. `telegraph send NAME -` does not
+line-no-utf8 = it is no UTF-8
+line-refused = line { $number } is not sent: { $refused }
+typed-at = @NAME TEXT sends TEXT to NAME, @@ begins a message
+typed-alone = /{ $name } takes nothing after it: not done
+typed-about = /{ $name } takes the number of a message, and a text
+typed-unknown = there is no command /{ $name }: /help lists them, // begins a message
+progress = { $numbers } to { $to }: { $stage }
+progress-pending = pending until { $to } can be reached
+progress-sent = handed to { $to }, who has not confirmed it yet
+typed-help =
+    TEXT            goes to whom you have chosen, whatever word it begins with
+    /to NAME        chooses NAME: nobody else does, whoever writes
+    @NAME TEXT      sends only this to NAME
+    /reply N TEXT   answers message #N; also /edit N TEXT, /react N EMOJI
+    /delete N       deletes it here; also /cancel N, /retry N, /status N
+    /read NAME      shows the last messages, also those of a request
+    /requests       who waits; then /accept NAME, /ignore NAME or /block NAME
+    /search WORDS   finds messages
+    /peers          who is online; also /contacts, /conversations
+    /COMMAND --help explains these, and others of `telegraph`, such as /timer
+    /quit           ends the program; so do Ctrl-C and Ctrl-D
+    //TEXT          a message that begins with /, as @@TEXT with @
+no-recipient = nobody is chosen, /to NAME does that
+count-to = { $count } to { $who }
+not-sent = not sent
+not-sent-to = not sent to { $to }
+chosen = to { $who }; /to alone ends that
+none-chosen = to nobody; /to NAME chooses somebody
+maybe-sent = { $text } may be sent to { $to } or not: the disk takes too long. `telegraph read { $to }` tells
+ending = this ends
+more-unsent = nor were { $more } more lines
+still-pending = not delivered yet: { $waiting }. It leaves when you are online again: `telegraph run`
+more-lines = and { $more } more, which another `telegraph` command lists
+new-request = ({ $who } is new to you, and has written: /read { $who } shows it; then /accept { $who }, /ignore { $who } or /block { $who })
+new-requests = ({ $count } strangers have written: /requests lists them)
+store-waiting = { $why }. Nothing is received until there is
+store-well = messages are received again
+long-message = ({ $more } more lines: `telegraph read { $with }` shows all)
+hint-reply = (/to { $name } chooses { $name }; then type)
+prompt-ended = Enter leads back to the shell
+online = { $username } is online at { $address }. /help tells what to type.
+online-hidden = { $username } is hidden: only those you write to, or /connect to, can answer. For every command: hidden = true in config.toml. /help tells what to type.
+no-socket = other commands cannot reach this one: { $error }
+ended-by-command = another command has ended the session
+ending-because = this ends: { $why }
+ended = not sent: this has ended
+input-ended = input ended; this stays online. Ctrl-C ends it
+contact-held = the managers name another key for { $username } than before: a new account of that name, or somebody who pretends. Nothing is sent to { $username } until you have asked them by another way, and typed /accept-key { $username }
+profile-outdated = { $with } says to have newer messages of yours than this profile: as after a backup was put back, or a copy of it was in use. What was sent since is missing here
+
+## Hints
+
+error-switch = write { $flag }={ $value }
+more-newer = (newer ones: --after { $number })
+more-hits = (older ones: --before { $number })
+unmuted = ({ $count } unread: /read { $who })
+typed-read = /read takes one name; `telegraph read --help` has more
+error-value-because = { $flag } cannot be "{ $value }" ({ $why })

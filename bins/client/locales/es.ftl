@@ -1,0 +1,477 @@
+# Texts of `telegraph` in Spanish, in the format of Project Fluent.
+
+## Values on the command line
+
+not-a-date = no es una fecha como 2026-11-23
+not-a-duration = no es una duración como 30s, 5m, 8h, 1d o 4w, ni off
+not-a-message = no es el número de un mensaje, como lo muestra `read`, ni su id
+
+## Stages of a message
+
+not-accepted = { $who } aún no te ha aceptado
+held-blocked = has bloqueado a { $who }
+held-key-changed = el directorio indica para { $who } una clave distinta de la conocida
+refused = el programa de { $who } lo rechaza ({ $why })
+stage =
+    { $stage ->
+        [pending] pendiente
+        [sent] enviado
+        [delivered] entregado
+        [read] leído
+        [held] retenido
+        [failed] fallido
+        [cancelled] cancelado
+        [unread] nuevo
+       *[other] { $stage }
+    }
+standing =
+    { $standing ->
+        [known] conocido
+        [stranger] desconocido
+        [ignored] ignorado
+        [blocked] bloqueado
+        [you] tú
+       *[other] { $standing }
+    }
+
+## Results of commands
+
+marked = marcado como leído
+revoked = sesión cerrada
+logged-out = sesión cerrada; la cuenta y los mensajes siguen en este perfil
+password-changed = contraseña cambiada; las demás sesiones se han cerrado
+account-deleted = cuenta eliminada
+done = hecho
+trying = intentando contactar con { $who } ahora
+accepted = { $who } puede escribirte
+ignored = has ignorado a { $who }, que no lo sabrá; aparece en `telegraph requests --ignored`
+blocked = has bloqueado a { $who }, que no recibe aviso; /unblock o `telegraph unblock` lo deshace
+unblocked = has desbloqueado a { $who }
+added = { $who } es ahora un contacto, con la clave del enlace
+key-accepted = los mensajes para { $who } van a la clave que indican los gestores
+named = cada contacto recibirá el nombre con tu próximo mensaje
+timer-on = los mensajes desaparecen tras { $time }
+timer-off = los mensajes ya no desaparecen
+edited = #{ $number } editado; al otro lado, en cuanto ambos estén en línea
+deleted-for-both = #{ $number } eliminado; al otro lado, en cuanto ambos estén en línea
+deleted-here = #{ $number } eliminado en este dispositivo
+cancelled = #{ $number } cancelado
+
+## Lists and tables
+
+no-peers = no hay nadie en línea
+no-contacts = nadie todavía
+no-requests = no hay solicitudes
+no-conversations = aquí no hay conversaciones: `telegraph send NOMBRE TEXTO` inicia una, `telegraph requests` lista a los desconocidos
+no-messages = no hay mensajes
+enrolled =
+    La cuenta { $username } está registrada y tiene una sesión abierta.
+
+    Código de recuperación, que solo se muestra esta vez. Anótalo y guárdalo lejos de esta máquina:
+not-reachable = sin dirección
+this-session = esta
+unnamed = sin nombre
+period = { $since } hasta { $until }
+request =
+    { $who } ha dejado { $count } { $count ->
+        [one] mensaje
+       *[other] mensajes
+    }. Para leer: read { $who }. Para decidir: accept, ignore o block { $who }
+draft = borrador: { $text }
+mark-notes = notas personales
+mark-unread =
+    { $count } { $count ->
+        [one] nuevo
+       *[other] nuevos
+    }
+mark-pending =
+    { $count } { $count ->
+        [one] pendiente
+       *[other] pendientes
+    }
+mark-awaiting = aún no te ha aceptado
+mark-pinned = fijada
+mark-muted = silenciada
+mark-archived = archivada
+mark-display-name = se hace llamar { $name }
+locked = no se muestra con el perfil cerrado
+label-username = usuario
+label-account = cuenta
+label-device = dispositivo
+label-cluster = clúster
+no-cluster = ninguno todavía
+label-session = sesión
+label-address = dirección
+not-online = sin conexión
+label-pending = pendientes
+label-managers = gestores
+on = sí
+off = no
+mapping-searching = consultando al router
+mapping-failed = el router no lo concede: redirige un puerto a mano y usa --listen y --advertise
+hidden = oculta
+label-display-name = nombre visible
+label-port-mapping = mapeo de puertos
+label-receipts = avisos de lectura
+label-typing = avisos de escritura
+label-accept-all = aceptar a todos
+label-unread = sin leer
+label-requests = solicitudes
+label-written = escrito
+label-attempts = intentos
+label-last-attempt = último intento
+label-next-attempt = próximo intento
+label-expires = desaparece
+sent-pending = pendiente: guardado aquí, aún sin entregar. Saldrá en cuanto tú y { $to } coincidan en línea: durante `telegraph run` o con el próximo `telegraph send`. Para consultarlo: `telegraph status { $message_id }`
+sent-unconfirmed = enviado a { $to }, que aún no lo ha confirmado
+sent-delivered = entregado a { $to }
+sent-read = leído por { $to }
+session-none = sin sesión
+session-live = abierta hasta { $until }
+session-over = terminada: abre otra con `telegraph login`
+session-unconfirmed = sin confirmar por los gestores
+
+## Messages
+
+note-file = ofrece el archivo { $name }, { $size_bytes } bytes
+note-picture = ofrece la imagen { $name }, { $width }×{ $height }
+note-request = solicitud de contacto
+note-deleted = eliminado
+note-unknown = enviado por un programa más reciente: actualiza telegraph para verlo
+note-reply = respuesta a #{ $number }
+note-reply-gone = respuesta a un mensaje que no está aquí
+note-forwarded = reenviado
+note-edited = editado
+note-own-reaction = tú { $emoji }
+gap = en este perfil falta lo que { $with } envió antes de esto
+empty-lines = ({ $many } líneas vacías)
+more-older = (anteriores: --before { $number }, o --all)
+more-new = (otros sin leer: { $next })
+more-new-again = (otros sin leer: { $next }; repite el comando para verlos)
+
+## Errors
+
+error-name = un nombre de usuario tiene de 2 a 32 caracteres entre a-z, 0-9, '.', '_' y '-', y empieza y termina con una letra o un dígito
+error-no-account = aquí no hay cuenta: primero `telegraph register NOMBRE` o `telegraph login NOMBRE`
+error-message-id = el id de un mensaje es un UUID de la versión 7
+error-link = un enlace de contacto tiene la forma 'telegraph:NOMBRE?key=…&cluster=…': cópialo entero, entre comillas
+error-receipts-off = los avisos de lectura están desactivados en ambos sentidos: usa --wait delivered
+error-other-conversation = #{ $number } es de la conversación con { $with }: responde allí o usa --forward
+error-session-id = el id de una sesión tiene 32 dígitos hexadecimales: mira `telegraph sessions`
+error-profile-taken = este perfil es de { $who }: usa otro con --profile DIR
+error-unconfirmed = el registro de { $who } no terminó: repite `telegraph register { $who }`
+error-locked = el perfil está cerrado: hace falta su contraseña
+error-wrong-password = contraseña incorrecta
+error-not-logged-in = no hay sesión: `telegraph login`
+error-verification = la respuesta de un gestor no supera la verificación: avisa a quien los administra ({ $why })
+error-maybe-sent = puede que se envíe: `telegraph status { $id }` lo aclara, y el mismo `send` con --id { $id } lo envía una sola vez
+error-key = no se puede usar la clave de la cuenta: recupérala con `telegraph login` en un perfil nuevo ({ $why })
+error-output = no se puede escribir en la salida ({ $why })
+error-stopped = detenido
+error-no-trust = falta indicar en qué gestores confiar: usa --ca FILE o --ca-fingerprint HEX, como los mostró `telegraph-manager`
+error-no-manager = falta indicar dónde están los gestores: usa --manager HOST:PORT, --dns NAME o --sweep RANGE
+error-fingerprint = una huella es un SHA-256: 64 dígitos hexadecimales, con o sin dos puntos
+error-authority = el archivo de --ca no contiene un certificado PEM utilizable
+error-address = el valor de { $flag } no es válido: `telegraph --help` muestra su forma
+error-in-use = otro proceso está usando el perfil { $path }: detén antes `telegraph run`
+error-file = no se puede acceder a { $path } ({ $source })
+error-exposed = { $path } debe ser tuyo y estar cerrado a los demás (chmod 700)
+error-profile-damaged = un archivo del perfil está dañado o es de un programa más reciente ({ $error })
+error-no-terminal = no hay terminal donde pedir la contraseña: usa --password-file FILE o TELEGRAPH_PASSWORD_FILE
+error-password-invalid = una contraseña es un texto de 1 a 1024 bytes, sin NUL
+error-password-short = una contraseña nueva tiene al menos 8 caracteres: esta tiene menos
+error-password-control = una contraseña nueva no lleva caracteres de control, como tabuladores o saltos de línea
+error-password-mismatch = las dos contraseñas no coinciden
+error-unavailable = ningún gestor puede atender ahora: revisa la red y vuelve a intentarlo ({ $why })
+error-outcome-unknown = la respuesta se perdió: no se sabe si se hizo
+error-untrusted = { $address } no demuestra ser un gestor de confianza: revisa --manager y --ca ({ $reason })
+error-wrong-cluster = los gestores son del clúster { $found }, y este perfil es del { $expected }
+error-not-found = no existe ese usuario o esa sesión
+error-name-taken = ese nombre ya está ocupado: elige otro
+error-wrong-credentials = usuario o contraseña incorrectos
+error-session-ended = la sesión ha terminado: abre otra con `telegraph login`
+error-stale = la cuenta cambió entretanto desde otro lugar: vuelve a intentarlo
+error-too-many = demasiados intentos: repite dentro de { $seconds } s
+error-refused = los gestores lo rechazan ({ $detail })
+error-malformed-reply = la respuesta del gestor no tiene sentido ({ $why })
+error-unknown-user = aquí nadie se llama { $who }
+error-id-taken = { $id } es el id de otro mensaje
+error-blocked = has bloqueado a { $who }: primero `telegraph unblock { $who }`
+error-outbox-full = ya esperan { $waiting } mensajes y no caben más
+error-internal = error interno ({ $error })
+error-listen = no se puede escuchar en { $address }: elige otra dirección con --listen ({ $source })
+error-unknown-message = no existe ese mensaje: `telegraph read` muestra sus números
+error-unknown-contact = aquí no se conoce a { $who }: mira `telegraph contacts`
+error-ambiguous = { $who } puede ser más de una persona: indica el id completo de la cuenta
+error-not-author = solo su autor puede cambiar un mensaje: puedes eliminarlo para ti
+error-unchangeable = un mensaje eliminado, o uno que fija el temporizador, no se puede cambiar
+error-delivered = el mensaje ya se entregó: puedes eliminarlo para ambos
+error-not-a-contact = no se envía nada a un desconocido ni a un usuario bloqueado: acéptalo primero
+error-query = una búsqueda necesita una palabra y tiene como máximo 512 bytes
+error-cursor-ahead = los eventos de este perfil terminan en el cursor { $last }: lee el historial y sigue desde ahí
+error-not-a-request = { $who } es un contacto: siléncialo o bloquéalo
+error-foreign-link = el enlace es de otros gestores que los de este perfil
+error-link-mismatch = el enlace trae para { $who } una clave distinta de la conocida: pregúntale por otro medio
+error-empty = un mensaje necesita algo de texto
+error-too-long = un mensaje tiene como máximo 16384 bytes, y este tiene { $bytes }
+error-formatting = un mensaje tiene como máximo 256 partes con formato
+error-label = un nombre o una reacción tiene como máximo 64 bytes y ningún carácter de control
+error-malformed-content = el contenido está mal formado
+error-store-in-use = otro programa está usando el almacén de mensajes
+error-store-foreign = el almacén de mensajes es de otra cuenta, de otro dispositivo o de otro clúster
+error-store-version = el almacén de mensajes es de un programa más reciente: actualiza telegraph
+error-store-damaged = el almacén de mensajes está dañado: restaura una copia del perfil
+error-disk = no se puede leer o escribir el almacén de mensajes ({ $why })
+error-disk-full = no queda espacio para el almacén de mensajes
+
+## Running a command
+
+error-stdout = no se puede escribir en la salida ({ $error })
+error-request-too-long = una petición tiene menos de 256 KiB
+error-request = no es una petición de esta versión ({ $error })
+error-subscribers = demasiados programas siguen los eventos: cierra alguno
+password = Contraseña
+error-less-private = `telegraph run` se inició sin --hidden o sin --receipts off y haría esto a la vista: reinícialo con ese ajuste
+error-not-listening = otro proceso tiene el perfil y no responde ({ $why })
+error-no-response = el proceso que tenía el perfil terminó sin responder, y puede que lo haya hecho ({ $why })
+password-rule = al menos { $count } caracteres
+password-again = Repítela
+not-an-address = no es una dirección como 192.0.2.1:7000
+not-one-machine = nadie puede conectarse a { $ip }: no es la dirección de una máquina
+error-config = no se puede leer { $path } ({ $why })
+error-config-key = { $path }: { $key } no es un ajuste. Existen: { $names }
+error-config-value = { $path }: { $key } no puede ser "{ $value }". Admite los valores de --{ $key }
+source =
+    { $source ->
+        [flag] opción
+        [environment] entorno
+        [file] archivo
+        [profile] perfil
+       *[default] por defecto
+    }
+error-conflict = { $flag } no se puede usar con { $other }
+error-no-events = no hay conexión con `telegraph run`: inícialo y continúa con --after y el último cursor
+new-password = Contraseña nueva
+logged-in = sesión abierta como { $name }
+deletion-word = eliminar
+error-ca = no se puede leer --ca { $path } ({ $why })
+error-stdin = no se puede leer la entrada ({ $error })
+error-needs-yes = para eliminar una cuenta sin terminal hace falta --yes
+confirm-deletion = La cuenta, sus mensajes de aquí y su nombre se perderán para siempre. Escribe "eliminar":
+error-not-deleted = no se ha eliminado nada
+error-command = no existe el comando { $name }: `help` los lista
+error-argument = aquí no se espera { $flag }: mira --help
+error-missing = falta { $flag }: mira --help
+error-value = { $flag } no puede ser "{ $value }": mira --help
+error-usage = los argumentos no son correctos: mira --help
+
+## Events
+
+few-compared = solo se pudo preguntar quién es { $username } a { $compared } de los { $wanted } gestores que deberían coincidir: uno deshonesto podría haber señalado a un impostor
+session-replaced = has iniciado sesión en otro dispositivo. Los mensajes irán allí; este cliente queda sin conexión. Lo pendiente sigue en este perfil hasta `telegraph login`
+session-ended = la sesión ha terminado. Los mensajes con tus contactos continúan; para abrir otra: Ctrl-C y `telegraph login`
+managers-away = no se alcanza ningún gestor. Los mensajes con tus contactos continúan
+managers-back = los gestores han vuelto
+managers-restored = los gestores se restauraron a un estado anterior y han perdido lo que supieron después: por ejemplo, vuelve a valer la contraseña antigua
+not-announced = no se ha podido anunciar tu dirección ({ $why }). Se volverá a intentar
+no-address = esta máquina aún no tiene una dirección en la que puedan alcanzarte. Se sigue buscando
+address-changed = desde ahora te alcanzan en { $address }
+address-restored = te buscaban en { $abandoned }, donde no hay nadie: otro programa usó este perfil. Vuelven a alcanzarte en { $address }
+second-program-newer = otro programa usa una copia de este perfil en { $address }. Los mensajes llegan allí, porque arrancó después. Cierra uno de los dos: otra máquina necesita su propio perfil, que se crea con `telegraph login`
+second-program-older = otro programa usa una copia de este perfil en { $address }. Los mensajes llegan aquí. Cierra uno de los dos: otra máquina necesita su propio perfil, que se crea con `telegraph login`
+
+## The prompt of `run`
+
+prompt-none = (sin destinatario)
+prompt = para { $who }
+typed-no-utf8 = no enviado: lo que aparece como � llegó en bytes que no son UTF-8. La flecha arriba recupera la línea
+typed-too-long = no admitido: { $bytes } bytes son demasiados, un mensaje tiene como máximo { $limit }
+input-failed = ya no se puede leer lo que escribes ({ $error })
+input-full = no enviado: hay demasiadas líneas anteriores sin terminar. La flecha arriba lo recupera
+line-too-long = { $bytes } bytes son demasiados, un mensaje tiene como máximo { $limit }
+line-cut = la terminal corta las líneas de { $bytes } bytes. `telegraph send NOMBRE -` no lo hace
+line-no-utf8 = no es UTF-8
+line-refused = la línea { $number } no se envía: { $refused }
+typed-at = @NOMBRE TEXTO envía TEXTO a NOMBRE, @@ empieza un mensaje
+typed-alone = /{ $name } no lleva nada detrás: no se ha hecho
+typed-about = /{ $name } lleva el número de un mensaje y un texto
+typed-unknown = no existe el comando /{ $name }: /help los lista, // empieza un mensaje
+progress = { $numbers } para { $to }: { $stage }
+progress-pending = pendiente hasta que se alcance a { $to }
+progress-sent = enviado a { $to }, que aún no lo ha confirmado
+typed-help =
+    TEXTO            va a quien hayas elegido, empiece por la palabra que empiece
+    /to NOMBRE       elige a NOMBRE: ningún mensaje que llegue lo cambia
+    @NOMBRE TEXTO    envía solo esto a NOMBRE
+    /reply N TEXTO   responde al mensaje #N; también /edit N TEXTO, /react N EMOJI
+    /delete N        lo elimina aquí; también /cancel N, /retry N, /status N
+    /read NOMBRE     muestra los últimos mensajes, también los de una solicitud
+    /requests        quién espera; luego /accept, /ignore o /block NOMBRE
+    /search PALABRAS busca mensajes
+    /peers           quién está en línea; también /contacts, /conversations
+    /COMANDO --help  explica estos y otros de `telegraph`, como /timer
+    /quit            cierra el programa, igual que Ctrl-C y Ctrl-D
+    //TEXTO          un mensaje que empieza por /, como @@TEXTO por @
+no-recipient = no hay destinatario, elígelo con /to NOMBRE
+count-to = { $count } para { $who }
+not-sent = no enviado
+not-sent-to = no enviado a { $to }
+chosen = para { $who }; /to sin nombre lo deshace
+none-chosen = sin destinatario; elígelo con /to NOMBRE
+maybe-sent = no se sabe si { $text } se enviará a { $to }: el disco tarda demasiado. `telegraph read { $to }` lo aclara
+ending = el programa termina
+more-unsent = otras líneas sin enviar: { $more }
+still-pending = aún sin entregar: { $waiting }. Saldrá cuando vuelvas a estar en línea: `telegraph run`
+more-lines = y { $more } más, que muestra el mismo comando de `telegraph`
+new-request = ({ $who }, a quien no conoces, te ha escrito: /read { $who } lo muestra; luego /accept { $who }, /ignore { $who } o /block { $who })
+new-requests = (te han escrito { $count } desconocidos: /requests los lista)
+store-waiting = { $why }. Mientras tanto no se recibe nada
+store-well = se vuelven a recibir mensajes
+long-message = (líneas restantes: { $more }; `telegraph read { $with }` las muestra)
+hint-reply = (/to { $name } elige a { $name }; luego escribe)
+prompt-ended = Intro vuelve al intérprete de comandos
+online = { $username } está en línea en { $address }. /help explica qué escribir.
+online-hidden = { $username } está en modo oculto: solo puede responder quien reciba un mensaje tuyo o un /connect. Para que valga en todos los comandos: hidden = true en config.toml. /help explica qué escribir.
+no-socket = los demás comandos no pueden comunicarse con este ({ $error })
+ended-by-command = otro comando ha cerrado la sesión
+ending-because = el programa termina: { $why }
+ended = no enviado: el programa ha terminado
+input-ended = la entrada terminó; el programa sigue en línea. Ctrl-C lo cierra
+contact-held = los gestores indican para { $username } una clave distinta: una cuenta nueva con ese nombre, o un impostor. No se le envía nada hasta que se lo preguntes por otro medio y escribas /accept-key { $username }
+profile-outdated = { $with } dice tener mensajes tuyos más recientes que este perfil, como tras restaurar una copia o usar un duplicado. Aquí falta lo enviado desde entonces
+
+## Help
+
+help-NAME = NOMBRE
+help-SYNOPSIS = SINOPSIS
+help-DESCRIPTION = DESCRIPCIÓN
+help-usage = Uso
+help-commands = Comandos
+help-arguments = Argumentos
+help-options = Opciones
+help-everywhere = En todos los comandos
+help-default = por defecto
+help-telegraph = Envía mensajes directamente a otros usuarios, a quienes encuentra mediante gestores de identidad
+help-help = Muestra esta ayuda, o la de un comando
+help--help = Muestra la ayuda
+help--version = Muestra la versión
+help--profile = Directorio del perfil [por defecto: ~/.telegraph]
+help--manager = Dirección de un gestor; se puede repetir
+help--ca = Archivo PEM de la autoridad que firma los certificados de los gestores
+help--ca-fingerprint = SHA-256 del certificado de esa autoridad, si no se tiene el archivo
+help--dns = Nombre DNS que lleva a todos los gestores; el puerto es 8000 si no se indica
+help--sweep = Rango IPv4 donde buscar gestores por UDP como último recurso: 10.0.0.0/24 o PRIMERA-ÚLTIMA, con puerto opcional
+help--password-file = Lee la contraseña de un archivo en vez de pedirla
+help--json = Escribe JSON en la salida: un objeto, o con `run` uno por línea
+help--timeout = Segundos de espera a los gestores y, con `send`, al destinatario
+help--log = Filtro del registro en stderr, como `warn`, `debug` o `telegraph_client=trace`
+help--language = Idioma de los textos en lugar del del sistema: en o es. El registro y --json siguen en inglés
+help--hidden = Apareces sin conexión y no anuncias dirección. Solo puede responder quien reciba algo tuyo
+help--receipts = Envía avisos de lectura y muestra los de los demás
+help--typing = Permite a los programas del socket avisar a tus contactos cuando escribes, y recibir sus avisos
+help--strangers = Trato a los desconocidos: greet guarda sus tres primeros mensajes como solicitud, refuse no guarda nada
+help--username = Nombre de usuario
+help--whom = Nombre de usuario, o al menos los ocho primeros dígitos del id de la cuenta
+help--message = Número o id del mensaje
+help--markdown = Convierte **negrita**, *cursiva*, ~~tachado~~ y `código`
+help--before = Muestra mensajes anteriores: los más recientes por debajo de este número
+help--since = Empieza en este día (UTC), como 2026-11-23
+help--limit = Número máximo de mensajes, hasta 1000
+help--peek = Deja los mensajes sin leer
+help--listen = Dirección donde escuchar a otros clientes. El puerto 0 elige uno libre
+help--advertise = Dirección que se anuncia, si no es la que ve esta máquina
+help--port-mapping = Pide al router que redirija un puerto, por PCP, NAT-PMP o UPnP. `status` muestra el resultado
+help--accept-all = Acepta a todo usuario registrado que escriba. Para bots
+help-register = Crea una cuenta y abre sesión. Muestra el código de recuperación, una sola vez
+help-register--username = De 2 a 32 caracteres entre a-z 0-9 . _ -
+help-login = Abre una sesión; en un perfil nuevo, también recupera la clave de la cuenta
+help-login--username = Nombre de la cuenta; opcional si el perfil ya tiene una
+help-run = Permanece en línea: muestra los mensajes que llegan, envía los que escribes y entrega los pendientes
+help-send = Envía un mensaje. Si va a tu propio nombre, es una nota
+help-send--text = Texto del mensaje. Varias palabras se unen; `-` lo lee de la entrada. Tras `--`, una palabra puede empezar por guion
+help-send--reply = Responde al mensaje con este número o id
+help-send--forward = Envía el texto del mensaje con este número o id, sin nombrar a su autor
+help-send--request = Envía una solicitud de contacto, que no necesita texto
+help-send--wait = Estado que debe alcanzar el mensaje: pending (guardado aquí), sent (enviado), delivered (entregado) o read (leído)
+help-send--id = Id del mensaje, un UUID de la versión 7. Repetir `send` con el mismo id lo envía una sola vez
+help-read = Muestra mensajes y marca como leídos los recibidos. Empieza por el primero sin leer, o muestra los últimos
+help-read--username = Nombre de usuario; por defecto, todos los contactos. Una solicitud solo se muestra si nombras a su remitente
+help-read--after = Muestra mensajes posteriores: los más antiguos por encima de este número
+help-read--around = Muestra los mensajes que rodean al de este número
+help-read--all = Muestra todos los mensajes desde el primero; con --json, en objetos de hasta --limit mensajes
+help-search = Busca mensajes, primero los más recientes. No distingue mayúsculas ni tildes
+help-search--words = Palabras que debe contener el mensaje. 'vaca*' es un prefijo, 'nos vemos' una frase
+help-search--with = Busca solo en la conversación con este usuario
+help-conversations = Lista las conversaciones con su último mensaje, primero las fijadas
+help-conversations--archived = Lista las archivadas
+help-conversation = Pone un apodo o un borrador a una conversación, o la silencia, archiva o fija
+help-conversation--nickname = Nombre que solo ves tú; vacío para quitarlo
+help-conversation--draft = Texto para enviar más tarde; vacío para quitarlo
+help-conversation--mute = No muestra los mensajes nuevos en `run`. Quedan sin leer
+help-conversation--archive = Quita la conversación de la lista hasta su próximo mensaje, o del todo si está silenciada
+help-conversation--pin = Pone la conversación al principio de la lista
+help-timer = Hace desaparecer los próximos mensajes de una conversación, en ambos lados
+help-timer--seconds = Vida de un mensaje, como 30s, 5m, 8h, 1d o 4w, u off
+help-edit = Cambia el texto de un mensaje tuyo, pendiente o entregado
+help-edit--text = Texto nuevo, como un solo argumento
+help-react = Reacciona a un mensaje
+help-react--emoji = Reacción. Sin ella, se quita la anterior
+help-delete = Elimina un mensaje en este dispositivo. Si está pendiente, ya no se envía
+help-delete--for-both = Elimina un mensaje tuyo también para su destinatario
+help-cancel = Retira un mensaje que aún no se ha entregado
+help-retry = Intenta entregar ahora un mensaje pendiente o fallido
+help-connect = Intenta entregar ahora todo lo pendiente para un usuario. En modo oculto, también recibe de él
+help-status = Muestra el estado de este cliente, o el de un mensaje con sus horas e intentos
+help-requests = Lista los desconocidos que esperan tu decisión. `read NOMBRE` muestra lo que escribió uno
+help-requests--ignored = Lista los ignorados
+help-accept = Permite que un usuario te escriba, igual que si le respondes
+help-ignore = Aparta una solicitud, sin avisar a su remitente
+help-block = Deja de aceptar mensajes de un usuario, sin avisarle. Sin nombre, lista los bloqueados
+help-unblock = Vuelve a aceptar mensajes de un usuario bloqueado
+help-accept-key = Envía a la clave nueva que los gestores indican para un usuario. Es de una cuenta nueva o de un impostor: pregúntale antes por otro medio
+help-contacts = Lista tus contactos, los desconocidos que escribieron y los bloqueados
+help-link = Muestra tu enlace de contacto y su código QR
+help-add = Añade el contacto de un enlace. Se confía en su clave y no en la respuesta de los gestores
+help-add--link = Enlace de contacto, entre comillas
+help-name = Fija el nombre que tus contactos ven junto a tu nombre de usuario
+help-name--display_name = Nombre visible, como un solo argumento; vacío para quitarlo
+help-peers = Lista los usuarios que están en línea
+help-whoami = Muestra la cuenta, la sesión y la conexión del perfil
+help-logout = Cierra la sesión. La cuenta y los mensajes siguen en el perfil
+help-passwd = Cambia la contraseña. Las demás sesiones se cierran
+help-passwd--new-password-file = Lee la contraseña nueva de un archivo
+help-delete-account = Elimina la cuenta para siempre. El nombre no podrá volver a usarse
+help-delete-account--yes = No pide confirmación
+help-sessions = Lista las sesiones, o cierra una
+help-revoke = Cierra una sesión por su id
+help-revoke--id = Id de la sesión, como aparece en la lista
+help-events = Escribe los eventos de un `telegraph run` en marcha como líneas de JSON. No marca nada como leído
+help-events--after = Continúa tras este cursor, en vez de empezar ahora
+help-config = Muestra los ajustes. Vienen de opciones, de variables o de config.toml en el perfil, por este orden
+help-print = Escribe cada ajuste y su origen, en el formato de config.toml
+help-completions = Escribe el autocompletado para un intérprete de comandos
+help-completions--shell = Intérprete: bash, elvish, fish, powershell o zsh
+help-man = Escribe la página del manual: `telegraph man | man -l -`
+help-schema = Escribe el JSON Schema de las líneas del socket del perfil
+help-exit-codes =
+    Códigos de salida:
+       0  hecho
+       1  error
+       2  uso o ajustes incorrectos
+       4  no encontrado: el perfil no tiene cuenta, o no hay nadie ni nada con ese nombre
+       5  conflicto: el nombre está ocupado, el perfil está en uso o es ajeno, o ya es tarde
+       6  contraseña incorrecta, sin sesión, o algo que no es de confianza
+      69  ningún gestor disponible
+      75  sin terminar: un mensaje está guardado y sigue pendiente, o puede estarlo; mira `status`
+      77  sin aceptar: el mensaje es una solicitud y no avanza hasta que su destinatario te acepte
+
+## Hints
+
+error-switch = escribe { $flag }={ $value }
+error-own-account = esa es tu propia cuenta
+error-lookup = los gestores no pueden decir ahora quién es: revisa la red y vuelve a intentarlo
+more-newer = (posteriores: --after { $number })
+more-hits = (anteriores: --before { $number })
+unmuted = ({ $count } sin leer: /read { $who })
+typed-read = /read lleva un solo nombre; `telegraph read --help` ofrece más
+error-value-because = { $flag } no puede ser "{ $value }" ({ $why })

@@ -1,0 +1,159 @@
+//! Texts that are generated from the command line: its help in Spanish, completions, and the
+//! manual.
+//!
+//! The English help is the documentation of the commands and flags. Its translation has the code
+//! `help-COMMAND`, `help-COMMAND--FLAG`, or `help--FLAG` for a flag of several commands.
+
+use std::io::{self, Write};
+
+use clap::error::{ContextKind, ErrorKind};
+use clap::{Arg, Command};
+use clap_complete::Shell;
+use clap_mangen::Man;
+
+use crate::language::{Language, Phrase, phrase};
+
+/// Returns the command line with its help in a language.
+pub(crate) fn translate(mut command: Command, language: Language) -> Command {
+    // This adds the flags and commands for help, which need their texts, too.
+    command.build();
+    if language == Language::English {
+        return command;
+    }
+    translate_command(command, language)
+        .after_help(text(language, "exit-codes").unwrap_or_default())
+}
+
+/// Describes a mistake in the arguments.
+pub(crate) fn mistake(error: &clap::Error) -> Phrase {
+    let part = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
+    let (flag, value) = (part(ContextKind::InvalidArg), part(ContextKind::InvalidValue));
+    // Our own parsers say in the reader's language what they expect.
+    let is_own =
+        ["DATE", "DURATION", "MESSAGE", "--advertise"].iter().any(|name| flag.contains(name));
+    let why = std::error::Error::source(error)
+        .filter(|_| is_own)
+        .map_or_else(|| part(ContextKind::ValidValue), ToString::to_string);
+    match error.kind() {
+        _ if !why.is_empty() => phrase!("error-value-because", flag, value, why),
+        ErrorKind::InvalidSubcommand => {
+            phrase!("error-command", name = part(ContextKind::InvalidSubcommand))
+        }
+        ErrorKind::UnknownArgument => phrase!("error-argument", flag),
+        ErrorKind::MissingRequiredArgument => phrase!("error-missing", flag),
+        ErrorKind::ArgumentConflict => {
+            phrase!("error-conflict", flag, other = part(ContextKind::PriorArg))
+        }
+        ErrorKind::InvalidValue | ErrorKind::ValueValidation => phrase!("error-value", flag, value),
+        _ => phrase!("error-usage"),
+    }
+}
+
+pub(crate) fn completions(mut command: Command, shell: Shell) -> String {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut command, "telegraph", &mut script);
+    String::from_utf8_lossy(&script).into_owned()
+}
+
+/// Returns one page with all commands, in the format of man(7).
+pub(crate) fn manual(command: &Command) -> io::Result<String> {
+    let (mut page, man) = (Vec::new(), Man::new(command.clone()));
+    man.render_title(&mut page)?;
+    man.render_name_section(&mut page)?;
+    man.render_synopsis_section(&mut page)?;
+    man.render_description_section(&mut page)?;
+    man.render_options_section(&mut page)?;
+    let commands = command.get_subcommands().filter(|it| it.get_name() != "help");
+    for inner in commands.flat_map(|it| [it].into_iter().chain(it.get_subcommands())) {
+        if inner.get_name() == "help" {
+            continue;
+        }
+        let is_own = |flag: &Arg| !flag.is_global_set() && flag.get_id() != "help";
+        let own = inner.clone().mut_args(|flag| if is_own(&flag) { flag } else { flag.hide(true) });
+        let (mut part, man) = (Vec::new(), Man::new(own));
+        man.render_synopsis_section(&mut part)?;
+        man.render_description_section(&mut part)?;
+        man.render_options_section(&mut part)?;
+        writeln!(page, ".SH \"{}\"", inner.get_bin_name().unwrap_or_default())?;
+        for line in String::from_utf8_lossy(&part).lines() {
+            writeln!(page, "{}", if line.starts_with(".SH") { ".PP" } else { line })?;
+        }
+    }
+    let codes = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    write!(page, ".SH {}", codes.replacen(":\n", "\n.nf\n", 1))?;
+    let mut page = String::from_utf8_lossy(&page).into_owned();
+    for heading in ["NAME", "SYNOPSIS", "DESCRIPTION"] {
+        if let Some(translated) = text(Language::current(), heading) {
+            page = page.replace(&format!(".SH {heading}"), &format!(".SH {translated}"));
+        }
+    }
+    Ok(page)
+}
+
+fn text(language: Language, name: &str) -> Option<String> {
+    language.text(&phrase!(format!("help-{name}")))
+}
+
+fn translate_command(command: Command, language: Language) -> Command {
+    let (name, word) =
+        (command.get_name().to_owned(), |name: &str| text(language, name).unwrap_or_default());
+    let translate_flag = |flag: Arg| {
+        let id = flag.get_long().unwrap_or(flag.get_id().as_str());
+        let mut help =
+            text(language, &format!("{name}--{id}")).unwrap_or_else(|| word(&format!("-{id}")));
+        if let ([value], true) = (flag.get_default_values(), flag.get_action().takes_values()) {
+            help += &format!(" [{}: {}]", word("default"), value.to_string_lossy());
+        }
+        if let Some(variable) = flag.get_env() {
+            help += &format!(" [variable: {}]", variable.to_string_lossy());
+        }
+        let order = flag.get_index().unwrap_or(flag.get_display_order());
+        let heading = match () {
+            () if flag.is_positional() => "arguments",
+            () if flag.is_global_set() => "everywhere",
+            () => "options",
+        };
+        flag.help(help)
+            .long_help(None)
+            .hide_env(true)
+            .display_order(order)
+            .help_heading(word(heading))
+            .hide_default_value(true)
+            .hide_possible_values(true)
+    };
+    command
+        .about(word(&name))
+        .long_about(None)
+        .help_template(format!(
+            "{{about}}\n\n{}: {{usage}}\n\n{{all-args}}{{after-help}}",
+            word("usage")
+        ))
+        .subcommand_help_heading(word("commands"))
+        .mut_args(translate_flag)
+        .mut_subcommands(|inner| translate_command(inner, language))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+    use crate::cli::Arguments;
+
+    #[test]
+    fn every_command_and_flag_has_help_in_both_languages() {
+        for language in [Language::English, Language::Spanish] {
+            let root = translate(Arguments::command(), language);
+            let mut commands = vec![&root];
+            while let Some(command) = commands.pop() {
+                commands.extend(command.get_subcommands());
+                let flags = command.get_arguments().map(|it| (it.get_id().as_str(), it.get_help()));
+                for (name, help) in flags.chain([("itself", command.get_about())]) {
+                    let is_there =
+                        help.is_some_and(|it| it.to_string().starts_with(char::is_alphanumeric));
+                    assert!(is_there, "{command} {name} in {language:?}");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Failure of a command or a request, as people and programs get it.
+
+mod codes;
+
+use std::{fmt, io};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::error::{ClientError, ERROR, USAGE, chain};
+use crate::language::{Language, Phrase, phrase};
+
+/// Failure of a request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct CommandError {
+    /// Exit code of `telegraph` for this failure.
+    pub(crate) exit_code: u8,
+    /// Description in English.
+    pub(crate) message: String,
+    #[serde(flatten)]
+    pub(crate) phrase: Phrase,
+}
+
+impl CommandError {
+    pub(crate) fn new(exit_code: u8, phrase: Phrase) -> Self {
+        Self { exit_code, message: phrase.english(), phrase }
+    }
+
+    pub(crate) fn usage(phrase: Phrase) -> Self {
+        Self::new(USAGE, phrase)
+    }
+
+    /// Failure to print on stdout.
+    pub(crate) fn output(error: &io::Error) -> Self {
+        Self::new(ERROR, phrase!("error-stdout", error))
+    }
+}
+
+impl From<&ClientError> for CommandError {
+    fn from(error: &ClientError) -> Self {
+        Self { exit_code: error.exit_code(), message: chain(error), phrase: codes::client(error) }
+    }
+}
+
+impl From<ClientError> for CommandError {
+    fn from(error: ClientError) -> Self {
+        Self::from(&error)
+    }
+}
+
+impl fmt::Display for CommandError {
+    /// Describes the failure in the language of this process.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(Language::current().text(&self.phrase).as_ref().unwrap_or(&self.message))
+    }
+}

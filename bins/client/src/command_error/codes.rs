@@ -1,0 +1,160 @@
+//! Codes of errors, for programs and for translation. The English text of an error is its
+//! `Display`.
+
+use peer_messaging::content::ContentError;
+use peer_messaging::{AmendError, ComposeError, MessengerError, StoreError};
+
+use crate::error::{ClientError, chain};
+use crate::language::{Phrase, phrase};
+use crate::managers::error::ManagerError;
+use crate::options::OptionsError;
+use crate::password::PasswordError;
+use crate::profile::ProfileError;
+use crate::trust::TrustError;
+
+pub(super) fn client(error: &ClientError) -> Phrase {
+    match error {
+        ClientError::Options(error) => options(error),
+        ClientError::Profile(error) => profile(error),
+        ClientError::Password(error) => password(error),
+        ClientError::Managers(error) => managers(error),
+        ClientError::Compose(error) => compose(error),
+        ClientError::Messenger(error) => messenger(error),
+        ClientError::Store(error) => store(error),
+        ClientError::Name(_) => phrase!("error-name"),
+        ClientError::NoAccount => phrase!("error-no-account"),
+        ClientError::MessageId(_) => phrase!("error-message-id"),
+        ClientError::Link(_) => phrase!("error-link"),
+        ClientError::ReceiptsOff => phrase!("error-receipts-off"),
+        ClientError::OtherConversation { number, with } => {
+            phrase!("error-other-conversation", number, with)
+        }
+        ClientError::SessionId(_) => phrase!("error-session-id"),
+        ClientError::ProfileTaken(who) => phrase!("error-profile-taken", who),
+        ClientError::Unconfirmed(who) => phrase!("error-unconfirmed", who),
+        ClientError::Locked => phrase!("error-locked"),
+        ClientError::WrongPassword => phrase!("error-wrong-password"),
+        ClientError::NotLoggedIn => phrase!("error-not-logged-in"),
+        ClientError::Verification(why) => phrase!("error-verification", why),
+        ClientError::MaybeSent { id, .. } => phrase!("error-maybe-sent", id),
+        ClientError::Key(_) | ClientError::Vault(_) => phrase!("error-key", why = chain(error)),
+        ClientError::Output(why) => phrase!("error-output", why),
+        ClientError::Stopped => phrase!("error-stopped"),
+    }
+}
+
+fn options(error: &OptionsError) -> Phrase {
+    match error {
+        OptionsError::Profile(error) => profile(error),
+        OptionsError::NoTrust => phrase!("error-no-trust"),
+        OptionsError::NoManager => phrase!("error-no-manager"),
+        OptionsError::Trust(TrustError::Fingerprint) => phrase!("error-fingerprint"),
+        OptionsError::Trust(_) => phrase!("error-authority"),
+        OptionsError::Address { flag, .. } => phrase!("error-address", flag),
+    }
+}
+
+fn profile(error: &ProfileError) -> Phrase {
+    match error {
+        ProfileError::InUse(path) => phrase!("error-in-use", path = path.display()),
+        ProfileError::Io { path, source, .. } => {
+            phrase!("error-file", source, path = path.display())
+        }
+        ProfileError::Exposed(path) => phrase!("error-exposed", path = path.display()),
+        ProfileError::Settings(_) | ProfileError::Damaged { .. } => {
+            phrase!("error-profile-damaged", error)
+        }
+    }
+}
+
+fn password(error: &PasswordError) -> Phrase {
+    match error {
+        PasswordError::NoTerminal(_) => phrase!("error-no-terminal"),
+        PasswordError::File { path, source } => {
+            phrase!("error-file", source, path = path.display())
+        }
+        PasswordError::Invalid => phrase!("error-password-invalid"),
+        PasswordError::TooShort => phrase!("error-password-short"),
+        PasswordError::ControlCharacter => phrase!("error-password-control"),
+        PasswordError::Mismatch => phrase!("error-password-mismatch"),
+    }
+}
+
+fn managers(error: &ManagerError) -> Phrase {
+    match error {
+        ManagerError::Unavailable(why) => phrase!("error-unavailable", why),
+        ManagerError::OutcomeUnknown => phrase!("error-outcome-unknown"),
+        ManagerError::Untrusted { address, reason } => phrase!("error-untrusted", address, reason),
+        ManagerError::WrongCluster { expected, found } => {
+            phrase!("error-wrong-cluster", found, expected)
+        }
+        ManagerError::NotFound(_) => phrase!("error-not-found"),
+        ManagerError::NameTaken(_) => phrase!("error-name-taken"),
+        ManagerError::WrongCredentials(_) => phrase!("error-wrong-credentials"),
+        ManagerError::SessionEnded(_) => phrase!("error-session-ended"),
+        ManagerError::StaleSequence(_) | ManagerError::StaleCredential(_) => phrase!("error-stale"),
+        ManagerError::TooMany { after, .. } => phrase!("error-too-many", seconds = after.as_secs()),
+        ManagerError::Forbidden(detail) | ManagerError::Refused { detail, .. } => {
+            phrase!("error-refused", detail)
+        }
+        ManagerError::Malformed(why) => phrase!("error-malformed-reply", why),
+    }
+}
+
+fn compose(error: &ComposeError) -> Phrase {
+    match error {
+        ComposeError::Content(error) => content(error),
+        ComposeError::Store(error) => store(error),
+        ComposeError::UnknownUser(who) => phrase!("error-unknown-user", who),
+        ComposeError::DirectoryUnavailable(_) => phrase!("error-lookup"),
+        ComposeError::IdTaken(id) => phrase!("error-id-taken", id),
+        ComposeError::Blocked(who) => phrase!("error-blocked", who),
+        ComposeError::OutboxFull { waiting } => phrase!("error-outbox-full", waiting),
+    }
+}
+
+fn messenger(error: &MessengerError) -> Phrase {
+    match error {
+        MessengerError::Content(error) => content(error),
+        MessengerError::Store(error) => store(error),
+        MessengerError::Config(_) | MessengerError::Tls(_) => phrase!("error-internal", error),
+        MessengerError::Listen { address, source } => phrase!("error-listen", address, source),
+        MessengerError::UnknownMessage => phrase!("error-unknown-message"),
+        MessengerError::UnknownContact(who) => phrase!("error-unknown-contact", who),
+        MessengerError::Ambiguous(who) => phrase!("error-ambiguous", who),
+        MessengerError::DirectoryUnavailable(_) => phrase!("error-lookup"),
+        MessengerError::Amend(AmendError::NotAuthor) => phrase!("error-not-author"),
+        MessengerError::Amend(AmendError::Unchangeable) => phrase!("error-unchangeable"),
+        MessengerError::Amend(AmendError::Delivered) => phrase!("error-delivered"),
+        MessengerError::Amend(AmendError::NotAContact) => phrase!("error-not-a-contact"),
+        MessengerError::OwnAccount => phrase!("error-own-account"),
+        MessengerError::Query => phrase!("error-query"),
+        MessengerError::CursorAhead(last) => phrase!("error-cursor-ahead", last),
+        MessengerError::NotARequest(who) => phrase!("error-not-a-request", who),
+        MessengerError::ForeignLink => phrase!("error-foreign-link"),
+        MessengerError::LinkMismatch(who) => phrase!("error-link-mismatch", who),
+    }
+}
+
+fn content(error: &ContentError) -> Phrase {
+    match error {
+        ContentError::Empty => phrase!("error-empty"),
+        ContentError::TooLong(bytes) => phrase!("error-too-long", bytes),
+        ContentError::Formatting => phrase!("error-formatting"),
+        ContentError::Label => phrase!("error-label"),
+        ContentError::Malformed => phrase!("error-malformed-content"),
+    }
+}
+
+fn store(error: &StoreError) -> Phrase {
+    match error {
+        StoreError::InUse => phrase!("error-store-in-use"),
+        StoreError::WrongKey | StoreError::Foreign => phrase!("error-store-foreign"),
+        StoreError::Version(_) => phrase!("error-store-version"),
+        StoreError::Damaged(_) => phrase!("error-store-damaged"),
+        StoreError::Disk(why) => phrase!("error-disk", why),
+        StoreError::Full(_) => phrase!("error-disk-full"),
+        StoreError::Closed => phrase!("error-stopped"),
+        StoreError::Random => phrase!("error-internal", error),
+    }
+}

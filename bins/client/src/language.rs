@@ -1,0 +1,167 @@
+//! Texts for people, in English or Spanish. The catalogues are `locales/*.ftl`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{LazyLock, OnceLock};
+
+use fluent_bundle::concurrent::FluentBundle;
+use fluent_bundle::{FluentArgs, FluentResource, FluentValue};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Language of this process. English until it is chosen.
+static CURRENT: OnceLock<Language> = OnceLock::new();
+
+/// Language of the texts for people.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Language {
+    #[value(name = "en")]
+    English,
+    #[value(name = "es")]
+    Spanish,
+}
+
+/// Text that each reader puts into its own language. It is displayed in that of this process.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Phrase {
+    /// Stable name of the text.
+    pub(crate) code: String,
+    /// Values that the text contains.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) arguments: BTreeMap<String, String>,
+}
+
+/// Creates a [`Phrase`] from its code and arguments, each `name` or `name = value`.
+macro_rules! phrase {
+    (@value $name:ident) => { $name };
+    (@value $name:ident $value:expr) => { $value };
+    ($code:expr $(, $name:ident $(= $value:expr)?)* $(,)?) => {
+        $crate::language::Phrase {
+            code: $code.to_string(),
+            arguments: [$((
+                stringify!($name).to_owned(),
+                $crate::language::phrase!(@value $name $($value)?).to_string(),
+            )),*].into(),
+        }
+    };
+}
+
+/// Returns the text of a [`phrase!`] in the language of this process.
+macro_rules! t {
+    ($($all:tt)*) => { $crate::language::phrase!($($all)*).to_string() };
+}
+
+pub(crate) use {phrase, t};
+
+impl Language {
+    pub(crate) fn current() -> Self {
+        CURRENT.get().copied().unwrap_or(Self::English)
+    }
+
+    /// Makes this the language of the process, unless one was chosen before.
+    pub(crate) fn choose(self) {
+        CURRENT.get_or_init(|| self);
+    }
+
+    /// Returns the language of the locale (POSIX.1, section 8.2).
+    pub(crate) fn of_locale() -> Self {
+        let set = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
+        let locale =
+            ["LC_ALL", "LC_MESSAGES", "LANG"].into_iter().find_map(set).unwrap_or_default();
+        if locale.split(['_', '-', '.', '@']).next() == Some("es") {
+            Self::Spanish
+        } else {
+            Self::English
+        }
+    }
+
+    /// Returns the text of a phrase, if the catalogue has it. The argument `count` selects plurals.
+    pub(crate) fn text(self, phrase: &Phrase) -> Option<String> {
+        type Catalogue = LazyLock<FluentBundle<FluentResource>>;
+        static ENGLISH: Catalogue = LazyLock::new(|| load("en", include_str!("../locales/en.ftl")));
+        static SPANISH: Catalogue = LazyLock::new(|| load("es", include_str!("../locales/es.ftl")));
+        let catalogue = if self == Self::English { &*ENGLISH } else { &*SPANISH };
+        let arguments = phrase.arguments.iter().map(|(name, value)| match name.as_str() {
+            "count" => (name, FluentValue::try_number(value)),
+            _ => (name, value.into()),
+        });
+        let (pattern, mut errors) = (catalogue.get_message(&phrase.code)?.value()?, Vec::new());
+        let arguments = FluentArgs::from_iter(arguments);
+        Some(catalogue.format_pattern(pattern, Some(&arguments), &mut errors).into_owned())
+    }
+}
+
+impl Phrase {
+    pub(crate) fn english(&self) -> String {
+        Language::English.text(self).unwrap_or_else(|| self.code.clone())
+    }
+}
+
+impl fmt::Display for Phrase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&Language::current().text(self).unwrap_or_else(|| self.english()))
+    }
+}
+
+fn load(language: &str, source: &str) -> FluentBundle<FluentResource> {
+    let mut bundle = FluentBundle::new_concurrent(language.parse().into_iter().collect());
+    // Terminals show the marks that isolate the direction of an argument.
+    bundle.set_use_isolating(false);
+    let resource =
+        FluentResource::try_new(source.to_owned()).expect("a test parses the catalogues");
+    bundle.add_resource(resource).expect("a test finds codes that are used twice");
+    bundle
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    fn sources(folder: &Path) -> String {
+        let read = |path: std::path::PathBuf| match path.is_dir() {
+            true => sources(&path),
+            false => std::fs::read_to_string(path).unwrap(),
+        };
+        std::fs::read_dir(folder).unwrap().map(|entry| read(entry.unwrap().path())).collect()
+    }
+
+    #[test]
+    fn every_text_is_in_both_catalogues_and_is_given_its_arguments() {
+        let sources = sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"));
+        let is_word = |character: char| character.is_alphanumeric() || character == '_';
+        let mut count = 0;
+        for (at, _) in sources.match_indices("!(") {
+            let name = sources[..at].rsplit(|character| !is_word(character)).next().unwrap();
+            let Some(call) = sources[at + 2..]
+                .trim_start()
+                .strip_prefix('"')
+                .filter(|_| ["t", "phrase"].contains(&name))
+            else {
+                continue;
+            };
+            let ((code, rest), mut depth) = (call.split_once('"').unwrap(), 1);
+            let end = rest.find(|character| {
+                depth += i32::from(character == '(') - i32::from(character == ')');
+                depth == 0
+            });
+            let words = rest[..end.unwrap()].split(|character| !is_word(character));
+            let phrase = Phrase {
+                code: code.into(),
+                arguments: words.map(|word| (word.into(), "2".into())).collect(),
+            };
+            for language in [Language::English, Language::Spanish] {
+                let is_in_sources = language == Language::English
+                    && (code.starts_with("error-") || code.starts_with("help-"));
+                let text = language.text(&phrase);
+                assert!(
+                    is_in_sources || text.is_some_and(|text| !text.contains("{$")),
+                    "{code} in {language:?}"
+                );
+            }
+            count += 1;
+        }
+        assert!(count > 150, "{count} texts were found");
+    }
+}

@@ -1,0 +1,105 @@
+//! Execution of the requests of the local interface, for the socket and for this process alike.
+
+mod contacts;
+mod messages;
+
+use peer_messaging::MessengerError;
+use peer_messaging::conversation::{ContactStanding, Scope};
+
+use crate::client::Client;
+use crate::error::ClientError;
+use crate::language::phrase;
+use crate::password::Password;
+use crate::request::{Request, Whom};
+use crate::response::{Response, Status};
+use crate::row::{PeerRow, SessionRow, is_request};
+
+/// Performs a request.
+pub(crate) async fn perform(client: &Client, request: Request) -> Result<Response, ClientError> {
+    match request {
+        Request::Send(outgoing) => messages::send(client, outgoing).await,
+        Request::Read { with, page, limit } => messages::read(client, with, page, limit).await,
+        Request::Search(search) => messages::search(client, search).await,
+        Request::Shown { numbers } => {
+            client.mark_shown(numbers).await.map(|()| phrase!("marked").into())
+        }
+        Request::Edit { message, text, markdown } => {
+            messages::edit(client, &message, text, markdown).await
+        }
+        Request::React { message, emoji } => messages::react(client, &message, emoji).await,
+        Request::Delete { message, for_both } => messages::delete(client, &message, for_both).await,
+        Request::Cancel { message } => messages::cancel(client, &message).await,
+        Request::Retry { message } => messages::retry(client, &message).await,
+        Request::Status { message: Some(it), wait } => messages::status(client, &it, wait).await,
+        Request::Status { message: None, .. } => status(client).await,
+        Request::Subscribe { after } => subscribe(client, after).await,
+        Request::Conversations { archived } => contacts::conversations(client, archived).await,
+        Request::Conversation(settings) => contacts::set(client, settings).await,
+        Request::Timer { username, seconds } => contacts::timer(client, &username, seconds).await,
+        Request::Typing { to } => contacts::typing(client, &to).await,
+        Request::Connect(Whom { whom }) => contacts::connect(client, &whom).await,
+        Request::Contacts => contacts::list(client, None).await,
+        Request::Requests { ignored } => contacts::requests(client, ignored).await,
+        Request::Accept(Whom { whom }) => contacts::accept(client, &whom).await,
+        Request::Ignore(Whom { whom }) => contacts::ignore(client, &whom).await,
+        Request::Block { whom: Some(whom) } => contacts::block(client, &whom).await,
+        Request::Block { whom: None } => {
+            contacts::list(client, Some(ContactStanding::Blocked)).await
+        }
+        Request::Unblock(Whom { whom }) => contacts::unblock(client, &whom).await,
+        Request::AcceptKey { username } => contacts::accept_key(client, &username).await,
+        Request::Link => Ok(Response::Link { link: client.link().await?.to_string() }),
+        Request::Add { link } => contacts::add(client, &link).await,
+        Request::Name { display_name } => contacts::name(client, display_name).await,
+        Request::Whoami => Ok(Response::Whoami(client.whoami_confirmed().await?)),
+        Request::Peers => {
+            let own = client.whoami().await?.account_id;
+            let peers = client.peers().await?.into_iter();
+            let peers = peers.map(|peer| PeerRow::from_peer(own.as_deref(), peer)).collect();
+            Ok(Response::Peers { peers })
+        }
+        Request::Sessions => {
+            let sessions = client.sessions().await?.into_iter().map(SessionRow::from).collect();
+            Ok(Response::Sessions { sessions })
+        }
+        Request::Revoke { session_id } => {
+            client.revoke(&session_id).await.map(|()| phrase!("revoked").into())
+        }
+        Request::Logout => client.logout().await.map(|()| phrase!("logged-out").into()),
+        Request::Passwd { old, new } => {
+            client.change_password(&Password::new(&old.0)?, &Password::new(&new.0)?).await?;
+            Ok(phrase!("password-changed").into())
+        }
+        Request::DeleteAccount { password } => {
+            client.delete_account(&Password::new(&password.0)?).await?;
+            Ok(phrase!("account-deleted").into())
+        }
+    }
+}
+
+async fn subscribe(client: &Client, after: Option<u64>) -> Result<Response, ClientError> {
+    let last = client.messenger().await?.last_cursor();
+    match after.unwrap_or(last) {
+        cursor if cursor <= last => Ok(Response::Subscribed { cursor }),
+        _ => Err(MessengerError::CursorAhead(last).into()),
+    }
+}
+
+async fn status(client: &Client) -> Result<Response, ClientError> {
+    let (messenger, who, options) =
+        (client.messenger().await?, client.whoami().await?, client.options());
+    Ok(Response::Status(Status {
+        cursor: messenger.last_cursor(),
+        username: who.username.unwrap_or_default(),
+        display_name: messenger.display_name()?,
+        address: who.address,
+        hidden: options.hidden,
+        receipts: options.read_receipts,
+        typing: options.typing,
+        accept_all: options.accept_all,
+        port_mapping: client.port_mapping().await,
+        pending: who.pending.unwrap_or(0),
+        unread: messenger.count_unread(&Scope::Contacts).await?.0,
+        requests: messenger.conversations().await?.into_iter().filter(is_request).count() as u64,
+    }))
+}

@@ -1,0 +1,109 @@
+//! Requests about contacts and conversations.
+
+use peer_messaging::conversation::{ContactStanding, Conversation, Preferences};
+
+use crate::client::Client;
+use crate::error::ClientError;
+use crate::language::phrase;
+use crate::request::ConversationSettings;
+use crate::response::Response;
+use crate::row::{ConversationRow, is_request};
+use crate::time;
+
+pub(super) async fn conversations(
+    client: &Client,
+    archived: bool,
+) -> Result<Response, ClientError> {
+    let is_listed = |it: &Conversation| {
+        let is_begun = it.standing == ContactStanding::Stranger && it.draft.is_some();
+        (it.standing == ContactStanding::Known || is_begun) && it.is_archived == archived
+    };
+    Ok(Response::Conversations { conversations: rows(client, is_listed).await? })
+}
+
+pub(super) async fn list(
+    client: &Client,
+    only: Option<ContactStanding>,
+) -> Result<Response, ClientError> {
+    let is_listed = |it: &Conversation| !it.is_self && only.is_none_or(|only| only == it.standing);
+    Ok(Response::Contacts { contacts: rows(client, is_listed).await? })
+}
+
+pub(super) async fn requests(client: &Client, ignored: bool) -> Result<Response, ClientError> {
+    let is_listed = |it: &Conversation| {
+        if ignored { it.standing == ContactStanding::Ignored } else { is_request(it) }
+    };
+    Ok(Response::Requests { requests: rows(client, is_listed).await? })
+}
+
+pub(super) async fn set(
+    client: &Client,
+    settings: ConversationSettings,
+) -> Result<Response, ClientError> {
+    let ConversationSettings { whom, nickname, draft, mute, archive, pin } = settings;
+    let new = Preferences { nickname, draft, is_muted: mute, is_archived: archive, is_pinned: pin };
+    let conversation = client.messenger().await?.set_preferences(&whom, new).await?;
+    Ok(Response::Conversations { conversations: vec![(&conversation).into()] })
+}
+
+pub(super) async fn timer(
+    client: &Client,
+    with: &str,
+    seconds: u32,
+) -> Result<Response, ClientError> {
+    client.messenger().await?.set_timer(&with.parse()?, seconds).await?;
+    Ok(time::timer(seconds).into())
+}
+
+pub(super) async fn typing(client: &Client, to: &str) -> Result<Response, ClientError> {
+    client.messenger().await?.report_typing(&to.parse()?);
+    Ok(phrase!("done").into())
+}
+
+pub(super) async fn connect(client: &Client, whom: &str) -> Result<Response, ClientError> {
+    let who = client.messenger().await?.retry_all(whom).await?;
+    Ok(phrase!("trying", who).into())
+}
+
+pub(super) async fn accept(client: &Client, whom: &str) -> Result<Response, ClientError> {
+    let who = client.messenger().await?.accept(whom).await?;
+    Ok(phrase!("accepted", who).into())
+}
+
+pub(super) async fn ignore(client: &Client, whom: &str) -> Result<Response, ClientError> {
+    let who = client.messenger().await?.ignore(whom).await?;
+    Ok(phrase!("ignored", who).into())
+}
+
+pub(super) async fn block(client: &Client, whom: &str) -> Result<Response, ClientError> {
+    let who = client.messenger().await?.block(whom).await?;
+    Ok(phrase!("blocked", who).into())
+}
+
+pub(super) async fn unblock(client: &Client, whom: &str) -> Result<Response, ClientError> {
+    let who = client.messenger().await?.unblock(whom).await?;
+    Ok(phrase!("unblocked", who).into())
+}
+
+pub(super) async fn add(client: &Client, link: &str) -> Result<Response, ClientError> {
+    let who = client.messenger().await?.add_contact(link.parse()?).await?;
+    Ok(phrase!("added", who).into())
+}
+
+pub(super) async fn accept_key(client: &Client, who: &str) -> Result<Response, ClientError> {
+    client.messenger().await?.accept_new_key(&who.parse()?).await?;
+    Ok(phrase!("key-accepted", who).into())
+}
+
+pub(super) async fn name(client: &Client, display_name: String) -> Result<Response, ClientError> {
+    client.messenger().await?.set_display_name(display_name).await?;
+    Ok(phrase!("named").into())
+}
+
+async fn rows(
+    client: &Client,
+    is_listed: impl Fn(&Conversation) -> bool,
+) -> Result<Vec<ConversationRow>, ClientError> {
+    let all = client.messenger().await?.conversations().await?;
+    Ok(all.iter().filter(|it| is_listed(it)).map(ConversationRow::from).collect())
+}

@@ -1,0 +1,191 @@
+//! Requests about messages.
+
+use std::time::Duration;
+
+use peer_messaging::content::{Attachment, NewMessage};
+use peer_messaging::conversation::{Page, Scope};
+use peer_messaging::search::Query;
+use peer_messaging::{ComposeError, DeliveryStage, Message, MessageId};
+use telegraph_proto::account::Username;
+
+use crate::client::Client;
+use crate::error::ClientError;
+use crate::language::phrase;
+use crate::markdown;
+use crate::request::{HistoryPage, MessageRef, Outgoing, Search, TargetStage};
+use crate::response::{Response, SendStatus};
+use crate::row::{MessageRow, Progress, is_unread};
+
+/// Usual and maximum number of messages in a reply.
+const PAGE: u32 = 50;
+const MAX_PAGE: u32 = 1000;
+/// Usual and maximum time for which a request waits for a stage.
+const WAIT_MS: u64 = 15_000;
+const MAX_WAIT_MS: u64 = 3_600_000;
+
+pub(super) async fn send(client: &Client, outgoing: Outgoing) -> Result<Response, ClientError> {
+    let Outgoing { id, to, text, markdown, reply, forward, request, wait, timeout_ms } = outgoing;
+    let (id, to) = (id.map_or(Ok(MessageId::generate()), |id| id.parse())?, Username::parse(&to)?);
+    if wait == TargetStage::Read && !client.options().read_receipts {
+        return Err(ClientError::ReceiptsOff);
+    }
+    let mut message = formatted(text, markdown);
+    if let Some(original) = &forward {
+        let Message { text, spans, .. } = find(client, original).await?;
+        message = NewMessage { spans, is_forwarded: true, ..text.into() };
+    }
+    if let Some(original) = &reply {
+        let Message { id, number, with, .. } = find(client, original).await?;
+        if with.username.as_ref() != Some(&to) {
+            return Err(ClientError::OtherConversation { number, with: with.to_string() });
+        }
+        message.in_reply_to = Some(id);
+    }
+    message.attachment = request.then_some(Attachment::ContactRequest);
+    let messenger = client.messenger().await?;
+    client.send_once(id, &to, message).await.map_err(|error| match error {
+        ClientError::Compose(source @ ComposeError::Store(_)) => {
+            ClientError::MaybeSent { id, source: source.into() }
+        }
+        refused => refused,
+    })?;
+    let number = messenger.own_message(id).await.ok().map(|message| message.number);
+    let timeout = Duration::from_millis(timeout_ms.unwrap_or(WAIT_MS).min(MAX_WAIT_MS));
+    let reached = messenger.wait_unless_request(id, wait.stage(), timeout).await;
+    // The message is stored: an error from here on does not mean that it was rejected.
+    let (stage, is_request) = reached.unwrap_or((DeliveryStage::Pending, false));
+    Ok(Response::Sent(SendStatus {
+        number,
+        message_id: id.to_string(),
+        to: to.to_string(),
+        progress: Progress::new(to.as_str(), &stage, is_request),
+        done: stage >= wait.stage(),
+        message: None,
+    }))
+}
+
+pub(super) async fn status(
+    client: &Client,
+    message: &MessageRef,
+    wait: TargetStage,
+) -> Result<Response, ClientError> {
+    let message = find(client, message).await?;
+    Ok(Response::Sent(SendStatus {
+        number: Some(message.number),
+        message_id: message.id.to_string(),
+        to: message.with.to_string(),
+        progress: Progress::of(&message),
+        done: message.stage >= wait.stage(),
+        message: Some(MessageRow::from(&message).into()),
+    }))
+}
+
+pub(super) async fn read(
+    client: &Client,
+    with: Option<String>,
+    page: HistoryPage,
+    limit: Option<u32>,
+) -> Result<Response, ClientError> {
+    let (messenger, limit) = (client.messenger().await?, bounded(limit));
+    let mut scope = with.map_or(Scope::Contacts, Scope::With);
+    // A stranger who has just written may have no name here yet, and is shown by account id.
+    if let Scope::With(name) = &scope
+        && messenger.page(&scope, Page::From(0), 1).await?.is_empty()
+        && let Some(account_id) = client.expect_user(&name.parse()?).await?
+    {
+        scope = Scope::With(account_id);
+    }
+    let (unread, oldest) = messenger.count_unread(&scope).await?;
+    let wanted = match page {
+        HistoryPage::Next => Page::Before(u64::MAX),
+        HistoryPage::Before(number) => Page::Before(number),
+        HistoryPage::From(number) => Page::From(number),
+        HistoryPage::Around(number) => Page::Around(number),
+        HistoryPage::Since(unix_ms) => Page::Since(unix_ms),
+    };
+    let mut messages = messenger.page(&scope, wanted, limit).await?;
+    if let (HistoryPage::Next, Some(oldest), Some(first)) = (page, oldest, messages.first())
+        && oldest < first.number
+    {
+        messages = messenger.page(&scope, Page::From(oldest), limit).await?;
+    }
+    let here = messages.iter().filter(|message| is_unread(message)).count() as u64;
+    let messages = messages.iter().map(MessageRow::from).collect();
+    Ok(Response::Messages { messages, more_unread: unread.saturating_sub(here) })
+}
+
+pub(super) async fn search(client: &Client, search: Search) -> Result<Response, ClientError> {
+    let Search { words, with, since_unix_ms, before, limit } = search;
+    // A shell has removed the quotes around a phrase.
+    let text = words.iter().map(|word| format!("\"{}\"", word.replace('"', ""))).collect();
+    let query = Query { text, with, since_unix_ms, before };
+    let hits = client.messenger().await?.search(query, bounded(limit)).await?;
+    let next = hits.last().filter(|_| hits.len() == bounded(limit)).map(|hit| hit.number);
+    Ok(Response::Hits { next, messages: hits.iter().map(MessageRow::from).collect() })
+}
+
+pub(super) async fn edit(
+    client: &Client,
+    message: &MessageRef,
+    text: String,
+    markdown: bool,
+) -> Result<Response, ClientError> {
+    let number = find(client, message).await?.number;
+    client.messenger().await?.edit(number, formatted(text, markdown)).await?;
+    Ok(phrase!("edited", number).into())
+}
+
+pub(super) async fn react(
+    client: &Client,
+    message: &MessageRef,
+    emoji: Option<String>,
+) -> Result<Response, ClientError> {
+    let number = find(client, message).await?.number;
+    client.messenger().await?.react(number, &emoji.unwrap_or_default()).await?;
+    Ok(phrase!("done").into())
+}
+
+pub(super) async fn delete(
+    client: &Client,
+    message: &MessageRef,
+    for_both: bool,
+) -> Result<Response, ClientError> {
+    let (messenger, number) = (client.messenger().await?, find(client, message).await?.number);
+    if for_both {
+        messenger.delete_for_both(number).await?;
+        return Ok(phrase!("deleted-for-both", number).into());
+    }
+    messenger.delete_for_me(number).await?;
+    Ok(phrase!("deleted-here", number).into())
+}
+
+pub(super) async fn cancel(client: &Client, message: &MessageRef) -> Result<Response, ClientError> {
+    let number = find(client, message).await?.number;
+    client.messenger().await?.cancel(number).await?;
+    Ok(phrase!("cancelled", number).into())
+}
+
+pub(super) async fn retry(client: &Client, message: &MessageRef) -> Result<Response, ClientError> {
+    let Message { number, with, stage, .. } = find(client, message).await?;
+    if stage >= DeliveryStage::Delivered || stage == DeliveryStage::Cancelled {
+        return status(client, message, TargetStage::Pending).await;
+    }
+    client.messenger().await?.retry(number).await?;
+    Ok(phrase!("trying", who = with).into())
+}
+
+async fn find(client: &Client, message: &MessageRef) -> Result<Message, ClientError> {
+    let messenger = client.messenger().await?;
+    Ok(match message {
+        MessageRef::Number(number) => messenger.message(*number).await?,
+        MessageRef::Id(id) => messenger.message_by_id(id.parse()?).await?,
+    })
+}
+
+fn formatted(text: String, is_markdown: bool) -> NewMessage {
+    if is_markdown { markdown::parse(&text) } else { text.into() }
+}
+
+fn bounded(limit: Option<u32>) -> usize {
+    limit.unwrap_or(PAGE).min(MAX_PAGE) as usize
+}

@@ -1,0 +1,113 @@
+//! Events of the local interface. Those with a cursor come from the journal on disk, at the pace of
+//! their reader. The others are passing states, which a slow reader may miss.
+
+use std::time::Duration;
+
+use futures_util::stream::{self, BoxStream, StreamExt};
+use peer_messaging::conversation::{Subject, Update, UpdateKind};
+use peer_messaging::{Event, Messenger, MessengerError, StoreError};
+use schemars::JsonSchema;
+use serde::Serialize;
+use tokio::sync::broadcast::error::RecvError;
+
+use crate::client::Client;
+use crate::event_text::describe;
+use crate::row::{ConversationRow, MessageRow};
+
+/// Number of updates that are read at a time.
+const PAGE: usize = 64;
+/// Pause before a store is read again that is being reopened.
+const RETRY: Duration = Duration::from_millis(500);
+
+/// Event for a subscriber.
+#[derive(Debug, Default, Serialize, JsonSchema)]
+pub(crate) struct EventRow {
+    /// With a cursor: `added`, `stage`, `edited`, `deleted`, `reacted`, `removed` or
+    /// `conversation`. Without: `typing`, or a state of the client such as `managers-away`.
+    event: &'static str,
+    /// Position from which `subscribe` resumes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cursor: Option<u64>,
+    /// Number of the message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    number: Option<u64>,
+    /// Message as it is now; absent if it has left the history.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    message: Option<MessageRow>,
+    /// Conversation as it is now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    conversation: Option<ConversationRow>,
+    /// Contact who is typing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    with: Option<String>,
+    /// Description of a state of the client, in English.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    detail: Option<String>,
+}
+
+/// Returns the updates after a cursor, until the store is closed or found damaged.
+pub(crate) fn updates(messenger: Messenger, after: u64) -> BoxStream<'static, Update> {
+    let pages = stream::unfold((messenger, after), |(messenger, after)| async move {
+        loop {
+            match messenger.updates(after, PAGE).await {
+                Ok(page) => {
+                    let last = page.last()?.cursor;
+                    return Some((stream::iter(page), (messenger, last)));
+                }
+                Err(MessengerError::Store(StoreError::Full(_) | StoreError::Disk(_))) => {
+                    tokio::time::sleep(RETRY).await
+                }
+                Err(_) => return None,
+            }
+        }
+    });
+    pages.flatten().fuse().boxed()
+}
+
+/// Returns the events without a cursor, from now on.
+pub(crate) fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'static, EventRow> {
+    let typing = stream::unfold(messenger.events(), |mut events| async move {
+        loop {
+            if let Event::Typing { with } = events.recv().await? {
+                let with = Some(with.to_string());
+                return Some((EventRow { event: "typing", with, ..EventRow::default() }, events));
+            }
+        }
+    });
+    let states = stream::unfold(client.events(), |mut events| async move {
+        loop {
+            let (event, text) = match events.recv().await {
+                Ok(event) => describe(&event),
+                Err(RecvError::Lagged(_)) => continue,
+                Err(RecvError::Closed) => return None,
+            };
+            return Some((
+                EventRow { event, detail: Some(text.english()), ..EventRow::default() },
+                events,
+            ));
+        }
+    });
+    stream::select(typing, states).boxed()
+}
+
+impl From<&Update> for EventRow {
+    fn from(update: &Update) -> Self {
+        let event = match update.kind {
+            UpdateKind::Conversation => "conversation",
+            UpdateKind::Added => "added",
+            UpdateKind::Stage => "stage",
+            UpdateKind::Edited => "edited",
+            UpdateKind::Deleted => "deleted",
+            UpdateKind::Reacted => "reacted",
+            UpdateKind::Removed => "removed",
+        };
+        let row = Self { event, cursor: Some(update.cursor), ..Self::default() };
+        match &update.subject {
+            Subject::Conversation(it) => Self { conversation: Some(it.as_ref().into()), ..row },
+            Subject::Message(it) => {
+                Self { number: Some(it.number), message: Some(it.as_ref().into()), ..row }
+            }
+            Subject::Gone(number) => Self { number: Some(*number), ..row },
+        }
+    }
+}

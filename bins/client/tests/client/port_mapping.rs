@@ -1,0 +1,115 @@
+//! Test with a real router: miniupnpd and nftables between two network namespaces.
+
+use std::net::Ipv4Addr;
+use std::process::{Child, Command};
+use std::time::{Duration, Instant};
+
+use crate::harness::{Site, TIMEOUT};
+use crate::program::{Person, code, json, person};
+
+/// Outside address of the router. It exists only in the namespace of the test; miniupnpd refuses
+/// the ranges for private use and documentation.
+const OUTSIDE: Ipv4Addr = Ipv4Addr::new(11, 0, 0, 1);
+const NETWORK: &str = "
+    mount -t tmpfs none /run && ip link set lo up && echo 1 >/proc/sys/net/ipv4/ip_forward
+    for side in lan:192.168.7 wan:11.0.0; do
+        name=${side%:*} net=${side#*:}
+        ip netns add $name && ip link add $name type veth peer name eth0 netns $name
+        ip address add $net.1/24 dev $name && ip link set $name up
+        ip -n $name address add $net.2/24 dev eth0
+        ip -n $name link set eth0 up && ip -n $name link set lo up
+    done
+    ip -n lan route add default via 192.168.7.1
+    nft 'table inet filter {
+        chain miniupnpd {}; chain prerouting_miniupnpd {}; chain postrouting_miniupnpd {}
+        chain in { type nat hook prerouting priority -100; jump prerouting_miniupnpd; }
+        chain out { type nat hook postrouting priority 100; oifname wan masquerade; }
+    }'";
+
+struct Router(Child);
+
+impl Drop for Router {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+fn shell(script: &str) -> String {
+    let output = Command::new("sh").args(["-ec", script]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn within(network: &str, command: &Command) -> Command {
+    let mut inside = Command::new("nsenter");
+    inside
+        .arg(format!("--net=/run/netns/{network}"))
+        .arg(command.get_program())
+        .args(command.get_args());
+    inside
+}
+
+fn wait_until(is_so: impl Fn() -> bool) {
+    let end = Instant::now() + TIMEOUT;
+    while !is_so() {
+        assert!(Instant::now() < end);
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root, nft, and the path of miniupnpd in MINIUPNPD; `.ci/run` runs it"]
+async fn a_router_forwards_a_port_only_when_asked_and_until_the_program_ends() {
+    if std::env::var_os("IN_NAMESPACE").is_none() {
+        let mut apart = Command::new("unshare");
+        apart.args(["--net", "--mount"]).arg(std::env::current_exe().unwrap());
+        let output =
+            apart.args(["--ignored", "port_mapping::"]).env("IN_NAMESPACE", "1").output().unwrap();
+        return assert!(output.status.success(), "{output:?}");
+    }
+    shell(NETWORK);
+    let site = Site::at(OUTSIDE, Duration::from_secs(3));
+    let _manager = site.manager().await;
+    tokio::task::block_in_place(|| {
+        let (alice, bob) = (person(&site, "alice"), person(&site, "bob"));
+        alice.register("alice");
+        bob.register("bob");
+        let mapping = || json(&bob.does(&["status", "--json"]))["port_mapping"].clone();
+        let run = |flag| Person::start(within("lan", &bob.command(&["run", "--json", flag])));
+        let send = |seconds| {
+            code(
+                &within("wan", &alice.command(&["send", "bob", "hi", "--timeout", seconds]))
+                    .output()
+                    .unwrap(),
+            )
+        };
+        let is_forwarded = || shell("nft list ruleset").contains("dnat");
+        assert_eq!(code(&bob.does(&["accept", "alice"])), 0);
+
+        let without_router = run("--port-mapping");
+        wait_until(|| mapping()["state"] == "failed");
+        drop(without_router);
+        for (protocol, has_pcp) in [("PCP", "yes"), ("UPnP", "no")] {
+            let config = format!("ext_ifname=wan\nlistening_ip=lan\nenable_natpmp={has_pcp}\n");
+            let mut router = Command::new(std::env::var_os("MINIUPNPD").unwrap());
+            router.arg("-f").arg(site.file("router", config.as_bytes())).arg("-d");
+            let _router = Router(router.spawn().unwrap());
+            let unasked = run("--peek");
+            assert_eq!(
+                (send("3"), mapping()["state"].as_str(), is_forwarded()),
+                (75, Some("off"), false)
+            );
+            drop(unasked);
+
+            let mut asked = run("--port-mapping");
+            wait_until(|| mapping()["state"] == "mapped");
+            assert_eq!(
+                (mapping()["protocol"].as_str(), send("300"), is_forwarded()),
+                (Some(protocol), 0, true)
+            );
+            asked.types("/quit");
+            assert_eq!((asked.ends(), is_forwarded()), (Some(0), false));
+        }
+    });
+}

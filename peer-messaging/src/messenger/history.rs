@@ -1,0 +1,193 @@
+//! Methods of the messenger for reading: history, unread messages, search and the journal.
+
+use std::collections::HashMap;
+
+use telegraph_proto::account::Username;
+
+use crate::conversation::{Page, Scope, Subject, Update};
+use crate::delivery::wake::WakeReason;
+use crate::message::{Message, MessageId};
+use crate::messenger::Messenger;
+use crate::messenger::error::MessengerError;
+use crate::search::{self, Query};
+use crate::store::ReadView;
+use crate::store::error::StoreError;
+use crate::store::message::{CHUNK, OWN};
+
+/// Maximum number of messages or updates that one call returns.
+const MAX_PAGE: usize = 10_000;
+
+/// Position in the unread messages: the last message that was returned, for each sender.
+#[derive(Debug, Clone, Default)]
+pub struct Cursor(HashMap<u64, u64>);
+
+impl Messenger {
+    /// Returns the message with this [`Message::number`]. Fails with
+    /// [`MessengerError::UnknownMessage`].
+    pub async fn message(&self, number: u64) -> Result<Message, MessengerError> {
+        self.one(|_| Ok(Some(number)))
+    }
+
+    /// Returns the message with this id. Fails with [`MessengerError::UnknownMessage`].
+    pub async fn message_by_id(&self, id: MessageId) -> Result<Message, MessengerError> {
+        self.one(|view| view.first_row_of(id))
+    }
+
+    /// Returns an outgoing message. Fails with [`MessengerError::UnknownMessage`].
+    pub async fn own_message(&self, id: MessageId) -> Result<Message, MessengerError> {
+        self.one(|view| view.row_of(OWN, id))
+    }
+
+    /// Returns the newest `limit` messages, with one user or with all. See [`Messenger::page`].
+    pub async fn history(
+        &self,
+        with: Option<&Username>,
+        limit: usize,
+    ) -> Result<Vec<Message>, MessengerError> {
+        self.page(&with.into(), Page::Before(u64::MAX), limit).await
+    }
+
+    /// Returns up to `limit` messages (10,000 at most), oldest first. The result is empty for a
+    /// user never met. Fails with [`MessengerError::Ambiguous`] if the scope matches several users.
+    pub async fn page(
+        &self,
+        scope: &Scope,
+        page: Page,
+        limit: usize,
+    ) -> Result<Vec<Message>, MessengerError> {
+        let peers = self.peers_of(scope).await?;
+        self.many(move |view| view.history(&peers, page, limit.min(MAX_PAGE))).await
+    }
+
+    /// Returns the newest `limit` hits (10,000 at most), newest first. Fails with
+    /// [`MessengerError::Query`], and with [`MessengerError::UnknownContact`].
+    pub async fn search(&self, query: Query, limit: usize) -> Result<Vec<Message>, MessengerError> {
+        let phrases = search::parse(&query.text).ok_or(MessengerError::Query)?;
+        let with = match query.with {
+            Some(it) => {
+                Some(self.find_stored(&it).await?.ok_or(MessengerError::UnknownContact(it))?)
+            }
+            None => None,
+        };
+        let hits = self.many(move |view| {
+            let first = query.since_unix_ms.map_or(Ok(0), |since| view.first_row_since(since))?;
+            let rows = first..query.before.unwrap_or(u64::MAX);
+            view.search(&phrases, with.as_ref(), rows, limit.min(MAX_PAGE))
+        });
+        hits.await
+    }
+
+    /// Returns the oldest `limit` messages of contacts (10,000 at most) that were not shown and
+    /// that `cursor` has not passed. Moves the cursor past them.
+    ///
+    /// To show all messages, call this until a page is empty. Show each page, then mark exactly its
+    /// messages with [`Messenger::mark_shown`]. [`crate::Event::Received`] reports when to
+    /// continue. Messages that were not marked are returned again for the next cursor.
+    pub async fn unread(
+        &self,
+        cursor: &mut Cursor,
+        limit: usize,
+    ) -> Result<Vec<Message>, MessengerError> {
+        let mut passed = cursor.0.clone();
+        let unread = self.inner.context.store.read(move |view| {
+            let page =
+                view.unread(&view.contacts_with_unread()?, &mut passed, limit.min(MAX_PAGE))?;
+            Ok((page, passed))
+        });
+        let page;
+        (page, cursor.0) = unread.await?;
+        Ok(page)
+    }
+
+    /// Returns the number of messages that were not shown, and the [`Message::number`] of the
+    /// first.
+    pub async fn count_unread(&self, scope: &Scope) -> Result<(u64, Option<u64>), MessengerError> {
+        let peers = self.peers_of(scope).await?;
+        Ok(self.inner.context.store.read(move |view| view.unread_of(&peers)).await?)
+    }
+
+    /// Marks exactly the messages with these [`Message::number`]s as shown, and starts their
+    /// timers. Outgoing messages are ignored.
+    ///
+    /// The senders are notified now or as soon as they can be reached, even if this process ends. A
+    /// stranger is notified only once accepted.
+    pub async fn mark_shown(
+        &self,
+        numbers: impl IntoIterator<Item = u64>,
+    ) -> Result<(), MessengerError> {
+        let context = &self.inner.context;
+        let numbers: Vec<u64> = numbers.into_iter().collect();
+        let (now, receipts) = (context.unix_ms(), context.config.read_receipts);
+        for rows in numbers.chunks(CHUNK) {
+            let rows = rows.to_vec();
+            for peer in
+                context.store.write(move |view| view.mark_shown(&rows, now, receipts)).await?
+            {
+                self.inner.delivery.wake(peer, WakeReason::NewWork);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the cursor of the newest update; 0 if there is none.
+    pub fn last_cursor(&self) -> u64 {
+        *self.inner.context.store.cursor().borrow()
+    }
+
+    /// Waits until there are updates with cursors above `after`, and returns the first `limit` (1
+    /// to 10,000). They are on disk, so a cursor stays valid after a crash. Cancel safe, and marks
+    /// nothing as shown.
+    ///
+    /// Fails with [`MessengerError::CursorAhead`], and when the messenger has ended.
+    pub async fn updates(&self, after: u64, limit: usize) -> Result<Vec<Update>, MessengerError> {
+        let context = &self.inner.context;
+        let mut cursor = context.store.cursor();
+        let last = *cursor.wait_for(|last| *last != after).await.map_err(|_| StoreError::Closed)?;
+        if last < after {
+            return Err(MessengerError::CursorAhead(last));
+        }
+        let last = last.min(after + limit.clamp(1, MAX_PAGE) as u64);
+        let mut updates = context.store.read(move |view| view.updates(after, last)).await?;
+        for update in &mut updates {
+            if let Subject::Message(message) = &mut update.subject {
+                context.progress.complete(message);
+            }
+        }
+        Ok(updates)
+    }
+
+    async fn peers_of(&self, scope: &Scope) -> Result<Vec<u64>, MessengerError> {
+        let store = &self.inner.context.store;
+        Ok(match scope {
+            Scope::All => store.read(|view| view.peers_with_history()).await?,
+            Scope::Contacts => {
+                store.read(|view| view.contacts_among(view.peers_with_history()?)).await?
+            }
+            Scope::With(whom) => match self.find_stored(whom).await? {
+                Some(peer) => store.read_now(|view| view.with_predecessors(&peer))?,
+                None => Vec::new(),
+            },
+        })
+    }
+
+    fn one(
+        &self,
+        row: impl FnOnce(&ReadView<'_, '_>) -> Result<Option<u64>, StoreError>,
+    ) -> Result<Message, MessengerError> {
+        let context = &self.inner.context;
+        let found =
+            context.store.read_now(|view| row(view)?.map_or(Ok(None), |it| view.message(it)))?;
+        let mut message = found.ok_or(MessengerError::UnknownMessage)?;
+        context.progress.complete(&mut message);
+        Ok(message)
+    }
+
+    async fn many(
+        &self,
+        read: impl FnOnce(&ReadView<'_, '_>) -> Result<Vec<Message>, StoreError> + Send + 'static,
+    ) -> Result<Vec<Message>, MessengerError> {
+        let mut messages = self.inner.context.store.read(read).await?;
+        messages.iter_mut().for_each(|message| self.inner.context.progress.complete(message));
+        Ok(messages)
+    }
+}

@@ -1,0 +1,129 @@
+//! List of conversations, their settings, and the display name of our user.
+
+use std::cmp::Reverse;
+
+use crate::conversation::{ContactStanding, Conversation, Page, Preferences};
+use crate::store::error::StoreError;
+use crate::store::peer::Peer;
+use crate::store::record::optional;
+use crate::store::table::{Rows, Table, WritableRows};
+use crate::store::view::View;
+
+/// Number of changes of acceptance that are recorded while our user does nothing.
+const MAX_JOURNALED_ANSWERS: u64 = 16;
+/// Key of the display name in [`Table::Meta`].
+const PROFILE: &[u8] = b"profile";
+
+impl<R: Rows> View<'_, R> {
+    /// Returns all conversations: pinned ones first, then by their last message, newest first.
+    pub(crate) fn conversations(&self) -> Result<Vec<Conversation>, StoreError> {
+        let mut all = Vec::new();
+        for peer in self.newest_peers(usize::MAX, |_| true)? {
+            let named = peer.username.as_ref().map(|name| self.peer_named(name)).transpose()?;
+            let has_successor = named.flatten().is_some_and(|named| named.number != peer.number);
+            let conversation = self.conversation(&peer)?;
+            // Others were only looked up.
+            let is_met = conversation.standing != ContactStanding::Stranger
+                || conversation.draft.is_some()
+                || self.has_written(&peer)?;
+            if is_met && !has_successor {
+                all.push(conversation);
+            }
+        }
+        all.sort_by_key(|it| Reverse((it.is_pinned, it.last_message.as_ref().map(|it| it.number))));
+        Ok(all)
+    }
+
+    pub(crate) fn conversation(&self, peer: &Peer) -> Result<Conversation, StoreError> {
+        let (state, peers) = (&peer.state, self.with_predecessors(peer)?);
+        let newest = self.history(&peers, Page::Before(u64::MAX), peer.is_contact().into())?.pop();
+        Ok(Conversation {
+            with: peer.correspondent(),
+            display_name: optional(&state.display_name).filter(|_| peer.is_known),
+            standing: match peer {
+                _ if peer.is_blocked => ContactStanding::Blocked,
+                _ if peer.is_known => ContactStanding::Known,
+                _ if state.is_ignored => ContactStanding::Ignored,
+                _ => ContactStanding::Stranger,
+            },
+            is_self: state.is_self,
+            awaits_acceptance: state.awaits_acceptance,
+            unread: self.unread_of(&peers)?.0,
+            pending: self.counts(peer.number)?.pending,
+            request_messages: self.stranger_usage(peer.number)?.messages,
+            last_message: newest,
+            draft: self.draft(peer)?,
+            is_muted: state.is_muted,
+            is_archived: state.is_archived,
+            is_pinned: state.is_pinned,
+            timer_seconds: state.timer_seconds,
+        })
+    }
+
+    pub(crate) fn draft(&self, peer: &Peer) -> Result<Option<String>, StoreError> {
+        self.record(Table::Drafts, &peer.number.to_be_bytes())
+    }
+
+    /// Returns the display name of our user; empty if there is none.
+    pub(crate) fn display_name(&self) -> Result<String, StoreError> {
+        let Some(sealed) = self.rows.get(Table::Meta, PROFILE)? else { return Ok(String::new()) };
+        Ok(String::from_utf8_lossy(&self.sealer.open(Table::Meta, PROFILE, &sealed)?).into_owned())
+    }
+}
+
+impl<C: WritableRows> View<'_, C> {
+    /// Changes a peer. Saves it and records that in the journal if it differs afterwards.
+    pub(crate) fn update_peer(
+        &self,
+        number: u64,
+        change: impl FnOnce(&mut Peer) -> Result<(), StoreError>,
+    ) -> Result<Peer, StoreError> {
+        let before = self.peer(number)?;
+        let mut peer = before.clone();
+        change(&mut peer)?;
+        if peer != before {
+            self.put_peer(&peer)?;
+            self.journal_conversation(&peer);
+        }
+        Ok(peer)
+    }
+
+    /// Records whether a peer has yet to accept our user.
+    pub(crate) fn set_awaiting(&self, peer: u64, awaits: bool) -> Result<Peer, StoreError> {
+        let mut peer = self.peer(peer)?;
+        if std::mem::replace(&mut peer.state.awaits_acceptance, awaits) != awaits {
+            // A peer that changes its answer again and again must not enlarge the journal.
+            if peer.state.controls < MAX_JOURNALED_ANSWERS {
+                peer.state.controls += 1;
+                self.journal_conversation(&peer);
+            }
+            self.put_peer(&peer)?;
+        }
+        Ok(peer)
+    }
+
+    pub(crate) fn set_preferences(&self, peer: u64, new: &Preferences) -> Result<Peer, StoreError> {
+        match &new.draft {
+            Some(text) if text.is_empty() => {
+                self.rows.remove(Table::Drafts, &peer.to_be_bytes())?
+            }
+            Some(text) => self.put_record(Table::Drafts, &peer.to_be_bytes(), text)?,
+            None => {}
+        }
+        self.update_peer(peer, |Peer { state, .. }| {
+            state.nickname = new.nickname.as_ref().unwrap_or(&state.nickname).clone();
+            state.is_muted = new.is_muted.unwrap_or(state.is_muted);
+            state.is_archived = new.is_archived.unwrap_or(state.is_archived);
+            state.is_pinned = new.is_pinned.unwrap_or(state.is_pinned);
+            Ok(())
+        })
+    }
+
+    pub(crate) fn set_display_name(&self, name: &str) -> Result<(), StoreError> {
+        self.rows.put(
+            Table::Meta,
+            PROFILE,
+            &self.sealer.seal(Table::Meta, PROFILE, name.as_bytes())?,
+        )
+    }
+}
