@@ -26,6 +26,12 @@ const NETWORK: &str = "
         chain out { type nat hook postrouting priority 100; oifname wan masquerade; }
     }'";
 
+/// Makes the router refuse PCP as one does that knows only NAT-PMP (RFC 6887, section 9).
+const WITHOUT_PCP: &str = "nft 'table ip old {
+    chain in { type filter hook input priority 0; udp dport 5351 @th,64,8 2 @th,64,8 set 3; }
+    chain out { type filter hook output priority 0; udp sport 5351 @th,64,8 != 0 @th,64,8 set 0; }
+}'";
+
 struct Router(Child);
 
 impl Drop for Router {
@@ -90,7 +96,10 @@ async fn a_router_forwards_a_port_only_when_asked_and_until_the_program_ends() {
         let without_router = run("--port-mapping");
         wait_until(|| mapping()["state"] == "failed");
         drop(without_router);
-        for (protocol, has_pcp) in [("PCP", "yes"), ("UPnP", "no")] {
+        for (protocol, has_pcp) in [("PCP", "yes"), ("UPnP", "no"), ("NAT-PMP", "yes")] {
+            if protocol == "NAT-PMP" {
+                shell(WITHOUT_PCP);
+            }
             let config = format!("ext_ifname=wan\nlistening_ip=lan\nenable_natpmp={has_pcp}\n");
             let mut router = Command::new(std::env::var_os("MINIUPNPD").unwrap());
             router.arg("-f").arg(site.file("router", config.as_bytes())).arg("-d");
