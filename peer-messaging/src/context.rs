@@ -219,7 +219,7 @@ impl MessengerContext {
         let (origin, is_hidden) = (self.origin(), self.config.hidden);
         let accept = self.store.write(move |view| {
             view.update_peer(peer, |peer| {
-                peer.is_blocked = false;
+                (peer.is_blocked, peer.state.controls) = (false, 0);
                 view.make_known(peer)?;
                 if is_hidden { Ok(()) } else { view.share_profile(origin, peer) }
             })

@@ -139,7 +139,7 @@ impl PeerServer {
     fn peer(&self) -> Result<Option<Peer>, Status> {
         let peer = self.context.store.read_now(|view| view.peer_of(&self.account));
         match peer.map_err(|error| store_failure(&error))? {
-            Some(peer) if peer.is_blocked => Err(unavailable_status()),
+            Some(peer) if peer.is_refused() => Err(unavailable_status()),
             peer => Ok(peer),
         }
     }

@@ -247,3 +247,4 @@ more-hits = (older ones: --before { $number })
 unmuted = ({ $count } unread: /read { $who })
 typed-read = /read takes one name; `telegraph read --help` has more
 error-value-because = { $flag } cannot be "{ $value }" ({ $why })
+no-name-yet = the managers have not named its sender yet

@@ -49,6 +49,9 @@ pub enum AmendError {
     /// The other user is a stranger, or is blocked.
     #[error("nothing is sent to a stranger or to a blocked user: accept them first")]
     NotAContact,
+    /// The message was exchanged with a key that the user no longer has.
+    #[error("the message belongs to a former key of that user: you can delete it for yourself")]
+    KeyReplaced,
 }
 
 impl<C: WritableRows> View<'_, C> {
@@ -66,6 +69,7 @@ impl<C: WritableRows> View<'_, C> {
                 let _ = self.amend(origin, (row, record), &Amendment::Cancel)?;
                 return self.remove_message(row).map(Ok);
             }
+            _ if peer.state.is_superseded => return Ok(Err(AmendError::KeyReplaced)),
             _ if !is_changeable(&record)? => return Ok(Err(AmendError::Unchangeable)),
             Amendment::React(_) if !peer.is_contact() => return Ok(Err(AmendError::NotAContact)),
             Amendment::React(emoji) => {

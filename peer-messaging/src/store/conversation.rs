@@ -19,14 +19,12 @@ impl<R: Rows> View<'_, R> {
     pub(crate) fn conversations(&self) -> Result<Vec<Conversation>, StoreError> {
         let mut all = Vec::new();
         for peer in self.newest_peers(usize::MAX, |_| true)? {
-            let named = peer.username.as_ref().map(|name| self.peer_named(name)).transpose()?;
-            let has_successor = named.flatten().is_some_and(|named| named.number != peer.number);
             let conversation = self.conversation(&peer)?;
             // Others were only looked up.
             let is_met = conversation.standing != ContactStanding::Stranger
                 || conversation.draft.is_some()
                 || self.has_written(&peer)?;
-            if is_met && !has_successor {
+            if is_met && !peer.state.is_superseded {
                 all.push(conversation);
             }
         }

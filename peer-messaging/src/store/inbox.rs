@@ -76,7 +76,7 @@ impl<C: WritableRows> View<'_, C> {
         now_unix_ms: u64,
     ) -> Result<InboxResult, StoreError> {
         let known = self.peer_of(&sender.account_id())?;
-        if known.as_ref().is_some_and(|peer| peer.is_blocked) {
+        if known.as_ref().is_some_and(Peer::is_refused) {
             return Ok(InboxResult { is_blocked: true, ..InboxResult::default() });
         }
         let quota = self.remaining_quota(known.as_ref(), network, limits)?;

@@ -6,7 +6,7 @@ use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::{ContactRequest, Content, Profile};
 
 use crate::content::{is_control, of_kind};
-use crate::conversation::UpdateKind;
+use crate::conversation::{Page, UpdateKind};
 use crate::envelope::{self, BATCH_BYTES, MAX_ENVELOPES, Sender};
 use crate::message::{DeliveryStage, MessageId};
 use crate::store::error::StoreError;
@@ -128,10 +128,7 @@ impl<C: WritableRows> View<'_, C> {
                 return Ok(ComposeResult::Full { waiting });
             }
         }
-        if content.encoded_len() > MAX_FIRST_BYTES
-            && !peer.state.is_self
-            && self.rows_of(Table::Conversations, peer.number, 0, 1)?.is_empty()
-        {
+        if content.encoded_len() > MAX_FIRST_BYTES && self.is_first_contact(&peer)? {
             // Otherwise the recipient would keep nothing, and have no request to accept.
             let request = (MessageId::generate(), of_kind(Kind::ContactRequest(ContactRequest {})));
             self.compose(origin, peer.clone(), request, limits)?;
@@ -167,6 +164,16 @@ impl<C: WritableRows> View<'_, C> {
         self.put_number(Table::Ids, &id_key, row)?;
         self.put_peer(&peer)?;
         Ok(ComposeResult::Queued)
+    }
+
+    /// Returns `true` if a peer has never written, and has no message of ours that could be a
+    /// request.
+    fn is_first_contact(&self, peer: &Peer) -> Result<bool, StoreError> {
+        let newest = self.history(&[peer.number], Page::Before(u64::MAX), 8)?;
+        let is_silent = self.rows_of(Table::Devices, peer.number, 0, 1)?.is_empty();
+        Ok(is_silent
+            && !peer.state.is_self
+            && newest.iter().all(|it| it.stage == DeliveryStage::Cancelled))
     }
 
     /// Judges a message with the id of an earlier one.
@@ -327,7 +334,7 @@ impl<C: WritableRows> View<'_, C> {
     }
 
     /// Gives a content its sequence number and envelope, and adds it to the outbox unless it is a
-    /// note to oneself or for a replaced key. Returns the envelope. The caller has to save the
+    /// note to oneself. Returns the envelope. The caller has to save the
     /// peer.
     pub(crate) fn enqueue(
         &self,
@@ -343,7 +350,7 @@ impl<C: WritableRows> View<'_, C> {
         let envelope = envelope::compose(&origin.sender, &to, id, link, origin.unix_ms, content);
         let entry =
             OutboxRow { envelope: envelope.encode_to_vec(), row, is_control: is_control(content) };
-        if !peer.state.is_self && !peer.state.is_superseded {
+        if !peer.state.is_self {
             self.put_record(Table::Outbox, &pair(peer.number, peer.last_sequence), &entry)?;
             self.count_pending(peer.number, (!entry.is_control).into())?;
         }

@@ -93,6 +93,12 @@ impl Peer {
         self.is_blocked || self.new_public_key.is_some() || self.state.is_superseded
     }
 
+    /// Returns `true` if nothing is taken from this key. A replaced one must not write under the
+    /// name.
+    pub(crate) fn is_refused(&self) -> bool {
+        self.is_blocked || self.state.is_superseded
+    }
+
     /// Returns `true` if the person is known and not blocked.
     pub(crate) fn is_contact(&self) -> bool {
         self.is_known && !self.is_blocked

@@ -47,6 +47,11 @@ impl<C: WritableRows> View<'_, C> {
                 }
             }
         }
+        for mut peer in self.newest_peers(usize::MAX, |_| true)? {
+            let Some(name) = &peer.username else { continue };
+            peer.state.is_superseded = self.number_named(name)? != Some(peer.number);
+            self.put_peer(&peer)?;
+        }
         for (peer, link) in links {
             let mut peer = self.peer(peer)?;
             peer.last_hash = link;

@@ -39,11 +39,12 @@ async fn a_new_key_holds_what_waits_until_it_is_accepted() {
     let texts: Vec<String> = alice.history(Some(&bob)).await.into_iter().map(|m| m.text).collect();
     assert_eq!(texts, ["to the bob i know", "secret", "secret too"]);
 
-    // The old key may be stolen, and gets no new text.
-    alice.messenger().edit(1, "new secret".into()).await.unwrap();
-    let mut alice = alice;
-    alice.stop().await;
-    assert_eq!(alice.open_store().read_now(|view| view.next_batch(1, 0)).unwrap(), []);
+    // The old key may be stolen. It gets no new text, and cannot write as bob.
+    let edited = alice.messenger().edit(1, "new secret".into()).await;
+    assert!(matches!(edited, Err(crate::MessengerError::Amend(crate::AmendError::KeyReplaced))));
+    let mut thief = super::malformed_input::caller_as(bob.key.clone(), &alice).await;
+    let envelope = thief.envelope(&alice.key.account_id(), 1);
+    assert_eq!(thief.deliver(vec![envelope]).await, Err(tonic::Code::Unavailable));
 }
 
 #[tokio::test]

@@ -35,6 +35,9 @@ impl Chat {
             ChatCommand::Help => self.screen.remark(&t!("typed-help")),
             ChatCommand::Perform(request) => self.tasks.add(Task::Perform(request)),
             ChatCommand::Reply(number, text) => match self.messenger.message(number).await {
+                Ok(original) if original.with.username.is_none() => {
+                    self.report_unsent(None, text, &t!("no-name-yet"))
+                }
                 Ok(original) => {
                     self.send(original.with.username, text, Some(MessageRef::Number(number)))
                 }

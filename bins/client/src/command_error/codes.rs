@@ -128,6 +128,7 @@ fn messenger(error: &MessengerError) -> Phrase {
         MessengerError::Amend(AmendError::Delivered) => phrase!("error-delivered"),
         MessengerError::Amend(AmendError::NotAContact) => phrase!("error-not-a-contact"),
         MessengerError::OwnAccount => phrase!("error-own-account"),
+        MessengerError::Amend(AmendError::KeyReplaced) => phrase!("error-key-replaced"),
         MessengerError::Query => phrase!("error-query"),
         MessengerError::CursorAhead(last) => phrase!("error-cursor-ahead", last),
         MessengerError::NotARequest(who) => phrase!("error-not-a-request", who),

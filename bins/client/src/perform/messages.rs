@@ -91,6 +91,7 @@ pub(super) async fn read(
     // A stranger who has just written may have no name here yet, and is shown by account id.
     if let Scope::With(name) = &scope
         && messenger.page(&scope, Page::From(0), 1).await?.is_empty()
+        && !messenger.is_known(&name.parse()?)
         && let Some(account_id) = client.expect_user(&name.parse()?).await?
     {
         scope = Scope::With(account_id);

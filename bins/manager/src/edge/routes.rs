@@ -82,7 +82,8 @@ const ROUTES: &[Route] = &[
         path: "/users/{username}",
         access: Session,
         summary: "Who has this name: key, signed address, presence. Answered from the state of the \
-                  manager that is asked, which may be a moment old; the statements are signed.",
+                  manager that is asked, which may be a moment old; the statements are signed. \
+                  A user who is offline has no address.",
         request: None,
         query: &[],
         reply: "Peer",
@@ -128,7 +129,7 @@ const ROUTES: &[Route] = &[
         path: "/heartbeat",
         access: Session,
         summary: "Gives the presence lease up: the caller is offline at once. The session lives \
-                  on.",
+                  on, and is extended as by a heartbeat.",
         request: None,
         query: &[],
         reply: "sentence",
