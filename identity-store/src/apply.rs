@@ -105,8 +105,11 @@ fn execute(
             presence::change(context, accounts, term, &transitions)
         }
         Command::ChangePassword { statement, password_hash, token_hash, sealed_keys } => {
-            let (hash, token) = (&password_hash, &token_hash);
+            let (hash, token) = (&password_hash, Some(&token_hash));
             password::change(context, accounts, &statement, hash, token, sealed_keys)
+        }
+        Command::ResetPassword { statement, password_hash, sealed_keys } => {
+            password::change(context, accounts, &statement, &password_hash, None, sealed_keys)
         }
         Command::DeleteAccount { statement } => delete::delete(context, accounts, &statement),
         Command::ExtendSession { account_id, token_hash, lifetime_ms } => {

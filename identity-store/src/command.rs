@@ -10,7 +10,7 @@ use telegraph_proto::identity::{SealedKeys, SignedStatement};
 
 /// Version of the command format, as entries declare it. It rises when a command changes its
 /// meaning, or gains a field that older programs must not ignore.
-pub(crate) const COMMAND_VERSION: u32 = 2;
+pub(crate) const COMMAND_VERSION: u32 = 3;
 
 /// Maximum number of transitions in one [`Command::ChangePresence`]; some 300 KiB.
 pub const MAX_TRANSITIONS: usize = 4096;
@@ -82,6 +82,16 @@ pub enum Command {
         /// Sealed keys whose hash the statement contains; at most 1,024 bytes each.
         sealed_keys: SealedKeys,
     },
+    /// Changes the password of a user who has shown the recovery code. Ends all sessions. Requires
+    /// version 3.
+    ResetPassword {
+        /// A `PasswordBody`.
+        statement: SignedStatement,
+        /// bcrypt hash of the new password, in modular crypt format.
+        password_hash: String,
+        /// Sealed keys whose hash the statement contains; at most 1,024 bytes each.
+        sealed_keys: SealedKeys,
+    },
     /// Deletes an account. Its username stays reserved.
     DeleteAccount {
         /// A `DeleteBody`.
@@ -135,6 +145,7 @@ impl Command {
     pub fn version(&self) -> u32 {
         match self {
             Command::ExtendSession { .. } => 2,
+            Command::ResetPassword { .. } => 3,
             _ => 1,
         }
     }
@@ -148,6 +159,7 @@ impl Command {
             Command::ChangeAddress { .. } => "change-address",
             Command::ChangePresence { .. } => "change-presence",
             Command::ChangePassword { .. } => "change-password",
+            Command::ResetPassword { .. } => "reset-password",
             Command::DeleteAccount { .. } => "delete-account",
             Command::ExtendSession { .. } => "extend-session",
         }

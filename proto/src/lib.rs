@@ -34,6 +34,8 @@ pub mod diagnosis;
 pub mod rest;
 #[cfg(feature = "identity")]
 pub mod statement;
+#[cfg(feature = "identity")]
+pub mod verifier;
 
 #[cfg(feature = "admin")]
 pub use generated::admin::v1 as admin;

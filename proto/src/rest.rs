@@ -140,6 +140,20 @@ pub struct OwnAccount {
     pub sequence: u64,
     /// Credential version that the next password change replaces.
     pub credential_version: u64,
+    /// Devices that have logged in, oldest first; the newest 16. Absent from older managers.
+    #[serde(default)]
+    pub devices: Vec<Device>,
+}
+
+/// Device of an account.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Device {
+    /// Device id, 32 hexadecimal digits.
+    pub device_id: String,
+    /// Name given by the device.
+    pub name: String,
+    /// Time of its first login.
+    pub added_unix_ms: u64,
 }
 
 /// Reply to `GET /users/{username}`, and element of `GET /peers`.
@@ -235,6 +249,43 @@ pub struct PasswordRequest {
     /// Secret key of the account, sealed under the new password.
     pub sealed_by_password: Base64,
     /// The same key, sealed under the recovery code.
+    pub sealed_by_recovery_code: Base64,
+    /// `PASSWORD` statement over the hash of the newly sealed keys.
+    pub statement: Base64,
+}
+
+/// Body of `POST /recovery/key`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecoveryKeyRequest {
+    /// Registered username.
+    pub username: String,
+    /// Secret that is derived from the recovery code; the code itself is never sent.
+    pub proof: Secret,
+}
+
+/// Reply to `POST /recovery/key`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct RecoveryKey {
+    /// Secret key, sealed under the recovery code.
+    pub sealed_by_recovery_code: Base64,
+    /// Last sequence number used.
+    pub sequence: u64,
+    /// Credential version that the recovery replaces.
+    pub credential_version: u64,
+}
+
+/// Body of `POST /recovery`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecoveryRequest {
+    /// Secret that is derived from the old recovery code.
+    pub proof: Secret,
+    /// Login secret, derived from the new password.
+    pub new_password: Secret,
+    /// Secret key of the account, sealed under the new password.
+    pub sealed_by_password: Base64,
+    /// The same key, sealed under the new recovery code.
     pub sealed_by_recovery_code: Base64,
     /// `PASSWORD` statement over the hash of the newly sealed keys.
     pub statement: Base64,

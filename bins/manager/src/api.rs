@@ -12,6 +12,7 @@ pub(crate) mod authentication;
 pub(crate) mod directory;
 pub(crate) mod error;
 mod log_time;
+pub(crate) mod recovery;
 pub(crate) mod sessions;
 
 use std::net::IpAddr;

@@ -80,6 +80,10 @@ fn to_wire(command: &Command) -> Wire {
                 sealed_keys: Some(sealed_keys),
             })
         }
+        Command::ResetPassword { statement, password_hash, sealed_keys } => {
+            let (statement, sealed_keys) = (Some(statement), Some(sealed_keys));
+            Wire::ResetPassword(proto::ResetPassword { statement, password_hash, sealed_keys })
+        }
         Command::DeleteAccount { statement } => {
             Wire::DeleteAccount(proto::DeleteAccount { statement: Some(statement) })
         }
@@ -143,6 +147,11 @@ fn from_wire(wire: Wire) -> Result<Command, MalformedCommand> {
             statement: statement(wire.statement)?,
             password_hash: wire.password_hash,
             token_hash: token_hash(wire.token_hash)?,
+            sealed_keys: sealed_keys(wire.sealed_keys)?,
+        },
+        Wire::ResetPassword(wire) => Command::ResetPassword {
+            statement: statement(wire.statement)?,
+            password_hash: wire.password_hash,
             sealed_keys: sealed_keys(wire.sealed_keys)?,
         },
         Wire::DeleteAccount(wire) => {

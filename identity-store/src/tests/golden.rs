@@ -90,6 +90,14 @@ fn commands() -> Vec<(&'static str, Command)> {
                 sealed_keys: sealed(6),
             },
         ),
+        (
+            "command reset-password",
+            Command::ResetPassword {
+                statement: statement.clone(),
+                password_hash: hash(2),
+                sealed_keys: sealed(6),
+            },
+        ),
         ("command delete-account", Command::DeleteAccount { statement }),
         (
             "command extend-session",

@@ -120,15 +120,8 @@ impl Api {
         self.barrier().await?;
         let user = self.recheck(user)?;
         let account = &user.account;
-        let body: PasswordBody = statement::verify(
-            &request.statement,
-            self.node.lineage_id().as_bytes(),
-            StatementKind::Password,
-            &account.public_key,
-        )?;
-        if body.sealed_keys_hash != statement::sealed_keys_hash(&request.sealed_keys) {
-            return Err(statement_mismatch());
-        }
+        let body =
+            self.verify_password_change(account, &request.statement, &request.sealed_keys)?;
         // Keys are sealed anew for each change, so those of the account show which was the last.
         let sealed_keys = request.sealed_keys.clone();
         let is_done = |account: &Account| {
@@ -141,6 +134,12 @@ impl Api {
         if body.credential_version != account.credential_version {
             return Err(ApiError::StaleCredential);
         }
+        // Otherwise a stolen password could take away the way back.
+        if request.sealed_keys.by_recovery_code != account.sealed_keys.by_recovery_code {
+            return Err(ApiError::BadStatement(
+                "only a recovery replaces the recovery code".into(),
+            ));
+        }
         self.check_password(&account.username, request.old, Some(account), from).await?;
         let password_hash =
             self.passwords.hash(request.new, &self.caller_limits.caller(from)).await?;
@@ -152,6 +151,24 @@ impl Api {
             Err(ApiError::StaleSequence) if is_done(&self.own_account(&user).await?) => Ok(()),
             changed => changed,
         }
+    }
+
+    /// Verifies that an account has signed these new keys.
+    pub(super) fn verify_password_change(
+        &self,
+        account: &Account,
+        signed: &SignedStatement,
+        keys: &SealedKeys,
+    ) -> Result<PasswordBody, ApiError> {
+        let body: PasswordBody = statement::verify(
+            signed,
+            self.node.lineage_id().as_bytes(),
+            StatementKind::Password,
+            &account.public_key,
+        )?;
+        (body.sealed_keys_hash == statement::sealed_keys_hash(keys))
+            .then_some(body)
+            .ok_or_else(statement_mismatch)
     }
 
     /// Deletes the caller's account. `user` is the result of authentication, which fails when the

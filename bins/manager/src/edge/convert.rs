@@ -10,6 +10,7 @@ use telegraph_proto::rest::{self, Base64, Secret};
 use crate::api::accounts::{PasswordChange, Registration};
 use crate::api::addresses::SignedAddress;
 use crate::api::authentication::AuthenticatedUser;
+use crate::api::recovery::Recovery;
 use crate::api::sessions::{Login, LoginDevice, NewSession};
 use crate::clock;
 use crate::edge::extract::parse;
@@ -90,6 +91,16 @@ pub(super) fn password_change(request: rest::PasswordRequest) -> Result<Password
     })
 }
 
+/// Parses a request for a recovery.
+pub(super) fn recovery(request: rest::RecoveryRequest) -> Result<Recovery, Failure> {
+    Ok(Recovery {
+        proof: request.proof,
+        password: password("new_password", request.new_password)?,
+        sealed_keys: sealed_keys(request.sealed_by_password, request.sealed_by_recovery_code),
+        statement: statement("statement", &request.statement)?,
+    })
+}
+
 /// Checks the bounds of a password.
 pub(super) fn password(what: &str, secret: Secret) -> Result<Password, Failure> {
     Password::parse(secret)
@@ -150,7 +161,13 @@ fn with_address(account: &Account, reader: &IdentityReader) -> rest::Peer {
 
 /// Returns an account as its owner sees it, including the private part.
 pub(super) fn own_account(account: &Account, reader: &IdentityReader) -> rest::OwnAccount {
+    let devices = account.devices.iter().map(|it| rest::Device {
+        device_id: it.device_id.to_string(),
+        name: it.name.clone(),
+        added_unix_ms: it.added_unix_ms,
+    });
     rest::OwnAccount {
+        devices: devices.collect(),
         public: with_address(account, reader),
         sealed_by_password: Base64(account.sealed_keys.by_password.clone()),
         sealed_by_recovery_code: Base64(account.sealed_keys.by_recovery_code.clone()),

@@ -178,6 +178,29 @@ pub(super) async fn change_password(
     success("password changed")
 }
 
+pub(super) async fn recovery_key(
+    State(edge): State<Edge>,
+    ConnectInfo(from): RemoteAddress,
+    JsonBody(request): JsonBody<rest::RecoveryKeyRequest>,
+) -> HandlerResult<rest::RecoveryKey> {
+    let username = parse("username", &request.username)?;
+    let account = edge.api.account_to_recover(&username, &request.proof, from.ip()).await?;
+    success(rest::RecoveryKey {
+        sealed_by_recovery_code: rest::Base64(account.sealed_keys.by_recovery_code),
+        sequence: account.sequence,
+        credential_version: account.credential_version,
+    })
+}
+
+pub(super) async fn recover(
+    State(edge): State<Edge>,
+    ConnectInfo(from): RemoteAddress,
+    JsonBody(request): JsonBody<rest::RecoveryRequest>,
+) -> HandlerResult<&'static str> {
+    edge.api.recover(convert::recovery(request)?, from.ip()).await?;
+    success("account recovered")
+}
+
 pub(super) async fn delete_account(
     State(edge): State<Edge>,
     ConnectInfo(from): RemoteAddress,

@@ -231,6 +231,24 @@ pub(super) const PASSWORD_CHANGE: Schema = Schema {
     ],
 };
 
+const PROOF: Field = required("proof", ValueFormat::Password, "What stands for the recovery code.");
+
+/// `POST /recovery/key`.
+pub(super) const RECOVERY_KEY: Schema =
+    Schema { name: "RecoveryKeyRequest", fields: &[USERNAME, PROOF] };
+
+/// `POST /recovery`.
+pub(super) const RECOVERY: Schema = Schema {
+    name: "RecoveryRequest",
+    fields: &[
+        PROOF,
+        required("new_password", ValueFormat::Password, "What stands for the new password."),
+        required("sealed_by_password", ValueFormat::SealedKey, "The secret key, sealed under it."),
+        required("sealed_by_recovery_code", ValueFormat::SealedKey, "The same under a new code."),
+        required("statement", ValueFormat::Statement, "A PASSWORD statement over their hash."),
+    ],
+};
+
 /// `DELETE /account`.
 pub(super) const DELETE: Schema = Schema {
     name: "DeleteRequest",
@@ -275,6 +293,8 @@ mod tests {
         holds::<rest::ReconnectRequest>(&RECONNECT);
         holds::<rest::PasswordRequest>(&PASSWORD_CHANGE);
         holds::<rest::DeleteRequest>(&DELETE);
+        holds::<rest::RecoveryKeyRequest>(&RECOVERY_KEY);
+        holds::<rest::RecoveryRequest>(&RECOVERY);
     }
     /// Returns all texts of up to four of these characters.
     fn texts(of: &str) -> Vec<String> {

@@ -68,6 +68,8 @@ pub(crate) fn good_body(route: &Route, users: &TestUsers) -> Option<Value> {
         ("POST", "/register") => users.nobody.register_body(),
         ("POST", "/login") => alice.login_body(),
         ("POST", "/heartbeat") => alice.heartbeat_body(),
+        ("POST", "/recovery/key") => json!({ "username": "alice", "proof": alice.proof(0) }),
+        ("POST", "/recovery") => alice.recovery_body(&alice.proof(0), &alice.recovery_statement(1)),
         ("PUT", "/users/reconnect/{ip}/{username}") => {
             alice.reconnect_body(9, &alice.address_statement("127.0.0.1:9"))
         }
@@ -101,6 +103,8 @@ pub(crate) fn specific_cases(route: &Route, users: &TestUsers) -> Vec<Case> {
         ("PUT", "/users/reconnect/{ip}/{username}") => reconnect_cases(users, &case),
         ("POST", "/account/password") => password_cases(users, &case),
         ("DELETE", "/account") => deletion_cases(users, &case),
+        ("POST", "/recovery/key") => recovery_key_cases(users, &case),
+        ("POST", "/recovery") => recovery_cases(users, &case),
         ("POST", "/heartbeat") => vec![
             case("bob's lease", Some(json!({ "username": "bob" })), ProblemKind::Forbidden),
             case("no name", Some(json!({ "username": "" })), ProblemKind::Malformed),
@@ -388,6 +392,38 @@ fn deletion_cases(users: &TestUsers, case: MakeCase<'_>) -> Vec<Case> {
             "stale",
             Some(alice.delete_body(&stale.delete_statement())),
             ProblemKind::StaleSequence,
+        ),
+    ]
+}
+
+fn recovery_key_cases(users: &TestUsers, case: MakeCase<'_>) -> Vec<Case> {
+    let body = |name: &str| Some(json!({ "username": name, "proof": users.bob.proof(0) }));
+    vec![
+        case("bob's code", body("alice"), ProblemKind::WrongCredentials),
+        case("a stranger", body("mallory"), ProblemKind::WrongCredentials),
+    ]
+}
+
+fn recovery_cases(users: &TestUsers, case: MakeCase<'_>) -> Vec<Case> {
+    let alice = &users.alice;
+    let body = |statement| alice.recovery_body(&alice.proof(0), &statement);
+    vec![
+        case(
+            "the key without the code",
+            Some(alice.recovery_body("wrong", &alice.recovery_statement(1))),
+            ProblemKind::WrongCredentials,
+        ),
+        case(
+            "a stranger's",
+            Some(body(users.nobody.recovery_statement(1))),
+            ProblemKind::WrongCredentials,
+        ),
+        case("forged", Some(body(forged(alice.recovery_statement(1)))), ProblemKind::BadStatement),
+        case("other keys", Some(body(alice.password_statement(1))), ProblemKind::BadStatement),
+        case(
+            "of another version",
+            Some(body(alice.recovery_statement(2))),
+            ProblemKind::StaleCredential,
         ),
     ]
 }

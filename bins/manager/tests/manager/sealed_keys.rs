@@ -91,3 +91,39 @@ async fn check(
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_recovery_replaces_the_code_and_it_can_be_repeated() {
+    let environment = TestEnvironment::new(1, Duration::from_secs(3600));
+    let server = environment.start(1).await;
+    server.wait_until_ready().await;
+    let alice = TestUser::new("alice", server.manager.node().cluster_id());
+    let token = alice.register_and_connect(&server).await;
+    let post = async |path, body| server.send_request("POST", path, Some(&token), Some(body)).await;
+    let key = async |recoveries| {
+        post("/recovery/key", json!({ "username": "alice", "proof": alice.proof(recoveries) }))
+            .await
+    };
+    let first = key(0).await;
+    assert!(leaks(first.message(), &alice.sealed().by_recovery_code));
+    assert!(!leaks(first.message(), &alice.sealed().by_password));
+
+    let statement = alice.recovery_statement(1);
+    let (recovery, mut change) = (
+        alice.recovery_body(&alice.proof(0), &statement),
+        alice.password_body("stolen", &statement),
+    );
+    change["sealed_by_recovery_code"] = recovery["sealed_by_recovery_code"].clone();
+    let refused = post("/account/password", change).await;
+    assert!(format!("{refused:?}").contains("only a recovery"), "{refused:?}");
+
+    for _ in 0..2 {
+        assert_eq!(post("/recovery", recovery.clone()).await.status, 200);
+    }
+    assert_eq!(key(1).await.message()["credential_version"], 2);
+    assert_eq!(key(0).await.status, 401);
+    assert_eq!(post("/heartbeat", alice.heartbeat_body()).await.status, 401);
+    assert_eq!(post("/login", alice.login_body()).await.status, 401);
+    assert!(!server.shows_online("alice"));
+    server.manager.shutdown().await.unwrap();
+}

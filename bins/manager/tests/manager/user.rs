@@ -12,6 +12,7 @@ use telegraph_proto::identity::{
 };
 use telegraph_proto::rest::Base64;
 use telegraph_proto::statement::{self, sealed_keys_hash};
+use telegraph_proto::verifier::with_verifier;
 
 use crate::harness::{TestManager, wait_until};
 
@@ -96,7 +97,10 @@ impl TestUser {
 
     fn sealed_at(&self, change: u8) -> SealedKeys {
         let signed = |by: u8| self.key.sign(&[by, change]).to_vec();
-        SealedKeys { by_password: signed(1), by_recovery_code: signed(2) }
+        SealedKeys {
+            by_password: signed(1),
+            by_recovery_code: with_verifier(&self.proof(change), &signed(2)),
+        }
     }
 
     pub(crate) fn register_statement(&self) -> SignedStatement {
@@ -161,6 +165,27 @@ impl TestUser {
             "sealed_by_recovery_code": text(Base64(self.resealed().by_recovery_code)),
             "statement": text(Base64::statement(statement)),
         })
+    }
+
+    /// Returns the proof of the recovery code after this number of recoveries.
+    pub(crate) fn proof(&self, recoveries: u8) -> String {
+        format!("code {recoveries} of {}", self.username)
+    }
+
+    pub(crate) fn recovery_statement(&self, credential_version: u64) -> SignedStatement {
+        let sealed_keys_hash = sealed_keys_hash(&self.sealed_at(1)).into();
+        self.sign(
+            StatementKind::Password,
+            &PasswordBody { credential_version, sealed_keys_hash, issued_unix_ms: 1 },
+        )
+    }
+
+    pub(crate) fn recovery_body(&self, proof: &str, statement: &SignedStatement) -> Value {
+        let mut body = self.password_body("a password that is remembered", statement);
+        body.as_object_mut().unwrap().remove("old_password");
+        body["proof"] = proof.into();
+        body["sealed_by_recovery_code"] = text(Base64(self.sealed_at(1).by_recovery_code));
+        body
     }
 
     pub(crate) fn delete_statement(&self) -> SignedStatement {

@@ -63,6 +63,11 @@ pub(super) fn anything(
             token_hash: one.0,
             sealed_keys: sealed(9),
         },
+        18 if dice.one_in(2) => Command::ResetPassword {
+            statement: who.new_password(sequence, version),
+            password_hash: hash(1),
+            sealed_keys: sealed(9),
+        },
         17 if dice.one_in(4) => Command::DeleteAccount { statement: who.deletion(sequence) },
         _ => {
             let transitions = people.iter().map(|who| PresenceTransition {
