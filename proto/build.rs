@@ -31,6 +31,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     tonic_prost_build::configure()
         // Entries and chunks are shared between the socket and the log instead of being copied.
         .bytes(".telegraph.raft.v1")
+        .bytes(".telegraph.peer.v1.Chunk")
         .compile_fds(descriptors)?;
     Ok(())
 }

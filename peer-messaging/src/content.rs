@@ -17,7 +17,7 @@ const MAX_SPANS: usize = 256;
 /// Maximum length of a file's name, and of its media type, in bytes.
 const MAX_FILE_NAME_BYTES: usize = 255;
 /// Newest version of contents that this program interprets.
-pub(crate) const CONTENT_VERSION: u32 = 0;
+pub(crate) const CONTENT_VERSION: u32 = 1;
 
 /// Message to be sent. A string converts into a plain text.
 #[derive(Clone, PartialEq, Default)]
@@ -37,7 +37,7 @@ pub struct NewMessage {
 /// Part of a message besides its text.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Attachment {
-    /// Description of a file or a picture. The file itself is not transferred.
+    /// Description of a file or a picture. [`crate::Messenger::send_file`] adds the file itself.
     File(FileOffer),
     /// Request to be accepted as a contact.
     ContactRequest,
@@ -95,14 +95,24 @@ impl NewMessage {
 
 /// Returns a content without text.
 pub(crate) fn of_kind(kind: Kind) -> Content {
-    Content { kind: Some(kind), ..Content::default() }
+    Content {
+        version: matches!(kind, Kind::FileStatus(_)).into(),
+        kind: Some(kind),
+        ..Content::default()
+    }
 }
 
 /// Returns `true` for a control message: it changes other data, and has no place in the history.
 pub(crate) fn is_control(content: &Content) -> bool {
     matches!(
         content.kind,
-        Some(Kind::EditOf(_) | Kind::DeletionOf(_) | Kind::Reaction(_) | Kind::Profile(_))
+        Some(
+            Kind::EditOf(_)
+                | Kind::DeletionOf(_)
+                | Kind::Reaction(_)
+                | Kind::Profile(_)
+                | Kind::FileStatus(_)
+        )
     )
 }
 
@@ -139,6 +149,7 @@ fn check(content: &Content) -> Result<(), ContentError> {
         None | Some(Kind::ContactRequest(_) | Kind::Timer(_)) => Ok(()),
         Some(Kind::EditOf(id) | Kind::DeletionOf(id)) => check_id(id),
         Some(Kind::Reaction(it)) => check_id(&it.message_id).and(check_label(&it.emoji)),
+        Some(Kind::FileStatus(status)) => check_id(&status.message_id),
         Some(Kind::Profile(profile)) => check_label(&profile.display_name),
         Some(Kind::File(offer)) => {
             let fits = (1..=MAX_FILE_NAME_BYTES).contains(&offer.name.len())

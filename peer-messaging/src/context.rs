@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use telegraph_proto::account::{AccountId, PublicKey, Username};
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
 use telegraph_proto::statement::{self, StatementError};
-use tokio::sync::watch;
+use tokio::sync::{Notify, broadcast, watch};
 
 use crate::config::MessengerConfig;
 use crate::connection::Connection;
@@ -38,6 +38,10 @@ pub(crate) struct MessengerContext {
     /// Addresses of a duplicate: another messenger with our own key, which has connected.
     duplicate: Mutex<Option<Vec<SocketAddr>>>,
     pub(crate) progress: Progress,
+    /// Notified when a transfer may have to start or stop.
+    pub(crate) files_changed: Notify,
+    /// Numbers of peers that can be reached again, for downloads that wait; `None` for all.
+    pub(crate) returned: broadcast::Sender<Option<u64>>,
     /// Changes whenever a user is blocked, whose connections have to end.
     pub(crate) blocks: watch::Sender<()>,
     /// Peers that a hidden messenger has sent something to, and receives from.
@@ -80,6 +84,8 @@ impl MessengerContext {
             address_statement: Mutex::default(),
             duplicate: Mutex::default(),
             progress: Progress::default(),
+            files_changed: Notify::new(),
+            returned: broadcast::Sender::new(64),
             blocks: watch::Sender::default(),
             reached: watch::Sender::default(),
             reverse: Mutex::default(),

@@ -1,6 +1,6 @@
 //! Conversations as users see them: their list, parts of their history, and changes to them.
 
-use telegraph_proto::account::Username;
+use telegraph_proto::account::{AccountId, Username};
 
 use crate::message::{Correspondent, Message};
 
@@ -26,6 +26,11 @@ pub struct Conversation {
     pub display_name: Option<String>,
     /// Standing of the user.
     pub standing: ContactStanding,
+    /// Whether our user has compared the safety number, and no other key was named since.
+    pub is_verified: bool,
+    /// Account that the directory names instead of the pinned one. Nothing is sent until
+    /// [`crate::Messenger::accept_new_key`].
+    pub new_account_id: Option<AccountId>,
     /// Whether these are the notes to oneself.
     pub is_self: bool,
     /// Whether the user had not accepted our user when they last answered.
@@ -63,6 +68,17 @@ pub struct Preferences {
     pub is_archived: Option<bool>,
     /// See [`Conversation::is_pinned`].
     pub is_pinned: Option<bool>,
+}
+
+/// Ages in seconds from which this device deletes; 0 for never. They count from the last of
+/// writing, delivery, reading here, and the completion of a file. Unread and undelivered messages
+/// and unfinished transfers stay.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Retention {
+    /// Age of messages, with their files.
+    pub messages_seconds: u32,
+    /// Age of files. Their messages stay.
+    pub files_seconds: u32,
 }
 
 /// Conversations that a history covers.
@@ -126,6 +142,8 @@ pub enum UpdateKind {
     Reacted = 5,
     /// A message left the history: it has expired, or was deleted on this device.
     Removed = 6,
+    /// The file of a message was accepted, paused, completed or removed, by either side.
+    File = 7,
 }
 
 /// Object of a change.

@@ -2,10 +2,10 @@
 //! woken by events and, after a failure, by a timer.
 
 pub(crate) mod backoff;
-mod error;
+pub(crate) mod error;
 mod registry;
 mod send;
-mod session;
+pub(crate) mod session;
 pub(crate) mod wake;
 mod worker;
 
@@ -73,6 +73,7 @@ impl Delivery {
 
     /// Retries all pending deliveries at once, and announces our address, after an absence of ours.
     pub(crate) async fn catch_up(&self) {
+        _ = self.registry.context.returned.send(None);
         let waiting = self.registry.context.store.read(|view| view.peers_to_reach()).await;
         // The failure was ours, not the peer's. `PeerOnline` skips the current pause.
         waiting.into_iter().flatten().for_each(|peer| self.wake(peer, WakeReason::PeerOnline));
@@ -83,6 +84,9 @@ impl Delivery {
     pub(crate) fn wake(&self, peer: u64, reason: WakeReason) {
         if self.stop.is_cancelled() {
             return;
+        }
+        if matches!(reason, WakeReason::PeerOnline | WakeReason::PeerMoved) {
+            _ = self.registry.context.returned.send(Some(peer));
         }
         if let Some(signal) = self.registry.wake(peer, reason) {
             let worker = DeliveryWorker::new(self.registry.clone(), peer, signal);

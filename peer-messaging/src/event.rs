@@ -19,6 +19,9 @@ pub enum Event {
     /// New messages are durable here, and [`crate::Messenger::unread`] returns them. Not sent again
     /// until the subscriber has received the previous one, however many messages arrive.
     Received,
+    /// The transfer of the file in the message with this number has advanced, stalled or gone on.
+    /// Progress is reported twice a second.
+    Transfer(u64),
     /// An outgoing message reached another stage.
     StageChanged {
         /// Id of the message.

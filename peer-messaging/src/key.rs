@@ -8,7 +8,7 @@ use std::fmt;
 use ed25519_dalek::SigningKey;
 use telegraph_proto::account::{AccountId, PublicKey};
 use telegraph_proto::identity::{SignedStatement, StatementKind};
-use telegraph_proto::statement;
+use telegraph_proto::{statement, verifier};
 use zeroize::Zeroizing;
 
 use crate::cipher::{self, Key};
@@ -74,15 +74,16 @@ impl AccountKey {
         Self::open(sealed, seal_key, "password")
     }
 
-    /// Encrypts this key under a recovery code. Fails with [`KeyError::Random`].
+    /// Encrypts this key under a recovery code, together with the verifier of that code. Fails with
+    /// [`KeyError::Random`].
     pub fn seal_by_recovery_code(&self, code: &RecoveryCode) -> Result<Vec<u8>, KeyError> {
-        self.seal(&code.seal_key(), "recovery-code")
+        Ok(verifier::with_verifier(&code.proof(), &self.seal(&code.seal_key(), "recovery-code")?))
     }
 
     /// Decrypts a result of [`AccountKey::seal_by_recovery_code`]. Fails like
     /// [`AccountKey::open_by_password`].
     pub fn open_by_recovery_code(sealed: &[u8], code: &RecoveryCode) -> Result<Self, KeyError> {
-        Self::open(sealed, &code.seal_key(), "recovery-code")
+        Self::open(verifier::sealed_key(sealed), &code.seal_key(), "recovery-code")
     }
 
     /// Derives a key for encrypting data on this machine that only the owner may read. The result

@@ -23,6 +23,9 @@
 //! Edits, deletions and reactions take the same way, and change an earlier message ([`content`],
 //! `store/amendment.rs`). Each commit also keeps the search index ([`search`], `store/index.rs`)
 //! and the journal that [`Messenger::updates`] follows (`store/journal.rs`).
+//! A file is copied into the store (`store/blob.rs`), and its offer is a message. Once its user
+//! accepts (`store/file.rs`), the recipient fetches the chunks that it lacks (`transfer.rs`).
+//!
 //!
 //! If the recipient is not reached, the message stays in the outbox, across restarts. Delivery is
 //! retried when the recipient is reported online ([`Messenger::report_online`]), when the recipient
@@ -50,6 +53,7 @@ mod delivery;
 mod directory;
 mod envelope;
 mod event;
+pub mod file;
 mod key;
 pub mod link;
 mod listener;
@@ -59,10 +63,12 @@ mod monitored_stream;
 mod password;
 mod peer_server;
 mod progress;
+mod safety_number;
 pub mod search;
 mod store;
 mod timers;
 mod tls;
+mod transfer;
 
 pub use clock::Clock;
 pub use config::MessengerConfig;
@@ -77,9 +83,13 @@ pub use messenger::Messenger;
 pub use messenger::error::{ComposeError, MessengerError};
 pub use messenger::history::Cursor;
 pub use password::{Derived, derive};
+pub use safety_number::SafetyNumber;
 pub use store::Store;
 pub use store::amendment::AmendError;
-pub use store::error::{StoreError, StoreHealth};
+pub use store::backup::{MAX_PART_BYTES, Restore};
+pub use store::blob::{FileReader, SealedFile};
+pub use store::error::{StoreError, StoreHealth, is_disk_full};
+pub use store::export::{ExportPage, Imported};
 pub use store::stranger::MessageQuota;
 
 #[cfg(test)]

@@ -7,6 +7,11 @@ use telegraph_proto::account::{AccountId, Username};
 use telegraph_proto::peer::{FileOffer, Span};
 use uuid::Uuid;
 
+use crate::file::Transfer;
+
+/// Reason in [`DeliveryStage::Failed`] of a message that was exported before it was delivered.
+pub const IMPORTED_UNSENT: &str = "it was not delivered when it was exported";
+
 /// Permanent id of a message: a UUIDv7 created when it was composed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageId(Uuid);
@@ -194,6 +199,13 @@ pub struct Message {
     pub text: String,
     /// Kind of the message.
     pub kind: MessageKind,
+    /// Transfer of the file that the message offers.
+    pub transfer: Option<Transfer>,
+    /// Whether the message was exchanged with a key that the other user's name no longer has.
+    pub is_of_former_key: bool,
+    /// Whether this unread message may have been shown by a program that ended before it could
+    /// record that. See [`crate::Messenger::mark_showing`].
+    pub is_repeated: bool,
     /// Formatted parts of the text.
     pub spans: Vec<Span>,
     /// Id of the message that this one answers, and its number if it is in this conversation.

@@ -1,10 +1,14 @@
 //! Handle through which a program sends and receives messages.
 
+mod archive;
 mod contacts;
 pub(crate) mod error;
+mod files;
 pub(crate) mod history;
 mod messages;
+mod trust;
 
+use std::collections::HashSet;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,7 +22,6 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
 use crate::config::MessengerConfig;
-use crate::connection;
 use crate::context::{MessengerContext, MessengerParts};
 use crate::delivery::Delivery;
 use crate::delivery::wake::WakeReason;
@@ -32,6 +35,7 @@ use crate::store::Store;
 use crate::store::error::StoreHealth;
 use crate::timers;
 use crate::tls::Identity;
+use crate::{connection, transfer};
 
 /// Messenger of one account on one device. It accepts messages for other users, delivers them, and
 /// receives messages.
@@ -71,9 +75,7 @@ impl Messenger {
     ) -> Result<Self, MessengerError> {
         config.validate().map_err(MessengerError::Config)?;
         let sender = Sender { account_id: key.account_id(), device_id };
-        let owner =
-            [sender.account_id.as_bytes().as_slice(), device_id.as_bytes(), &cluster_id].concat();
-        store.write(move |view| view.claim(&owner)).await?;
+        store.write(move |view| view.claim(sender, cluster_id)).await?;
         let address = config.listen;
         let listen = |source| MessengerError::Listen { address, source };
         let bind = || limited_listener(raft_core_net::listen(address)?, config.connections);
@@ -89,13 +91,15 @@ impl Messenger {
         let tokens = StopTokens { stop: stop.clone(), kill: kill.clone() };
         let listener = Listener::new(context.clone(), delivery.clone(), tasks.clone(), tokens)?;
         delivery.resume().await?;
-        timers::remove_expired(&context).await?;
+        timers::remove_old(&context, true).await;
         match incoming {
             Some(incoming) => tasks.spawn(listener.run(incoming)),
             None => tasks.spawn(listener.run_hidden()),
         };
         let timers = timers::run(context.clone(), delivery.clone(), context.unix_ms());
         tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
+        let transfers = transfer::run(context.clone(), delivery.clone(), tasks.clone());
+        tasks.spawn(stop.clone().run_until_cancelled_owned(transfers));
         let (ended, follow) = (stop.clone(), delivery.clone().follow_store());
         tasks.spawn(async move { ended.run_until_cancelled(follow).await });
         let end = [stop.clone().drop_guard(), kill.clone().drop_guard()];
@@ -184,8 +188,8 @@ impl Messenger {
         usize::try_from(pending.unwrap_or(0)).unwrap_or(usize::MAX)
     }
 
-    /// Returns the users that pending messages or read receipts are for. The program should watch
-    /// for them to come online.
+    /// Returns the users that pending messages or read receipts are for, or that a file is expected
+    /// from. The program should watch for them to come online.
     pub fn waiting_for(&self) -> Vec<Username> {
         let names = self.inner.context.store.read_now(|view| {
             let mut names = Vec::new();
@@ -193,6 +197,14 @@ impl Messenger {
                 let peer = view.peer(number)?;
                 names.extend(peer.username.clone().filter(|_| !peer.is_held()));
             }
+            names.extend(
+                view.transfers()?
+                    .into_iter()
+                    .filter(|it| !it.is_outgoing)
+                    .filter_map(|it| it.peer.username),
+            );
+            let mut seen = HashSet::new();
+            names.retain(|name| seen.insert(name.clone()));
             Ok(names)
         });
         names.unwrap_or_default()
@@ -220,6 +232,7 @@ impl Messenger {
         self.inner.tasks.close();
         self.inner.tasks.wait().await;
         self.inner.kill.cancel();
+        self.inner.context.store.sweep().await;
         self.inner.context.store.close().await;
     }
 

@@ -4,12 +4,14 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use futures_util::StreamExt;
 use telegraph_proto::account::{AccountId, PublicKey};
+use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::peer_service_server::PeerService;
 use telegraph_proto::peer::receipt::Outcome;
 use telegraph_proto::peer::{
-    DeliverReply, DeliverRequest, KnockReply, KnockRequest, MarkReadReply, MarkReadRequest,
-    Receipt, TypingReply, TypingRequest,
+    DeliverReply, DeliverRequest, FetchRequest, KnockReply, KnockRequest, MarkReadReply,
+    MarkReadRequest, Receipt, TypingReply, TypingRequest,
 };
 use tonic::{Request, Response, Status};
 
@@ -22,6 +24,7 @@ use crate::message::DeliveryStage;
 use crate::store::error::StoreError;
 use crate::store::inbox::{InboxLimits, UsedSequence};
 use crate::store::peer::Peer;
+use crate::transfer::upload::{self, Chunks};
 
 /// Reason given if a message cannot be accepted now. It is the same for all senders, so that it
 /// reveals nothing.
@@ -109,6 +112,15 @@ impl PeerServer {
             if (result.is_nameless || !result.is_known) && result.new_messages > 0 {
                 self.delivery.wake(result.peer, WakeReason::FindName);
             }
+            if checked
+                .iter()
+                .flatten()
+                .flat_map(|it| &it.content)
+                .any(|it| matches!(it.kind, Some(Kind::FileStatus(_))))
+            {
+                self.context.files_changed.notify_one();
+                _ = self.context.returned.send(Some(result.peer));
+            }
             if result.has_repeated {
                 self.delivery.wake(result.peer, WakeReason::NewWork);
             }
@@ -166,6 +178,19 @@ impl PeerServer {
 
 #[tonic::async_trait]
 impl PeerService for PeerServer {
+    type FetchStream = Chunks;
+
+    async fn fetch(&self, request: Request<FetchRequest>) -> Result<Response<Chunks>, Status> {
+        let (chunks, calls) = (
+            upload::serve(&self.context, self.peer()?, request.get_ref())?,
+            self.valid_calls.clone(),
+        );
+        // A connection is not idle while chunks leave.
+        Ok(Response::new(
+            chunks.inspect(move |_| _ = calls.fetch_add(1, Ordering::Relaxed)).boxed(),
+        ))
+    }
+
     async fn deliver(
         &self,
         request: Request<DeliverRequest>,
@@ -250,6 +275,7 @@ impl PeerService for PeerServer {
                 let update = self.context.update_address(peer.number, addresses, sequence);
                 update.await.map_err(|error| store_failure(&error))?;
             }
+            _ = self.context.returned.send(Some(peer.number));
             if waits {
                 self.delivery.wake(peer.number, WakeReason::PeerOnline);
             }

@@ -1,11 +1,13 @@
-//! Progress of outgoing messages that only this process knows, and the callers that wait for it.
+//! Progress of outgoing messages and of files that only this process knows, and the callers that
+//! wait for it.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use telegraph_proto::account::AccountId;
 use tokio::sync::watch;
 
+use crate::file::TransferState;
 use crate::message::{DeliveryStage, Message, MessageId};
 
 /// Messages under way, planned attempts, and waiting callers.
@@ -17,6 +19,9 @@ struct State {
     /// Messages that were sent but not acknowledged, with the numbers of their peers.
     sent: HashMap<MessageId, u64>,
     next_attempts: HashMap<AccountId, u64>,
+    /// Rows and states of the transfers that have a task, by the task's peer and its own number.
+    transfers: BTreeMap<(u64, u64), (u64, TransferState)>,
+    last_task: u64,
     /// `None` asks the waiting callers to read the store.
     waiters: HashMap<MessageId, watch::Sender<Option<Report>>>,
 }
@@ -77,8 +82,34 @@ impl Progress {
         self.state().next_attempts.contains_key(to)
     }
 
+    /// Registers a task that transfers the file in `row`. Returns its key, and the number of tasks
+    /// that the peer had before.
+    pub(crate) fn begin_transfer(&self, peer: u64, row: u64) -> ((u64, u64), usize) {
+        let mut state = self.state();
+        state.last_task += 1;
+        let (task, others) =
+            ((peer, state.last_task), state.transfers.range((peer, 0)..(peer + 1, 0)).count());
+        state.transfers.insert(task, (row, TransferState::Waiting));
+        (task, others)
+    }
+
+    /// Sets the state of a task, or ends it.
+    pub(crate) fn set_transfer(&self, task: (u64, u64), new: Option<(u64, TransferState)>) {
+        match new {
+            Some(new) => self.state().transfers.insert(task, new),
+            None => self.state().transfers.remove(&task),
+        };
+    }
+
     /// Adds to a message what the store does not know.
     pub(crate) fn complete(&self, message: &mut Message) {
+        if let Some(transfer) =
+            message.transfer.as_mut().filter(|it| it.state == TransferState::Waiting)
+            && let Some((_, state)) =
+                self.state().transfers.values().rfind(|(row, _)| *row == message.number)
+        {
+            transfer.state = *state;
+        }
         if message.stage == DeliveryStage::Pending {
             let state = self.state();
             message.attempts.next_unix_ms =

@@ -6,11 +6,15 @@
 //! encrypts their contents.
 
 pub(crate) mod amendment;
+pub(crate) mod backup;
+pub(crate) mod blob;
 mod conversation;
 mod counts;
 mod database;
 mod engine;
 pub(crate) mod error;
+pub(crate) mod export;
+pub(crate) mod file;
 mod history;
 pub(crate) mod inbox;
 mod index;
@@ -23,9 +27,11 @@ pub(crate) mod peer;
 mod postings;
 mod receipt;
 pub(crate) mod record;
+mod retention;
 mod sealer;
 #[cfg(test)]
 pub(crate) mod simulated_file;
+mod space;
 pub(crate) mod stranger;
 pub(crate) mod table;
 pub(crate) mod upgrade;
@@ -41,6 +47,7 @@ use std::thread::JoinHandle;
 
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::store::blob::Blobs;
 use crate::store::database::Files;
 use crate::store::engine::{Commit, Engine, Reading, Slot, Writing};
 use crate::store::error::{StoreError, StoreHealth};
@@ -51,7 +58,7 @@ use crate::store::view::View;
 use crate::store::writer::{FIRST_PAUSE, Operation, QUEUE, WriteRequest, Writer, empty_change};
 
 /// Version of the file format that this program reads and writes.
-const FORMAT: u32 = 2;
+const FORMAT: u32 = 3;
 /// Plaintext that is stored encrypted in the table `meta`. It distinguishes a wrong key from a
 /// damaged file.
 const CHECK: &[u8] = b"telegraph message store";
@@ -62,7 +69,8 @@ pub(crate) type WriteView<'a, 'b, 'c> = View<'a, &'b Writing<'c>>;
 pub(crate) type ReadView<'a, 'b> = View<'a, Reading<'b>>;
 
 /// Storage of a messenger: one file, encrypted with one key, and its log in a second one with the
-/// extension `.wal`. The log is empty once the store is closed. Clones share the same store.
+/// extension `.wal`. The log is empty once the store is closed. Files are in a folder with the
+/// extension `.files`. Clones share the same store.
 ///
 /// - The file has one owner. Opening it a second time, in this process or another, fails.
 /// - A change is on disk (fdatasync) before its caller receives the result.
@@ -70,14 +78,18 @@ pub(crate) type ReadView<'a, 'b> = View<'a, Reading<'b>>;
 ///   read. The store resumes by itself when there is space again.
 /// - Values are encrypted with XChaCha20-Poly1305, except for internal numbers and counts. Names
 ///   and ids in keys are replaced by keyed hashes. Visible without the key are the number of
-///   people, the number and lengths of the messages, how many are waiting, which were written in
-///   the same moment, when disappearing ones expire, and how often words begin with each letter.
+///   people, the number and lengths of the messages and files, the times of the files, the
+///   retention, how many are waiting, which were written in the same moment, when disappearing ones
+///   expire, and how often words begin with each letter.
 #[derive(Clone)]
 pub struct Store {
     inner: Arc<Inner>,
 }
 
 struct Inner {
+    blobs: Blobs,
+    /// Number of dropped blobs at the last sweep; `None` if one is due in any case.
+    swept: Mutex<Option<u64>>,
     queue: Mutex<Option<mpsc::Sender<Box<dyn Operation>>>>,
     slot: Slot,
     sealer: Arc<Sealer>,
@@ -122,6 +134,7 @@ impl Store {
         let (sender, queue) = mpsc::channel(QUEUE);
         let (health_sender, health) = watch::channel(StoreHealth::Healthy);
         let halted = Arc::new(AtomicBool::new(false));
+        let (blobs, swept) = (files.blobs.clone(), Mutex::default());
         let writer = Writer {
             queue,
             files,
@@ -141,7 +154,19 @@ impl Store {
             .spawn(move || writer.run(&timer))
             .map_err(StoreError::disk)?;
         let (queue, thread) = (Mutex::new(Some(sender)), Mutex::new(Some(thread)));
-        Ok(Self { inner: Arc::new(Inner { queue, slot, sealer, halted, health, cursor, thread }) })
+        Ok(Self {
+            inner: Arc::new(Inner {
+                blobs,
+                swept,
+                queue,
+                slot,
+                sealer,
+                halted,
+                health,
+                cursor,
+                thread,
+            }),
+        })
     }
 
     /// Returns a channel with the current and all future health states. It closes with the store.
@@ -300,23 +325,10 @@ fn check(view: &WriteView<'_, '_, '_>) -> Result<(), StoreError> {
         if found == FORMAT {
             return Ok(());
         }
-        view.upgrade_from_format_1()?;
+        if found == 1 {
+            view.upgrade_from_format_1()?;
+        }
     }
     view.rows.put(Table::Meta, check, &view.sealer.seal(Table::Meta, check, CHECK)?)?;
     view.rows.put(Table::Meta, format, &FORMAT.to_be_bytes())
-}
-
-impl WriteView<'_, '_, '_> {
-    /// Assigns a new store to `owner`. Fails with [`StoreError::Foreign`] if it belongs to another
-    /// owner.
-    pub(crate) fn claim(&self, owner: &[u8]) -> Result<(), StoreError> {
-        let key = b"owner".as_slice();
-        match self.rows.get(Table::Meta, key)? {
-            None => self.rows.put(Table::Meta, key, &self.sealer.seal(Table::Meta, key, owner)?),
-            Some(sealed) => {
-                let plain = self.sealer.open(Table::Meta, key, &sealed)?;
-                if plain.as_slice() == owner { Ok(()) } else { Err(StoreError::Foreign) }
-            }
-        }
-    }
 }

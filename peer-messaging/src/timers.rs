@@ -1,4 +1,5 @@
-//! Work that follows the wall clock: disappearing messages, and catching up after a sleep.
+//! Work that follows the wall clock: disappearing messages, retention, and catching up after a
+//! sleep.
 //!
 //! The timers of the runtime stand still while the machine sleeps, so the clock is read each
 //! second.
@@ -13,24 +14,40 @@ use crate::store::error::StoreError;
 const TICK: Duration = Duration::from_secs(1);
 /// Time between two ticks from which the machine counts as having slept, in milliseconds.
 const SLEEP_MS: u64 = 15_000;
+/// Interval at which the retention is applied, in milliseconds.
+const RETENTION_INTERVAL_MS: u64 = 3_600_000;
 
 /// Runs without end. `last` is the time at which the messenger started.
 pub(crate) async fn run(context: Arc<MessengerContext>, delivery: Delivery, mut last: u64) {
     let mut advances = context.config.clock.advances();
+    let mut retained = last;
     loop {
         let _ = tokio::time::timeout(TICK, advances.changed()).await;
         let now = context.unix_ms();
         if now.saturating_sub(std::mem::replace(&mut last, now)) > SLEEP_MS {
             delivery.catch_up().await;
         }
-        if let Err(error) = remove_expired(&context).await {
-            tracing::debug!(%error, "expired messages are removed later");
+        let is_due = now.abs_diff(retained) >= RETENTION_INTERVAL_MS;
+        if is_due {
+            retained = now;
         }
+        remove_old(&context, is_due).await;
+    }
+}
+
+/// Removes expired messages, and with `retains` also those beyond the retention, if the store can.
+pub(crate) async fn remove_old(context: &MessengerContext, retains: bool) {
+    let mut outcome = remove_expired(context).await;
+    if retains {
+        outcome = outcome.and(context.store.apply_retention(context.unix_ms()).await);
+    }
+    if let Err(error) = outcome {
+        tracing::debug!(%error, "old messages are removed later");
     }
 }
 
 /// Removes all messages whose time is over.
-pub(crate) async fn remove_expired(context: &MessengerContext) -> Result<(), StoreError> {
+async fn remove_expired(context: &MessengerContext) -> Result<(), StoreError> {
     loop {
         let rows = context.store.read_now(|view| view.expired(context.unix_ms()))?;
         if rows.is_empty() {

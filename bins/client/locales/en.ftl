@@ -11,7 +11,7 @@ not-a-message = neither the number of a message, as `read` shows it, nor its id
 
 not-accepted = { $who } has not accepted you yet
 held-blocked = { $who } is blocked
-held-key-changed = the directory names another key for { $who } than the one known here
+held-key-changed = the managers name another key for { $who }: a new account of that name, or an impostor. See `verify { $who }`
 refused = the program of { $who } refuses it ({ $why })
 stage =
     { $stage ->
@@ -114,8 +114,8 @@ session-unconfirmed = not confirmed: { $why }
 
 ## Messages
 
-note-file = offers the file { $name }, { $size_bytes } bytes
-note-picture = offers the picture { $name }, { $width }×{ $height }
+note-file = file { $name }, { $size }
+note-picture = picture { $name }, { $width }×{ $height }, { $size }
 note-request = contact request
 note-deleted = deleted
 note-unknown = sent by a newer program: update telegraph to see it
@@ -207,6 +207,8 @@ typed-help =
     /read NAME      shows the last messages, also those of a request
     /requests       who waits; then /accept NAME, /ignore NAME or /block NAME
     /search WORDS   finds messages
+    /files          lists files; /files send NAME PATH, accept N, save N PATH
+    /verify NAME    shows the safety number that you share
     /peers          who is online; also /contacts, /conversations
     /COMMAND --help explains these, and others of `telegraph`, such as /timer
     /quit           ends the program; so do Ctrl-C and Ctrl-D
@@ -236,7 +238,7 @@ ended-by-command = another command has ended the session
 ending-because = this ends: { $why }
 ended = not sent: this has ended
 input-ended = input ended; this stays online. Ctrl-C ends it
-contact-held = the managers name another key for { $username } than before: a new account of that name, or somebody who pretends. Nothing is sent to { $username } until you have asked them by another way, and typed /accept-key { $username }
+contact-held = the managers name another key for { $username } than before. A new device or password does not cause that: it is a new account of that name, or an impostor. Nothing is sent to { $username } until you compare numbers (/verify { $username }) or take the risk (/accept-key { $username })
 profile-outdated = { $with } says to have newer messages of yours than this profile: as after a backup was put back, or a copy of it was in use. What was sent since is missing here
 
 ## Hints
@@ -248,3 +250,76 @@ unmuted = ({ $count } unread: /read { $who })
 typed-read = /read takes one name; `telegraph read --help` has more
 error-value-because = { $flag } cannot be "{ $value }" ({ $why })
 no-name-yet = the managers have not named its sender yet
+
+## Files, trust and archives
+language-tag = en
+export-title = Conversations of { $who }
+restored =
+    The profile of { $who } is restored as of { $when }.
+    Now run `telegraph login`, or `telegraph recover` without the password. That takes the old device offline.
+    Later messages, blocks and deletions are not in it. What was waiting then is sent, unless it has arrived.
+imported-unsent = it was not delivered when it was exported; `retry` sends it
+transfer-state =
+    { $state ->
+       *[offered] not accepted yet
+        [waiting] { $percent }%, waiting for { $who }
+        [transferring] { $percent }%
+        [disk-full] { $percent }%, the disk is full; it goes on when there is room
+        [disk-error] { $percent }%, the disk fails; it is tried again
+        [paused] { $percent }%, paused
+        [paused-by-peer] { $percent }%, paused by { $who }
+        [held] { $percent }%, stopped: { $who } is blocked or has another key
+        [complete] complete
+        [removed] removed from this device
+        [declined] declined by { $who }
+        [withdrawn] no longer kept by { $who }
+        [corrupt] failed: not the file that was offered; it has to be sent again
+    }
+exported = { $path } is written, encrypted. Messages: { $messages }, files: { $files }
+exported-plain = { $path } is written, NOT encrypted and without files. Messages: { $messages }
+exported-without = Disappearing messages are left out: { $disappearing }
+exported-unreadable = The file of #{ $number } cannot be read, and is left out
+imported = Imported. New messages: { $messages }, new files: { $files }
+imported-after = They keep their dates, and stand after #{ $number } in the history
+imported-other-key = { $who } has another key here than in the export. Before you write: `telegraph verify { $who }`
+note-former-key = with a former key
+note-repeated = perhaps shown before
+mark-verified = verified
+mark-key-changed = KEY CHANGED, see `verify`
+offer = offer
+offer-stay = The file travels once { $to } accepts it and you are both online: `telegraph run`, or `telegraph files wait { $file }`
+more-files = older ones: `files list --before { $number }`
+no-files = no files: `telegraph files send NAME PATH` offers one
+no-limit = no limit
+retention =
+    messages are kept: { $messages }
+    files are kept: { $files }, and no longer than their messages
+recovered =
+    The new password is set, all other sessions have ended, and the old code is used up.
+
+    New recovery code, shown this once. Write it down, and keep it apart from this machine:
+this-device = this one
+other-device = logged out
+verify-changed =
+    The managers name a NEW KEY for { $who }: a new account of that name, or an impostor. Nothing is sent meanwhile.
+    Ask { $who } in person or by telephone for their digits, and enter them: `verify { $who } --number "…"`.
+    `accept-key { $who }` goes on without that check.
+verified = { $who } is verified
+verify-advice =
+    { $who } is not verified. Compare all digits, or all emoji, with those that { $who } sees for you,
+    in person or by telephone. If they are equal: `verify { $who } --confirm`
+saved = saved as { $path }
+backed-up = { $path } is written. Restoring it needs its passphrase, and then your password or recovery code
+compacted = messages took { $before }, and now take { $after }. Remains of deleted ones are overwritten, as far as the disk allows
+unverified = { $who } is not verified
+seen-now = { $who } is online
+seen-at = { $who } is offline, last seen { $when }
+seen-never = { $who } was never seen online
+others-revoked = all other sessions have ended
+transfer-later = Nothing is lost. It can go on while you are online: `telegraph run`, or `telegraph files wait NUMBER`
+notification = Telegraph: message from { $who }
+recovery-code = Recovery code
+passphrase = Passphrase of the file
+new-passphrase = Choose a passphrase for the file
+error-no-prompt = no terminal to ask at: use { $flag } FILE
+start-waiting = the disk is full: this starts when there is room ({ $why })

@@ -10,7 +10,7 @@ not-a-message = no es el número de un mensaje, como lo muestra `read`, ni su id
 
 not-accepted = { $who } aún no te ha aceptado
 held-blocked = has bloqueado a { $who }
-held-key-changed = el directorio indica para { $who } una clave distinta de la conocida
+held-key-changed = los gestores dan otra clave para { $who }: una cuenta nueva con ese nombre, o un impostor. Mira `verify { $who }`
 refused = el programa de { $who } lo rechaza ({ $why })
 stage =
     { $stage ->
@@ -133,8 +133,8 @@ session-unconfirmed = sin confirmar por los gestores
 
 ## Messages
 
-note-file = ofrece el archivo { $name }, { $size_bytes } bytes
-note-picture = ofrece la imagen { $name }, { $width }×{ $height }
+note-file = archivo { $name }, { $size }
+note-picture = imagen { $name }, { $width }×{ $height }, { $size }
 note-request = solicitud de contacto
 note-deleted = eliminado
 note-unknown = enviado por un programa más reciente: actualiza telegraph para verlo
@@ -308,6 +308,8 @@ typed-help =
     /read NOMBRE     muestra los últimos mensajes, también los de una solicitud
     /requests        quién espera; luego /accept, /ignore o /block NOMBRE
     /search PALABRAS busca mensajes
+    /files          lista archivos; /files send NOMBRE RUTA, accept N, save N RUTA
+    /verify NOMBRE  muestra el número de seguridad que compartís
     /peers           quién está en línea; también /contacts, /conversations
     /COMANDO --help  explica estos y otros de `telegraph`, como /timer
     /quit            cierra el programa, igual que Ctrl-C y Ctrl-D
@@ -337,7 +339,7 @@ ended-by-command = otro comando ha cerrado la sesión
 ending-because = el programa termina: { $why }
 ended = no enviado: el programa ha terminado
 input-ended = la entrada terminó; el programa sigue en línea. Ctrl-C lo cierra
-contact-held = los gestores indican para { $username } una clave distinta: una cuenta nueva con ese nombre, o un impostor. No se le envía nada hasta que se lo preguntes por otro medio y escribas /accept-key { $username }
+contact-held = los gestores dan otra clave para { $username }. Un dispositivo o una contraseña nuevos no causan eso: es una cuenta nueva con ese nombre, o un impostor. No se envía nada a { $username } hasta que comparéis los números (/verify { $username }) o asumas el riesgo (/accept-key { $username })
 profile-outdated = { $with } dice tener mensajes tuyos más recientes que este perfil, como tras restaurar una copia o usar un duplicado. Aquí falta lo enviado desde entonces
 
 ## Help
@@ -477,3 +479,134 @@ typed-read = /read lleva un solo nombre; `telegraph read --help` ofrece más
 error-value-because = { $flag } no puede ser "{ $value }" ({ $why })
 error-key-replaced = el mensaje es de una clave anterior de ese usuario: puedes eliminarlo para ti
 no-name-yet = los gestores aún no han identificado a su remitente
+
+## Files, trust and archives
+help-verify = Muestra el número de seguridad que compartes con un usuario, o lo marca como verificado. Comparadlo en persona o por teléfono: si coincide, no hay nadie en medio
+help-files = Envía, acepta y guarda archivos de hasta 4 GiB. Solo, los lista. Un archivo viaja cuando se ha aceptado y ambos estáis en línea
+help-retention = Muestra o fija cuánto tiempo guarda este dispositivo mensajes y archivos. Lo más antiguo se borra de inmediato; lo no leído o no entregado se conserva
+help-retention--messages = Edad a la que se borran los mensajes, como 30d o 52w, u off
+help-retention--files = Lo mismo para los archivos. Sus mensajes se conservan
+help-compact = Devuelve el espacio sin usar y sobrescribe los restos de lo borrado. Un SSD, una instantánea o una copia pueden conservarlos, cifrados
+help-seen = Muestra si un usuario está en línea, o cuándo lo estuvo por última vez
+help-devices = Lista los dispositivos que han iniciado sesión en tu cuenta
+help-verify--confirm = Marca al usuario como verificado: ya has comparado los números
+help-verify--number = Lo marca si estos dígitos de su pantalla o de su código QR, entre comillas, coinciden con los tuyos. También acepta una clave nueva
+help-verify--clear = Quita la marca
+help-files-list = Lista los 40 archivos más recientes con su número y estado
+help-files-send = Copia un archivo al perfil y lo ofrece. Luego quédate en línea: `run` o `files wait`
+help-files-accept = Acepta un archivo o termina tu pausa, y muestra el avance. Continúa donde se quedó
+help--background = Termina enseguida y deja la transferencia a `telegraph run`
+help-files-pause = Pausa una transferencia en cualquier sentido, hasta `files resume`
+help-files-wait = Sigue en línea y muestra el avance hasta que termine una transferencia, sin límite de tiempo
+help-files-save = Escribe un archivo completo sin cifrar. No sobrescribe, abre ni ejecuta nada
+help-files-save--path = Archivo nuevo, o una carpeta en la que el archivo recibe su propio nombre
+help-files-show = Dibuja una imagen en el terminal: PNG, JPEG, GIF o WebP
+help-files-remove = Rechaza o retira un archivo y lo borra del perfil. Su mensaje se conserva
+help-files-send--path = Archivo que se envía, tal cual: también el lugar y la hora que contenga una foto
+help--caption = Texto que lo acompaña
+help-files-send--id = Id del mensaje, un UUID de versión 7. Repetirlo con el mismo id ofrece el archivo una sola vez
+error-exists = { $path } ya existe y no se sobrescribe: elige otro nombre
+error-not-ordinary = { $path } no es un archivo normal: empaqueta antes la carpeta, por ejemplo con tar
+error-relative = una ruta en una petición debe ser absoluta
+error-not-a-picture = no es una imagen PNG, JPEG, GIF o WebP, o es demasiado grande para dibujarla: usa `files save`
+error-wrong-passphrase = frase de paso incorrecta: es la que se eligió para este archivo
+error-not-an-archive = no es una exportación cifrada ni una copia de esta versión, o está dañada o incompleta
+error-other-archive = este archivo es para `telegraph { $command }`
+error-other-account = la exportación pertenece a otra cuenta, llamada { $who }
+error-wrong-code = nombre o código de recuperación incorrectos: cada código sirve una sola vez
+error-number-needed = { $who } tiene una clave nueva: introduce los dígitos con `telegraph verify { $who } --number '…'`
+error-short-retention = el plazo mínimo es 1d; m son minutos, y medio año es 26w
+error-recovery-code = no es un código de recuperación, o tiene una errata: son ocho grupos de cuatro letras y dígitos
+error-cursor-expired = los eventos hasta el cursor { $first } ya no se conservan: lee el historial y sigue desde ahora
+error-numbers-differ = los números no coinciden: busca una errata y, si no la hay, no envíes nada secreto a { $who }
+error-no-file = ese mensaje no tiene archivo: `telegraph files` lista los que sí
+error-not-stored = el archivo no está completo en este dispositivo: `telegraph files` muestra su estado
+error-not-active = ese archivo no se está transfiriendo
+error-file-of-stranger = solo se reciben archivos de contactos: acepta antes al remitente, o su clave nueva
+error-file-too-large = un archivo tiene como máximo 4 GiB
+error-no-space = no hay espacio para el archivo: libera { $mib } MiB más
+error-file-changed = el archivo ha cambiado mientras se leía
+error-file-io = no se puede leer o escribir el archivo ({ $why })
+language-tag = es
+export-title = Conversaciones de { $who }
+restored =
+    El perfil de { $who } se ha restaurado al estado de { $when }.
+    Ahora ejecuta `telegraph login`, o `telegraph recover` si no tienes la contraseña. Eso desconecta el dispositivo anterior.
+    No contiene los mensajes, bloqueos ni borrados posteriores. Lo que entonces esperaba se envía, salvo que ya haya llegado.
+imported-unsent = no estaba entregado al exportarlo; `retry` lo envía
+transfer-state =
+    { $state ->
+       *[offered] aún sin aceptar
+        [waiting] { $percent } %, esperando a { $who }
+        [transferring] { $percent } %
+        [disk-full] { $percent } %, el disco está lleno; seguirá cuando haya espacio
+        [disk-error] { $percent } %, el disco falla; se volverá a intentar
+        [paused] { $percent } %, en pausa
+        [paused-by-peer] { $percent } %, pausado por { $who }
+        [held] { $percent } %, detenido: { $who } tiene un bloqueo u otra clave
+        [complete] completo
+        [removed] quitado de este dispositivo
+        [declined] rechazado por { $who }
+        [withdrawn] { $who } ya no lo conserva
+        [corrupt] fallido: no es el archivo ofrecido; hay que enviarlo de nuevo
+    }
+exported = { $path } está escrito, cifrado. Mensajes: { $messages }, archivos: { $files }
+exported-plain = { $path } está escrito, SIN cifrar y sin archivos. Mensajes: { $messages }
+exported-without = Mensajes temporales omitidos: { $disappearing }
+exported-unreadable = El archivo de #{ $number } no se puede leer y se ha omitido
+imported = Importado. Mensajes nuevos: { $messages }, archivos nuevos: { $files }
+imported-after = Conservan sus fechas y van después de #{ $number } en el historial
+imported-other-key = { $who } tiene aquí otra clave que en la exportación. Antes de escribirle: `telegraph verify { $who }`
+note-former-key = con una clave anterior
+note-repeated = quizá ya mostrado
+mark-verified = clave verificada
+mark-key-changed = CLAVE CAMBIADA, mira `verify`
+offer = oferta
+offer-stay = El archivo viaja cuando { $to } lo acepte y ambos estéis en línea: `telegraph run`, o `telegraph files wait { $file }`
+more-files = anteriores: `files list --before { $number }`
+no-files = no hay archivos: `telegraph files send NOMBRE RUTA` ofrece uno
+no-limit = sin límite
+retention =
+    los mensajes se guardan: { $messages }
+    los archivos se guardan: { $files }, y no más que sus mensajes
+recovered =
+    La contraseña nueva ya vale, las demás sesiones han terminado y el código anterior está gastado.
+
+    Código de recuperación nuevo, que solo se muestra esta vez. Anótalo y guárdalo lejos de esta máquina:
+this-device = este
+other-device = sin sesión
+verify-changed =
+    Los gestores dan una CLAVE NUEVA para { $who }: una cuenta nueva con ese nombre, o un impostor. Mientras tanto no se envía nada.
+    Pide a { $who } sus dígitos en persona o por teléfono e introdúcelos: `verify { $who } --number "…"`.
+    `accept-key { $who }` sigue sin esa comprobación.
+verified = la clave de { $who } está verificada
+verify-advice =
+    La clave de { $who } no está verificada. Compara todos los dígitos, o todos los emojis, con los que { $who } ve para ti,
+    en persona o por teléfono. Si coinciden: `verify { $who } --confirm`
+saved = guardado como { $path }
+backed-up = { $path } está escrito. Para restaurarlo hacen falta su frase de paso y luego tu contraseña o el código de recuperación
+compacted = los mensajes ocupaban { $before } y ahora ocupan { $after }. Los restos de los borrados se han sobrescrito, hasta donde el disco lo permite
+unverified = la clave de { $who } no está verificada
+seen-now = { $who } está en línea
+seen-at = { $who } no está en línea; última vez: { $when }
+seen-never = nunca se ha visto a { $who } en línea
+others-revoked = las demás sesiones han terminado
+transfer-later = No se ha perdido nada. Puede seguir mientras estés en línea: `telegraph run`, o `telegraph files wait NÚMERO`
+help-revoke-others = Cierra todas las sesiones menos esta
+help--notify = Hace que el terminal suene (bell) o muestre además una notificación con el nombre del remitente (desktop) cuando llega un mensaje
+notification = Telegraph: mensaje de { $who }
+help-recover = Sustituye una contraseña olvidada con el código de recuperación, y muestra un código nuevo una sola vez. Las demás sesiones terminan; los mensajes y los contactos se conservan. Si se interrumpe, repítelo en el mismo perfil
+help-export = Escribe tu historial en un archivo: cifrado, o como JSON Lines o HTML. No incluye solicitudes, borradores, mensajes temporales ni la clave de la cuenta
+help-export--format = age (cifrado, con contactos y archivos), jsonl o html (sin cifrar). Si no se indica, el de un nombre que acabe en .jsonl o .html, y si no, age
+help-import = Añade los contactos, mensajes y archivos de una exportación cifrada tuya que falten aquí. Hazlo justo después de `login`: van detrás de los mensajes que ya haya
+help-backup = Escribe todo el perfil en un archivo cifrado, para `restore`. Funciona junto a `run`
+help-restore = Convierte una copia en un perfil nuevo, en esta u otra máquina. Luego ejecuta `login`
+help--code-file = Lee el código de recuperación de un archivo en vez de pedirlo
+help-recover--new-password-file = Lee la contraseña nueva de un archivo
+help--file = Ruta de la exportación o la copia. Nunca se sobrescribe un archivo existente
+help--passphrase-file = Lee la frase de paso de un archivo en vez de pedirla. La eliges al escribir la exportación o la copia, y nada puede sustituirla
+recovery-code = Código de recuperación
+passphrase = Frase de paso del archivo
+new-passphrase = Elige una frase de paso para el archivo
+error-no-prompt = no hay terminal donde preguntar: usa { $flag } ARCHIVO
+start-waiting = el disco está lleno: esto arrancará cuando haya espacio ({ $why })

@@ -11,15 +11,18 @@ mod output_tracker;
 mod requests;
 pub(crate) mod screen;
 mod signals;
+mod start_and_end;
 mod tasks;
 mod terminal;
+mod transfers;
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::io::IsTerminal;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use peer_messaging::file::TransferState;
 use peer_messaging::{
     Cursor, DeliveryStage, Event, EventStream, Message, MessageId, Messenger, MessengerError,
     StoreError,
@@ -29,13 +32,13 @@ use telegraph_proto::account::{AccountId, Username};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, sleep_until};
-use tokio_util::sync::CancellationToken;
+use tokio::time::{Instant, sleep_until};
 
 use crate::chat::delivery_updates::DeliveryUpdates;
 use crate::chat::output_tracker::OutputTracker;
 use crate::chat::requests::Requests;
 use crate::chat::screen::Screen;
+use crate::chat::start_and_end::{go_online, wait_for_return};
 use crate::chat::tasks::TaskQueue;
 use crate::client::Client;
 use crate::command_error::CommandError;
@@ -46,6 +49,7 @@ use crate::event::ClientEvent;
 use crate::event_text::describe;
 use crate::language::t;
 use crate::managers::error::ManagerError;
+use crate::notification::Notify;
 use crate::row::Progress;
 use crate::{output, subscription};
 
@@ -54,9 +58,6 @@ use crate::{output, subscription};
 const QUIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time that every exit allows for tasks under way. Writing a message takes less.
 const EXIT_TIMEOUT: Duration = Duration::from_millis(300);
-/// Time for which a program that ended by itself keeps the terminal, as the user may be typing.
-const RETURN_TIMEOUT: Duration = Duration::from_secs(60);
-
 /// Options of `run`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RunOptions {
@@ -65,6 +66,7 @@ pub(crate) struct RunOptions {
     /// Whether shown messages stay unread: they are not marked, and their senders are not notified.
     pub(crate) peek: bool,
     pub(crate) json: bool,
+    pub(crate) notify: Notify,
 }
 
 struct Chat {
@@ -87,6 +89,9 @@ struct Chat {
     requests: Requests,
     /// Muted contacts whose messages were passed over.
     muted: HashSet<AccountId>,
+    /// Times of the recent lines about files, by number and state.
+    transfers: HashMap<(u64, TransferState), Instant>,
+    last_notification: Option<Instant>,
 }
 
 /// Reason for an exit without an error.
@@ -106,7 +111,7 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
     // Each incoming connection needs a file descriptor.
     descriptors::raise();
     let mut client_events = client.events();
-    let address = client.go_online(options.listen, options.advertise).await?;
+    let address = go_online(&client, options.listen, options.advertise).await?;
     let who = client.whoami().await?;
     let control = ControlServer::bind(client.clone(), client.directory())
         .inspect_err(|error| {
@@ -159,29 +164,6 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
         wait_for_return(screen, &mut input_lines, &stop).await;
     }
     outcome.map(drop)
-}
-
-/// Waits until the user has seen that the program has ended. Otherwise the shell would execute the
-/// rest of the line being typed.
-async fn wait_for_return(
-    screen: Screen,
-    input_lines: &mut mpsc::Receiver<String>,
-    stop: &CancellationToken,
-) {
-    screen.set_prompt(&t!("prompt-ended"));
-    let seen = async {
-        while let Some(line) = input_lines.recv().await {
-            if line.trim().is_empty() {
-                return;
-            }
-            screen.remark(&t!("ended"));
-        }
-    };
-    tokio::select! {
-        () = seen => {}
-        () = stop.cancelled() => {}
-        () = sleep(RETURN_TIMEOUT) => {}
-    }
 }
 
 impl Chat {
@@ -281,6 +263,8 @@ impl Chat {
             updates: DeliveryUpdates::default(),
             cursor: Cursor::default(),
             muted: HashSet::new(),
+            transfers: HashMap::new(),
+            last_notification: None,
             output_tracker: OutputTracker::default(),
             unmarked: Vec::new(),
             page: VecDeque::new(),
@@ -316,6 +300,7 @@ impl Chat {
                 let event = serde_json::json!({ "event": "typing", "with": with.to_string() });
                 self.screen.line(&event.to_string()).map_err(output_error)
             }
+            Event::Transfer(number) => self.show_progress(number).await,
             Event::StageChanged { id, stage } => self.show_stage(id, &stage).await,
             Event::ContactHeld { username, .. } => {
                 let text = t!("contact-held", username);

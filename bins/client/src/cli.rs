@@ -2,6 +2,7 @@
 
 pub(crate) mod config;
 pub(crate) mod help;
+pub(crate) mod safekeeping;
 
 use std::ffi::OsString;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -13,9 +14,11 @@ use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, 
 use peer_messaging::MessageId;
 
 use crate::cli::config::{ConfigFile, Setting};
+use crate::cli::safekeeping::Safekeeping;
 use crate::command_error::CommandError;
 use crate::error::EXIT_CODES;
 use crate::language::{Language, t};
+use crate::notification::Notify;
 use crate::options::Options;
 use crate::request::{MessageRef, Request, TargetStage};
 use crate::time::parse_date;
@@ -181,6 +184,8 @@ pub(crate) enum Command {
     Read(ReadArguments),
     #[command(flatten)]
     Request(Request),
+    #[command(flatten)]
+    Safekeeping(Safekeeping),
     /// Changes the password. All other sessions end.
     Passwd {
         /// Reads the new password from a file.
@@ -240,6 +245,10 @@ pub(crate) struct RunSettings {
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on")]
     #[arg(action = ArgAction::Set, default_value = "off")]
     pub(crate) accept_all: bool,
+    /// Has the terminal ring, or show a notification with the sender's name, when a message
+    /// arrives.
+    #[arg(long, value_enum, default_value = "off", env = "TELEGRAPH_NOTIFY")]
+    pub(crate) notify: Notify,
     /// Leaves the messages unread.
     #[arg(long, env = "TELEGRAPH_PEEK", value_parser = BoolishValueParser::new())]
     pub(crate) peek: bool,
@@ -256,7 +265,7 @@ pub(crate) struct SendArguments {
     /// Answers the message with this number or id.
     #[arg(long, value_name = "MESSAGE")]
     pub(crate) reply: Option<MessageRef>,
-    /// Sends the text of the message with this number or id, without naming its author.
+    /// Sends text and file of the message with this number or id, without naming its author.
     #[arg(long, value_name = "MESSAGE", conflicts_with = "text")]
     pub(crate) forward: Option<MessageRef>,
     /// Sends a contact request, which needs no text.
@@ -317,6 +326,8 @@ pub(crate) enum SessionsAction {
         /// Id of the session, as shown in the list.
         id: String,
     },
+    /// Ends all sessions but this one.
+    RevokeOthers,
 }
 
 /// Treatment of messages from strangers.

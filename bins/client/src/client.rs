@@ -5,6 +5,7 @@ mod derived_keys;
 pub mod enrol;
 mod messages;
 mod presence;
+mod recovery;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -250,7 +251,7 @@ impl Client {
         &self.inner.options
     }
 
-    fn profile(&self) -> &Arc<Profile> {
+    pub(crate) fn profile(&self) -> &Arc<Profile> {
         &self.inner.profile
     }
 

@@ -1,10 +1,13 @@
 //! Errors of client operations, and their exit codes.
 
+use std::path::PathBuf;
+
+use peer_messaging::file::FileError;
 use peer_messaging::link::NotALink;
 use peer_messaging::{
     ComposeError, KeyError, MessageId, MessengerError, NotAMessageId, StoreError,
 };
-use telegraph_proto::account::AccountError;
+use telegraph_proto::account::{AccountError, Username};
 
 use crate::account::SaveError;
 use crate::managers::error::ManagerError;
@@ -100,12 +103,59 @@ pub enum ClientError {
     /// The profile's sealed secrets cannot be opened, although the password is right.
     #[error("vault.json")]
     Vault(#[from] VaultError),
+    /// A file outside of the profile cannot be read or written.
+    #[error("cannot use {path}")]
+    LocalFile {
+        /// Path of the file.
+        path: PathBuf,
+        /// Error of the system.
+        source: std::io::Error,
+    },
+    /// The file to be written exists.
+    #[error("{0} exists already, and is not overwritten: choose another name")]
+    Exists(PathBuf),
+    /// The path is not that of an ordinary file.
+    #[error("{0} is not an ordinary file: pack a folder first, for example with tar")]
+    NotAFile(PathBuf),
+    /// A request has a path that depends on the working directory.
+    #[error("a path in a request has to be absolute")]
+    RelativePath,
+    /// The file cannot be drawn.
+    #[error("not a PNG, JPEG, GIF or WebP picture, or too large to draw: use `files save`")]
+    NotAPicture,
+    /// The passphrase does not open the export or the backup.
+    #[error("wrong passphrase: it is the one that was chosen for this file")]
+    WrongPassphrase,
+    /// The file is no complete export or backup that this program reads.
+    #[error("not an encrypted export or backup of this version, or damaged or cut short")]
+    NotAnArchive,
+    /// The file is for this other command.
+    #[error("this file is for `telegraph {0}`")]
+    OtherArchive(&'static str),
+    /// The export is of the account with this name.
+    #[error("the export belongs to another account, called {0}")]
+    OtherAccount(Username),
+    /// The managers know no account with this name and recovery code.
+    #[error("wrong name or recovery code: each code works only once")]
+    WrongRecoveryCode,
+    /// The user has a new key, which may not be the one whose number was compared.
+    #[error("{0} has a new key: enter the digits with `telegraph verify {0} --number '…'`")]
+    NumberNeeded(String),
+    /// The retention is so short that it is probably a mistake.
+    #[error("a retention is at least 1d; m means minutes, and half a year is 26w")]
+    ShortRetention,
     /// Printing or listening failed.
     #[error("nothing can be printed or listened to")]
     Output(#[source] std::io::Error),
     /// The process is ending.
     #[error("stopped")]
     Stopped,
+}
+
+impl From<FileError> for ClientError {
+    fn from(error: FileError) -> Self {
+        Self::Messenger(error.into())
+    }
 }
 
 impl From<SaveError> for ClientError {
@@ -128,7 +178,7 @@ Exit codes:
    5  conflict: the name is taken, the profile is in use or somebody else's, or it is too late
    6  wrong password, no session, or something that is not to be trusted
   69  no manager available
-  75  not finished yet: a message is kept and still pending, or may be; `status` tells
+  75  not finished yet: a message or file is kept and still pending, or may be; `status` tells
   77  not accepted yet: the message is a request, and waits until its recipient accepts you";
 pub(crate) const ERROR: u8 = 1;
 /// Wrong usage, or unusable settings.
@@ -144,11 +194,30 @@ pub(crate) const TEMPORARY: u8 = 75;
 pub(crate) const NOT_ACCEPTED: u8 = 77;
 
 impl ClientError {
+    /// Returns `true` if the profile's disk has no room.
+    pub(crate) fn is_disk_full(&self) -> bool {
+        match self {
+            Self::Store(it) | Self::Messenger(MessengerError::Store(it)) => {
+                matches!(it, StoreError::Full(_))
+            }
+            Self::Profile(ProfileError::Io { source, .. }) => peer_messaging::is_disk_full(source),
+            _ => false,
+        }
+    }
+
     /// Returns the exit code of a process that failed with this error.
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Options(_) | Self::Name(_) | Self::SessionId(_) | Self::MessageId(_) => USAGE,
             Self::NoAccount => NOT_FOUND,
+            Self::NotAFile(_)
+            | Self::RelativePath
+            | Self::OtherArchive(_)
+            | Self::ShortRetention
+            | Self::Key(KeyError::RecoveryCode) => USAGE,
+            Self::Exists(_) | Self::OtherAccount(_) | Self::NumberNeeded(_) => CONFLICT,
+            Self::WrongPassphrase | Self::WrongRecoveryCode => AUTHENTICATION,
+            Self::LocalFile { .. } | Self::NotAPicture | Self::NotAnArchive => ERROR,
             Self::Password(PasswordError::File { .. }) => ERROR,
             Self::Password(_) => USAGE,
             Self::Profile(ProfileError::InUse(_))
@@ -159,36 +228,41 @@ impl ClientError {
             }
             Self::Managers(error) => manager_exit_code(error),
             Self::MaybeSent { .. } => TEMPORARY,
-            Self::Compose(ComposeError::UnknownUser(_))
-            | Self::Messenger(MessengerError::UnknownContact(_))
-            | Self::Messenger(MessengerError::UnknownMessage) => NOT_FOUND,
-            Self::Link(_)
-            | Self::ReceiptsOff
-            | Self::OtherConversation { .. }
-            | Self::Messenger(
-                MessengerError::Ambiguous(_)
-                | MessengerError::OwnAccount
-                | MessengerError::Query
-                | MessengerError::Content(_)
-                | MessengerError::ForeignLink,
-            ) => USAGE,
-            Self::Messenger(
-                MessengerError::Amend(_)
-                | MessengerError::NotARequest(_)
-                | MessengerError::CursorAhead(_),
-            ) => CONFLICT,
-            Self::Messenger(MessengerError::LinkMismatch(_)) => AUTHENTICATION,
-            Self::Messenger(MessengerError::DirectoryUnavailable(_)) => UNAVAILABLE,
+            Self::Compose(ComposeError::UnknownUser(_)) => NOT_FOUND,
+            Self::Link(_) | Self::ReceiptsOff | Self::OtherConversation { .. } => USAGE,
+            Self::Messenger(error) => messenger_exit_code(error),
             Self::Compose(ComposeError::DirectoryUnavailable(_)) => UNAVAILABLE,
             Self::Profile(_)
             | Self::Compose(_)
-            | Self::Messenger(_)
             | Self::Store(_)
             | Self::Key(_)
             | Self::Vault(_)
             | Self::Output(_)
             | Self::Stopped => ERROR,
         }
+    }
+}
+
+fn messenger_exit_code(error: &MessengerError) -> u8 {
+    match error {
+        MessengerError::UnknownContact(_)
+        | MessengerError::UnknownMessage
+        | MessengerError::File(FileError::NotAFile) => NOT_FOUND,
+        MessengerError::Ambiguous(_)
+        | MessengerError::OwnAccount
+        | MessengerError::Query
+        | MessengerError::Content(_)
+        | MessengerError::ForeignLink => USAGE,
+        MessengerError::Amend(_)
+        | MessengerError::NotARequest(_)
+        | MessengerError::CursorAhead(_)
+        | MessengerError::CursorExpired(_)
+        | MessengerError::File(
+            FileError::NotStored | FileError::NotActive | FileError::NotAContact,
+        ) => CONFLICT,
+        MessengerError::LinkMismatch(_) | MessengerError::SafetyNumberMismatch(_) => AUTHENTICATION,
+        MessengerError::DirectoryUnavailable(_) => UNAVAILABLE,
+        _ => ERROR,
     }
 }
 

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use crate::cli::Global;
 use crate::client::Client;
 use crate::command_error::CommandError;
-use crate::control::{self, ControlError};
+use crate::control::{self, ControlError, ControlServer};
 use crate::error::{CONFLICT, ClientError};
 use crate::event::ClientEvent;
 use crate::event_text::describe;
@@ -72,7 +72,7 @@ impl Executor {
             let password = password.map_err(|e| failure(e.into()))?;
             unlock(client, &password).await?;
         }
-        if matches!(request, Request::Send(_)) {
+        if matches!(request, Request::Send(_)) || request.followed_file().is_some() {
             client.go_online(raft_core_net::everywhere(0), None).await.map_err(failure)?;
         }
         if matches!(request, Request::Whoami) && global.password_file.is_some() {
@@ -134,16 +134,10 @@ impl Executor {
         match &self.client {
             Some((client, _)) => {
                 let response = Box::pin(perform(client, request.clone())).await;
-                if response.is_ok()
-                    && request.starts_delivery()
-                    && let Ok(messenger) = client.messenger().await
-                {
-                    let deadline = Instant::now() + DELIVERY_TIMEOUT;
+                if response.is_ok() && request.starts_delivery() {
                     // A hidden client cannot know whether the other side has anything for it.
-                    let listens = self.options.hidden && matches!(request, Request::Connect(_));
-                    while (listens || messenger.is_delivering()) && Instant::now() < deadline {
-                        tokio::time::sleep(RETRY_INTERVAL).await;
-                    }
+                    self.linger(self.options.hidden && matches!(request, Request::Connect(_)))
+                        .await;
                 }
                 Ok(response.map_err(|error| CommandError::from(&error)))
             }
@@ -151,12 +145,33 @@ impl Executor {
                 let asked = control::send_request(&self.options.profile, request);
                 // Longer than the other process may take.
                 let request_timeout = self.options.timeout.saturating_mul(2) + RESPONSE_MARGIN;
-                timeout(request_timeout, asked)
+                timeout(if request.is_long() { Duration::MAX } else { request_timeout }, asked)
                     .await
                     .unwrap_or_else(|_| Err(ControlError::NoResponse(TimedOut.into())))
                     .map(|(outcome, _)| outcome)
             }
         }
+    }
+
+    /// Gives this process a moment to deliver what waits; with `listens`, the whole moment.
+    pub(crate) async fn linger(&self, listens: bool) {
+        let Some((client, _)) = &self.client else { return };
+        let (Ok(messenger), deadline) =
+            (client.messenger().await, Instant::now() + DELIVERY_TIMEOUT)
+        else {
+            return;
+        };
+        while (listens || messenger.is_delivering()) && Instant::now() < deadline {
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Performs the requests of other commands, if this process holds the profile for long.
+    pub(crate) fn serve(&self) -> Option<ControlServer> {
+        let (client, _) = self.client.as_ref()?;
+        ControlServer::bind(client.clone(), client.directory())
+            .inspect_err(|error| output::note(&t!("no-socket", error)))
+            .ok()
     }
 
     /// Goes offline, and prints the warnings that arose meanwhile.

@@ -71,11 +71,20 @@ impl HistoryPrinter {
         page: &Response,
         messages: &[MessageRow],
     ) -> Result<io::Result<()>, CommandError> {
+        let unread = |count| {
+            let unread = messages
+                .iter()
+                .take(count)
+                .filter(|it| !self.peek && it.progress.stage == "unread");
+            Some(unread.map(|message| message.number).collect::<Vec<_>>())
+                .filter(|it| !it.is_empty())
+        };
+        if let Some(numbers) = unread(messages.len()) {
+            // Messages can be read on a full disk, too. The next request reports it.
+            let _ = executor.request(&Request::Showing { numbers }).await;
+        }
         let (printed, outcome) = self.print_messages(page, messages).await;
-        let unread =
-            messages.iter().take(printed).filter(|message| message.progress.stage == "unread");
-        let numbers: Vec<u64> = unread.map(|message| message.number).collect();
-        if !self.peek && !numbers.is_empty() {
+        if let Some(numbers) = unread(printed) {
             executor.request(&Request::Shown { numbers }).await?;
         }
         Ok(outcome)

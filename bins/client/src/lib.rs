@@ -29,6 +29,7 @@
 //! or this library.
 
 mod account;
+mod archive;
 mod chat;
 mod cli;
 pub mod client;
@@ -42,13 +43,16 @@ mod event_text;
 mod executor;
 mod history_printer;
 mod language;
+mod local_file;
 pub mod managers;
 mod markdown;
+mod notification;
 pub mod options;
 mod output;
 pub mod password;
 mod perform;
 pub mod person;
+mod picture;
 mod presence;
 pub mod profile;
 pub mod program;
@@ -60,6 +64,7 @@ mod stdout;
 mod subscription;
 mod telemetry;
 mod time;
+mod transfer_printer;
 pub mod trust;
 
 /// Crate of the messenger that [`client::Client::messenger`] returns, with its message types.

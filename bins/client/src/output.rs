@@ -1,6 +1,7 @@
 //! Output of commands: plain text for people, JSON for programs, and nothing else on stdout.
 
 mod conversation;
+pub(crate) mod file;
 pub(crate) mod message;
 mod status;
 
@@ -11,14 +12,18 @@ use qrcode::{EcLevel, QrCode};
 
 use crate::escape::for_terminal;
 use crate::language::t;
-use crate::response::Response;
-use crate::row::{PeerRow, SessionRow};
+use crate::response::{Response, Safety};
+use crate::row::{DeviceRow, PeerRow, SessionRow};
 use crate::stdout;
-use crate::time::date_and_clock;
+use crate::time::{date_and_clock, duration};
 
 /// Prints an answer on stdout. A closed pipe is not an error.
 pub(crate) fn print(response: &Response, json: bool) -> io::Result<()> {
-    print_text(&if json { serde_json::to_string(response)? } else { to_text(response) })
+    print_text(&format(response, json)?)
+}
+
+pub(crate) fn format(response: &Response, json: bool) -> io::Result<String> {
+    Ok(if json { serde_json::to_string(response)? } else { to_text(response) })
 }
 
 /// Prints a text on stdout. A closed pipe is not an error.
@@ -58,6 +63,23 @@ pub(crate) fn to_text(response: &Response) -> String {
             list(messages, message::in_history, t!("no-messages"))
         }
         Response::Sessions { sessions } => list(sessions, session, String::new()),
+        Response::Devices { devices } => list(devices, device, String::new()),
+        Response::Files { messages, next } => {
+            let more = next.map(|number| t!("more-files", number) + "\n");
+            more.unwrap_or_default() + &list(messages, file::line, t!("no-files"))
+        }
+        Response::Picture(picture) => picture.draw(stdout::is_styled()),
+        Response::SafetyNumber(number) => safety_number(number),
+        Response::Retention { messages, files } => {
+            let [messages, files] =
+                [messages, files].map(|it| duration(*it).unwrap_or_else(|| t!("no-limit")));
+            t!("retention", messages, files)
+        }
+        Response::Exported(it) => file::exported(it),
+        Response::Imported(it) => file::imported(it),
+        Response::Recovered { recovery_code } => {
+            format!("{}\n\n    {recovery_code}\n", t!("recovered"))
+        }
         Response::Link { link } => format!("{}\n{link}", qr_code(link)),
         Response::Subscribed { cursor } => cursor.to_string(),
         Response::Enrolled { username, recovery_code, .. } => {
@@ -95,4 +117,27 @@ fn session(session: &SessionRow) -> String {
     let until = date_and_clock(session.expires_unix_ms);
     let row = format!("{} {name:<20} {} {mark}", session.session_id, t!("period", since, until));
     for_terminal(row.trim_end(), " ")
+}
+
+fn device(device: &DeviceRow) -> String {
+    let mark = if device.current { t!("this-device") } else { t!("other-device") };
+    let name = if device.name.is_empty() { &t!("unnamed") } else { &device.name };
+    for_terminal(
+        &format!("{} {name:<20} {} {mark}", device.device_id, date_and_clock(device.added_unix_ms)),
+        " ",
+    )
+}
+
+fn safety_number(number: &Safety) -> String {
+    let rows = |parts: Vec<String>, each| {
+        parts.chunks(each).map(|row| format!("    {}\n", row.join(" "))).collect::<String>()
+    };
+    let digits = rows(number.digits.split(' ').map(Into::into).collect(), 4);
+    let (emoji, who) = (rows(number.emoji.chars().map(Into::into).collect(), 8), &number.with);
+    let advice = match (number.key_changed, number.verified) {
+        (true, _) => t!("verify-changed", who),
+        (_, true) => t!("verified", who),
+        _ => t!("verify-advice", who),
+    };
+    format!("{}\n{digits}\n{emoji}\n{advice}", qr_code(&number.digits.replace(' ', "")))
 }

@@ -1,7 +1,10 @@
 //! Execution of the requests of the local interface, for the socket and for this process alike.
 
+mod account;
 mod contacts;
+mod files;
 mod messages;
+mod storage;
 
 use peer_messaging::MessengerError;
 use peer_messaging::conversation::{ContactStanding, Scope};
@@ -9,10 +12,9 @@ use peer_messaging::conversation::{ContactStanding, Scope};
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::language::phrase;
-use crate::password::Password;
 use crate::request::{Request, Whom};
 use crate::response::{Response, Status};
-use crate::row::{PeerRow, SessionRow, is_request};
+use crate::row::is_request;
 
 /// Performs a request.
 pub(crate) async fn perform(client: &Client, request: Request) -> Result<Response, ClientError> {
@@ -20,6 +22,10 @@ pub(crate) async fn perform(client: &Client, request: Request) -> Result<Respons
         Request::Send(outgoing) => messages::send(client, outgoing).await,
         Request::Read { with, page, limit } => messages::read(client, with, page, limit).await,
         Request::Search(search) => messages::search(client, search).await,
+        Request::Showing { numbers } => {
+            client.messenger().await?.mark_showing(&numbers).await?;
+            Ok(phrase!("done").into())
+        }
         Request::Shown { numbers } => {
             client.mark_shown(numbers).await.map(|()| phrase!("marked").into())
         }
@@ -48,38 +54,38 @@ pub(crate) async fn perform(client: &Client, request: Request) -> Result<Respons
         }
         Request::Unblock(Whom { whom }) => contacts::unblock(client, &whom).await,
         Request::AcceptKey { username } => contacts::accept_key(client, &username).await,
+        Request::Verify(request) => contacts::verify(client, request).await,
         Request::Link => Ok(Response::Link { link: client.link().await?.to_string() }),
         Request::Add { link } => contacts::add(client, &link).await,
         Request::Name { display_name } => contacts::name(client, display_name).await,
         Request::Whoami => Ok(Response::Whoami(client.whoami_confirmed().await?)),
-        Request::Peers => {
-            let own = client.whoami().await?.account_id;
-            let peers = client.peers().await?.into_iter();
-            let peers = peers.map(|peer| PeerRow::from_peer(own.as_deref(), peer)).collect();
-            Ok(Response::Peers { peers })
-        }
-        Request::Sessions => {
-            let sessions = client.sessions().await?.into_iter().map(SessionRow::from).collect();
-            Ok(Response::Sessions { sessions })
-        }
+        Request::Peers => account::peers(client).await,
+        Request::Seen { username } => account::seen(client, &username.parse()?).await,
+        Request::Devices => account::devices(client).await,
+        Request::Sessions => account::sessions(client).await,
+        Request::RevokeOthers => account::revoke_others(client).await,
         Request::Revoke { session_id } => {
             client.revoke(&session_id).await.map(|()| phrase!("revoked").into())
         }
         Request::Logout => client.logout().await.map(|()| phrase!("logged-out").into()),
-        Request::Passwd { old, new } => {
-            client.change_password(&Password::new(&old.0)?, &Password::new(&new.0)?).await?;
-            Ok(phrase!("password-changed").into())
+        Request::Passwd { old, new } => account::change_password(client, old, new).await,
+        Request::DeleteAccount { password } => account::delete(client, password).await,
+        Request::Files { action } => files::perform(client, action).await,
+        Request::Export { path, format, passphrase } => {
+            storage::export(client, path, format, passphrase).await
         }
-        Request::DeleteAccount { password } => {
-            client.delete_account(&Password::new(&password.0)?).await?;
-            Ok(phrase!("account-deleted").into())
-        }
+        Request::Import { path, passphrase } => storage::import(client, path, passphrase).await,
+        Request::Backup { path, passphrase } => storage::back_up(client, path, passphrase).await,
+        Request::Retention { messages, files } => storage::retention(client, messages, files).await,
+        Request::Compact => storage::compact(client).await,
     }
 }
 
 async fn subscribe(client: &Client, after: Option<u64>) -> Result<Response, ClientError> {
-    let last = client.messenger().await?.last_cursor();
+    let messenger = client.messenger().await?;
+    let (first, last) = (messenger.first_cursor()?, messenger.last_cursor());
     match after.unwrap_or(last) {
+        cursor if cursor < first => Err(MessengerError::CursorExpired(first).into()),
         cursor if cursor <= last => Ok(Response::Subscribed { cursor }),
         _ => Err(MessengerError::CursorAhead(last).into()),
     }

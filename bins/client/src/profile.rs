@@ -17,6 +17,12 @@ use crate::profile::settings::{Settings, SettingsError};
 use crate::profile::vault::Vault;
 use crate::trust::Trust;
 
+/// Names of the message store, of the folder with its files, and of the folder of an unfinished
+/// `restore`.
+pub(crate) const STORE: &str = "messages.redb";
+pub(crate) const STORE_FILES: &str = "messages.redb.files";
+pub(crate) const RESTORING: &str = "restoring";
+
 /// Access mode of the directory.
 const DIRECTORY_MODE: u32 = 0o700;
 /// Beginning of the first line of `ca.pem`.
@@ -105,7 +111,7 @@ impl Profile {
 
     /// Returns the path of the message store, which is sealed.
     pub fn store_file(&self) -> PathBuf {
-        self.directory.join("messages.redb")
+        self.directory.join(STORE)
     }
 
     /// Returns the saved settings, or new ones if none are saved yet.
@@ -211,19 +217,36 @@ impl Profile {
 
     /// Removes the account and its messages, and keeps the settings for reaching the managers.
     pub(crate) fn forget_account(&self) -> Result<(), ProfileError> {
-        self.remove("vault.json")?;
-        self.remove("messages.redb")?;
-        self.remove("messages.redb.wal")?;
+        self.remove_secrets()?;
         let settings = Settings { username: None, ..self.settings()? };
         self.save_settings(&settings)
     }
 
-    fn read(&self, name: &str) -> Result<Option<Vec<u8>>, ProfileError> {
+    /// Removes keys, messages and files.
+    pub(crate) fn remove_secrets(&self) -> Result<(), ProfileError> {
+        for name in [STORE, "messages.redb.wal", "messages.redb.new", "vault.json"] {
+            self.remove(name)?;
+        }
+        for path in [STORE_FILES, RESTORING]
+            .map(|it| self.directory.join(it))
+            .into_iter()
+            .filter(|it| it.exists())
+        {
+            fs::remove_dir_all(&path).map_err(|source| ProfileError::Io {
+                doing: "remove",
+                path,
+                source,
+            })?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, ProfileError> {
         let path = self.directory.join(name);
         read_file(&path).map_err(|source| ProfileError::Io { doing: "read", path, source })
     }
 
-    fn remove(&self, name: &str) -> Result<(), ProfileError> {
+    pub(crate) fn remove(&self, name: &str) -> Result<(), ProfileError> {
         let path = self.directory.join(name);
         remove_unsynced(&RealDisk, &path).map_err(|source| ProfileError::Io {
             doing: "remove",
@@ -232,7 +255,7 @@ impl Profile {
         })
     }
 
-    fn write(&self, name: &str, bytes: &[u8]) -> Result<(), ProfileError> {
+    pub(crate) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), ProfileError> {
         let path = self.directory.join(name);
         replace(&RealDisk, &path, bytes).map_err(|source| ProfileError::Io {
             doing: "write",

@@ -1,16 +1,19 @@
 //! The `telegraph` program, from its arguments to its exit code.
 
+mod access;
+mod secrets;
+
 use std::io::{self, IsTerminal, Read};
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::CommandFactory;
+use clap::{CommandFactory, ValueEnum};
 use peer_messaging::{MAX_TEXT_BYTES, MessageId};
-use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
 
 use crate::cli::config::{self, Setting};
+use crate::cli::safekeeping::Safekeeping;
 use crate::cli::{
     Arguments, Command, Global, ReadArguments, RunSettings, SendArguments, SessionsAction,
     Strangers, help,
@@ -22,11 +25,12 @@ use crate::history_printer::HistoryPrinter;
 use crate::language::{Language, Phrase, phrase, t};
 use crate::options::Options;
 use crate::password::Password;
-use crate::profile::{Profile, ProfileError};
-use crate::request::{HistoryPage, Outgoing, Request};
+use crate::profile::Profile;
+use crate::request::files::FileCommand;
+use crate::request::{ExportFormat, HistoryPage, Outgoing, Request, TargetStage};
 use crate::response::{Response, SendStatus};
 use crate::trust::{Trust, TrustError};
-use crate::{chat, control, output, stdout, telemetry};
+use crate::{chat, control, output, stdout, telemetry, transfer_printer};
 
 /// Parses the command line, runs the command and prints the result. Wrong usage ends the process
 /// with code 2.
@@ -61,8 +65,18 @@ async fn dispatch() -> Result<u8, CommandError> {
         Command::Man => help::manual(&documented()).map_err(|e| CommandError::output(&e))?,
         Command::Schema => control::schema(),
         Command::Config(_) => describe_settings(global, &options, settings),
-        Command::Register { username } => return register(global, options, &username).await,
-        Command::Login { username } => return login(global, options, username.as_deref()).await,
+        Command::Register { username } => {
+            return access::register(global, options, &username).await;
+        }
+        Command::Login { username } => {
+            return access::login(global, options, username.as_deref()).await;
+        }
+        Command::Safekeeping(Safekeeping::Recover(it)) => {
+            return access::recover(global, options, it).await;
+        }
+        Command::Safekeeping(Safekeeping::Restore(it)) => {
+            return access::restore(global, options, it).await;
+        }
         _ if !Profile::has_account(&options.profile) => return Err(ClientError::NoAccount.into()),
         Command::Run(settings) => return Box::pin(stay_online(global, options, settings)).await,
         Command::Events { after } => return print_events(&options.profile, after).await,
@@ -76,7 +90,7 @@ async fn stay_online(
     options: Options,
     settings: RunSettings,
 ) -> Result<u8, CommandError> {
-    let RunSettings { listen, advertise, port_mapping, accept_all, peek } = settings;
+    let RunSettings { listen, advertise, port_mapping, accept_all, notify, peek } = settings;
     if accept_all && options.refuse_strangers {
         return Err(usage(phrase!(
             "error-conflict",
@@ -88,7 +102,8 @@ async fn stay_online(
     let password = password(global)?;
     unlock(&client, &password).await?;
     client.renew(&password).await?;
-    chat::run(client, chat::RunOptions { listen, advertise, peek, json: global.json }).await?;
+    chat::run(client, chat::RunOptions { listen, advertise, notify, peek, json: global.json })
+        .await?;
     Ok(0)
 }
 
@@ -127,37 +142,6 @@ fn describe_settings(global: &Global, options: &Options, mut settings: Vec<Setti
     }
 }
 
-/// Creates the account, then logs in: a user who registers wants to be logged in.
-async fn register(global: &Global, options: Options, username: &str) -> Result<u8, CommandError> {
-    let username = parse_name(username)?;
-    let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
-    let password = new_password(global.password_file.as_deref(), &t!("password"))?;
-    let enrolled = client.register(&username, &password).await?;
-    let recovery_code = enrolled.recovery_code.to_string();
-    let login = client.login(Some(&username), &password).await;
-    let account_id = client.whoami().await.ok().and_then(|who| who.account_id);
-    let username = username.to_string();
-    // Printed even if the login failed, because the recovery code is shown only now.
-    print(global, &Response::Enrolled { username, account_id, recovery_code })?;
-    login?;
-    Ok(0)
-}
-
-async fn login(
-    global: &Global,
-    options: Options,
-    username: Option<&str>,
-) -> Result<u8, CommandError> {
-    let username = username.map(parse_name).transpose()?;
-    let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
-    let password = password(global)?;
-    client.login(username.as_ref(), &password).await?;
-    let who = client.whoami().await?;
-    let name = who.username.unwrap_or_default();
-    print(global, &phrase!("logged-in", name).into())?;
-    Ok(0)
-}
-
 /// Runs a command that either this process or the one that holds the profile can perform.
 async fn execute(global: &Global, options: Options, command: Command) -> Result<u8, CommandError> {
     let mut executor = Executor::select(global, options).await?;
@@ -169,9 +153,10 @@ async fn execute(global: &Global, options: Options, command: Command) -> Result<
     };
     let request = request(global, command)?;
     executor.prepare(global, &request).await?;
-    let outcome = match printer {
-        Some(printer) => printer.run(&executor, request).await.map(|()| 0),
-        None => execute_once(global, &mut executor, &request).await,
+    let outcome = match (printer, request.followed_file().cloned()) {
+        (Some(printer), _) => printer.run(&executor, request).await.map(|()| 0),
+        (_, Some(file)) => transfer_printer::run(global, &executor, &request, file).await,
+        _ => execute_once(global, &mut executor, &request).await,
     };
     executor.finish().await?;
     outcome
@@ -190,29 +175,20 @@ async fn execute_once(
 
 /// Returns the request of a command, and prompts for missing input.
 fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
-    let secret = |password: &Password| Secret(password.expose().to_owned());
-    Ok(match command {
-        Command::Request(request) => request,
-        Command::Send(SendArguments {
-            username,
-            text,
-            reply,
-            forward,
-            request,
-            markdown,
-            wait,
-            id,
-        }) => Request::Send(Outgoing {
-            id: Some(id.unwrap_or_else(MessageId::generate).to_string()),
-            to: username,
-            text: if text == ["-"] { read_stdin()? } else { text.join(" ") },
-            markdown,
-            reply,
-            forward,
-            request,
-            wait,
+    let send = |it: Outgoing| {
+        Request::Send(Outgoing {
+            id: it.id.or_else(|| Some(MessageId::generate().to_string())),
             timeout_ms: Some(global.timeout * 1000),
-        }),
+            ..it
+        })
+    };
+    Ok(match command {
+        Command::Request(Request::Files { action: Some(FileCommand::Send(file)) }) => {
+            send(Outgoing { wait: TargetStage::Delivered, ..file.into() })
+        }
+        Command::Request(request) => request,
+        Command::Send(arguments) => send(outgoing(arguments)?),
+        Command::Safekeeping(command) => archive_request(command)?,
         Command::Read(ReadArguments {
             username, before, after, around, since, all, limit, ..
         }) => {
@@ -231,9 +207,10 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
             Request::Revoke { session_id: id }
         }
 
+        Command::Sessions { action: Some(SessionsAction::RevokeOthers) } => Request::RevokeOthers,
         Command::Passwd { new_password_file } => {
             let old = password(global)?;
-            let new = new_password(new_password_file.as_deref(), &t!("new-password"))?;
+            let new = secrets::new_password(new_password_file.as_deref())?;
             Request::Passwd { old: secret(&old), new: secret(&new) }
         }
         Command::DeleteAccount { yes } => {
@@ -244,6 +221,54 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
         }
         _ => unreachable!("`dispatch` runs the other commands itself"),
     })
+}
+
+fn outgoing(arguments: SendArguments) -> Result<Outgoing, CommandError> {
+    let SendArguments { username, text, reply, forward, request, markdown, wait, id } = arguments;
+    let (id, text) =
+        (id.map(|id| id.to_string()), if text == ["-"] { read_stdin()? } else { text.join(" ") });
+    Ok(Outgoing {
+        id,
+        to: username,
+        text,
+        markdown,
+        reply,
+        forward,
+        request,
+        wait,
+        ..Outgoing::default()
+    })
+}
+
+fn archive_request(command: Safekeeping) -> Result<Request, CommandError> {
+    Ok(match command {
+        Safekeeping::Export { archive, format } => {
+            let named = || ExportFormat::from_str(archive.file.extension()?.to_str()?, true).ok();
+            // A user who gives a passphrase expects encryption.
+            let format = format
+                .or_else(|| named().filter(|_| archive.passphrase_file.is_none()))
+                .unwrap_or(ExportFormat::Age);
+            let passphrase = (format == ExportFormat::Age)
+                .then(|| secrets::new_passphrase(&archive))
+                .transpose()?;
+            Request::Export {
+                path: archive.file,
+                format,
+                passphrase: passphrase.as_ref().map(secret),
+            }
+        }
+        Safekeeping::Import(it) => {
+            Request::Import { passphrase: secret(&secrets::passphrase(&it)?), path: it.file }
+        }
+        Safekeeping::Backup(it) => {
+            Request::Backup { passphrase: secret(&secrets::new_passphrase(&it)?), path: it.file }
+        }
+        _ => unreachable!("`dispatch` runs the other commands itself"),
+    })
+}
+
+fn secret(password: &Password) -> Secret {
+    Secret(password.expose().to_owned())
 }
 
 /// Reads a message from stdin. A line break at its end is not part of the message.
@@ -319,34 +344,8 @@ fn host_name() -> String {
     name.map(|name| name.trim().to_owned()).unwrap_or_default()
 }
 
-fn new_password(file: Option<&Path>, what: &str) -> Result<Password, CommandError> {
-    match file {
-        Some(path) => Password::from_file(path),
-        None => Password::prompt_new(what),
-    }
-    .map_err(|e| CommandError::from(&e.into()))
-}
-
-fn parse_name(text: &str) -> Result<Username, CommandError> {
-    Username::parse(text).map_err(|error| ClientError::Name(error).into())
-}
-
-fn print(global: &Global, response: &Response) -> Result<(), CommandError> {
-    output::print(response, global.json).map_err(|e| CommandError::output(&e))
-}
-
 fn usage(phrase: Phrase) -> CommandError {
     CommandError::usage(phrase)
-}
-
-/// Adds advice to the error for a profile in use: `register` and `login` change the profile itself,
-/// and cannot be sent to the process that holds it.
-fn in_use_error(error: &ClientError) -> CommandError {
-    let mut failure = CommandError::from(error);
-    if matches!(error, ClientError::Profile(ProfileError::InUse(_))) {
-        failure.message.push_str(": stop `telegraph run` first");
-    }
-    failure
 }
 
 #[cfg(test)]

@@ -1,17 +1,22 @@
 //! Requests of the local interface. Most of them are also commands of `telegraph`, and of `run`
 //! after a slash: one definition gives the parser, the help and the schema.
 
-use std::str::FromStr;
+mod arguments;
+pub(crate) mod files;
 
-use clap::builder::BoolishValueParser;
-use clap::{Args, Subcommand, ValueEnum};
-use peer_messaging::{DeliveryStage, MessageId};
+use std::path::PathBuf;
+
+use clap::Subcommand;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use telegraph_proto::rest::Secret;
 
-use crate::language::t;
-use crate::time::{parse_date, parse_duration};
+pub(crate) use crate::request::arguments::{
+    ConversationSettings, ExportFormat, HistoryPage, MessageRef, Outgoing, Search, TargetStage,
+    Verification, Whom,
+};
+use crate::request::files::FileCommand;
+use crate::time::parse_duration;
 
 /// Request to the program that holds a profile.
 #[derive(Debug, Clone, PartialEq, Subcommand, Serialize, Deserialize, JsonSchema)]
@@ -108,6 +113,42 @@ pub(crate) enum Request {
         /// Username.
         username: String,
     },
+    /// Shows the safety number that you share with a user, or marks the user as verified.
+    ///
+    /// Both of you run this, and compare in person or by telephone. If the numbers are equal, no
+    /// other person can read your messages, not even with the help of the managers.
+    Verify(Verification),
+    /// Sends, accepts and saves files of up to 4 GiB. Alone, lists them.
+    ///
+    /// A file travels once it is accepted and both of you are online. It lies encrypted in both
+    /// profiles, and only `save` writes it in the clear.
+    Files {
+        #[command(subcommand)]
+        action: Option<FileCommand>,
+    },
+    /// Shows or sets how long this device keeps messages and files. Older ones are deleted at once.
+    ///
+    /// Unread and undelivered messages stay. The other side keeps its copies: see `timer`.
+    Retention {
+        /// Age from which messages are deleted, such as 30d or 52w, or off. In JSON: seconds, or 0.
+        #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+        messages: Option<u32>,
+        /// The same for files. Their messages stay.
+        #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+        files: Option<u32>,
+    },
+    /// Gives unused space back, and overwrites what is left of deleted messages and files.
+    ///
+    /// An SSD, a snapshot or a backup can keep such remains all the same, encrypted. This needs
+    /// room for a copy of the messages.
+    Compact,
+    /// Shows whether a user is online, or when they last were.
+    Seen {
+        /// Username.
+        username: String,
+    },
+    /// Lists the devices that have logged in to your account.
+    Devices,
     /// Lists your contacts, strangers who wrote, and blocked users.
     Contacts,
     /// Shows your contact link, and its QR code.
@@ -141,6 +182,32 @@ pub(crate) enum Request {
         /// Maximum number of messages: 50 unless given, 1,000 at most.
         limit: Option<u32>,
     },
+    /// Announces that these messages are about to be shown. Until `shown`, they are then
+    /// `repeated`.
+    #[command(skip)]
+    Showing { numbers: Vec<u64> },
+    /// Writes the history to a new file, by its absolute path. The format `age` needs a passphrase.
+    #[command(skip)]
+    Export {
+        path: PathBuf,
+        format: ExportFormat,
+        #[schemars(with = "Option<String>")]
+        passphrase: Option<Secret>,
+    },
+    /// Adds what is missing here from an export in the format `age`.
+    #[command(skip)]
+    Import {
+        path: PathBuf,
+        #[schemars(with = "String")]
+        passphrase: Secret,
+    },
+    /// Writes the whole profile to a new file.
+    #[command(skip)]
+    Backup {
+        path: PathBuf,
+        #[schemars(with = "String")]
+        passphrase: Secret,
+    },
     /// Marks exactly the messages with these numbers as shown.
     #[command(skip)]
     Shown { numbers: Vec<u64> },
@@ -156,6 +223,9 @@ pub(crate) enum Request {
     /// Ends a session.
     #[command(skip)]
     Revoke { session_id: String },
+    /// Ends all other sessions.
+    #[command(skip)]
+    RevokeOthers,
     /// Changes the password.
     #[command(skip)]
     Passwd {
@@ -170,125 +240,6 @@ pub(crate) enum Request {
         #[schemars(with = "String")]
         password: Secret,
     },
-}
-
-#[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Whom {
-    /// Username, or at least the first eight digits of the account's id.
-    pub(crate) whom: String,
-}
-
-#[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Search {
-    /// Words, of which a message must contain all. 'holi*' is a prefix, 'see you' a phrase.
-    #[arg(required = true)]
-    pub(crate) words: Vec<String>,
-    /// Searches only the conversation with this user.
-    #[arg(long, value_name = "NAME")]
-    pub(crate) with: Option<String>,
-    /// Begins on this day (UTC), such as 2026-11-23.
-    #[arg(long = "since", value_name = "DATE", value_parser = parse_date)]
-    pub(crate) since_unix_ms: Option<u64>,
-    /// Shows older messages: the newest below this number.
-    #[arg(long, value_name = "NUMBER")]
-    pub(crate) before: Option<u64>,
-    /// Maximum number of messages: 50 unless given, 1,000 at most.
-    #[arg(long)]
-    pub(crate) limit: Option<u32>,
-}
-
-#[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ConversationSettings {
-    /// Username, or at least the first eight digits of the account's id.
-    pub(crate) whom: String,
-    /// Name that only you see; empty for none.
-    #[arg(long, value_name = "TEXT")]
-    pub(crate) nickname: Option<String>,
-    /// Text to be sent later; empty for none.
-    #[arg(long, value_name = "TEXT")]
-    pub(crate) draft: Option<String>,
-    /// Keeps new messages off the screen of `run`. They stay unread.
-    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new())]
-    #[arg(hide_possible_values = true)]
-    pub(crate) mute: Option<bool>,
-    /// Leaves the conversation out of the list until its next message, or for good if it is muted.
-    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new())]
-    #[arg(hide_possible_values = true)]
-    pub(crate) archive: Option<bool>,
-    /// Lists the conversation first.
-    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new())]
-    #[arg(hide_possible_values = true)]
-    pub(crate) pin: Option<bool>,
-}
-
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Outgoing {
-    /// UUID of version 7. Repeating a request with the same id sends nothing more.
-    pub(crate) id: Option<String>,
-    /// Username of the recipient; your own for a note.
-    pub(crate) to: String,
-    #[serde(default)]
-    pub(crate) text: String,
-    /// Whether marks in the text are converted into formatting.
-    #[serde(default)]
-    pub(crate) markdown: bool,
-    /// Message of this conversation that is answered.
-    pub(crate) reply: Option<MessageRef>,
-    /// Message whose text is sent instead of `text`.
-    pub(crate) forward: Option<MessageRef>,
-    /// Whether this is a contact request, which needs no text.
-    #[serde(default)]
-    pub(crate) request: bool,
-    /// Stage that the reply waits for.
-    #[serde(default)]
-    pub(crate) wait: TargetStage,
-    /// Time limit for that: 15 s unless given, an hour at most.
-    pub(crate) timeout_ms: Option<u64>,
-}
-
-/// Number of a message in this profile, or its id.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(untagged)]
-pub(crate) enum MessageRef {
-    Number(u64),
-    Id(String),
-}
-
-/// Part of a history, by message numbers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum HistoryPage {
-    /// Starts at the oldest unread message, or shows the newest ones if they include all unread
-    /// ones.
-    #[default]
-    Next,
-    /// Newest messages below a number.
-    Before(u64),
-    /// Oldest messages from a number on.
-    From(u64),
-    /// Messages on both sides of a number.
-    Around(u64),
-    /// Oldest messages written or received here from a time on, in milliseconds since 1970.
-    Since(u64),
-}
-
-/// Stage that a message must reach.
-#[derive(Debug, Clone, Copy, PartialEq, Default, ValueEnum, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum TargetStage {
-    /// Stored durably on this machine.
-    #[default]
-    Pending,
-    /// Sent to the recipient's client, which proved its identity.
-    Sent,
-    /// Stored durably by the recipient's client.
-    Delivered,
-    /// Shown to the recipient.
-    Read,
 }
 
 impl Request {
@@ -306,29 +257,41 @@ impl Request {
                 | Self::Accept(_)
                 | Self::AcceptKey { .. }
                 | Self::Shown { .. }
+                | Self::Verify(Verification { number: Some(_), .. })
+        ) || matches!(
+            self.file_command(),
+            Some(FileCommand::Accept { .. } | FileCommand::Pause(_) | FileCommand::Remove(_))
         )
     }
-}
 
-impl FromStr for MessageRef {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match (text.strip_prefix('#').unwrap_or(text).parse(), text.parse::<MessageId>()) {
-            (Ok(number), _) => Ok(Self::Number(number)),
-            (_, Ok(id)) => Ok(Self::Id(id.to_string())),
-            _ => Err(t!("not-a-message")),
+    /// Returns `true` if the time that the request takes depends on the amount of data.
+    pub(crate) fn is_long(&self) -> bool {
+        match self {
+            Self::Send(it) => it.file.is_some() || it.forward.is_some(),
+            Self::Files { action } => {
+                matches!(action, Some(FileCommand::Save { .. } | FileCommand::Send(_)))
+            }
+            Self::Export { .. } | Self::Import { .. } | Self::Backup { .. } => true,
+            other => matches!(other, Self::Compact | Self::Retention { .. }),
         }
+    }
+
+    /// Returns the message whose transfer a command follows to its end.
+    pub(crate) fn followed_file(&self) -> Option<&MessageRef> {
+        match self.file_command()? {
+            FileCommand::Accept { message, background: false } => Some(message),
+            FileCommand::Wait(file) => Some(&file.message),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn file_command(&self) -> Option<&FileCommand> {
+        if let Self::Files { action } = self { action.as_ref() } else { None }
     }
 }
 
-impl TargetStage {
-    pub(crate) fn stage(self) -> DeliveryStage {
-        match self {
-            Self::Pending => DeliveryStage::Pending,
-            Self::Sent => DeliveryStage::Sent,
-            Self::Delivered => DeliveryStage::Delivered,
-            Self::Read => DeliveryStage::Read,
-        }
+impl From<FileCommand> for Request {
+    fn from(action: FileCommand) -> Self {
+        Self::Files { action: Some(action) }
     }
 }

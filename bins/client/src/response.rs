@@ -1,12 +1,15 @@
 //! Results of the requests of the local interface, in the form that `--json` prints.
 
+use std::path::PathBuf;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::client::WhoAmI;
 use crate::language::Phrase;
+use crate::picture::Thumbnail;
 use crate::presence::port_mapping::PortMapping;
-use crate::row::{ConversationRow, MessageRow, PeerRow, Progress, SessionRow};
+use crate::row::{ConversationRow, DeviceRow, MessageRow, PeerRow, Progress, SessionRow};
 
 /// Result of a request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -49,6 +52,27 @@ pub(crate) enum Response {
     Sessions {
         sessions: Vec<SessionRow>,
     },
+    Devices {
+        devices: Vec<DeviceRow>,
+    },
+    /// Messages with files, oldest first.
+    Files {
+        messages: Vec<MessageRow>,
+        /// Value of `before` that continues the list, if there may be more.
+        next: Option<u64>,
+    },
+    Picture(Thumbnail),
+    SafetyNumber(Safety),
+    /// Ages in seconds from which this device deletes; 0 for never.
+    Retention {
+        messages: u32,
+        files: u32,
+    },
+    Exported(Exported),
+    Imported(Imported),
+    Recovered {
+        recovery_code: String,
+    },
     Enrolled {
         username: String,
         account_id: Option<String>,
@@ -62,6 +86,42 @@ pub(crate) enum Response {
     },
 }
 
+/// Safety number with a user.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Safety {
+    pub(crate) with: String,
+    /// Twelve groups of five digits. The QR code has them without spaces.
+    pub(crate) digits: String,
+    pub(crate) emoji: String,
+    pub(crate) verified: bool,
+    /// True if the number is that of a new key, which waits for acceptance.
+    pub(crate) key_changed: bool,
+}
+
+/// Content of an export.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Exported {
+    pub(crate) path: PathBuf,
+    pub(crate) encrypted: bool,
+    pub(crate) messages: u64,
+    pub(crate) files: u64,
+    /// Number of disappearing messages, which are left out.
+    pub(crate) disappearing: u64,
+    /// Numbers of the messages whose files could not be read.
+    pub(crate) unreadable: Vec<u64>,
+}
+
+/// Additions by an import.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Imported {
+    pub(crate) messages: u64,
+    pub(crate) files: u64,
+    /// Number of the newest message that was here before. The imported ones follow it.
+    pub(crate) after: Option<u64>,
+    /// Contacts who have another key here than in the export.
+    pub(crate) other_keys: Vec<String>,
+}
+
 /// State of a message.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct SendStatus {
@@ -71,6 +131,9 @@ pub(crate) struct SendStatus {
     pub(crate) to: String,
     #[serde(flatten)]
     pub(crate) progress: Progress,
+    /// True if the message offers a file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_file: bool,
     /// True when the message reached the requested stage.
     pub(crate) done: bool,
     /// The whole message, in the reply to `status`.

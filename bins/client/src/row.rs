@@ -1,13 +1,16 @@
 //! Messages, users and sessions as commands show them: the formats of `--json`.
 
+mod account;
+
 use peer_messaging::conversation::{ContactStanding, Conversation};
-use peer_messaging::message::{HoldReason, MessageKind};
+use peer_messaging::file::{Transfer, TransferState, safe_name};
+use peer_messaging::message::{HoldReason, IMPORTED_UNSENT, MessageKind};
 use peer_messaging::{DeliveryStage, Direction, Message};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use telegraph_proto::rest;
 
 use crate::language::{Phrase, phrase};
+pub(crate) use crate::row::account::{DeviceRow, PeerRow, SessionRow};
 
 /// One message of the history.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -27,6 +30,14 @@ pub(crate) struct MessageRow {
     pub(crate) direction: String,
     #[serde(flatten)]
     pub(crate) content: ContentRow,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) transfer: Option<TransferRow>,
+    /// True if the message was exchanged with a key that the contact no longer has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) former_key: bool,
+    /// True for an unread message that may have been shown before, for example just before a crash.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) repeated: bool,
     /// Text as it was sent. Escape it before it is shown.
     pub(crate) text: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -72,7 +83,7 @@ pub(crate) struct MessageRow {
 pub(crate) enum ContentRow {
     #[default]
     Text,
-    /// Offer of a file; of a picture if it has a width. The name is not a safe path.
+    /// Offer of a file; of a picture if it has a width. The name is made harmless.
     File {
         name: String,
         size_bytes: u64,
@@ -88,6 +99,17 @@ pub(crate) enum ContentRow {
     Deleted,
     /// Message of a newer program. It is interpreted after an update.
     Unknown,
+}
+
+/// Transfer of a file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct TransferRow {
+    /// `offered`, `waiting`, `transferring`, `disk-full`, `disk-error`, `paused`, `paused-by-peer`,
+    /// `held`, `complete`, `removed`, `declined`, `withdrawn` or `corrupt`.
+    pub(crate) state: String,
+    pub(crate) done_bytes: u64,
+    /// True if the whole file is in this profile.
+    pub(crate) stored: bool,
 }
 
 /// Formatted part of a text: a range of its bytes in UTF-8, without `end`.
@@ -108,7 +130,8 @@ pub(crate) struct Progress {
     /// Reason in English.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<String>,
-    /// Reason with the code `not-accepted`, `held-blocked`, `held-key-changed` or `refused`.
+    /// Reason with the code `not-accepted`, `held-blocked`, `held-key-changed`, `imported-unsent`
+    /// or `refused`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cause: Option<Phrase>,
 }
@@ -127,6 +150,11 @@ pub(crate) struct ConversationRow {
     pub(crate) display_name: Option<String>,
     /// `known`, `stranger`, `ignored`, `blocked`, or `you` for the notes to oneself.
     pub(crate) standing: String,
+    /// True if the safety number was compared.
+    pub(crate) verified: bool,
+    /// Account that the managers name instead. Nothing is sent until `accept-key` or `verify`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) new_account_id: Option<String>,
     /// True if the user had not accepted this account when they last answered.
     pub(crate) awaits_acceptance: bool,
     pub(crate) unread: u64,
@@ -145,43 +173,6 @@ pub(crate) struct ConversationRow {
     pub(crate) timer_seconds: u32,
 }
 
-/// User who is online.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PeerRow {
-    pub(crate) username: String,
-    pub(crate) account_id: String,
-    /// ip:port, as reported by the managers.
-    pub(crate) address: Option<String>,
-    /// RFC 3339.
-    pub(crate) last_seen: Option<String>,
-    /// True for the account that sent the request.
-    #[serde(default)]
-    pub(crate) you: bool,
-}
-
-/// A session of the account.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct SessionRow {
-    pub(crate) session_id: String,
-    pub(crate) device_id: String,
-    pub(crate) device_name: String,
-    pub(crate) created_unix_ms: u64,
-    pub(crate) expires_unix_ms: u64,
-    pub(crate) current: bool,
-}
-
-impl PeerRow {
-    /// Converts an entry from the managers' list. `own` is the id of the requesting account.
-    pub(crate) fn from_peer(own: Option<&str>, peer: rest::Peer) -> Self {
-        let address = peer.ip.zip(peer.port).map(|(ip, port)| {
-            if ip.contains(':') { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") }
-        });
-        let rest::Peer { username, account_id, last_seen, .. } = peer;
-        let you = own == Some(account_id.as_str());
-        Self { username, account_id, address, last_seen, you }
-    }
-}
-
 impl From<&Conversation> for ConversationRow {
     fn from(it: &Conversation) -> Self {
         let standing = match it.standing {
@@ -197,6 +188,8 @@ impl From<&Conversation> for ConversationRow {
             nickname: it.with.nickname.clone(),
             display_name: it.display_name.clone(),
             standing: standing.to_owned(),
+            verified: it.is_verified,
+            new_account_id: it.new_account_id.map(|id| id.to_string()),
             awaits_acceptance: it.awaits_acceptance,
             unread: it.unread,
             pending: it.pending,
@@ -211,12 +204,33 @@ impl From<&Conversation> for ConversationRow {
     }
 }
 
+impl From<Transfer> for TransferRow {
+    fn from(it: Transfer) -> Self {
+        let state = match it.state {
+            TransferState::Offered => "offered",
+            TransferState::Waiting => "waiting",
+            TransferState::Transferring => "transferring",
+            TransferState::DiskFull => "disk-full",
+            TransferState::DiskError => "disk-error",
+            TransferState::Paused => "paused",
+            TransferState::PausedByPeer => "paused-by-peer",
+            TransferState::Held => "held",
+            TransferState::Complete => "complete",
+            TransferState::Removed => "removed",
+            TransferState::Declined => "declined",
+            TransferState::Withdrawn => "withdrawn",
+            TransferState::Corrupt => "corrupt",
+        };
+        Self { state: state.to_owned(), done_bytes: it.done_bytes, stored: it.is_stored }
+    }
+}
+
 impl From<MessageKind> for ContentRow {
     fn from(kind: MessageKind) -> Self {
         match kind {
             MessageKind::Text => Self::Text,
             MessageKind::File(it) => Self::File {
-                name: it.name,
+                name: safe_name(&it.name),
                 size_bytes: it.size_bytes,
                 media_type: it.media_type,
                 width: it.width,
@@ -226,19 +240,6 @@ impl From<MessageKind> for ContentRow {
             MessageKind::Timer(seconds) => Self::Timer { seconds },
             MessageKind::Deleted => Self::Deleted,
             MessageKind::Unknown => Self::Unknown,
-        }
-    }
-}
-
-impl From<rest::Session> for SessionRow {
-    fn from(session: rest::Session) -> Self {
-        Self {
-            session_id: session.session_id,
-            device_id: session.device_id,
-            device_name: session.device_name,
-            created_unix_ms: session.created_unix_ms,
-            expires_unix_ms: session.expires_unix_ms,
-            current: session.current,
         }
     }
 }
@@ -259,6 +260,9 @@ impl From<&Message> for MessageRow {
             direction: direction.to_owned(),
             text: message.text.clone(),
             gap: message.has_gap,
+            transfer: message.transfer.map(Into::into),
+            former_key: message.is_of_former_key,
+            repeated: message.is_repeated,
             composed_unix_ms: message.composed_unix_ms,
             progress: Progress::of(message),
             nickname: message.with.nickname.clone(),
@@ -290,6 +294,14 @@ pub(crate) fn is_request(conversation: &Conversation) -> bool {
     conversation.standing == ContactStanding::Stranger && conversation.request_messages > 0
 }
 
+impl MessageRow {
+    pub(crate) fn has_received_picture(&self) -> bool {
+        self.direction == "in"
+            && matches!(self.content, ContentRow::File { width: 1.., .. })
+            && self.transfer.as_ref().is_some_and(|it| it.stored)
+    }
+}
+
 impl Progress {
     pub(crate) fn of(message: &Message) -> Self {
         if is_unread(message) {
@@ -312,6 +324,9 @@ impl Progress {
             }
             DeliveryStage::Held(HoldReason::KeyChanged) => {
                 ("held", Some(phrase!("held-key-changed", who)))
+            }
+            DeliveryStage::Failed(why) if why == IMPORTED_UNSENT => {
+                ("failed", Some(phrase!("imported-unsent")))
             }
             DeliveryStage::Failed(why) => ("failed", Some(phrase!("refused", who, why))),
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::stream::{self, BoxStream, StreamExt};
 use peer_messaging::conversation::{Subject, Update, UpdateKind};
-use peer_messaging::{Event, Messenger, MessengerError, StoreError};
+use peer_messaging::{Event, Message, Messenger, MessengerError, StoreError, StoreHealth};
 use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::sync::broadcast::error::RecvError;
@@ -22,8 +22,9 @@ const RETRY: Duration = Duration::from_millis(500);
 /// Event for a subscriber.
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub(crate) struct EventRow {
-    /// With a cursor: `added`, `stage`, `edited`, `deleted`, `reacted`, `removed` or
-    /// `conversation`. Without: `typing`, or a state of the client such as `managers-away`.
+    /// With a cursor: `added`, `stage`, `edited`, `deleted`, `reacted`, `removed`, `file` or
+    /// `conversation`. Without: `typing`, `transfer` (progress of a file), `store-waiting`,
+    /// `store-well`, or a state of the client such as `managers-away`.
     event: &'static str,
     /// Position from which `subscribe` resumes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -66,13 +67,35 @@ pub(crate) fn updates(messenger: Messenger, after: u64) -> BoxStream<'static, Up
 
 /// Returns the events without a cursor, from now on.
 pub(crate) fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'static, EventRow> {
-    let typing = stream::unfold(messenger.events(), |mut events| async move {
-        loop {
-            if let Event::Typing { with } = events.recv().await? {
-                let with = Some(with.to_string());
-                return Some((EventRow { event: "typing", with, ..EventRow::default() }, events));
+    let live = stream::unfold(
+        (messenger.events(), messenger.clone()),
+        |(mut events, messenger)| async move {
+            loop {
+                let row = match events.recv().await? {
+                    Event::Typing { with } => EventRow {
+                        event: "typing",
+                        with: Some(with.to_string()),
+                        ..EventRow::default()
+                    },
+                    Event::Transfer(number) => match messenger.message(number).await {
+                        Ok(message) => EventRow::transfer(&message),
+                        Err(_) => continue,
+                    },
+                    _ => continue,
+                };
+                return Some((row, (events, messenger)));
             }
-        }
+        },
+    );
+    let health = stream::unfold(messenger.store_health(), |mut health| async move {
+        health.changed().await.ok()?;
+        let (event, detail) = match &*health.borrow_and_update() {
+            StoreHealth::Healthy => ("store-well", None),
+            StoreHealth::Waiting(why) | StoreHealth::Failed(why) => {
+                ("store-waiting", Some(why.to_string()))
+            }
+        };
+        Some((EventRow { event, detail, ..EventRow::default() }, health))
     });
     let states = stream::unfold(client.events(), |mut events| async move {
         loop {
@@ -87,7 +110,7 @@ pub(crate) fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'stat
             ));
         }
     });
-    stream::select(typing, states).boxed()
+    stream::select(live, stream::select(health, states)).boxed()
 }
 
 impl From<&Update> for EventRow {
@@ -100,6 +123,7 @@ impl From<&Update> for EventRow {
             UpdateKind::Deleted => "deleted",
             UpdateKind::Reacted => "reacted",
             UpdateKind::Removed => "removed",
+            UpdateKind::File => "file",
         };
         let row = Self { event, cursor: Some(update.cursor), ..Self::default() };
         match &update.subject {
@@ -108,6 +132,18 @@ impl From<&Update> for EventRow {
                 Self { number: Some(it.number), message: Some(it.as_ref().into()), ..row }
             }
             Subject::Gone(number) => Self { number: Some(*number), ..row },
+        }
+    }
+}
+
+impl EventRow {
+    /// Returns the event for the progress of a file.
+    pub(crate) fn transfer(message: &Message) -> Self {
+        Self {
+            event: "transfer",
+            number: Some(message.number),
+            message: Some(message.into()),
+            ..Self::default()
         }
     }
 }

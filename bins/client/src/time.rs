@@ -44,10 +44,14 @@ pub(crate) fn parse_duration(text: &str) -> Result<u32, String> {
 
 /// Describes a timer of disappearing messages.
 pub(crate) fn timer(seconds: u32) -> Phrase {
-    match UNITS.into_iter().find(|(_, size)| seconds > 0 && seconds.is_multiple_of(*size)) {
-        Some((unit, size)) => phrase!("timer-on", time = format!("{}{unit}", seconds / size)),
-        None => phrase!("timer-off"),
-    }
+    duration(seconds).map_or(phrase!("timer-off"), |time| phrase!("timer-on", time))
+}
+
+/// Formats a duration as it is typed, unless it is zero.
+pub(crate) fn duration(seconds: u32) -> Option<String> {
+    let (unit, size) =
+        UNITS.into_iter().find(|(_, size)| seconds > 0 && seconds.is_multiple_of(*size))?;
+    Some(format!("{}{unit}", seconds / size))
 }
 
 fn clock_at(unix_ms: u64, now_unix_ms: u64) -> String {

@@ -113,7 +113,7 @@ impl DeliverySession {
     }
 
     /// Ensures a connection on which the peer has answered recently.
-    async fn ensure_connection(
+    pub(crate) async fn ensure_connection(
         &mut self,
         context: &MessengerContext,
         peer: &mut Peer,

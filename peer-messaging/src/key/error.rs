@@ -13,7 +13,7 @@ pub enum KeyError {
     #[error("not a sealed account key that this program can read")]
     Malformed,
     /// The text is not a recovery code. Typing errors are detected.
-    #[error("not a recovery code: it has eight groups of four letters and digits")]
+    #[error("not a recovery code, or mistyped: it has eight groups of four letters and digits")]
     RecoveryCode,
     /// The system provided no randomness.
     #[error("the system gave no random bytes")]

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use sha2::{Digest, Sha256};
-use zeroize::{Zeroize, ZeroizeOnDrop};
+use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
 use crate::cipher::{self, Key};
 use crate::key::error::KeyError;
@@ -57,6 +57,23 @@ impl RecoveryCode {
         } else {
             Err(KeyError::RecoveryCode)
         }
+    }
+
+    /// Returns the secret that shows the managers that a caller has this code. It opens nothing.
+    pub fn proof(&self) -> Zeroizing<String> {
+        Zeroizing::new(hex::encode(
+            cipher::subkey(&self.0, "telegraph/recovery-code/v1 proof").as_slice(),
+        ))
+    }
+
+    /// Returns the code that replaces this one, from 32 random bytes. As long as these are kept, an
+    /// interrupted recovery can find it again.
+    pub fn successor(&self, salt: &[u8; 32]) -> Self {
+        let key = cipher::subkey(
+            &Zeroizing::new([self.0.as_slice(), salt].concat()),
+            "telegraph/recovery-code/v1 successor",
+        );
+        Self(std::array::from_fn(|at| key[at]))
     }
 
     /// Returns the key that encrypts the account key.

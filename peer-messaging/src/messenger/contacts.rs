@@ -80,26 +80,6 @@ impl Messenger {
         Ok(peer.correspondent())
     }
 
-    /// Accepts the key that the directory now returns for `username`. New and waiting messages are
-    /// then sent to that key. Before this call, nothing is sent to either key. Fails with
-    /// [`MessengerError::UnknownContact`]. Without a new key, nothing changes.
-    pub async fn accept_new_key(&self, username: &Username) -> Result<(), MessengerError> {
-        let context = &self.inner.context;
-        let old = context.store.read_now(|view| view.peer_named(username))?;
-        let old = old.ok_or_else(|| MessengerError::UnknownContact(username.to_string()))?.number;
-        let sender = context.sender;
-        let transfer = context.store.write(move |view| {
-            let Some(mut new) = view.transfer_username(&mut view.peer(old)?)? else {
-                return Ok(None);
-            };
-            view.readdress(sender, old, &mut new).map(|()| Some(new.number))
-        });
-        if let Some(new) = transfer.await? {
-            self.inner.delivery.wake(new, WakeReason::PeerMoved);
-        }
-        Ok(())
-    }
-
     /// Returns the link with which others add our user, whose name is `username`.
     pub fn link(&self, username: Username) -> ContactLink {
         let context = &self.inner.context;
@@ -214,7 +194,7 @@ impl Messenger {
     }
 
     /// Finds a user in the store, or else in the directory.
-    async fn find_contact(&self, whom: &str) -> Result<Peer, MessengerError> {
+    pub(super) async fn find_contact(&self, whom: &str) -> Result<Peer, MessengerError> {
         if let Some(peer) = self.find_stored(whom).await? {
             return Ok(peer);
         }

@@ -1,6 +1,7 @@
 //! Errors of a messenger.
 
 use crate::content::ContentError;
+use crate::file::FileError;
 use crate::message::MessageId;
 use crate::store::amendment::AmendError;
 use crate::store::error::StoreError;
@@ -48,6 +49,18 @@ pub enum MessengerError {
     /// or this one was restored from a backup.
     #[error("the events of this profile end at cursor {0}: read the history, and go on from there")]
     CursorAhead(u64),
+    /// A compaction has dropped the updates up to this cursor.
+    #[error("the events up to cursor {0} are no longer kept: read the history, and go on from now")]
+    CursorExpired(u64),
+    /// The request about a file cannot be performed.
+    #[error(transparent)]
+    File(#[from] FileError),
+    /// The bytes are not a page of an export.
+    #[error("the export has invalid records")]
+    NotAnExport,
+    /// The safety number is not the one that this device has for the user.
+    #[error("the numbers differ: check for a typing error, and otherwise send {0} nothing secret")]
+    SafetyNumberMismatch(String),
     /// The user is our own, who cannot be blocked or ignored.
     #[error("that is your own account")]
     OwnAccount,

@@ -15,7 +15,7 @@ use crate::store::error::StoreError;
 use crate::store::message::{CHUNK, OWN};
 
 /// Maximum number of messages or updates that one call returns.
-const MAX_PAGE: usize = 10_000;
+pub(super) const MAX_PAGE: usize = 10_000;
 
 /// Position in the unread messages: the last message that was returned, for each sender.
 #[derive(Debug, Clone, Default)]
@@ -106,6 +106,16 @@ impl Messenger {
         Ok(self.inner.context.store.read(move |view| view.unread_of(&peers)).await?)
     }
 
+    /// Records that unread messages are about to be shown. Showing and [`Messenger::mark_shown`]
+    /// cannot be one step: after a crash between the two, they return with
+    /// [`Message::is_repeated`], instead of being lost or passing for new. Nothing is sent.
+    pub async fn mark_showing(&self, numbers: &[u64]) -> Result<(), MessengerError> {
+        for rows in numbers.chunks(CHUNK).map(Vec::from) {
+            self.inner.context.store.write(move |view| view.mark_showing(&rows)).await?;
+        }
+        Ok(())
+    }
+
     /// Marks exactly the messages with these [`Message::number`]s as shown, and starts their
     /// timers. Outgoing messages are ignored.
     ///
@@ -129,6 +139,11 @@ impl Messenger {
         Ok(())
     }
 
+    /// Returns the oldest cursor from which updates can be followed; 0 before any compaction.
+    pub fn first_cursor(&self) -> Result<u64, MessengerError> {
+        Ok(self.inner.context.store.read_now(|view| view.first_cursor())?)
+    }
+
     /// Returns the cursor of the newest update; 0 if there is none.
     pub fn last_cursor(&self) -> u64 {
         *self.inner.context.store.cursor().borrow()
@@ -138,7 +153,8 @@ impl Messenger {
     /// to 10,000). They are on disk, so a cursor stays valid after a crash. Cancel safe, and marks
     /// nothing as shown.
     ///
-    /// Fails with [`MessengerError::CursorAhead`], and when the messenger has ended.
+    /// Fails with [`MessengerError::CursorAhead`] or [`MessengerError::CursorExpired`], and when
+    /// the messenger has ended.
     pub async fn updates(&self, after: u64, limit: usize) -> Result<Vec<Update>, MessengerError> {
         let context = &self.inner.context;
         let mut cursor = context.store.cursor();
@@ -147,7 +163,12 @@ impl Messenger {
             return Err(MessengerError::CursorAhead(last));
         }
         let last = last.min(after + limit.clamp(1, MAX_PAGE) as u64);
-        let mut updates = context.store.read(move |view| view.updates(after, last)).await?;
+        let updates =
+            context.store.read(move |view| Ok((view.first_cursor()?, view.updates(after, last)?)));
+        let (first, mut updates) = updates.await?;
+        if after < first {
+            return Err(MessengerError::CursorExpired(first));
+        }
         for update in &mut updates {
             if let Subject::Message(message) = &mut update.subject {
                 context.progress.complete(message);
@@ -182,7 +203,7 @@ impl Messenger {
         Ok(message)
     }
 
-    async fn many(
+    pub(super) async fn many(
         &self,
         read: impl FnOnce(&ReadView<'_, '_>) -> Result<Vec<Message>, StoreError> + Send + 'static,
     ) -> Result<Vec<Message>, MessengerError> {

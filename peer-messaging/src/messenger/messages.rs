@@ -15,7 +15,10 @@ use crate::messenger::Messenger;
 use crate::messenger::error::{ComposeError, MessengerError};
 use crate::progress::Report;
 use crate::store::amendment::Amendment;
+use crate::store::blob::SealedFile;
+use crate::store::message::OWN;
 use crate::store::outbox::{ComposeResult, OutboxLimits};
+use crate::store::record::FileRow;
 
 impl Messenger {
     /// Accepts a message for delivery. The message is on disk when this returns. It is delivered as
@@ -46,7 +49,7 @@ impl Messenger {
         to: &Username,
         message: NewMessage,
     ) -> Result<(), ComposeError> {
-        self.compose_content(id, to, message.into_content()?).await
+        self.compose_content(id, to, message.into_content()?, None).await
     }
 
     /// Sets the lifetime of the following messages of both sides; 0 turns it off. The change
@@ -58,7 +61,7 @@ impl Messenger {
         seconds: u32,
     ) -> Result<MessageId, ComposeError> {
         let (id, timer) = (MessageId::generate(), Timer { seconds, revision: 0 });
-        self.compose_content(id, with, of_kind(Kind::Timer(timer))).await.map(|()| id)
+        self.compose_content(id, with, of_kind(Kind::Timer(timer)), None).await.map(|()| id)
     }
 
     /// Gives the outgoing message with this [`crate::Message::number`] the text and formatting of
@@ -183,11 +186,12 @@ impl Messenger {
         Ok(())
     }
 
-    async fn compose_content(
+    pub(super) async fn compose_content(
         &self,
         id: MessageId,
         to: &Username,
         content: Content,
+        file: Option<SealedFile>,
     ) -> Result<(), ComposeError> {
         let context = &self.inner.context;
         let unknown = || ComposeError::UnknownUser(to.to_string());
@@ -207,7 +211,19 @@ impl Messenger {
         };
         let compose = context.store.write(move |view| {
             let Some(peer) = view.peer_named(&name)? else { return Ok(None) };
-            Ok(Some((view.compose(origin, peer.clone(), (id, content.clone()), limits)?, peer)))
+            let is_new_file = file.is_some() && view.row_of(OWN, id)?.is_none();
+            let result = view.compose(origin, peer.clone(), (id, content.clone()), limits)?;
+            if let Some(file) = file.as_ref().filter(|_| is_new_file)
+                && let Some(row) = view.row_of(OWN, id)?
+            {
+                let file = FileRow {
+                    key: file.key.clone(),
+                    stored_unix_ms: origin.unix_ms,
+                    ..FileRow::default()
+                };
+                view.set_file(row, Some(&file))?;
+            }
+            Ok(Some((result, peer)))
         });
         match compose.await?.ok_or_else(unknown)? {
             (ComposeResult::Full { waiting }, _) => {

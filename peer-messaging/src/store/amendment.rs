@@ -6,6 +6,7 @@
 //! which has no effect on a recipient that never had the old text.
 
 use telegraph_proto::peer::content::Kind;
+use telegraph_proto::peer::file_status::Decision;
 use telegraph_proto::peer::{Content, Reaction};
 
 use crate::content::of_kind;
@@ -67,6 +68,9 @@ impl<C: WritableRows> View<'_, C> {
             Amendment::DeleteForMe => {
                 // A message that cannot be cancelled is removed all the same.
                 let _ = self.amend(origin, (row, record), &Amendment::Cancel)?;
+                if let Some(offer) = self.offer(row)? {
+                    self.decide_file(origin, offer, Decision::Removed)?;
+                }
                 return self.remove_message(row).map(Ok);
             }
             _ if peer.state.is_superseded => return Ok(Err(AmendError::KeyReplaced)),
@@ -110,6 +114,14 @@ impl<C: WritableRows> View<'_, C> {
             Some(Kind::EditOf(id) | Kind::DeletionOf(id)) => (peer.number, id),
             Some(Kind::Reaction(it)) => {
                 (if it.is_own_message { peer.number } else { OWN }, &it.message_id)
+            }
+            Some(Kind::FileStatus(it)) => {
+                let found = self.find_in(
+                    peer,
+                    if it.is_own_message { peer.number } else { OWN },
+                    &it.message_id,
+                )?;
+                return found.map_or(Ok(()), |(row, _)| self.record_decision(row, it.decision()));
             }
             Some(Kind::Profile(profile)) => {
                 peer.state.display_name.clone_from(&profile.display_name);
@@ -174,6 +186,7 @@ impl<C: WritableRows> View<'_, C> {
             record.is_read_privately = true;
         }
         self.start_timer(row, record, now_unix_ms)?;
+        self.set_file(row, None)?;
         self.replace_content(row, record, &Content::default())?;
         (record.is_deleted, record.edited_unix_ms) = (true, 0);
         record.own_reaction.clear();

@@ -23,6 +23,7 @@ impl<R: Rows> View<'_, R> {
             // Others were only looked up.
             let is_met = conversation.standing != ContactStanding::Stranger
                 || conversation.draft.is_some()
+                || peer.state.is_verified
                 || self.has_written(&peer)?;
             if is_met && !peer.state.is_superseded {
                 all.push(conversation);
@@ -45,6 +46,8 @@ impl<R: Rows> View<'_, R> {
                 _ => ContactStanding::Stranger,
             },
             is_self: state.is_self,
+            is_verified: state.is_verified && peer.new_public_key.is_none(),
+            new_account_id: peer.new_public_key.map(|key| key.account_id()),
             awaits_acceptance: state.awaits_acceptance,
             unread: self.unread_of(&peers)?.0,
             pending: self.counts(peer.number)?.pending,
@@ -98,6 +101,14 @@ impl<C: WritableRows> View<'_, C> {
             self.put_peer(&peer)?;
         }
         Ok(peer)
+    }
+
+    pub(crate) fn set_verified(&self, peer: u64, is_verified: bool) -> Result<(), StoreError> {
+        let set = |peer: &mut Peer| {
+            peer.state.is_verified = is_verified;
+            Ok(())
+        };
+        self.update_peer(peer, set).map(drop)
     }
 
     pub(crate) fn set_preferences(&self, peer: u64, new: &Preferences) -> Result<Peer, StoreError> {

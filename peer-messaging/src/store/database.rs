@@ -3,15 +3,16 @@
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_core_disk::{Disk as _, FileLock, RealDisk};
+use raft_core_disk::{Disk as _, FileLock, RealDisk, remove_unsynced};
 use redb::{
     ReadOnlyTable, ReadableDatabase, ReadableTableMetadata, StorageBackend, TableDefinition,
 };
 
-use crate::store::error::StoreError;
+use crate::store::blob::Blobs;
+use crate::store::error::{StoreError, is_disk_full};
 use crate::store::memtable::Memtable;
 use crate::store::sealer::Sealer;
 use crate::store::table::{Order, Row, Rows, Table};
@@ -22,6 +23,9 @@ const CACHE_BYTES: usize = 16 << 20;
 /// Free space, in bytes, that is required before a full disk counts as usable again. It suffices
 /// for a checkpoint.
 const MIN_FREE_BYTES: usize = 16 << 20;
+
+/// Size from which a batch of copied rows is complete.
+const BATCH_BYTES: usize = if cfg!(test) { 16 << 10 } else { 4 << 20 };
 
 type Definition<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
 type Scanned<'a> = Result<
@@ -34,6 +38,9 @@ type Scanned<'a> = Result<
 pub(crate) struct Files {
     pub(crate) database: LockedFile,
     pub(crate) wal: LockedFile,
+    pub(crate) blobs: Blobs,
+    /// Name of the database.
+    pub(crate) path: PathBuf,
 }
 
 /// File that is locked against all other owners until the last clone is dropped. The lock remains
@@ -77,7 +84,40 @@ impl Files {
         let database = LockedFile::lock(path)?;
         // The directory entry must survive a crash, like the contents.
         RealDisk.sync_dir(path.parent().unwrap_or(path)).map_err(StoreError::disk)?;
-        Ok(Self { database, wal })
+        // An interrupted compaction has left rows that later deletions would not reach.
+        remove_unsynced(&RealDisk, &path.with_added_extension("new")).map_err(StoreError::disk)?;
+        let blobs = Blobs::new(Arc::new(RealDisk), path.with_added_extension("files"));
+        Ok(Self { database, wal, blobs, path: path.to_owned() })
+    }
+
+    /// Writes `rows` into a new database, which takes the name of the old one, and returns the old
+    /// file. The directory has yet to be synced. After an error, nothing has changed.
+    ///
+    /// A compaction by redb works in place, and does not promise to overwrite what was deleted.
+    pub(crate) fn rewrite(
+        &mut self,
+        rows: &impl Rows,
+        sealer: &Sealer,
+    ) -> Result<LockedFile, StoreError> {
+        let unfinished = self.path.with_added_extension("new");
+        let write = || {
+            let file = LockedFile::lock(&unfinished)?;
+            file.set_len(0).map_err(failed)?;
+            let mut copy = Database::open(&file)?;
+            for_each_batch(rows, sealer, |batch| copy.commit(&[batch], None))?;
+            copy.0.compact().map_err(failed)?;
+            drop(copy);
+            // Opening needs room, and checks every page.
+            drop(Database::open(&file)?);
+            file.sync_data().and_then(|()| fs::rename(&unfinished, &self.path)).map_err(failed)?;
+            Ok(file)
+        };
+        let new = write().inspect_err(|_: &StoreError| _ = fs::remove_file(&unfinished))?;
+        Ok(std::mem::replace(&mut self.database, new))
+    }
+
+    pub(crate) fn sync_names(&self) -> Result<(), StoreError> {
+        self.blobs.disk.sync_dir(self.path.parent().unwrap_or(&self.path)).map_err(failed)
     }
 }
 
@@ -99,6 +139,15 @@ impl LockedFile {
     /// Uses another file than one of the machine.
     pub(crate) fn new(file: impl StorageBackend) -> Self {
         Self(Arc::new(file))
+    }
+
+    /// Overwrites the file with zeros, and empties it.
+    pub(crate) fn shred(&self) -> io::Result<()> {
+        let (zeros, length) = (vec![0; 1 << 20], self.len()?);
+        for at in (0..length).step_by(zeros.len()) {
+            self.write(at, &zeros[..(length - at).min(zeros.len() as u64) as usize])?;
+        }
+        self.sync_data().and_then(|()| self.set_len(0))
     }
 
     /// Checks that [`MIN_FREE_BYTES`] more can be written. Writes them to the end of the file and
@@ -183,7 +232,12 @@ impl Database {
     }
 
     /// Applies changes in their order, all or none. Returns when they are on disk (fdatasync).
-    pub(crate) fn commit(&self, changes: &[&Memtable], sealer: &Sealer) -> Result<(), StoreError> {
+    /// Without a sealer, the values are sealed already.
+    pub(crate) fn commit(
+        &self,
+        changes: &[&Memtable],
+        sealer: Option<&Sealer>,
+    ) -> Result<(), StoreError> {
         let transaction = self.0.begin_write().map_err(failed)?;
         // The first commit to a store of format 1 is its upgrade.
         for name in Table::RETIRED {
@@ -192,12 +246,12 @@ impl Database {
         for table in Table::ALL {
             let mut open = transaction.open_table(definition(table)).map_err(failed)?;
             for (key, value) in changes.iter().flat_map(|changes| changes.rows(table)) {
-                let outcome = match value {
-                    Some(plain) if table.is_sealed() => {
+                let outcome = match (value, sealer.filter(|_| table.is_sealed())) {
+                    (Some(plain), Some(sealer)) => {
                         open.insert(key, &*sealer.seal(table, key, plain)?)
                     }
-                    Some(value) => open.insert(key, value),
-                    None => open.remove(key),
+                    (Some(value), None) => open.insert(key, value),
+                    (None, _) => open.remove(key),
                 };
                 outcome.map_err(failed)?;
             }
@@ -256,9 +310,35 @@ pub(crate) fn failed(error: impl Into<redb::Error>) -> StoreError {
     }
 }
 
-fn is_disk_full(error: &io::Error) -> bool {
-    use ErrorKind::{FileTooLarge, OutOfMemory, QuotaExceeded, StorageFull};
-    matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge | OutOfMemory)
+/// Passes all rows on as the database holds them, a few MiB at a time.
+pub(crate) fn for_each_batch<E: From<StoreError>>(
+    rows: &impl Rows,
+    sealer: &Sealer,
+    mut take: impl FnMut(&Memtable) -> Result<(), E>,
+) -> Result<(), E> {
+    let (mut batch, mut bytes) = (Memtable::default(), 0);
+    for table in Table::ALL {
+        let mut first = Vec::new();
+        while let page = rows.scan(table, &first, &[0xff; 64], Order::Ascending, 256)?
+            && let Some((last, _)) = page.last()
+        {
+            first = [last.as_slice(), &[0]].concat();
+            for (key, value) in page {
+                let value = if table.is_sealed() {
+                    sealer.seal(table, &key, &value).map_err(StoreError::from)?
+                } else {
+                    value
+                };
+                bytes += key.len() + value.len();
+                batch.set(table, &key, Some(&value));
+            }
+            if bytes >= BATCH_BYTES {
+                take(&std::mem::take(&mut batch))?;
+                bytes = 0;
+            }
+        }
+    }
+    take(&batch)
 }
 
 fn definition(table: Table) -> Definition<'static> {

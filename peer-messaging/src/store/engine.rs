@@ -57,6 +57,8 @@ pub(crate) enum Commit {
     Synced,
     /// Like `Synced`, but in the database.
     Checkpoint,
+    /// Like `Checkpoint`. The writer then replaces the database by a copy, before it answers.
+    Rewrite,
 }
 
 impl Engine {
@@ -114,7 +116,7 @@ impl Engine {
     fn checkpoint(&self, wal: &mut Wal, mut changes: Memtable) -> Result<(), StoreError> {
         changes.set(Table::Meta, GENERATION, Some(&(wal.generation() + 1).to_be_bytes()));
         let Version { memtable, snapshot, .. } = self.current().clone();
-        self.database.commit(&[&memtable, &changes], &snapshot.sealer)?;
+        self.database.commit(&[&memtable, &changes], Some(&snapshot.sealer))?;
         wal.restart();
         let snapshot = self.database.snapshot(snapshot.sealer.clone())?.into();
         *self.current.write().unwrap_or_else(PoisonError::into_inner) =

@@ -15,7 +15,7 @@ pub enum StoreError {
     #[error("the message store does not open under this key")]
     WrongKey,
     /// The store was created by another version of this program.
-    #[error("the message store has format {0}, this program reads formats 1 and 2")]
+    #[error("the message store has format {0}, this program reads formats 1 to 3")]
     Version(u32),
     /// The store belongs to another account, device or cluster.
     #[error("the message store belongs to another account, device or cluster")]
@@ -69,4 +69,10 @@ impl From<CipherError> for StoreError {
             CipherError::Random => Self::Random,
         }
     }
+}
+
+/// Returns `true` if an operation can succeed once there is more room.
+pub fn is_disk_full(error: &std::io::Error) -> bool {
+    use std::io::ErrorKind::{FileTooLarge, OutOfMemory, QuotaExceeded, StorageFull};
+    matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge | OutOfMemory)
 }

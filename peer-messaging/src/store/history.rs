@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use crate::conversation::Page;
 use crate::message::Message;
 use crate::store::error::StoreError;
-use crate::store::record::{MessageRow, decode};
+use crate::store::record::MessageRow;
 use crate::store::table::{Order, Rows, Table, number, pair, second};
 use crate::store::view::{View, decode_record};
 
@@ -98,11 +98,7 @@ impl<R: Rows> View<'_, R> {
                 break;
             };
             let record: MessageRow = decode_record(&value)?;
-            let added = match record.is_outgoing {
-                true => decode(&record.envelope)?.composed_unix_ms,
-                false => record.delivered_unix_ms,
-            };
-            if added < unix_ms { low = number(&key)? + 1 } else { high = middle }
+            if record.added_unix_ms()? < unix_ms { low = number(&key)? + 1 } else { high = middle }
         }
         Ok(low)
     }

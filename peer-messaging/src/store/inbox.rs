@@ -1,12 +1,13 @@
 //! Incoming messages. Each message is stored once, even if it is sent repeatedly.
 
 use telegraph_proto::account::{DeviceId, PublicKey};
+use telegraph_proto::peer::content::Kind;
 
 use crate::content::is_control;
 use crate::envelope::{self, Checked};
 use crate::store::error::StoreError;
 use crate::store::peer::Peer;
-use crate::store::record::{DeviceRow, MessageRow};
+use crate::store::record::{DeviceRow, FileRow, MessageRow};
 use crate::store::stranger::MessageQuota;
 use crate::store::table::{Rows, Table, WritableRows};
 use crate::store::view::View;
@@ -89,13 +90,15 @@ impl<C: WritableRows> View<'_, C> {
         let before = known.map_or_else(|| self.peer_with_key(sender), Ok)?;
         let mut peer = before.clone();
         let device_key = self.device_key(peer.number, &first.device_id);
-        let mut device: DeviceRow = self.record(Table::Devices, &device_key)?.unwrap_or_default();
+        let stored: Option<DeviceRow> = self.record(Table::Devices, &device_key)?;
+        let mut device = stored.clone().unwrap_or_default();
         let (mut result, mut added) = (InboxResult::default(), MessageQuota::default());
         for checked in envelopes {
             let (id_key, cost) = (self.id_key(peer.number, checked.id), cost(checked));
             if let Some(row) = self.number(Table::Ids, &id_key)? {
-                // Format 1 has recorded another link.
-                if checked.sequence == device.received_up_to {
+                // Format 1 has recorded another link, and a restored sender has other numbers.
+                if matches!(checked.sequence.checked_sub(device.received_up_to), Some(0 | 1)) {
+                    device.received_up_to = checked.sequence;
                     device.received_hash = envelope::link(checked.id);
                 }
                 // A device that sends a message twice may have lost the read receipt, too.
@@ -117,14 +120,16 @@ impl<C: WritableRows> View<'_, C> {
             }
             result.stored += 1;
         }
-        if added.bytes > 0 {
+        // Repetitions alone record a new device only as often as a contact may send controls.
+        if added.bytes > 0
+            || stored.is_some()
+            || (peer.is_known && peer.state.controls < limits.per_sender)
+        {
+            peer.state.controls += u64::from(added.bytes == 0 && stored.is_none());
             self.put_record(Table::Devices, &device_key, &device)?;
-            if !peer.is_known {
-                self.count_stranger_messages(&mut peer, network, added)?;
-            }
-            if !peer.is_known && !peer.state.is_ignored && added.messages > 0 {
-                self.journal_conversation(&peer);
-            }
+        }
+        if !peer.is_known && added.bytes > 0 {
+            self.count_stranger_messages(&mut peer, network, added)?;
         }
         if peer != before {
             self.put_peer(&peer)?;
@@ -186,6 +191,9 @@ impl<C: WritableRows> View<'_, C> {
             ..MessageRow::default()
         };
         let row = self.next_row()?;
+        if checked.content.as_ref().is_some_and(|it| matches!(it.kind, Some(Kind::File(_)))) {
+            self.set_file(row, Some(&FileRow::default()))?;
+        }
         self.add_message(peer, row, &record).map(|()| row)
     }
 }

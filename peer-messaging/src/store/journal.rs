@@ -1,14 +1,19 @@
 //! Journal of the changes to messages and conversations, written in the same commits as these.
 //!
-//! An entry is a kind and a number, without content. Entries are never dropped, so a reader can
-//! resume after any absence, and no reader costs memory.
+//! An entry is a kind and a number, without content. Only a compaction drops old entries, so a
+//! reader can resume after any absence, and no reader costs memory.
 
 use crate::conversation::{Subject, Update, UpdateKind};
 use crate::store::error::StoreError;
 use crate::store::peer::Peer;
 use crate::store::record::JournalRow;
-use crate::store::table::{Rows, Table, WritableRows, number};
+use crate::store::table::{Order, Rows, Table, WritableRows, number};
 use crate::store::view::{View, decode_record};
+
+/// Key in [`Table::Meta`] of the last cursor that was dropped.
+const DROPPED: &[u8] = b"journal";
+/// Number of the newest entries that a compaction keeps at least.
+const KEPT: u64 = if cfg!(test) { 10 } else { 10_000 };
 
 impl<R: Rows> View<'_, R> {
     /// Returns the entries with cursors above `after`, up to `last`.
@@ -30,6 +35,10 @@ impl<R: Rows> View<'_, R> {
             after = end;
         }
         Ok(updates)
+    }
+
+    pub(crate) fn first_cursor(&self) -> Result<u64, StoreError> {
+        Ok(self.number(Table::Meta, DROPPED)?.unwrap_or(0))
     }
 
     fn subject(&self, kind: UpdateKind, number: u64) -> Result<Subject, StoreError> {
@@ -60,6 +69,17 @@ impl<C: WritableRows> View<'_, C> {
             self.put_record(Table::Journal, &cursor.to_be_bytes(), &row)?;
         }
         Ok(cursor)
+    }
+
+    /// Drops a number of old entries. Returns `false` if there are none.
+    pub(crate) fn trim_journal(&self) -> Result<bool, StoreError> {
+        let last = self.highest(Table::Journal)?.saturating_sub(KEPT).to_be_bytes();
+        let old = self.rows.scan(Table::Journal, &[], &last, Order::Ascending, 16_384)?;
+        for (key, _) in &old {
+            self.rows.remove(Table::Journal, key)?;
+            self.rows.put(Table::Meta, DROPPED, key)?;
+        }
+        Ok(!old.is_empty())
     }
 
     fn append(&self, kind: UpdateKind, subject: u64) {

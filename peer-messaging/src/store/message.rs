@@ -38,6 +38,8 @@ impl<R: Rows> View<'_, R> {
             }
             Err(_) => None,
         };
+        let offer =
+            if matches!(content.kind, Some(Kind::File(_))) { self.offer(row)? } else { None };
         Ok(Some(Message {
             number: row,
             id: id_of(&envelope)?,
@@ -47,6 +49,9 @@ impl<R: Rows> View<'_, R> {
             is_muted: peer.state.is_muted,
             sequence: envelope.sequence,
             has_gap: record.has_gap,
+            transfer: offer.map(|it| it.transfer()),
+            is_of_former_key: peer.state.is_superseded,
+            is_repeated: record.is_showing && record.is_unread(),
             kind: match content.kind {
                 _ if record.is_deleted => MessageKind::Deleted,
                 _ if record.is_unknown => MessageKind::Unknown,
@@ -209,6 +214,7 @@ impl<C: WritableRows> View<'_, C> {
         if record.is_unread() {
             self.set_unread(record.peer, row, false)?;
         }
+        self.set_file(row, None)?;
         self.rows.remove(Table::Conversations, &pair(record.peer, row))?;
         self.rows.remove(Table::Expiries, &pair(record.expires_unix_ms, row))?;
         self.rows.remove(Table::Unknown, &row.to_be_bytes())?;

@@ -185,8 +185,9 @@ impl<C: WritableRows> View<'_, C> {
     ) -> Result<ComposeResult, StoreError> {
         let Some(record) = self.message_row(row)? else { return Ok(ComposeResult::Queued) };
         let is_changed = record.is_deleted || record.edited_unix_ms > 0;
-        let is_same =
-            record.peer == peer.number && (is_changed || record.open()?.1.text == content.text);
+        let old = record.open()?.1;
+        let is_same = record.peer == peer.number
+            && (is_changed || (&old.text, &old.kind) == (&content.text, &content.kind));
         Ok(if is_same { ComposeResult::Queued } else { ComposeResult::IdTaken })
     }
 
@@ -277,9 +278,18 @@ impl<C: WritableRows> View<'_, C> {
             return Ok(());
         }
         // All pending messages follow this number, so the recipient does not notice a gap.
-        let mut peer = self.peer(peer)?;
-        peer.last_sequence = used.up_to;
-        peer.last_hash.clone_from(&used.hash);
+        self.restart_sequence(sender, self.peer(peer)?, used.up_to, &used.hash)
+    }
+
+    /// Saves a peer, whose pending envelopes then follow the one with this number and link.
+    pub(crate) fn restart_sequence(
+        &self,
+        sender: Sender,
+        mut peer: Peer,
+        last: u64,
+        link: &[u8],
+    ) -> Result<(), StoreError> {
+        (peer.last_sequence, peer.last_hash) = (last, link.to_vec());
         for Queued { entry, .. } in self.take_outbox(peer.number)? {
             self.enqueue_again(sender, &mut peer, &entry)?;
         }

@@ -117,7 +117,7 @@ impl Peer {
         differs
     }
 
-    fn from_row(number: u64, row: PeerRow) -> Result<Self, StoreError> {
+    pub(crate) fn from_row(number: u64, row: PeerRow) -> Result<Self, StoreError> {
         let damaged = |_| StoreError::Damaged("a person's record");
         let account_id = AccountId::from_slice(&row.account_id).map_err(damaged)?;
         let username = if row.username.is_empty() {
@@ -148,7 +148,7 @@ impl Peer {
         })
     }
 
-    fn to_row(&self) -> PeerRow {
+    pub(crate) fn to_row(&self) -> PeerRow {
         PeerRow {
             account_id: self.account_id().as_bytes().to_vec(),
             public_key: self.public_key.clone(),
@@ -275,6 +275,9 @@ impl<C: WritableRows> View<'_, C> {
         if peer.account_id == contact.account_id {
             let before = peer.clone();
             let is_released = peer.new_public_key.take().is_some();
+            if is_released {
+                self.journal_conversation(&peer);
+            }
             peer.set_addresses(&contact.addresses, contact.address_sequence);
             if peer != before {
                 self.put_peer(&peer)?;
@@ -300,19 +303,22 @@ impl<C: WritableRows> View<'_, C> {
         self.set_username(&mut new, &name)?;
         self.make_known(&mut new)?;
         new.predecessor = old.number;
+        new.is_blocked |= old.is_blocked;
         // The choices of our user stay with the name.
         new.state = ConversationRow {
             display_name: String::new(),
             sent_display_name: String::new(),
+            is_verified: false,
             ..old.state.clone()
         };
         old.state.is_superseded = true;
+        self.journal_conversation(&new);
         self.put_peer(old)?;
         self.put_peer(&new)?;
         Ok(Some(new))
     }
 
-    fn set_username(&self, peer: &mut Peer, name: &Username) -> Result<(), StoreError> {
+    pub(crate) fn set_username(&self, peer: &mut Peer, name: &Username) -> Result<(), StoreError> {
         peer.username = Some(name.clone());
         self.put_number(Table::Names, &self.name_key(name), peer.number)
     }

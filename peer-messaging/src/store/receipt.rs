@@ -74,6 +74,22 @@ impl<C: WritableRows> View<'_, C> {
         Ok(peers)
     }
 
+    /// Records that these unread messages are about to be shown.
+    pub(crate) fn mark_showing(&self, rows: &[u64]) -> Result<(), StoreError> {
+        for row in rows {
+            if let Some(record) =
+                self.message_row(*row)?.filter(|it| it.is_unread() && !it.is_showing)
+            {
+                self.put_record(
+                    Table::Messages,
+                    &row.to_be_bytes(),
+                    &MessageRow { is_showing: true, ..record },
+                )?;
+            }
+        }
+        Ok(())
+    }
+
     /// Schedules the receipt of an incoming message, if it has one. Returns whether it has.
     pub(crate) fn schedule_receipt(
         &self,

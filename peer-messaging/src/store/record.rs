@@ -2,6 +2,7 @@
 //! Field numbers are never reused.
 
 use prost::Message as _;
+use telegraph_proto::peer::file_status::Decision;
 use telegraph_proto::peer::{Content, Envelope};
 
 use crate::message::MessageId;
@@ -85,6 +86,9 @@ pub(crate) struct ConversationRow {
     /// Whether the username has passed to another key. This one may be stolen, and is sent nothing.
     #[prost(bool, tag = "15")]
     pub(crate) is_superseded: bool,
+    /// Whether our user has compared the safety number of this key.
+    #[prost(bool, tag = "16")]
+    pub(crate) is_verified: bool,
 }
 
 /// Incoming or outgoing message.
@@ -133,6 +137,27 @@ pub(crate) struct MessageRow {
     /// Whether an incoming message was shown without a read receipt.
     #[prost(bool, tag = "18")]
     pub(crate) is_read_privately: bool,
+    /// Whether a program was about to show this message.
+    #[prost(bool, tag = "19")]
+    pub(crate) is_showing: bool,
+}
+
+/// File that a message offers.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct FileRow {
+    /// Key of the blob; empty if there is none.
+    #[prost(bytes = "vec", tag = "1")]
+    pub(crate) key: Vec<u8>,
+    #[prost(enumeration = "Decision", tag = "2")]
+    pub(crate) ours: i32,
+    #[prost(enumeration = "Decision", tag = "3")]
+    pub(crate) theirs: i32,
+    /// Progress, for display. The blob itself decides where a transfer resumes.
+    #[prost(uint64, tag = "4")]
+    pub(crate) done_bytes: u64,
+    /// Time since which the whole blob is durable; 0 if it is not.
+    #[prost(uint64, tag = "5")]
+    pub(crate) stored_unix_ms: u64,
 }
 
 /// Envelope that waits for its delivery. It is independent of the history.
@@ -173,6 +198,15 @@ impl MessageRow {
     /// Returns `true` for an outgoing message without a final answer.
     pub(crate) fn is_pending(&self) -> bool {
         self.delivered_unix_ms == 0 && self.failed.is_empty() && !self.is_cancelled
+    }
+
+    /// Returns the time at which the message was written or received, on this device's clock.
+    pub(crate) fn added_unix_ms(&self) -> Result<u64, StoreError> {
+        Ok(if self.is_outgoing {
+            decode(&self.envelope)?.composed_unix_ms
+        } else {
+            self.delivered_unix_ms
+        })
     }
 
     pub(crate) fn is_unread(&self) -> bool {

@@ -8,6 +8,7 @@ use raft_core_disk::sim::SimDisk;
 use raft_core_disk::{Disk as _, DiskFile};
 use redb::StorageBackend;
 
+use crate::store::blob::Blobs;
 use crate::store::database::{Files, LockedFile};
 
 /// Opens the only files of the disk, or creates them, durably.
@@ -21,7 +22,13 @@ pub(crate) fn simulated_files(disk: &SimDisk) -> io::Result<Files> {
         disk.open_writable(path)
             .map(|file| LockedFile::new(SimulatedFile { path, disk: disk.clone(), file }))
     };
-    Ok(Files { database: open("/messages.redb")?, wal: open("/messages.redb.wal")? })
+    let blobs = Blobs::new(Arc::new(disk.clone()), "/messages.redb.files".into());
+    Ok(Files {
+        blobs,
+        path: "/messages.redb".into(),
+        database: open("/messages.redb")?,
+        wal: open("/messages.redb.wal")?,
+    })
 }
 
 #[derive(Debug)]

@@ -114,6 +114,9 @@ impl<C: WritableRows> View<'_, C> {
         if own == MessageQuota::default() && !peer.state.is_ignored {
             network.clone_into(&mut peer.network);
         }
+        if !peer.state.is_ignored && more.messages > 0 {
+            self.journal_conversation(peer);
+        }
         self.put_usage(&peer.number.to_be_bytes(), own.plus(more))?;
         self.update_shared_usage(peer, |usage| usage.plus(more))
     }

@@ -8,8 +8,9 @@ use crate::store::error::StoreError;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Table {
     /// Maps fixed texts to values: `check`, `owner` and `profile`; and to numbers (unencrypted):
-    /// `format`, `generation`, `revision`, `contents` (version last interpreted), `removed` and
-    /// `indexed` (highest rows).
+    /// `format`, `generation`, `revision`, `blobs` (changes that left one unused), `keep-messages`
+    /// and `keep-files` (seconds), `restored`, `journal` (last dropped cursor), `contents` (version
+    /// last interpreted), `removed`, `imported` and `indexed` (highest rows).
     Meta,
     /// Maps a peer number to a [`crate::store::record::PeerRow`].
     Peers,
@@ -55,11 +56,16 @@ pub(crate) enum Table {
     Segments,
     /// Maps segment, bucket and chunk to a part of the search index.
     Postings,
+    /// Maps the row number of an offer to a [`crate::store::record::FileRow`].
+    Files,
+    /// Row number of each accepted offer whose transfer is neither paused nor over, without a
+    /// value.
+    Transfers,
 }
 
 impl Table {
     /// All tables, used to create them.
-    pub(crate) const ALL: [Self; 19] = [
+    pub(crate) const ALL: [Self; 21] = [
         Self::Meta,
         Self::Peers,
         Self::Accounts,
@@ -79,6 +85,8 @@ impl Table {
         Self::Journal,
         Self::Segments,
         Self::Postings,
+        Self::Files,
+        Self::Transfers,
     ];
 
     /// Names of the tables that only format 1 had.
@@ -96,6 +104,7 @@ impl Table {
                 | Self::Due
                 | Self::Drafts
                 | Self::Journal
+                | Self::Files
         )
     }
 
@@ -121,6 +130,8 @@ impl Table {
             Self::Journal => "journal",
             Self::Segments => "segments",
             Self::Postings => "postings",
+            Self::Files => "files",
+            Self::Transfers => "transfers",
         }
     }
 }

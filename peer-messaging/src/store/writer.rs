@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::store::database::Files;
+use crate::store::database::{Files, failed};
 use crate::store::engine::{Commit, Engine, Slot, Writing, with_engine};
 use crate::store::error::{StoreError, StoreHealth};
 use crate::store::indexer::Indexer;
@@ -122,7 +122,20 @@ impl Writer {
                 self.sync_due = None;
                 continue;
             }
-            match self.commit(&mut group).and_then(|()| self.extend_index()) {
+            let rewrites: Vec<_> =
+                group.extract_if(.., |it| it.commit() == Commit::Rewrite).collect();
+            let mut outcome = self.commit(&mut group).and_then(|()| self.extend_index());
+            for operation in rewrites {
+                let mut one = [operation];
+                let rewritten = outcome.and_then(|()| self.rewrite(&mut one));
+                outcome = rewritten
+                    .clone()
+                    .map(drop)
+                    .or_else(|error| if error.is_of_file() { Err(error) } else { Ok(()) });
+                let [operation] = one;
+                operation.answer(rewritten.flatten());
+            }
+            match outcome {
                 Ok(()) => self.pause = FIRST_PAUSE,
                 Err(error) => {
                     if self.recover(error).is_break() {
@@ -140,6 +153,24 @@ impl Writer {
             tracing::debug!(%error, "the last changes stay in the log");
         }
         self.replace(Err(StoreError::Closed));
+    }
+
+    /// Commits a change, and replaces the database by a copy. After the inner error, the store is
+    /// still sound. Readers wait only while the copy is opened.
+    fn rewrite(
+        &mut self,
+        change: &mut [Box<dyn Operation>],
+    ) -> Result<Result<(), StoreError>, StoreError> {
+        self.indexer.finish(&self.slot, &self.sealer)?;
+        self.attempt(change)?;
+        let old = match with_engine(&self.slot, |engine| {
+            self.files.rewrite(&engine.current().rows(), &self.sealer)
+        }) {
+            Ok(old) => old,
+            Err(error) => return Ok(Err(error)),
+        };
+        self.reopen()?;
+        Ok(old.shred().and_then(|()| self.files.wal.shred()).map_err(failed))
     }
 
     /// Indexes the newest messages if there are enough, after their callers were answered. Fails
@@ -229,7 +260,7 @@ impl Writer {
         let mut slot = self.slot.write().unwrap_or_else(PoisonError::into_inner);
         // The old database has to be closed before the file is opened again.
         *slot = Err(StoreError::Closed);
-        *slot = Engine::open(&self.files, &self.sealer);
+        *slot = self.files.sync_names().and_then(|()| Engine::open(&self.files, &self.sealer));
         slot.as_ref().map(|_| ()).map_err(StoreError::clone)
     }
 

@@ -3,12 +3,13 @@
 //! Messages are always read from the store. An event only reports that there are some. Exactly
 //! those messages that the reader has taken are marked as read.
 
-use std::collections::VecDeque;
+use std::time::Duration;
 
 use peer_messaging::conversation::{Subject, Update, UpdateKind};
 use peer_messaging::{Correspondent, Direction, Message, MessengerError, StoreError, StoreHealth};
+use tokio::time::Instant;
 
-use crate::chat::{Chat, explain, output_error};
+use crate::chat::{Chat, RunOptions, explain, output_error};
 use crate::error::ClientError;
 use crate::language::t;
 use crate::output;
@@ -21,6 +22,8 @@ const PAGE_SIZE: usize = 100;
 /// Maximum number of lines shown of a new message. A longer message is shown up to this limit, and
 /// stays unread.
 const MAX_LINES: usize = 50;
+/// Minimum time between two notifications.
+const NOTIFICATION_INTERVAL: Duration = Duration::from_secs(3);
 
 impl Chat {
     /// Shows the messages that were not shown yet. Each is written after the reader has taken the
@@ -43,7 +46,10 @@ impl Chat {
                 // Its author may have changed it while a slow reader took those before it.
                 Some(message) => match self.messenger.message(message.number).await {
                     Err(MessengerError::UnknownMessage) => {}
-                    current => self.show(&current.unwrap_or(message))?,
+                    current => self.show(&Message {
+                        is_repeated: message.is_repeated,
+                        ..current.unwrap_or(message)
+                    })?,
                 },
                 None if self.load_page().await? => {}
                 None => return Ok(()),
@@ -53,12 +59,21 @@ impl Chat {
 
     /// Reads the next messages from the store. Returns false if there are no more.
     async fn load_page(&mut self) -> Result<bool, ClientError> {
-        let page = self.messenger.unread(&mut self.cursor, PAGE_SIZE).await;
-        self.page = match page {
-            // Reading continues when there is space again.
-            Err(MessengerError::Store(StoreError::Full(_))) => VecDeque::new(),
-            page => page?.into(),
+        let (mut cursor, RunOptions { peek, json, .. }) = (self.cursor.clone(), self.options);
+        let load = async {
+            let page = self.messenger.unread(&mut cursor, PAGE_SIZE).await?;
+            let shown: Vec<_> = page
+                .iter()
+                .filter(|it| !peek && (json || !it.is_muted))
+                .map(|it| it.number)
+                .collect();
+            self.messenger.mark_showing(&shown).await.map(|()| page)
         };
+        match load.await {
+            // Reading continues when the store is well again.
+            Err(MessengerError::Store(StoreError::Full(_) | StoreError::Disk(_))) => {}
+            page => (self.page, self.cursor) = (page?.into(), cursor),
+        }
         Ok(!self.page.is_empty())
     }
 
@@ -111,7 +126,11 @@ impl Chat {
     pub(super) fn show_update(&mut self, update: &Update) -> Result<(), ClientError> {
         let is_change = matches!(
             update.kind,
-            UpdateKind::Edited | UpdateKind::Deleted | UpdateKind::Reacted | UpdateKind::Removed
+            UpdateKind::Edited
+                | UpdateKind::Deleted
+                | UpdateKind::Reacted
+                | UpdateKind::Removed
+                | UpdateKind::File
         );
         match &update.subject {
             Subject::Conversation(it) => {
@@ -124,6 +143,9 @@ impl Chat {
             _ if self.options.json => {
                 let event = serde_json::json!(EventRow::from(update));
                 self.screen.line(&event.to_string()).map_err(output_error)?;
+            }
+            Subject::Message(message) if update.kind == UpdateKind::File => {
+                self.show_transfer(message)
             }
             Subject::Message(message) if !message.is_muted => {
                 let is_theirs = match update.kind {
@@ -158,6 +180,13 @@ impl Chat {
     }
 
     fn show(&mut self, message: &Message) -> Result<(), ClientError> {
+        if !message.is_muted
+            && !message.is_repeated
+            && self.last_notification.is_none_or(|it| it.elapsed() >= NOTIFICATION_INTERVAL)
+        {
+            self.last_notification = Some(Instant::now());
+            self.options.notify.message_from(&message.with);
+        }
         let lines = message.text.lines().count();
         if lines > MAX_LINES && !self.options.json {
             let begun: Vec<&str> = message.text.lines().take(MAX_LINES).collect();

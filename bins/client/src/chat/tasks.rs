@@ -132,6 +132,10 @@ impl Task {
                 | Request::Timer { username: whom, .. },
             ) => whom,
             Self::Perform(Request::Peers | Request::Whoami | Request::Logout) => "(managers)",
+            Self::Perform(Request::Seen { .. } | Request::Devices | Request::Verify(_)) => {
+                "(managers)"
+            }
+            Self::Perform(request) if request.is_long() => "(disk)",
             Self::Perform(_) => "(store)",
         }
     }

@@ -95,8 +95,13 @@ fn text(language: Language, name: &str) -> Option<String> {
 }
 
 fn translate_command(command: Command, language: Language) -> Command {
-    let (name, word) =
-        (command.get_name().to_owned(), |name: &str| text(language, name).unwrap_or_default());
+    let word = |name: &str| text(language, name).unwrap_or_default();
+    // `files send` has other texts than `send`.
+    let nested = command.get_display_name().and_then(|it| it.strip_prefix("telegraph-"));
+    let name = nested
+        .map(|it| it.replace("help-", ""))
+        .filter(|it| !word(it).is_empty())
+        .unwrap_or_else(|| command.get_name().to_owned());
     let translate_flag = |flag: Arg| {
         let id = flag.get_long().unwrap_or(flag.get_id().as_str());
         let mut help =

@@ -52,7 +52,7 @@ impl Client {
         let by_password = Base64(account.key.seal_by_password(&after.seal_key)?);
         let sealed_keys = SealedKeys {
             by_password: by_password.0.clone(),
-            by_recovery_code: account.sealed_by_recovery_code().0,
+            by_recovery_code: own.sealed_by_recovery_code.0,
         };
         let body = PasswordBody {
             credential_version: own.credential_version,

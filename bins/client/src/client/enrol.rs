@@ -26,7 +26,7 @@ const SESSION_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum length of a device's name in the managers' list, in bytes.
 const MAX_DEVICE_NAME: usize = 64;
 
-/// Result of a registration, to be printed once.
+/// Result of a registration or a recovery, to be printed once.
 #[derive(Debug)]
 pub struct Enrolled {
     /// Code that opens the account's key if the password is forgotten. The managers do not have it.
@@ -245,6 +245,8 @@ impl Client {
         mut vault: Vault,
         reply: &LoggedIn,
     ) -> Result<Account, ClientError> {
+        // A code that was used must no longer open this profile.
+        vault.sealed_by_recovery_code = reply.account.sealed_by_recovery_code.clone();
         if vault.open_by_password(&derived.store_key).is_ok() {
             return self.open_vault(state, cluster_id, username, derived, vault);
         }
@@ -290,7 +292,7 @@ impl Client {
     }
 
     /// Returns the id of the managers' cluster. It must be the profile's, once the profile has one.
-    async fn cluster_id(&self, state: &mut State) -> Result<[u8; 16], ClientError> {
+    pub(super) async fn cluster_id(&self, state: &mut State) -> Result<[u8; 16], ClientError> {
         let cluster = self.managers().cluster().await?;
         let found = parse_cluster_id(&cluster.cluster_id)
             .map_err(|e| ManagerError::Malformed(e.to_string()))?;
@@ -320,7 +322,10 @@ impl Client {
     }
 }
 
-fn profile_username(state: &State, given: Option<&Username>) -> Result<Username, ClientError> {
+pub(super) fn profile_username(
+    state: &State,
+    given: Option<&Username>,
+) -> Result<Username, ClientError> {
     match (&state.settings.username, given) {
         (Some(name), Some(given)) if name != given => {
             Err(ClientError::ProfileTaken(name.to_string()))

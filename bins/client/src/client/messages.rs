@@ -1,14 +1,16 @@
 //! Sent and received messages.
 
+use std::io::Read;
 use std::time::Duration;
 
-use peer_messaging::content::NewMessage;
+use peer_messaging::content::{Attachment, FileOffer, NewMessage};
 use peer_messaging::link::ContactLink;
-use peer_messaging::{DeliveryStage, Message, MessageId};
+use peer_messaging::{DeliveryStage, Message, MessageId, Messenger};
 use telegraph_proto::account::Username;
 
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::local_file::blocking;
 
 impl Client {
     /// Puts a message into the outbox, where it survives any failure of this process. It is sent
@@ -30,13 +32,38 @@ impl Client {
         to: &Username,
         message: NewMessage,
     ) -> Result<(), ClientError> {
+        Ok(self.messenger_for(to).await?.compose_once(id, to, message).await?)
+    }
+
+    /// Copies `content` into the profile and offers it, like [`Client::send_once`]. `offer` needs
+    /// no hash. Also fails like [`Messenger::seal_file`].
+    pub async fn send_file(
+        &self,
+        id: MessageId,
+        to: &Username,
+        caption: NewMessage,
+        offer: FileOffer,
+        content: impl Read + Send + 'static,
+    ) -> Result<(), ClientError> {
+        let messenger = self.messenger_for(to).await?;
+        // A mistyped name is reported before gigabytes are copied.
+        if !messenger.is_known(to) {
+            self.expect_user(to).await?;
+        }
+        let (sealer, size_bytes) = (messenger.clone(), offer.size_bytes);
+        let file = blocking(move || Ok(sealer.seal_file(content, size_bytes)?)).await?;
+        let message = NewMessage { attachment: Some(Attachment::File(offer)), ..caption };
+        Ok(messenger.send_file(id, to, message, file).await?)
+    }
+
+    async fn messenger_for(&self, to: &Username) -> Result<Messenger, ClientError> {
         let messenger = self.messenger().await?;
         let own = self.link().await?;
         // A note to oneself needs no manager.
         if own.username == *to && !messenger.is_known(to) {
             messenger.add_contact(own).await?;
         }
-        Ok(messenger.compose_once(id, to, message).await?)
+        Ok(messenger)
     }
 
     /// Returns the link with which others add this user.

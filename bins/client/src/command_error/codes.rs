@@ -2,7 +2,8 @@
 //! `Display`.
 
 use peer_messaging::content::ContentError;
-use peer_messaging::{AmendError, ComposeError, MessengerError, StoreError};
+use peer_messaging::file::FileError;
+use peer_messaging::{AmendError, ComposeError, KeyError, MessengerError, StoreError};
 
 use crate::error::{ClientError, chain};
 use crate::language::{Phrase, phrase};
@@ -37,6 +38,21 @@ pub(super) fn client(error: &ClientError) -> Phrase {
         ClientError::NotLoggedIn => phrase!("error-not-logged-in"),
         ClientError::Verification(why) => phrase!("error-verification", why),
         ClientError::MaybeSent { id, .. } => phrase!("error-maybe-sent", id),
+        ClientError::LocalFile { path, source } => {
+            phrase!("error-file", source, path = path.display())
+        }
+        ClientError::Exists(path) => phrase!("error-exists", path = path.display()),
+        ClientError::NotAFile(path) => phrase!("error-not-ordinary", path = path.display()),
+        ClientError::RelativePath => phrase!("error-relative"),
+        ClientError::NotAPicture => phrase!("error-not-a-picture"),
+        ClientError::WrongPassphrase => phrase!("error-wrong-passphrase"),
+        ClientError::NotAnArchive => phrase!("error-not-an-archive"),
+        ClientError::OtherArchive(command) => phrase!("error-other-archive", command),
+        ClientError::OtherAccount(who) => phrase!("error-other-account", who),
+        ClientError::WrongRecoveryCode => phrase!("error-wrong-code"),
+        ClientError::NumberNeeded(who) => phrase!("error-number-needed", who),
+        ClientError::ShortRetention => phrase!("error-short-retention"),
+        ClientError::Key(KeyError::RecoveryCode) => phrase!("error-recovery-code"),
         ClientError::Key(_) | ClientError::Vault(_) => phrase!("error-key", why = chain(error)),
         ClientError::Output(why) => phrase!("error-output", why),
         ClientError::Stopped => phrase!("error-stopped"),
@@ -129,6 +145,10 @@ fn messenger(error: &MessengerError) -> Phrase {
         MessengerError::Amend(AmendError::NotAContact) => phrase!("error-not-a-contact"),
         MessengerError::OwnAccount => phrase!("error-own-account"),
         MessengerError::Amend(AmendError::KeyReplaced) => phrase!("error-key-replaced"),
+        MessengerError::File(error) => file(error),
+        MessengerError::NotAnExport => phrase!("error-not-an-archive"),
+        MessengerError::CursorExpired(first) => phrase!("error-cursor-expired", first),
+        MessengerError::SafetyNumberMismatch(who) => phrase!("error-numbers-differ", who),
         MessengerError::Query => phrase!("error-query"),
         MessengerError::CursorAhead(last) => phrase!("error-cursor-ahead", last),
         MessengerError::NotARequest(who) => phrase!("error-not-a-request", who),
@@ -157,5 +177,18 @@ fn store(error: &StoreError) -> Phrase {
         StoreError::Full(_) => phrase!("error-disk-full"),
         StoreError::Closed => phrase!("error-stopped"),
         StoreError::Random => phrase!("error-internal", error),
+    }
+}
+
+fn file(error: &FileError) -> Phrase {
+    match error {
+        FileError::NotAFile => phrase!("error-no-file"),
+        FileError::NotStored => phrase!("error-not-stored"),
+        FileError::NotActive => phrase!("error-not-active"),
+        FileError::NotAContact => phrase!("error-file-of-stranger"),
+        FileError::TooLarge => phrase!("error-file-too-large"),
+        FileError::NoSpace(bytes) => phrase!("error-no-space", mib = bytes.div_ceil(1 << 20)),
+        FileError::Changed => phrase!("error-file-changed"),
+        FileError::Io(why) => phrase!("error-file-io", why),
     }
 }

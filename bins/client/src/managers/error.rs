@@ -75,13 +75,15 @@ pub enum ManagerError {
 
 /// Text in the managers' reason for a session that was replaced by one of another device.
 const REPLACED: &str = "replaced by a newer login";
+/// Text in the managers' reason for a session that a recovery, or another session, has ended so.
+const NEW_PASSWORD: &str = "the password was changed";
 /// Text in the managers' reason for a session that was unused for too long.
 const EXPIRED: &str = "it expired at";
 
 impl ManagerError {
     /// Returns `true` if the session is over because the user continued on another device.
     pub fn is_replaced(&self) -> bool {
-        matches!(self, Self::SessionEnded(why) if why.contains(REPLACED))
+        matches!(self, Self::SessionEnded(why) if why.contains(REPLACED) || why.contains(NEW_PASSWORD))
     }
 
     /// Returns `true` if the session was replaced or has expired, rather than being ended on

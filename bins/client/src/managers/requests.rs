@@ -93,6 +93,38 @@ impl ManagerClient {
         self.call::<serde_json::Value>(call).await.map(drop)
     }
 
+    /// `POST /recovery/key`.
+    pub async fn recovery_key(
+        &self,
+        body: &rest::RecoveryKeyRequest,
+    ) -> Result<rest::RecoveryKey, ManagerError> {
+        let mut call = Self::write_call("recovery", body)?;
+        call.path.push("key".into());
+        self.call(call).await
+    }
+
+    /// `POST /recovery`.
+    pub async fn recover(&self, body: &rest::RecoveryRequest) -> Result<(), ManagerError> {
+        self.call::<serde_json::Value>(Call {
+            is_final: true,
+            ..Self::write_call("recovery", body)?
+        })
+        .await
+        .map(drop)
+    }
+
+    /// `POST /sessions/revoke-others`.
+    pub async fn revoke_others(&self) -> Result<(), ManagerError> {
+        let call = self.authorized(Self::read_call(&["sessions", "revoke-others"]));
+        self.call::<serde_json::Value>(Call {
+            method: Method::POST,
+            timeout: WRITE_TIMEOUT,
+            ..call
+        })
+        .await
+        .map(drop)
+    }
+
     /// `DELETE /account`.
     pub async fn delete_account(&self, body: &rest::DeleteRequest) -> Result<(), ManagerError> {
         let mut call = self.authorized(Self::write_call("account", body)?);

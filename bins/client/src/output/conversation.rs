@@ -37,6 +37,8 @@ pub(super) fn summary(row: &ConversationRow) -> String {
 fn marks(row: &ConversationRow) -> Vec<String> {
     let marks = [
         (row.standing == "you").then(|| t!("mark-notes")),
+        row.verified.then(|| t!("mark-verified")),
+        row.new_account_id.as_ref().map(|_| t!("mark-key-changed")),
         (row.unread > 0).then(|| t!("mark-unread", count = row.unread)),
         (row.pending > 0).then(|| t!("mark-pending", count = row.pending)),
         row.awaits_acceptance.then(|| t!("mark-awaiting")),

@@ -7,6 +7,7 @@ use unicode_segmentation::UnicodeSegmentation;
 
 use crate::escape::{for_terminal, on_one_line, quoted};
 use crate::language::t;
+use crate::output::file;
 use crate::row::{ContentRow, MessageRow, Progress, SpanRow};
 use crate::stdout;
 use crate::time::{clock, date_and_clock, timer};
@@ -40,16 +41,11 @@ pub(super) fn name(username: &str, nickname: Option<&str>) -> String {
 }
 
 /// Returns what there is to say about a message besides its text, after a space; or nothing.
-pub(super) fn notes(row: &MessageRow) -> String {
+pub(crate) fn notes(row: &MessageRow) -> String {
     let notes = [
         match &row.content {
             ContentRow::Text => None,
-            ContentRow::File { name, size_bytes, width: 0, .. } => {
-                Some(t!("note-file", name = quoted(name), size_bytes))
-            }
-            ContentRow::File { name, width, height, .. } => {
-                Some(t!("note-picture", name = quoted(name), width, height))
-            }
+            ContentRow::File { .. } => file::note(row),
             ContentRow::ContactRequest => Some(t!("note-request")),
             ContentRow::Timer { seconds } => Some(timer(*seconds).to_string()),
             ContentRow::Deleted => Some(t!("note-deleted")),
@@ -59,6 +55,8 @@ pub(super) fn notes(row: &MessageRow) -> String {
             Some(number) => t!("note-reply", number),
             None => t!("note-reply-gone"),
         }),
+        row.former_key.then(|| t!("note-former-key")),
+        row.repeated.then(|| t!("note-repeated")),
         row.forwarded.then(|| t!("note-forwarded")),
         row.edited_unix_ms.map(|_| t!("note-edited")),
         row.own_reaction.as_ref().map(|emoji| t!("note-own-reaction", emoji)),

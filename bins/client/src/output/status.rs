@@ -73,7 +73,10 @@ pub(super) fn sent(report: &SendStatus) -> String {
         ("read", None) => t!("sent-read", to),
         _ => progress(&report.progress),
     };
-    text + &number
+    match report.number.filter(|_| report.has_file) {
+        Some(file) => format!("{}: {text}{number}\n{}", t!("offer"), t!("offer-stay", to, file)),
+        None => text + &number,
+    }
 }
 
 /// Aligns names and values. Rows without a value are left out.

@@ -5,8 +5,8 @@ use peer_messaging::conversation::{ContactStanding, Conversation, Preferences};
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::language::phrase;
-use crate::request::ConversationSettings;
-use crate::response::Response;
+use crate::request::{ConversationSettings, Verification};
+use crate::response::{Response, Safety};
 use crate::row::{ConversationRow, is_request};
 use crate::time;
 
@@ -93,6 +93,34 @@ pub(super) async fn add(client: &Client, link: &str) -> Result<Response, ClientE
 pub(super) async fn accept_key(client: &Client, who: &str) -> Result<Response, ClientError> {
     client.messenger().await?.accept_new_key(&who.parse()?).await?;
     Ok(phrase!("key-accepted", who).into())
+}
+
+pub(super) async fn verify(
+    client: &Client,
+    request: Verification,
+) -> Result<Response, ClientError> {
+    let (Verification { whom, confirm, number, clear }, messenger) =
+        (request, client.messenger().await?);
+    let (own, conversation) = messenger.safety_number(&whom).await?;
+    let (who, key_changed) = (conversation.with.to_string(), conversation.new_account_id.is_some());
+    if clear {
+        messenger.clear_verification(&whom).await?;
+        return Ok(phrase!("unverified", who).into());
+    }
+    if confirm && key_changed {
+        return Err(ClientError::NumberNeeded(who));
+    }
+    if let Some(theirs) = number.or(confirm.then(|| own.digits())) {
+        messenger.verify(&whom, &theirs).await?;
+        return Ok(phrase!("verified", who).into());
+    }
+    Ok(Response::SafetyNumber(Safety {
+        with: who,
+        digits: own.digits(),
+        emoji: own.emoji(),
+        verified: conversation.is_verified,
+        key_changed,
+    }))
 }
 
 pub(super) async fn name(client: &Client, display_name: String) -> Result<Response, ClientError> {

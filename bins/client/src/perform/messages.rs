@@ -1,20 +1,23 @@
 //! Requests about messages.
 
+use std::io::{BufReader, Read, Seek};
+use std::path::Path;
 use std::time::Duration;
 
-use peer_messaging::content::{Attachment, NewMessage};
+use peer_messaging::content::{Attachment, FileOffer, NewMessage};
 use peer_messaging::conversation::{Page, Scope};
 use peer_messaging::search::Query;
-use peer_messaging::{ComposeError, DeliveryStage, Message, MessageId};
+use peer_messaging::{AmendError, ComposeError, DeliveryStage, Message, MessageId, MessengerError};
 use telegraph_proto::account::Username;
 
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::language::phrase;
-use crate::markdown;
+use crate::local_file::{self, blocking};
 use crate::request::{HistoryPage, MessageRef, Outgoing, Search, TargetStage};
 use crate::response::{Response, SendStatus};
 use crate::row::{MessageRow, Progress, is_unread};
+use crate::{markdown, picture};
 
 /// Usual and maximum number of messages in a reply.
 const PAGE: u32 = 50;
@@ -23,15 +26,23 @@ const MAX_PAGE: u32 = 1000;
 const WAIT_MS: u64 = 15_000;
 const MAX_WAIT_MS: u64 = 3_600_000;
 
+type Content = Box<dyn Read + Send>;
+
 pub(super) async fn send(client: &Client, outgoing: Outgoing) -> Result<Response, ClientError> {
-    let Outgoing { id, to, text, markdown, reply, forward, request, wait, timeout_ms } = outgoing;
+    let Outgoing { id, to, text, markdown, reply, forward, file, request, wait, timeout_ms } =
+        outgoing;
     let (id, to) = (id.map_or(Ok(MessageId::generate()), |id| id.parse())?, Username::parse(&to)?);
     if wait == TargetStage::Read && !client.options().read_receipts {
         return Err(ClientError::ReceiptsOff);
     }
     let mut message = formatted(text, markdown);
+    let (messenger, mut source) = (client.messenger().await?, None);
     if let Some(original) = &forward {
-        let Message { text, spans, .. } = find(client, original).await?;
+        let Message { number, text, spans, transfer, .. } = find(client, original).await?;
+        if transfer.is_some() {
+            let (offer, content) = messenger.open_file(number)?;
+            source = Some((offer, Box::new(content) as Content));
+        }
         message = NewMessage { spans, is_forwarded: true, ..text.into() };
     }
     if let Some(original) = &reply {
@@ -42,8 +53,15 @@ pub(super) async fn send(client: &Client, outgoing: Outgoing) -> Result<Response
         message.in_reply_to = Some(id);
     }
     message.attachment = request.then_some(Attachment::ContactRequest);
-    let messenger = client.messenger().await?;
-    client.send_once(id, &to, message).await.map_err(|error| match error {
+    if let Some(path) = file {
+        source = Some(blocking(move || describe(&path)).await?);
+    }
+    let has_file = source.is_some();
+    let sent = match source {
+        Some((offer, content)) => client.send_file(id, &to, message, offer, content).await,
+        None => client.send_once(id, &to, message).await,
+    };
+    sent.map_err(|error| match error {
         ClientError::Compose(source @ ComposeError::Store(_)) => {
             ClientError::MaybeSent { id, source: source.into() }
         }
@@ -60,6 +78,7 @@ pub(super) async fn send(client: &Client, outgoing: Outgoing) -> Result<Response
         to: to.to_string(),
         progress: Progress::new(to.as_str(), &stage, is_request),
         done: stage >= wait.stage(),
+        has_file,
         message: None,
     }))
 }
@@ -76,6 +95,7 @@ pub(super) async fn status(
         to: message.with.to_string(),
         progress: Progress::of(&message),
         done: message.stage >= wait.stage(),
+        has_file: message.transfer.is_some(),
         message: Some(MessageRow::from(&message).into()),
     }))
 }
@@ -167,15 +187,18 @@ pub(super) async fn cancel(client: &Client, message: &MessageRef) -> Result<Resp
 }
 
 pub(super) async fn retry(client: &Client, message: &MessageRef) -> Result<Response, ClientError> {
-    let Message { number, with, stage, .. } = find(client, message).await?;
+    let Message { number, with, stage, is_of_former_key, .. } = find(client, message).await?;
     if stage >= DeliveryStage::Delivered || stage == DeliveryStage::Cancelled {
         return status(client, message, TargetStage::Pending).await;
+    }
+    if is_of_former_key {
+        return Err(MessengerError::from(AmendError::KeyReplaced).into());
     }
     client.messenger().await?.retry(number).await?;
     Ok(phrase!("trying", who = with).into())
 }
 
-async fn find(client: &Client, message: &MessageRef) -> Result<Message, ClientError> {
+pub(super) async fn find(client: &Client, message: &MessageRef) -> Result<Message, ClientError> {
     let messenger = client.messenger().await?;
     Ok(match message {
         MessageRef::Number(number) => messenger.message(*number).await?,
@@ -189,4 +212,20 @@ fn formatted(text: String, is_markdown: bool) -> NewMessage {
 
 fn bounded(limit: Option<u32>) -> usize {
     limit.unwrap_or(PAGE).min(MAX_PAGE) as usize
+}
+
+/// Opens a file that is to be offered.
+fn describe(path: &Path) -> Result<(FileOffer, Content), ClientError> {
+    let (mut file, size_bytes) = local_file::open(path)?;
+    let found =
+        (size_bytes <= picture::MAX_FILE_BYTES).then(|| picture::describe(BufReader::new(&file)));
+    let (media_type, (width, height)) =
+        found.flatten().unwrap_or(("application/octet-stream", (0, 0)));
+    file.rewind().map_err(local_file::failed(path))?;
+    let (name, media_type) =
+        (path.file_name().unwrap_or_default().to_string_lossy().into(), media_type.into());
+    Ok((
+        FileOffer { name, size_bytes, media_type, sha256: Vec::new(), width, height },
+        Box::new(file),
+    ))
 }

@@ -50,7 +50,7 @@ pub(crate) struct Vault {
     data_key_by_account: Base64,
     /// The account's key as registered, or as sealed again by the last password change.
     pub(crate) sealed_by_password: Base64,
-    /// The account's key as registered.
+    /// The account's key under the recovery code, as of the last login.
     pub(crate) sealed_by_recovery_code: Base64,
     /// Highest reserved statement number. Numbers are reserved here before they are used, so no
     /// statement of this profile has a higher one.
@@ -98,6 +98,12 @@ impl Vault {
     pub(crate) fn open_by_account(&self, account_key: &[u8; 32]) -> Result<Key, VaultError> {
         self.check_version()?;
         to_key(open(account_key, "data-key/account", &self.data_key_by_account)?)
+    }
+
+    /// Returns the vault for a restored profile: without the session, and past the numbers that the
+    /// old device may have announced to contacts alone.
+    pub(crate) fn for_new_device(self) -> Self {
+        Self { token: None, sequence: self.sequence.saturating_add(1 << 32), ..self }
     }
 
     /// Replaces the old password with a new one.

@@ -1,0 +1,6 @@
+//! Exports and backups. All functions block.
+
+pub(crate) mod backup;
+mod container;
+pub(crate) mod export;
+mod html;

@@ -1,0 +1,99 @@
+//! Backup of a whole profile. Inside the container, keys and messages stay sealed as they are in
+//! the profile.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use peer_messaging::link::ContactLink;
+use peer_messaging::{Messenger, Restore};
+use raft_core_disk::{Disk as _, RealDisk};
+
+use crate::archive::container::{self, Purpose, Reader, invalid, read_part};
+use crate::error::ClientError;
+use crate::language::{Phrase, phrase};
+use crate::local_file::failed;
+use crate::password::Password;
+use crate::profile::settings::Settings;
+use crate::profile::vault::Vault;
+use crate::profile::{Profile, ProfileError, RESTORING, STORE, STORE_FILES};
+use crate::time::precise;
+
+/// Files of the profile besides the store.
+const FILES: [&str; 5] = ["profile.toml", "vault.json", "config.toml", "ca.pem", "managers.json"];
+/// Settings that name something of the old machine.
+const LOCAL_SETTINGS: [&str; 4] = ["ca", "password-file", "listen", "advertise"];
+
+pub(crate) fn write(
+    profile: &Profile,
+    messenger: &Messenger,
+    owner: &ContactLink,
+    path: &Path,
+    passphrase: &Password,
+) -> Result<(), ClientError> {
+    container::write(path, passphrase, (Purpose::Backup, owner.to_string()), |archive| {
+        for name in FILES {
+            profile.read(name)?.map_or(Ok(()), |bytes| archive.add_bytes(name, &bytes))?;
+        }
+        messenger.back_up(|name, length, part| archive.add(name, length, part))
+    })
+}
+
+/// Fails if restoring into `directory` would replace an account or its messages.
+pub(crate) fn check_empty(directory: &Path) -> Result<(), ClientError> {
+    let has_store = directory.join(STORE).exists() && !directory.join(RESTORING).exists();
+    if !Profile::has_account(directory) && !has_store {
+        return Ok(());
+    }
+    let owner = Profile::settings_of(directory).and_then(|it| it.username);
+    Err(owner.map_or(ClientError::Exists(directory.join(STORE)), |it| {
+        ClientError::ProfileTaken(it.to_string())
+    }))
+}
+
+/// Makes `directory` a new device with the content of a backup, and without a session. The settings
+/// are written last, so an interrupted call can be repeated.
+pub(crate) fn restore(
+    directory: &Path,
+    path: &Path,
+    passphrase: &Password,
+) -> Result<Phrase, ClientError> {
+    let archive = Reader::open(path, passphrase, Purpose::Backup)?;
+    let (profile, when) = (Profile::open(directory)?, precise(archive.manifest.created_unix_ms));
+    check_empty(directory)?;
+    profile.remove_secrets()?;
+    let staging = profile.directory().join(RESTORING);
+    RealDisk.create_dir(&staging).map_err(failed(&staging))?;
+    let settings =
+        unpack(archive, &profile, &staging).inspect_err(|_| _ = profile.remove_secrets())?;
+    for name in [STORE_FILES, STORE] {
+        fs::rename(staging.join(name), profile.directory().join(name))
+            .and_then(|()| RealDisk.sync_dir(directory))
+            .map_err(failed(&staging))?;
+    }
+    profile.save_settings(&settings)?;
+    fs::remove_dir_all(&staging).map_err(failed(&staging))?;
+    let who = settings.username.ok_or(ClientError::NotAnArchive)?;
+    Ok(phrase!("restored", who, when))
+}
+
+/// Writes the store into `staging`, and all other files but the settings, which it returns.
+fn unpack(archive: Reader, profile: &Profile, staging: &Path) -> Result<Settings, ClientError> {
+    let (mut store, mut files) = (Restore::new(&staging.join(STORE))?, BTreeMap::new());
+    archive.for_each(|name, _, entry| match FILES.into_iter().find(|it| *it == name) {
+        Some(name) => read_part(entry).map(|bytes| drop(files.insert(name, bytes))),
+        None => Ok(store.add(name, entry)?),
+    })?;
+    store.finish()?;
+    let mut take = |name| files.remove(name).unwrap_or_default();
+    let settings = Settings::parse(&take("profile.toml")).map_err(invalid)?;
+    let vault: Vault = serde_json::from_slice(&take("vault.json")).map_err(invalid)?;
+    let mut config: toml::Table = toml::from_slice(&take("config.toml")).map_err(invalid)?;
+    config.retain(|key, _| !LOCAL_SETTINGS.contains(&key));
+    if !config.is_empty() && profile.read("config.toml")?.is_none() {
+        files.insert("config.toml", config.to_string().into_bytes());
+    }
+    files.iter().try_for_each(|(name, bytes)| profile.write(name, bytes))?;
+    profile.save_vault(&vault.for_new_device())?;
+    Ok(Settings { device_id: Settings::fresh().map_err(ProfileError::from)?.device_id, ..settings })
+}

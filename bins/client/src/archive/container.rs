@@ -1,0 +1,157 @@
+//! Container of an export or a backup: a tar archive, encrypted by age under a passphrase. Its
+//! first entry is `telegraph.json`. No name in it is ever used as a path.
+
+use std::fs::File;
+use std::io::{self, BufReader, Read, Seek, Write};
+use std::path::Path;
+
+use age::stream::{StreamReader, StreamWriter};
+use age::{DecryptError, Decryptor, Encryptor, scrypt};
+use peer_messaging::MAX_PART_BYTES;
+use serde::{Deserialize, Serialize};
+
+use crate::account::unix_ms;
+use crate::error::ClientError;
+use crate::local_file::{self, failed};
+use crate::password::Password;
+
+const VERSION: u32 = 1;
+/// Binary logarithm of the cost of scrypt: 256 MiB, and 1 GiB at most in what is read. The library
+/// would derive both from the speed of the machine, so that a slow one refuses the files of a fast
+/// one.
+const WORK_FACTOR: u8 = 18;
+const MAX_WORK_FACTOR: u8 = 20;
+
+/// Purpose of a container.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Purpose {
+    Export,
+    Backup,
+}
+
+/// First entry of a container.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    version: u32,
+    purpose: Purpose,
+    /// Contact link of the owner.
+    pub(super) owner: String,
+    pub(super) created_unix_ms: u64,
+}
+
+/// Container that is being written.
+pub(super) struct Writer<'a> {
+    entries: tar::Builder<StreamWriter<&'a mut dyn Write>>,
+    path: &'a Path,
+}
+
+/// Container whose every byte was found to be authentic.
+pub(super) struct Reader {
+    pub(super) manifest: Manifest,
+    plain: StreamReader<BufReader<File>>,
+}
+
+/// Creates a container with the entries that `fill` adds.
+pub(super) fn write<T>(
+    path: &Path,
+    passphrase: &Password,
+    (purpose, owner): (Purpose, String),
+    fill: impl FnOnce(&mut Writer<'_>) -> Result<T, ClientError>,
+) -> Result<T, ClientError> {
+    passphrase.check_new()?;
+    local_file::create(path, 0, |file| {
+        let mut recipient = scrypt::Recipient::new(passphrase.prepared().into());
+        recipient.set_work_factor(WORK_FACTOR);
+        let encryptor =
+            Encryptor::with_recipients([&recipient as _].into_iter()).map_err(io::Error::other);
+        let stream = encryptor
+            .and_then(|it| it.wrap_output(file as &mut dyn Write))
+            .map_err(failed(path))?;
+        let mut writer = Writer { entries: tar::Builder::new(stream), path };
+        let manifest = Manifest { version: VERSION, purpose, owner, created_unix_ms: unix_ms() };
+        writer.add_bytes("telegraph.json", serde_json::json!(manifest).to_string().as_bytes())?;
+        let result = fill(&mut writer)?;
+        writer
+            .entries
+            .into_inner()
+            .and_then(StreamWriter::finish)
+            .map_err(failed(path))
+            .map(|_| result)
+    })
+}
+
+/// Reads an entry that has to fit into memory.
+pub(super) fn read_part(entry: &mut dyn Read) -> Result<Vec<u8>, ClientError> {
+    let mut bytes = Vec::new();
+    match entry.take(MAX_PART_BYTES).read_to_end(&mut bytes) {
+        Ok(length) if (length as u64) < MAX_PART_BYTES => Ok(bytes),
+        _ => Err(ClientError::NotAnArchive),
+    }
+}
+
+impl Writer<'_> {
+    pub(super) fn add(
+        &mut self,
+        name: &str,
+        length: u64,
+        content: &mut dyn Read,
+    ) -> Result<(), ClientError> {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(length);
+        header.set_mode(0o600);
+        header.set_mtime(unix_ms() / 1000);
+        self.entries.append_data(&mut header, name, content.take(length)).map_err(failed(self.path))
+    }
+
+    pub(super) fn add_bytes(&mut self, name: &str, mut bytes: &[u8]) -> Result<(), ClientError> {
+        self.add(name, bytes.len() as u64, &mut bytes)
+    }
+}
+
+impl Reader {
+    /// Opens a container and reads it once, so that a damaged one changes nothing.
+    pub(super) fn open(
+        path: &Path,
+        passphrase: &Password,
+        purpose: Purpose,
+    ) -> Result<Self, ClientError> {
+        let mut identity = scrypt::Identity::new(passphrase.prepared().into());
+        identity.set_max_work_factor(MAX_WORK_FACTOR);
+        let decryptor = Decryptor::new_buffered(BufReader::new(local_file::open(path)?.0));
+        let mut plain = match decryptor.and_then(|it| it.decrypt([&identity as _].into_iter())) {
+            Err(DecryptError::DecryptionFailed) => return Err(ClientError::WrongPassphrase),
+            plain => plain.map_err(invalid)?,
+        };
+        let mut archive = tar::Archive::new(&mut plain);
+        let first = archive.entries().map_err(invalid)?.next().ok_or(ClientError::NotAnArchive)?;
+        let manifest: Manifest =
+            serde_json::from_slice(&read_part(&mut first.map_err(invalid)?)?).map_err(invalid)?;
+        match (manifest.version, manifest.purpose) {
+            (VERSION, found) if found == purpose => {}
+            (VERSION, Purpose::Export) => return Err(ClientError::OtherArchive("import")),
+            (VERSION, Purpose::Backup) => return Err(ClientError::OtherArchive("restore")),
+            _ => return Err(ClientError::NotAnArchive),
+        }
+        io::copy(&mut plain, &mut io::sink()).and_then(|_| plain.rewind()).map_err(invalid)?;
+        Ok(Self { manifest, plain })
+    }
+
+    /// Passes each entry after the manifest on, with its name and length.
+    pub(super) fn for_each(
+        self,
+        mut take: impl FnMut(&str, u64, &mut dyn Read) -> Result<(), ClientError>,
+    ) -> Result<(), ClientError> {
+        for entry in tar::Archive::new(self.plain).entries().map_err(invalid)?.skip(1) {
+            let mut entry = entry.map_err(invalid)?;
+            let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+            take(&name, entry.size(), &mut entry)?;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn invalid(error: impl std::error::Error) -> ClientError {
+    tracing::debug!(%error, "not an archive");
+    ClientError::NotAnArchive
+}

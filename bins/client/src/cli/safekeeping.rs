@@ -1,0 +1,63 @@
+//! Commands against the loss of a password, a history or a machine.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use crate::local_file::parse_path;
+use crate::request::ExportFormat;
+
+#[derive(Debug, Clone, Subcommand)]
+pub(crate) enum Safekeeping {
+    /// Replaces a forgotten password, with the recovery code. Prints a new code, once.
+    ///
+    /// All other sessions end. Messages and contacts in the profile stay. A new profile needs
+    /// --manager and --ca, as for `login`. If this is interrupted, repeat it in the same profile.
+    Recover(Recovery),
+    /// Writes your history to a file: encrypted, or as JSON Lines or HTML.
+    ///
+    /// Requests, drafts, disappearing messages and the account's key are left out. To move to
+    /// another machine, see `backup`.
+    Export {
+        #[command(flatten)]
+        archive: Archive,
+        /// Format. It is age unless the name ends in .jsonl or .html and no passphrase is given.
+        #[arg(long, value_enum)]
+        format: Option<ExportFormat>,
+    },
+    /// Adds the contacts, messages and files of an encrypted export of yours that are missing here.
+    ///
+    /// Do it right after `login`: they stand after the messages that are here already. Importing
+    /// twice adds nothing twice.
+    Import(Archive),
+    /// Writes the whole profile to an encrypted file, for `restore`. Works beside `run`.
+    Backup(Archive),
+    /// Turns a backup into a new profile, on this or another machine. Then run `login`.
+    ///
+    /// The profile must have no account yet: choose one with --profile. It lacks all that happened
+    /// after the backup.
+    Restore(Archive),
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Recovery {
+    /// Username of the account; optional in a profile that has one.
+    pub(crate) username: Option<String>,
+    /// Reads the recovery code from a file instead of prompting for it.
+    #[arg(long, value_name = "FILE", env = "TELEGRAPH_CODE_FILE")]
+    pub(crate) code_file: Option<PathBuf>,
+    /// Reads the new password from a file.
+    #[arg(long, value_name = "FILE", env = "TELEGRAPH_NEW_PASSWORD_FILE")]
+    pub(crate) new_password_file: Option<PathBuf>,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Archive {
+    /// Path of the export or the backup. An existing file is never overwritten.
+    #[arg(value_parser = parse_path)]
+    pub(crate) file: PathBuf,
+    /// Reads the passphrase from a file instead of prompting. You choose it when the export or the
+    /// backup is written, and nothing can replace it.
+    #[arg(long, value_name = "FILE", env = "TELEGRAPH_PASSPHRASE_FILE")]
+    pub(crate) passphrase_file: Option<PathBuf>,
+}

@@ -1,0 +1,102 @@
+//! Recovery of an account whose password is forgotten.
+
+use peer_messaging::{AccountKey, KeyError, RecoveryCode};
+use telegraph_proto::account::Username;
+use telegraph_proto::identity::{PasswordBody, SealedKeys, StatementKind};
+use telegraph_proto::rest::{Base64, RecoveryKey, RecoveryKeyRequest, RecoveryRequest, Secret};
+use telegraph_proto::statement::sealed_keys_hash;
+
+use crate::account::unix_ms;
+use crate::client::Client;
+use crate::client::derived_keys::derive_keys;
+use crate::client::enrol::{Enrolled, profile_username};
+use crate::error::ClientError;
+use crate::managers::error::ManagerError;
+use crate::password::Password;
+
+/// File of an unfinished recovery: random bytes that lead from the old code to the new one.
+const SALT: &str = "recovery-salt";
+
+impl Client {
+    /// Sets a new password by the recovery code, ends all sessions, and returns the code that
+    /// replaces it. The key stays, so contacts notice nothing, and [`Client::login`] opens the
+    /// messages of every old profile.
+    ///
+    /// Until [`Client::finish_recovery`], repeating the call in this profile returns the same code,
+    /// regardless of where it was interrupted. Fails with [`ClientError::WrongRecoveryCode`], and
+    /// with [`ClientError::ProfileTaken`].
+    pub async fn recover(
+        &self,
+        username: Option<&Username>,
+        code: &RecoveryCode,
+        password: &Password,
+    ) -> Result<Enrolled, ClientError> {
+        password.check_new()?;
+        let mut state = self.state().await;
+        let (username, cluster_id) =
+            (profile_username(&state, username)?, self.cluster_id(&mut state).await?);
+        let new = code.successor(&self.recovery_salt()?);
+        let (valid, (key, account)) = match self.open_by_code(&username, code).await {
+            Err(ClientError::WrongRecoveryCode) => {
+                (&new, self.open_by_code(&username, &new).await?)
+            }
+            opened => (code, opened?),
+        };
+        let derived = derive_keys(password, &username).await?;
+        let keys = SealedKeys {
+            by_password: key.seal_by_password(&derived.seal_key)?,
+            by_recovery_code: key.seal_by_recovery_code(&new)?,
+        };
+        let body = PasswordBody {
+            credential_version: account.credential_version,
+            sealed_keys_hash: sealed_keys_hash(&keys).into(),
+            issued_unix_ms: unix_ms(),
+        };
+        let statement = key.sign(
+            cluster_id,
+            StatementKind::Password,
+            account.sequence.saturating_add(1),
+            &body,
+        );
+        let request = RecoveryRequest {
+            proof: Secret(valid.proof().to_string()),
+            new_password: Secret(derived.auth.to_string()),
+            sealed_by_password: Base64(keys.by_password),
+            sealed_by_recovery_code: Base64(keys.by_recovery_code),
+            statement: Base64::statement(&statement),
+        };
+        self.managers().recover(&request).await?;
+        Ok(Enrolled { recovery_code: new.to_string().into() })
+    }
+
+    /// Records that the user has the new code. The old one then leads nowhere.
+    pub fn finish_recovery(&self) -> Result<(), ClientError> {
+        Ok(self.profile().remove(SALT)?)
+    }
+
+    async fn open_by_code(
+        &self,
+        username: &Username,
+        code: &RecoveryCode,
+    ) -> Result<(AccountKey, RecoveryKey), ClientError> {
+        let request = RecoveryKeyRequest {
+            username: username.to_string(),
+            proof: Secret(code.proof().to_string()),
+        };
+        let reply = match self.managers().recovery_key(&request).await {
+            Err(ManagerError::WrongCredentials(_)) => return Err(ClientError::WrongRecoveryCode),
+            reply => reply?,
+        };
+        let key = AccountKey::open_by_recovery_code(&reply.sealed_by_recovery_code.0, code);
+        Ok((key.map_err(|_| ClientError::WrongRecoveryCode)?, reply))
+    }
+
+    fn recovery_salt(&self) -> Result<[u8; 32], ClientError> {
+        if let Some(Ok(salt)) = self.profile().read(SALT)?.map(TryInto::try_into) {
+            return Ok(salt);
+        }
+        let mut salt = [0; 32];
+        getrandom::fill(&mut salt).map_err(|_| KeyError::Random)?;
+        Ok(self.profile().write(SALT, &salt).map(|()| salt)?)
+    }
+}

@@ -1,0 +1,31 @@
+//! Notifications through the terminal, so that they also work over SSH. They contain no text of a
+//! message.
+
+use std::io::{self, IsTerminal, Write};
+
+use clap::ValueEnum;
+use peer_messaging::Correspondent;
+
+use crate::language::t;
+
+/// Kind of notification.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Notify {
+    Off,
+    /// Rings the bell.
+    Bell,
+    /// Also asks for a notification on the desktop (OSC 9), which some terminals ignore.
+    Desktop,
+}
+
+impl Notify {
+    pub(crate) fn message_from(self, who: &Correspondent) {
+        let sequence = match self {
+            _ if !io::stderr().is_terminal() => return,
+            Self::Off => return,
+            Self::Bell => "\x07".to_owned(),
+            Self::Desktop => format!("\x1b]9;{}\x1b\\\x07", t!("notification", who)),
+        };
+        let _ = io::stderr().write_all(sequence.as_bytes());
+    }
+}

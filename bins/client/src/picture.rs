@@ -1,0 +1,105 @@
+//! Pictures in a terminal. They are decoded in memory, within limits, and only after their
+//! acceptance. The bytes decide the format, never the name.
+
+use std::io::{BufRead, Cursor, Read, Seek};
+
+use image::{DynamicImage, ImageDecoder, ImageReader, Limits};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Maximum size of a picture in bytes: as a file, and decoded.
+pub(crate) const MAX_FILE_BYTES: u64 = 64 << 20;
+const MAX_DECODED_BYTES: u64 = 256 << 20;
+/// Maximum size of a thumbnail in pixels. A character shows two, one above the other.
+const THUMBNAIL: (u32, u32) = (72, 48);
+
+/// Small copy of a picture.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Thumbnail {
+    /// Rows of pixels from the top, each red, green and blue.
+    rows: Vec<Vec<[u8; 3]>>,
+}
+
+/// Returns media type, width and height, if the file is a picture.
+pub(crate) fn describe(file: impl BufRead + Seek) -> Option<(&'static str, (u32, u32))> {
+    let reader = reader(file)?;
+    Some((reader.format()?.to_mime_type(), reader.into_dimensions().ok()?))
+}
+
+fn reader<R: BufRead + Seek>(file: R) -> Option<ImageReader<R>> {
+    let (mut reader, mut limits) =
+        (ImageReader::new(file).with_guessed_format().ok()?, Limits::default());
+    limits.max_alloc = Some(MAX_DECODED_BYTES);
+    (limits.max_image_width, limits.max_image_height) = (Some(1 << 15), Some(1 << 15));
+    reader.limits(limits);
+    Some(reader)
+}
+
+impl Thumbnail {
+    /// Decodes a picture, or the first frame of an animation. Blocks.
+    pub(crate) fn of(file: impl Read) -> Option<Self> {
+        let mut bytes = Vec::new();
+        file.take(MAX_FILE_BYTES + 1)
+            .read_to_end(&mut bytes)
+            .ok()
+            .filter(|it| *it as u64 <= MAX_FILE_BYTES)?;
+        let mut decoder = reader(Cursor::new(bytes))?
+            .into_decoder()
+            .ok()
+            .filter(|it| (1..=MAX_DECODED_BYTES).contains(&it.total_bytes()))?;
+        let orientation = decoder.orientation().ok()?;
+        let mut picture = DynamicImage::from_decoder(decoder).ok()?;
+        picture.apply_orientation(orientation);
+        let small = picture
+            .thumbnail(THUMBNAIL.0.min(picture.width()), THUMBNAIL.1.min(picture.height()))
+            .into_rgba8();
+        let on_white = |[red, green, blue, alpha]: [u8; 4]| {
+            [red, green, blue].map(|it| 255 - (u16::from(255 - it) * u16::from(alpha) / 255) as u8)
+        };
+        Some(Self {
+            rows: small.rows().map(|row| row.map(|pixel| on_white(pixel.0)).collect()).collect(),
+        })
+    }
+
+    /// Draws with half blocks in direct colour (ITU-T T.416), or with shades.
+    pub(crate) fn draw(&self, in_colour: bool) -> String {
+        let cell = |(top, bottom): (&[u8; 3], &[u8; 3])| {
+            let colour = |[red, green, blue]: [u8; 3]| format!("2;{red};{green};{blue}");
+            let light: usize = top.iter().chain(bottom).copied().map(usize::from).sum();
+            match in_colour {
+                true => format!("\x1b[38;{};48;{}m▀", colour(*top), colour(*bottom)),
+                false => [" ", "░", "▒", "▓", "█"][light * 5 / (6 * 256)].to_owned(),
+            }
+        };
+        let end = if in_colour { "\x1b[0m" } else { "" };
+        let line = |pair: &[Vec<[u8; 3]>]| {
+            pair[0].iter().zip(&pair[pair.len() - 1]).map(cell).collect::<String>() + end
+        };
+        self.rows.chunks(2).map(line).collect::<Vec<_>>().join("\n")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use image::{ImageFormat, RgbImage};
+
+    use super::*;
+
+    #[test]
+    fn pictures_of_each_format_are_drawn_and_other_files_are_not() {
+        let halves = RgbImage::from_fn(144, 8, |x, _| [if x < 72 { 0 } else { 255 }; 3].into());
+        for format in [ImageFormat::Png, ImageFormat::Jpeg, ImageFormat::Gif, ImageFormat::WebP] {
+            let mut file = Cursor::new(Vec::new());
+            halves.write_to(&mut file, format).unwrap();
+            let bytes = file.into_inner();
+            assert_eq!(describe(Cursor::new(&bytes)), Some((format.to_mime_type(), (144, 8))));
+            let line = " ".repeat(36) + &"█".repeat(36);
+            assert_eq!(
+                Thumbnail::of(bytes.as_slice()).unwrap().draw(false),
+                format!("{line}\n{line}")
+            );
+            assert_eq!(Thumbnail::of(&bytes[..12]), None);
+        }
+        assert_eq!(Thumbnail::of(b"a text".as_slice()), None);
+    }
+}

@@ -1,0 +1,109 @@
+//! Commands that give a profile its account. They need the profile for themselves.
+
+use peer_messaging::RecoveryCode;
+use telegraph_proto::account::Username;
+
+use crate::archive::backup;
+use crate::cli::Global;
+use crate::cli::safekeeping::{Archive, Recovery};
+use crate::command_error::CommandError;
+use crate::error::ClientError;
+use crate::executor::{open_profile, password};
+use crate::language::{phrase, t};
+use crate::local_file::blocking;
+use crate::options::Options;
+use crate::profile::{Profile, ProfileError};
+use crate::program::secrets;
+use crate::response::Response;
+use crate::{output, stdout};
+
+/// Creates the account, then logs in: a user who registers wants to be logged in.
+pub(super) async fn register(
+    global: &Global,
+    options: Options,
+    username: &str,
+) -> Result<u8, CommandError> {
+    let username = parse_name(username)?;
+    let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
+    let password =
+        secrets::new(global.password_file.as_deref(), "--password-file", &t!("password"))?;
+    let enrolled = client.register(&username, &password).await?;
+    let recovery_code = enrolled.recovery_code.to_string();
+    let login = client.login(Some(&username), &password).await;
+    let account_id = client.whoami().await.ok().and_then(|who| who.account_id);
+    let username = username.to_string();
+    // Printed even if the login failed, because the recovery code is shown only now.
+    print(global, &Response::Enrolled { username, account_id, recovery_code })?;
+    login?;
+    Ok(0)
+}
+
+pub(super) async fn login(
+    global: &Global,
+    options: Options,
+    username: Option<&str>,
+) -> Result<u8, CommandError> {
+    let username = username.map(parse_name).transpose()?;
+    let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
+    let password = password(global)?;
+    client.login(username.as_ref(), &password).await?;
+    let who = client.whoami().await?;
+    let name = who.username.unwrap_or_default();
+    print(global, &phrase!("logged-in", name).into())?;
+    Ok(0)
+}
+
+pub(super) async fn recover(
+    global: &Global,
+    options: Options,
+    arguments: Recovery,
+) -> Result<u8, CommandError> {
+    let username = arguments.username.as_deref().map(parse_name).transpose()?;
+    if username.is_none() && !Profile::has_account(&options.profile) {
+        return Err(CommandError::usage(phrase!("error-missing", flag = "<USERNAME>")));
+    }
+    let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
+    let typed =
+        secrets::existing(arguments.code_file.as_deref(), "--code-file", &t!("recovery-code"))?;
+    let code = RecoveryCode::parse(typed.expose()).map_err(ClientError::from)?;
+    let password = secrets::new_password(arguments.new_password_file.as_deref())?;
+    let recovery_code =
+        client.recover(username.as_ref(), &code, &password).await?.recovery_code.to_string();
+    // Unlike other output, this must not get lost in a closed pipe.
+    let shown = output::format(&Response::Recovered { recovery_code }, global.json)
+        .and_then(|it| stdout::write_line(&it));
+    shown.map_err(|error| CommandError::output(&error))?;
+    client.finish_recovery()?;
+    client.login(username.as_ref(), &password).await?;
+    Ok(0)
+}
+
+pub(super) async fn restore(
+    global: &Global,
+    options: Options,
+    archive: Archive,
+) -> Result<u8, CommandError> {
+    backup::check_empty(&options.profile)?;
+    let passphrase = secrets::passphrase(&archive)?;
+    let done =
+        blocking(move || backup::restore(&options.profile, &archive.file, &passphrase)).await?;
+    print(global, &done.into()).map(|()| 0)
+}
+
+fn parse_name(text: &str) -> Result<Username, CommandError> {
+    Username::parse(text).map_err(|error| ClientError::Name(error).into())
+}
+
+fn print(global: &Global, response: &Response) -> Result<(), CommandError> {
+    output::print(response, global.json).map_err(|e| CommandError::output(&e))
+}
+
+/// Adds advice to the error for a profile in use: `register` and `login` change the profile itself,
+/// and cannot be sent to the process that holds it.
+fn in_use_error(error: &ClientError) -> CommandError {
+    let mut failure = CommandError::from(error);
+    if matches!(error, ClientError::Profile(ProfileError::InUse(_))) {
+        failure.message.push_str(": stop `telegraph run` first");
+    }
+    failure
+}

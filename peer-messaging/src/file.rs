@@ -1,0 +1,144 @@
+//! Files as users see them: their transfer, and their names.
+
+use std::io;
+
+use icu_properties::CodePointSetData;
+use icu_properties::props::DefaultIgnorableCodePoint;
+
+/// Maximum size of a file in bytes: 4 GiB.
+pub const MAX_FILE_BYTES: u64 = 4 << 30;
+
+/// Space that files leave free on the disk of the store, for messages, in bytes.
+pub const RESERVE_BYTES: u64 = 32 << 20;
+
+/// Maximum length of a safe name in bytes. It leaves room for a suffix on every file system.
+const MAX_NAME_BYTES: usize = 200;
+
+/// Transfer of the file that a message offers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Transfer {
+    /// State of the transfer.
+    pub state: TransferState,
+    /// Number of bytes that were sent or received, about a second ago at most.
+    pub done_bytes: u64,
+    /// Whether the whole file is on this device.
+    pub is_stored: bool,
+}
+
+/// State of a transfer, on either side.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum TransferState {
+    /// The recipient has not decided. No byte of the file is sent.
+    Offered,
+    /// Accepted. The transfer goes on as soon as the other side can.
+    Waiting,
+    /// Under way.
+    Transferring,
+    /// Stopped until the disk of this device has room for the rest.
+    DiskFull,
+    /// Stopped until the disk of this device can be written again.
+    DiskError,
+    /// Paused by our user.
+    Paused,
+    /// Paused by the other user.
+    PausedByPeer,
+    /// Stopped because the other user is blocked, or has another key.
+    Held,
+    /// Durable at the recipient, with the hash of the offer.
+    Complete,
+    /// Declined, withdrawn or deleted on this device.
+    Removed,
+    /// Declined by the recipient.
+    Declined,
+    /// No longer kept by the sender.
+    Withdrawn,
+    /// Different from what the offer describes. The recipient has kept nothing of it.
+    Corrupt,
+}
+
+/// Decision of our user about a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FileAction {
+    /// Accepts an offer, or ends our pause. A file that was removed here is fetched again.
+    Start,
+    /// Pauses the transfer, also across restarts.
+    Pause,
+    /// Ends the transfer and deletes the file on this device. Its message stays.
+    Remove,
+}
+
+/// Reason why a request about a file has changed nothing.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    /// The message offers no file.
+    #[error("that message has no file: `telegraph files` lists those that have")]
+    NotAFile,
+    /// The file is not complete on this device.
+    #[error("the file is not complete on this device: `telegraph files` shows its state")]
+    NotStored,
+    /// The transfer has not begun, or is over.
+    #[error("that file is not being transferred")]
+    NotActive,
+    /// The sender is a stranger, is blocked, or has another key.
+    #[error("files are taken only from contacts: accept the sender, or their new key, first")]
+    NotAContact,
+    /// The file is larger than [`MAX_FILE_BYTES`].
+    #[error("a file has at most 4 GiB")]
+    TooLarge,
+    /// The disk lacks this number of bytes.
+    #[error("there is no room for the file: free {} MiB more", .0.div_ceil(1 << 20))]
+    NoSpace(u64),
+    /// The file has another length or hash than was stated.
+    #[error("the file has changed while it was read")]
+    Changed,
+    /// Reading or writing has failed.
+    #[error("the file cannot be read or written")]
+    Io(#[from] io::Error),
+}
+
+/// Turns the name in an offer into one for a file: without a directory, not hidden, no option for a
+/// command, without invisible characters or those that shells and Windows treat specially, and of 1
+/// to 200 bytes.
+pub fn safe_name(name: &str) -> String {
+    let invisible = CodePointSetData::new::<DefaultIgnorableCodePoint>();
+    let is_safe = |it: char| match it.is_ascii() {
+        true => it.is_ascii_alphanumeric() || " ._-+,@".contains(it),
+        false => !it.is_control() && !it.is_whitespace() && !invisible.contains(it),
+    };
+    let last = name.rsplit(['/', '\\']).next().unwrap_or_default();
+    let mapped: String = last.chars().map(|it| if is_safe(it) { it } else { '_' }).collect();
+    // Many spaces would push the extension out of sight. The end is kept, for the same reason.
+    let joined = mapped.split_whitespace().collect::<Vec<_>>().join(" ");
+    let end = &joined[joined.ceil_char_boundary(joined.len().saturating_sub(MAX_NAME_BYTES - 1))..];
+    let name = end.trim_start_matches(['.', '-', '+', '@', ' ']).trim_end_matches(['.', ' ']);
+    let stem = name.split('.').next().unwrap_or_default().to_ascii_lowercase();
+    match stem.trim_end().trim_end_matches(char::is_numeric) {
+        _ if name.is_empty() => "file".to_owned(),
+        "con" | "prn" | "aux" | "nul" | "com" | "lpt" => format!("_{name}"),
+        _ => name.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_becomes_one_visible_file_of_the_chosen_folder() {
+        for (name, safe) in [
+            ("año 2026, 写真.tar.gz", "año 2026, 写真.tar.gz"),
+            ("../up/.hidden", "hidden"),
+            ("C:\\folder\\a.txt", "a.txt"),
+            ("..", "file"),
+            ("folder/", "file"),
+            ("--help", "help"),
+            ("a\n$b\u{202e}c\0", "a__b_c_"),
+            ("a.txt        .md. ", "a.txt .md"),
+            ("COM1.txt", "_COM1.txt"),
+        ] {
+            assert_eq!(safe_name(name), safe);
+        }
+        let long = safe_name(&format!("{}.pdf", "ñ".repeat(125)));
+        assert!(long.len() <= MAX_NAME_BYTES && long.ends_with("ñ.pdf"));
+    }
+}

@@ -1,0 +1,78 @@
+//! Methods of the messenger for keeping and discarding data: export, backup, retention and
+//! compaction.
+
+use std::io::Read;
+
+use prost::Message as _;
+
+use crate::conversation::Retention;
+use crate::file::FileError;
+use crate::messenger::Messenger;
+use crate::messenger::error::MessengerError;
+use crate::store::blob::SealedFile;
+use crate::store::error::StoreError;
+use crate::store::export::{ExportPage, Imported, Records};
+
+impl Messenger {
+    /// Returns a page of an export: first for position 0, then for each [`ExportPage::next`].
+    /// Requests, drafts and disappearing messages are left out.
+    pub async fn export(&self, position: u64) -> Result<ExportPage, MessengerError> {
+        Ok(self.inner.context.store.read(move |view| view.export(position)).await?)
+    }
+
+    /// Adds the contacts and messages of a page that are missing here, all or none. Pages have to
+    /// be of this account, and in their order. Repeating one changes nothing.
+    ///
+    /// The messages get numbers after those that are here. None is sent: an undelivered one fails
+    /// with [`crate::message::IMPORTED_UNSENT`]. Fails with [`MessengerError::NotAnExport`].
+    pub async fn import(&self, records: &[u8]) -> Result<Imported, MessengerError> {
+        let records = Records::decode(records).map_err(|_| MessengerError::NotAnExport)?;
+        match self.inner.context.store.write(move |view| view.import(&records)).await {
+            Err(StoreError::Damaged(_)) => Err(MessengerError::NotAnExport),
+            outcome => Ok(outcome?),
+        }
+    }
+
+    /// Gives an imported offer its file. Fails with [`FileError::Changed`] if that is another one.
+    pub async fn import_file(&self, number: u64, file: SealedFile) -> Result<(), MessengerError> {
+        let now = self.inner.context.unix_ms();
+        let attach = self.inner.context.store.write(move |view| {
+            let offer = view.offer(number)?.filter(|it| file.is_described_by(&it.description));
+            offer.map(|offer| view.attach(offer, &file.key, now)).transpose()
+        });
+        Ok(attach.await?.ok_or(FileError::Changed)?)
+    }
+
+    /// Passes a copy of the store, as of one moment, to `write`: parts with their names and
+    /// lengths, for [`crate::Restore`]. They are as secret as the store, and open with its key.
+    /// Unfinished downloads are left out, and begin again.
+    ///
+    /// Blocks, so call it through [`tokio::task::spawn_blocking`]. Messages go on meanwhile.
+    pub fn back_up<E: From<StoreError>>(
+        &self,
+        write: impl FnMut(&str, u64, &mut dyn Read) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.inner.context.store.back_up(write)
+    }
+
+    /// Returns the ages from which this device deletes.
+    pub fn retention(&self) -> Result<Retention, MessengerError> {
+        Ok(self.inner.context.store.read_now(|view| view.retention())?)
+    }
+
+    /// Sets these ages. Deletes what is older now, at every start, and once an hour.
+    pub async fn set_retention(&self, new: Retention) -> Result<(), MessengerError> {
+        let context = &self.inner.context;
+        context.store.write(move |view| view.set_retention(new)).await?;
+        Ok(context.store.apply_retention(context.unix_ms()).await?)
+    }
+
+    /// Gives unused space back, and leaves no deleted content in the store's files: copies the rows
+    /// into a new database, and overwrites the old one and the log. The journal keeps its newest
+    /// 10,000 updates. Changes wait meanwhile.
+    ///
+    /// Fails with [`StoreError::Full`] without room for the copy.
+    pub async fn compact(&self) -> Result<(), MessengerError> {
+        Ok(self.inner.context.store.compact().await?)
+    }
+}

@@ -1,0 +1,91 @@
+//! Methods of the messenger for files.
+
+use std::io::Read;
+
+use telegraph_proto::account::Username;
+
+use crate::content::{Attachment, ContentError, FileOffer, NewMessage};
+use crate::delivery::wake::WakeReason;
+use crate::file::{FileAction, FileError};
+use crate::message::{Message, MessageId};
+use crate::messenger::Messenger;
+use crate::messenger::error::{ComposeError, MessengerError};
+use crate::messenger::history::MAX_PAGE;
+use crate::store::blob::{FileReader, SealedFile, new_key};
+use crate::store::file::Offer;
+
+impl Messenger {
+    /// Copies a file of exactly `size_bytes` into the store, encrypted. The original is not needed
+    /// afterwards. Blocks, so call it through [`tokio::task::spawn_blocking`].
+    ///
+    /// Fails with [`FileError::TooLarge`] or [`FileError::NoSpace`] before anything is read, and
+    /// with [`FileError::Changed`].
+    pub fn seal_file(&self, source: impl Read, size_bytes: u64) -> Result<SealedFile, FileError> {
+        self.inner.context.store.seal_file(source, size_bytes)
+    }
+
+    /// Offers a file, like [`Messenger::compose_once`]. The message needs an [`Attachment::File`]
+    /// with its name; size and hash are filled in. The recipient can fetch it while both are
+    /// online, until it is removed here.
+    pub async fn send_file(
+        &self,
+        id: MessageId,
+        to: &Username,
+        mut message: NewMessage,
+        file: SealedFile,
+    ) -> Result<(), ComposeError> {
+        let Some(Attachment::File(offer)) = &mut message.attachment else {
+            return Err(ContentError::Malformed.into());
+        };
+        (offer.size_bytes, offer.sha256) = (file.size_bytes, file.sha256.clone());
+        self.compose_content(id, to, message.into_content()?, Some(file)).await
+    }
+
+    /// Accepts, pauses or removes the file of the message with this [`Message::number`], and
+    /// returns the message. The other side is notified as reliably as messages are delivered.
+    ///
+    /// Fails with [`MessengerError::File`]; with [`FileError::NoSpace`] if the rest would not fit.
+    pub async fn act_on_file(
+        &self,
+        number: u64,
+        action: FileAction,
+    ) -> Result<Message, MessengerError> {
+        let (context, offer) = (&self.inner.context, self.offer(number)?);
+        if action == FileAction::Start && !offer.is_outgoing && !offer.is_stored() {
+            context
+                .store
+                .blobs()
+                .check_space(offer.description.size_bytes.saturating_sub(offer.file.done_bytes))?;
+        }
+        let (origin, key) = (context.origin(), new_key().map_err(FileError::Io)?);
+        context.store.write(move |view| view.act_on_file(origin, number, action, &key)).await??;
+        context.files_changed.notify_one();
+        self.inner.delivery.wake(offer.peer.number, WakeReason::PeerOnline);
+        self.message(number).await
+    }
+
+    /// Returns the newest `limit` messages with files (10,000 at most) below the number `before`,
+    /// oldest first. Requests are left out.
+    pub async fn files(&self, before: u64, limit: usize) -> Result<Vec<Message>, MessengerError> {
+        self.many(move |view| view.files(before, limit.min(MAX_PAGE))).await
+    }
+
+    /// Returns description and content of a file. Fails with [`FileError::NotStored`] unless it is
+    /// complete and verified.
+    pub fn open_file(&self, number: u64) -> Result<(FileOffer, FileReader), MessengerError> {
+        let offer =
+            Some(self.offer(number)?).filter(Offer::is_stored).ok_or(FileError::NotStored)?;
+        let blob =
+            self.inner.context.store.blobs().open(&offer.file.key, offer.description.size_bytes);
+        Ok((offer.description, blob.map_err(FileError::Io)?.into_reader()))
+    }
+
+    fn offer(&self, number: u64) -> Result<Offer, MessengerError> {
+        Ok(self
+            .inner
+            .context
+            .store
+            .read_now(|view| view.offer(number))?
+            .ok_or(FileError::NotAFile)?)
+    }
+}

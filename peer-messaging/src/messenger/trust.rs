@@ -1,0 +1,83 @@
+//! Methods of the messenger for verifying keys, and for accepting new ones.
+
+use telegraph_proto::account::{AccountId, Username};
+
+use crate::conversation::Conversation;
+use crate::delivery::wake::WakeReason;
+use crate::messenger::Messenger;
+use crate::messenger::error::MessengerError;
+use crate::safety_number::SafetyNumber;
+use crate::store::peer::Peer;
+
+impl Messenger {
+    /// Returns the safety number with a user, and the conversation. While a new key waits for
+    /// acceptance, the number is for that key. Fails like [`Messenger::block`].
+    pub async fn safety_number(
+        &self,
+        whom: &str,
+    ) -> Result<(SafetyNumber, Conversation), MessengerError> {
+        let (peer, number) = self.number_with(whom).await?;
+        Ok((number, self.inner.context.store.read_now(|view| view.conversation(&peer))?))
+    }
+
+    /// Marks a user as verified if `theirs`, the digits or emoji on their device, is the safety
+    /// number here. This also accepts a new key. Fails with
+    /// [`MessengerError::SafetyNumberMismatch`], and like [`Messenger::block`].
+    pub async fn verify(&self, whom: &str, theirs: &str) -> Result<(), MessengerError> {
+        let (peer, number) = self.number_with(whom).await?;
+        let is_verified = number.matches(theirs) && self.adopt_key(&peer, true).await?;
+        is_verified
+            .then_some(())
+            .ok_or_else(|| MessengerError::SafetyNumberMismatch(whom.to_owned()))
+    }
+
+    /// Removes the mark of [`Messenger::verify`]. Fails like [`Messenger::block`].
+    pub async fn clear_verification(&self, whom: &str) -> Result<(), MessengerError> {
+        let peer = self.find_contact(whom).await?.number;
+        Ok(self.inner.context.store.write(move |view| view.set_verified(peer, false)).await?)
+    }
+
+    /// Accepts the key that the directory now returns for `username`, as not verified. New and
+    /// waiting messages are then sent to that key. Before this call, nothing is sent to either key.
+    ///
+    /// Fails with [`MessengerError::UnknownContact`]. Without a new key, nothing changes.
+    pub async fn accept_new_key(&self, username: &Username) -> Result<(), MessengerError> {
+        let peer = self.inner.context.store.read_now(|view| view.peer_named(username))?;
+        let peer = peer.ok_or_else(|| MessengerError::UnknownContact(username.to_string()))?;
+        self.adopt_key(&peer, false).await.map(drop)
+    }
+
+    async fn number_with(&self, whom: &str) -> Result<(Peer, SafetyNumber), MessengerError> {
+        let peer = self.find_contact(whom).await?;
+        if peer.state.is_self {
+            return Err(MessengerError::OwnAccount);
+        }
+        let number = SafetyNumber::new([self.account_id(), newest_account(&peer)]);
+        Ok((peer, number))
+    }
+
+    /// Gives the name to the newest key of `seen`. Returns `false` if yet another has come
+    /// meanwhile.
+    async fn adopt_key(&self, seen: &Peer, is_verified: bool) -> Result<bool, MessengerError> {
+        let (sender, old, account) = (self.inner.context.sender, seen.number, newest_account(seen));
+        let adopt = self.inner.context.store.write(move |view| {
+            let mut peer = view.peer(old)?;
+            if newest_account(&peer) != account {
+                return Ok(None);
+            }
+            if let Some(new) = view.transfer_username(&mut peer)? {
+                peer = new;
+                view.readdress(sender, old, &mut peer)?;
+            }
+            if is_verified {
+                view.set_verified(peer.number, true)?;
+            }
+            Ok(Some(peer.number))
+        });
+        Ok(adopt.await?.map(|peer| self.inner.delivery.wake(peer, WakeReason::PeerMoved)).is_some())
+    }
+}
+
+fn newest_account(peer: &Peer) -> AccountId {
+    peer.new_public_key.map_or(peer.account_id(), |key| key.account_id())
+}

@@ -1,0 +1,217 @@
+//! Contacts and messages in a form that another store of the same account merges with its own.
+
+use prost::Message as _;
+use telegraph_proto::account::{AccountId, DeviceId, Username};
+use telegraph_proto::peer::content::Kind;
+
+use crate::content;
+use crate::message::{IMPORTED_UNSENT, Message};
+use crate::store::error::StoreError;
+use crate::store::message::{CHUNK, OWN};
+use crate::store::peer::Peer;
+use crate::store::record::{
+    ConversationRow, DeviceRow, FileRow, MessageRow, PeerRow, content_of, decode, id_of,
+};
+use crate::store::table::{Rows, Table, WritableRows, number};
+use crate::store::view::{View, decode_record};
+
+/// Key of the highest imported row in [`Table::Meta`].
+const IMPORTED: &[u8] = b"imported";
+
+/// Part of an export.
+#[derive(Default)]
+pub struct ExportPage {
+    /// Input for [`crate::Messenger::import`], not encrypted.
+    pub records: Vec<u8>,
+    /// The same messages as users see them.
+    pub messages: Vec<Message>,
+    /// Number of disappearing messages, which are left out.
+    pub disappearing: u64,
+    /// Position of the next page, if there is one.
+    pub next: Option<u64>,
+}
+
+/// Result of the import of one page.
+#[derive(Debug, Default)]
+pub struct Imported {
+    /// Number of messages that were missing here.
+    pub messages: u64,
+    /// Offers whose files are missing here: each number in the export, with the one in this store.
+    pub files: Vec<(u64, u64)>,
+    /// Contacts that have another key here than in the export. The key here stays.
+    pub other_keys: Vec<Username>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Records {
+    #[prost(message, repeated, tag = "1")]
+    contacts: Vec<PeerRow>,
+    #[prost(message, repeated, tag = "2")]
+    messages: Vec<MessageRecord>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct MessageRecord {
+    #[prost(uint64, tag = "1")]
+    number: u64,
+    /// Account of the other user.
+    #[prost(bytes = "vec", tag = "2")]
+    with: Vec<u8>,
+    #[prost(message, required, tag = "3")]
+    row: MessageRow,
+    /// Position of the sender's device, so that its next message shows no gap.
+    #[prost(message, optional, tag = "4")]
+    device: Option<DeviceRow>,
+    /// Decision of the other user about the file.
+    #[prost(int32, tag = "5")]
+    their_decision: i32,
+}
+
+impl<R: Rows> View<'_, R> {
+    /// Returns the contacts for position 0, and otherwise messages from that row on.
+    pub(crate) fn export(&self, from: u64) -> Result<ExportPage, StoreError> {
+        let (mut page, mut records) = (ExportPage::default(), Records::default());
+        if from == 0 {
+            let mut peers = self.newest_peers(usize::MAX, |it| {
+                it.is_known || it.is_blocked || it.state.is_verified
+            })?;
+            peers.sort_by_key(|it| (it.state.is_superseded, it.number));
+            records.contacts = peers.iter().map(Peer::to_row).collect();
+            return Ok(ExportPage { records: records.encode_to_vec(), next: Some(1), ..page });
+        }
+        for (key, value) in self.rows_from(Table::Messages, from, CHUNK)? {
+            let (number, row) = (number(&key)?, decode_record::<MessageRow>(&value)?);
+            let (peer, envelope) = (self.peer(row.peer)?, decode(&row.envelope)?);
+            page.next = Some(number + 1);
+            if row.expires_unix_ms > 0 || content_of(&envelope)?.expires_after_seconds > 0 {
+                page.disappearing += 1;
+            } else if peer.is_known {
+                let device = match DeviceId::from_slice(&envelope.from_device_id) {
+                    Ok(id) if !row.is_outgoing => {
+                        self.record(Table::Devices, &self.device_key(peer.number, &id))?
+                    }
+                    _ => None,
+                };
+                let (with, their_decision) = (
+                    peer.account_id().as_bytes().to_vec(),
+                    self.offer(number)?.map_or(0, |it| it.file.theirs),
+                );
+                records.messages.push(MessageRecord { number, with, row, device, their_decision });
+                page.messages.extend(self.message(number)?);
+            }
+        }
+        Ok(ExportPage { records: records.encode_to_vec(), ..page })
+    }
+
+    pub(crate) fn last_imported(&self) -> Result<u64, StoreError> {
+        Ok(self.number(Table::Meta, IMPORTED)?.unwrap_or(0))
+    }
+}
+
+impl<C: WritableRows> View<'_, C> {
+    /// Adds what is missing. Fails with [`StoreError::Damaged`] if a record is invalid.
+    pub(crate) fn import(&self, records: &Records) -> Result<Imported, StoreError> {
+        let mut result = Imported::default();
+        for contact in &records.contacts {
+            result.other_keys.extend(self.import_contact(Peer::from_row(0, contact.clone())?)?);
+        }
+        for record in &records.messages {
+            let (row, is_new) = self.import_message(record)?;
+            result.messages += u64::from(is_new);
+            if self.offer(row)?.is_some_and(|it| !it.is_stored()) {
+                result.files.push((record.number, row));
+            }
+        }
+        Ok(result)
+    }
+
+    /// Adds a contact. Returns its name if that has another key here.
+    fn import_contact(&self, old: Peer) -> Result<Option<Username>, StoreError> {
+        let mut peer = self.peer_with_key(&old.public_key()?)?;
+        if !peer.is_known && !peer.is_blocked {
+            peer.state = ConversationRow {
+                is_superseded: peer.state.is_superseded,
+                is_verified: peer.state.is_verified,
+                ..old.state.clone()
+            };
+            peer.is_blocked = old.is_blocked;
+            peer.new_public_key = peer.new_public_key.or(old.new_public_key);
+        }
+        if old.is_known {
+            self.make_known(&mut peer)?;
+        }
+        peer.state.is_verified |= old.state.is_verified;
+        let mut other_key = None;
+        if let Some(name) =
+            old.username.filter(|name| peer.username.as_ref().is_none_or(|it| it == name))
+        {
+            match self.peer_named(&name)? {
+                None => self.set_username(&mut peer, &name)?,
+                Some(mut current) if !self.with_predecessors(&current)?.contains(&peer.number) => {
+                    peer.predecessor = std::mem::replace(&mut current.predecessor, peer.number);
+                    (peer.username, peer.state.is_superseded) = (Some(name.clone()), true);
+                    self.put_peer(&current)?;
+                    other_key = (!old.state.is_superseded).then_some(name);
+                }
+                Some(_) => {}
+            }
+        }
+        self.journal_conversation(&peer);
+        self.put_peer(&peer).map(|()| other_key)
+    }
+
+    /// Adds a message, and sends nothing for it. Returns its row, and whether it was missing.
+    fn import_message(&self, old: &MessageRecord) -> Result<(u64, bool), StoreError> {
+        let invalid = || StoreError::Damaged("an imported message");
+        let mut peer = self
+            .peer_of(&AccountId::from_slice(&old.with).map_err(|_| invalid())?)?
+            .ok_or_else(invalid)?;
+        let mut record = MessageRow { peer: peer.number, expires_unix_ms: 0, ..old.row.clone() };
+        let envelope = decode(&record.envelope)?;
+        let id_key =
+            self.id_key(if record.is_outgoing { OWN } else { peer.number }, id_of(&envelope)?);
+        let former = self.number(Table::Ids, &id_key)?;
+        if let Some(row) = former
+            && (row == 0 || self.message_row(row)?.is_some())
+        {
+            return Ok((row, false));
+        }
+        let content = match record.is_deleted {
+            true => Some(content_of(&envelope)?),
+            false => content::parse(&envelope.content).map_err(|_| invalid())?,
+        };
+        record.is_unknown = content.as_ref().is_none_or(content::is_control);
+        // The exporting device may have shown it since, or sent it.
+        record.is_showing = true;
+        if record.is_pending() {
+            IMPORTED_UNSENT.clone_into(&mut record.failed);
+        }
+        let row = self.next_row()?;
+        if content.is_some_and(|it| matches!(it.kind, Some(Kind::File(_)))) {
+            self.set_file(
+                row,
+                Some(&FileRow { theirs: old.their_decision, ..FileRow::default() }),
+            )?;
+        }
+        if let (Some(device), Ok(id)) =
+            (&old.device, DeviceId::from_slice(&envelope.from_device_id))
+            && let key = self.device_key(peer.number, &id)
+            && self
+                .record::<DeviceRow>(Table::Devices, &key)?
+                .is_none_or(|it| it.received_up_to < device.received_up_to)
+        {
+            self.put_record(Table::Devices, &key, device)?;
+        }
+        // The peer is not saved, so an archived conversation stays so.
+        peer.state.is_archived = false;
+        self.add_message(&mut peer, row, &record)?;
+        self.put_number(Table::Ids, &id_key, row)?;
+        self.put_number(Table::Meta, IMPORTED, row).map(|()| (row, true))
+    }
+}
+
+impl std::fmt::Debug for ExportPage {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ExportPage").field("next", &self.next).finish_non_exhaustive()
+    }
+}
