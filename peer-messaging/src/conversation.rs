@@ -72,7 +72,7 @@ pub struct Preferences {
 
 /// Ages in seconds from which this device deletes; 0 for never. They count from the last of
 /// writing, delivery, reading here, and the completion of a file. Unread and undelivered messages
-/// and unfinished transfers stay.
+/// and unfinished downloads stay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Retention {
     /// Age of messages, with their files.

@@ -148,7 +148,8 @@ mod tests {
         let wrong = AccountKey::open_by_password(&by_password, &[8; 32]);
         assert_eq!(wrong.unwrap_err(), KeyError::WrongKey);
         // A key that was sealed for one purpose does not open for the other.
-        let crossed = AccountKey::open_by_password(&by_code, &code.seal_key());
+        let crossed =
+            AccountKey::open_by_password(verifier::sealed_key(&by_code), &code.seal_key());
         assert_eq!(crossed.unwrap_err(), KeyError::WrongKey);
     }
 

@@ -25,6 +25,7 @@ pub(crate) mod message;
 pub(crate) mod outbox;
 pub(crate) mod peer;
 mod postings;
+mod priority;
 mod receipt;
 pub(crate) mod record;
 mod retention;
@@ -196,7 +197,10 @@ impl Store {
         T: Send + 'static,
         F: FnMut(&WriteView<'_, '_, '_>) -> Result<T, StoreError> + Send + 'static,
     {
-        self.submit(Commit::Synced, change).await
+        self.inner.blobs.priority.reserve(priority::MAX_WAIT);
+        let result = self.submit(Commit::Synced, change).await;
+        self.inner.blobs.priority.reserve(priority::GRACE);
+        result
     }
 
     /// Runs `change` like [`Store::write`], but returns as soon as readers see it. It is durable a

@@ -1,6 +1,6 @@
 //! Transfer of files. The recipient fetches what our user has accepted (`transfer/download.rs`),
-//! over a connection of its own, so that no message queues behind a chunk. The sender only answers
-//! (`transfer/upload.rs`).
+//! over a connection of its own, so that no message queues behind a chunk; a hidden sender has one
+//! for both. The sender only answers (`transfer/upload.rs`).
 
 mod download;
 mod report;
@@ -27,7 +27,7 @@ pub(crate) async fn run(context: Arc<MessengerContext>, delivery: Delivery, task
     loop {
         // A store that cannot be read has reported that itself.
         if let Ok(offers) = context.store.read(|view| view.transfers()).await {
-            let wanted = downloads(&context, offers);
+            let wanted = downloads(offers);
             running.retain(|key, task| {
                 !task.is_finished() && wanted.iter().any(|it| it.file.key == *key)
             });
@@ -46,17 +46,13 @@ pub(crate) async fn run(context: Arc<MessengerContext>, delivery: Delivery, task
     }
 }
 
-/// Chooses the files to fetch now. A hidden sender opens connections for the recipients of its own.
-fn downloads(context: &MessengerContext, offers: Vec<Offer>) -> Vec<Offer> {
-    let (mut chosen, mut counts) = (Vec::new(), HashMap::new());
-    for offer in offers {
-        let count = counts.entry(offer.peer.number).or_insert(0);
-        if offer.is_outgoing && !context.reached.borrow().contains(&offer.peer.number) {
-            context.receive_from(offer.peer.number);
-        } else if !offer.is_outgoing && *count < DOWNLOADS_PER_PEER {
-            *count += 1;
-            chosen.push(offer);
-        }
-    }
-    chosen
+/// Chooses the files to fetch now.
+fn downloads(mut offers: Vec<Offer>) -> Vec<Offer> {
+    let mut counts = HashMap::new();
+    offers.retain(|it| {
+        !it.is_outgoing
+            && *counts.entry(it.peer.number).and_modify(|count| *count += 1).or_insert(1)
+                <= DOWNLOADS_PER_PEER
+    });
+    offers
 }

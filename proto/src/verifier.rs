@@ -20,10 +20,12 @@ pub fn sealed_key(stored: &[u8]) -> &[u8] {
     stored.get(HEAD_BYTES..).filter(|_| stored[0] == WITH_VERIFIER).unwrap_or(stored)
 }
 
-/// Returns `true` if `proof` is that of the code, or if an older client has left no verifier. The
-/// comparison is of hashes of 128 random bits, so its duration reveals nothing of use.
-pub fn admits(stored: &[u8], proof: &str) -> bool {
-    stored.starts_with(&with_verifier(proof, &[])) || stored.first() == Some(&BARE)
+/// Returns `true` if `proof` is that of the code, or if an older client has left no verifier and
+/// there is no former password. The comparison is of hashes of 128 random bits, so its duration
+/// reveals nothing of use.
+pub fn admits(stored: &[u8], credential_version: u64, proof: &str) -> bool {
+    stored.starts_with(&with_verifier(proof, &[]))
+        || (stored.first() == Some(&BARE) && credential_version == 1)
 }
 
 #[cfg(test)]
@@ -33,8 +35,8 @@ mod tests {
     #[test]
     fn only_the_proof_is_admitted_unless_there_is_no_verifier() {
         let (bare, stored) = ([BARE; 105], with_verifier("right", &[BARE; 105]));
-        assert!(admits(&stored, "right") && !admits(&stored, "wrong") && !admits(&[], ""));
-        assert!(admits(&bare, "any"));
+        assert!(admits(&stored, 1, "right") && !admits(&stored, 1, "wrong") && !admits(&[], 1, ""));
+        assert!(admits(&bare, 1, "any") && !admits(&bare, 2, "any"));
         assert_eq!(
             [sealed_key(&stored), sealed_key(&bare), sealed_key(&[])],
             [&bare[..], &bare, &[]]

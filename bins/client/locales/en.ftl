@@ -258,6 +258,7 @@ restored =
     The profile of { $who } is restored as of { $when }.
     Now run `telegraph login`, or `telegraph recover` without the password. That takes the old device offline.
     Later messages, blocks and deletions are not in it. What was waiting then is sent, unless it has arrived.
+    Any retention is turned off, so that it deletes nothing of this.
 imported-unsent = it was not delivered when it was exported; `retry` sends it
 transfer-state =
     { $state ->
@@ -323,3 +324,8 @@ passphrase = Passphrase of the file
 new-passphrase = Choose a passphrase for the file
 error-no-prompt = no terminal to ask at: use { $flag } FILE
 start-waiting = the disk is full: this starts when there is room ({ $why })
+imported-retention = Your `retention` deletes the older ones again: keep the export
+task-cut-off = a command that copies or deletes was cut off: check `telegraph files`, and repeat it
+task-finishing = finishing a command first; Ctrl-C cuts it off
+recover-again = The code may be replaced already. Repeat `recover` in this profile, with the same code, to see the new one
+recover-login = The account is recovered. Finish with `telegraph login` and the new password

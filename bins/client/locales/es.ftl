@@ -533,6 +533,7 @@ restored =
     El perfil de { $who } se ha restaurado al estado de { $when }.
     Ahora ejecuta `telegraph login`, o `telegraph recover` si no tienes la contraseña. Eso desconecta el dispositivo anterior.
     No contiene los mensajes, bloqueos ni borrados posteriores. Lo que entonces esperaba se envía, salvo que ya haya llegado.
+    El plazo de conservación queda desactivado, para que no borre nada de esto.
 imported-unsent = no estaba entregado al exportarlo; `retry` lo envía
 transfer-state =
     { $state ->
@@ -593,7 +594,7 @@ seen-never = nunca se ha visto a { $who } en línea
 others-revoked = las demás sesiones han terminado
 transfer-later = No se ha perdido nada. Puede seguir mientras estés en línea: `telegraph run`, o `telegraph files wait NÚMERO`
 help-revoke-others = Cierra todas las sesiones menos esta
-help--notify = Hace que el terminal suene (bell) o muestre además una notificación con el nombre del remitente (desktop) cuando llega un mensaje
+help--notify = Hace que el terminal suene (sound) o muestre además una notificación con el nombre del remitente (desktop) cuando llega un mensaje
 notification = Telegraph: mensaje de { $who }
 help-recover = Sustituye una contraseña olvidada con el código de recuperación, y muestra un código nuevo una sola vez. Las demás sesiones terminan; los mensajes y los contactos se conservan. Si se interrumpe, repítelo en el mismo perfil
 help-export = Escribe tu historial en un archivo: cifrado, o como JSON Lines o HTML. No incluye solicitudes, borradores, mensajes temporales ni la clave de la cuenta
@@ -610,3 +611,10 @@ passphrase = Frase de paso del archivo
 new-passphrase = Elige una frase de paso para el archivo
 error-no-prompt = no hay terminal donde preguntar: usa { $flag } ARCHIVO
 start-waiting = el disco está lleno: esto arrancará cuando haya espacio ({ $why })
+imported-retention = Tu plazo (`retention`) volverá a borrar los más antiguos: guarda la exportación
+task-cut-off = se ha interrumpido una orden que copia o borra: mira `telegraph files` y repítela
+task-finishing = antes se termina una orden; Ctrl-C la interrumpe
+error-plain-format = jsonl y html no se cifran: quita la frase de paso o usa --format age
+error-restoring = se interrumpió una restauración en este perfil: repite `telegraph restore`
+recover-again = Puede que el código ya se haya sustituido. Repite `recover` en este perfil, con el mismo código, para ver el nuevo
+recover-login = La cuenta está recuperada. Termina con `telegraph login` y la contraseña nueva

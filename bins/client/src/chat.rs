@@ -134,6 +134,7 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
     };
     chat.mark_shown_at_exit().await;
     if matches!(ended, Ok(ExitReason::Requested)) {
+        stop.run_until_cancelled(chat.finish_long_tasks()).await;
         tokio::select! {
             () = stop.cancelled() => {}
             () = chat.finish_tasks(QUIT_TIMEOUT) => chat.await_delivery().await,

@@ -26,8 +26,8 @@ use crate::managers::ManagerClient;
 use crate::managers::error::ManagerError;
 use crate::options::{self, Options};
 use crate::presence::Presence;
-use crate::profile::Profile;
 use crate::profile::settings::Settings;
+use crate::profile::{Profile, RESTORING};
 use crate::session::SessionState;
 
 /// Time limit for asking managers what is not essential: whether a user exists, and whether the
@@ -92,6 +92,9 @@ impl Client {
     pub fn open(options: Options) -> Result<Self, ClientError> {
         let profile = Arc::new(Profile::open(&options.profile)?);
         let mut settings = profile.settings()?;
+        if settings.username.is_none() && profile.directory().join(RESTORING).exists() {
+            return Err(ClientError::Restoring);
+        }
         options.apply_to(&mut settings);
         let trust = options.trust(&settings, &profile)?;
         let find = options::discovery(&settings, profile.managers_file())?;

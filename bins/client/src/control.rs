@@ -101,6 +101,14 @@ impl ControlServer {
         Ok(Self { path, stop, tasks })
     }
 
+    /// Stops listening, once all running commands are answered.
+    pub(crate) async fn finish(self) {
+        self.stop.cancel();
+        self.tasks.close();
+        self.tasks.wait().await;
+        self.shutdown().await;
+    }
+
     /// Stops listening. Running commands get [`SHUTDOWN_TIMEOUT`] to be answered: one of them may
     /// be waiting until the recipient reads a message.
     pub(crate) async fn shutdown(self) {

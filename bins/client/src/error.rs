@@ -144,6 +144,12 @@ pub enum ClientError {
     /// The retention is so short that it is probably a mistake.
     #[error("a retention is at least 1d; m means minutes, and half a year is 26w")]
     ShortRetention,
+    /// A passphrase was given for a format without encryption.
+    #[error("jsonl and html are not encrypted: leave out the passphrase, or use --format age")]
+    PlainFormat,
+    /// The profile has a part of a backup.
+    #[error("a restore into this profile was interrupted: repeat `telegraph restore`")]
+    Restoring,
     /// Printing or listening failed.
     #[error("nothing can be printed or listened to")]
     Output(#[source] std::io::Error),
@@ -214,8 +220,11 @@ impl ClientError {
             | Self::RelativePath
             | Self::OtherArchive(_)
             | Self::ShortRetention
+            | Self::PlainFormat
             | Self::Key(KeyError::RecoveryCode) => USAGE,
-            Self::Exists(_) | Self::OtherAccount(_) | Self::NumberNeeded(_) => CONFLICT,
+            Self::Exists(_) | Self::Restoring | Self::OtherAccount(_) | Self::NumberNeeded(_) => {
+                CONFLICT
+            }
             Self::WrongPassphrase | Self::WrongRecoveryCode => AUTHENTICATION,
             Self::LocalFile { .. } | Self::NotAPicture | Self::NotAnArchive => ERROR,
             Self::Password(PasswordError::File { .. }) => ERROR,

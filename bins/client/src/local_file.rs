@@ -2,12 +2,17 @@
 
 use std::fs::File;
 use std::io::{self, BufWriter, ErrorKind, Write};
+use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
 use peer_messaging::file::FileError;
 use raft_core_disk::{Disk as _, RealDisk};
+use rustix::fs::{AtFlags, CWD, linkat};
 
 use crate::error::ClientError;
+
+/// Folder through which an open file can be given a name.
+const DESCRIPTORS: &str = "/proc/self/fd";
 
 /// Makes a typed path absolute, because another process may perform the request. Expands `~/`,
 /// because the prompt of `run` has no shell.
@@ -31,7 +36,8 @@ pub(crate) fn check_new(path: &Path) -> Result<(), ClientError> {
 }
 
 /// Creates a file of at least `min_bytes` that only this user can read. It gets its name when it is
-/// whole and durable. A killed process leaves `telegraph-*.part` beside it instead.
+/// whole and durable. A killed process leaves nothing, or `telegraph-*.part` where files cannot be
+/// unnamed.
 pub(crate) fn create<T>(
     path: &Path,
     min_bytes: u64,
@@ -47,16 +53,30 @@ pub(crate) fn create<T>(
     if space.total_bytes > 0 && space.free_bytes < min_bytes {
         return Err(FileError::NoSpace(min_bytes - space.free_bytes).into());
     }
-    let file = tempfile::Builder::new()
-        .prefix("telegraph-")
-        .suffix(".part")
-        .tempfile_in(folder)
-        .map_err(failed(folder))?;
-    let mut output = BufWriter::with_capacity(1 << 20, file.as_file());
+    let (file, name) = match unnamed(folder) {
+        Some(file) => (file, None),
+        None => {
+            let named =
+                tempfile::Builder::new().prefix("telegraph-").suffix(".part").tempfile_in(folder);
+            let (file, name) = named.map_err(failed(folder))?.into_parts();
+            (file, Some(name))
+        }
+    };
+    let mut output = BufWriter::with_capacity(1 << 20, &file);
     let result = write(&mut output)?;
-    output.flush().and_then(|()| file.as_file().sync_all()).map_err(failed(path))?;
-    drop(output);
-    file.persist_noclobber(path).map_err(|it| failed(path)(it.error))?;
+    output.flush().and_then(|()| file.sync_all()).map_err(failed(path))?;
+    let named = match name {
+        Some(name) => name.persist_noclobber(path).map_err(|it| it.error),
+        None => linkat(
+            CWD,
+            format!("{DESCRIPTORS}/{}", file.as_raw_fd()),
+            CWD,
+            path,
+            AtFlags::SYMLINK_FOLLOW,
+        )
+        .map_err(Into::into),
+    };
+    named.map_err(failed(path))?;
     RealDisk.sync_dir(folder).map_err(failed(folder)).map(|()| result)
 }
 
@@ -77,4 +97,20 @@ pub(crate) async fn blocking<T: Send + 'static>(
 
 fn absolute(path: &Path) -> Result<&Path, ClientError> {
     path.is_absolute().then_some(path).ok_or(ClientError::RelativePath)
+}
+
+#[cfg(target_os = "linux")]
+fn unnamed(folder: &Path) -> Option<File> {
+    use rustix::fs::{Mode, OFlags};
+    let file = rustix::fs::open(
+        folder,
+        OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC,
+        Mode::RUSR | Mode::WUSR,
+    );
+    file.ok().filter(|_| Path::new(DESCRIPTORS).exists()).map(File::from)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn unnamed(_folder: &Path) -> Option<File> {
+    None
 }

@@ -13,7 +13,7 @@ use crate::language::t;
 pub(crate) enum Notify {
     Off,
     /// Rings the bell.
-    Bell,
+    Sound,
     /// Also asks for a notification on the desktop (OSC 9), which some terminals ignore.
     Desktop,
 }
@@ -23,7 +23,7 @@ impl Notify {
         let sequence = match self {
             _ if !io::stderr().is_terminal() => return,
             Self::Off => return,
-            Self::Bell => "\x07".to_owned(),
+            Self::Sound => "\x07".to_owned(),
             Self::Desktop => format!("\x1b]9;{}\x1b\\\x07", t!("notification", who)),
         };
         let _ = io::stderr().write_all(sequence.as_bytes());

@@ -244,11 +244,8 @@ fn archive_request(command: Safekeeping) -> Result<Request, CommandError> {
     Ok(match command {
         Safekeeping::Export { archive, format } => {
             let named = || ExportFormat::from_str(archive.file.extension()?.to_str()?, true).ok();
-            // A user who gives a passphrase expects encryption.
-            let format = format
-                .or_else(|| named().filter(|_| archive.passphrase_file.is_none()))
-                .unwrap_or(ExportFormat::Age);
-            let passphrase = (format == ExportFormat::Age)
+            let format = format.or_else(named).unwrap_or(ExportFormat::Age);
+            let passphrase = (format == ExportFormat::Age || archive.passphrase_file.is_some())
                 .then(|| secrets::new_passphrase(&archive))
                 .transpose()?;
             Request::Export {

@@ -120,6 +120,8 @@ pub(crate) struct Imported {
     pub(crate) after: Option<u64>,
     /// Contacts who have another key here than in the export.
     pub(crate) other_keys: Vec<String>,
+    /// True if a retention is set, which deletes old ones of them again.
+    pub(crate) has_retention: bool,
 }
 
 /// State of a message.

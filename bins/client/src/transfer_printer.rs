@@ -27,7 +27,7 @@ pub(crate) async fn run(
     let outcome = follow(global, executor, request, &FileCommand::Wait(file.clone()).into()).await;
     executor.linger(false).await;
     if let Some(control) = control {
-        control.shutdown().await;
+        control.finish().await;
     }
     let (row, code) = outcome?;
     if row.has_received_picture()
@@ -69,9 +69,10 @@ async fn follow(
         match row.transfer.as_ref().map_or("removed", |it| &it.state) {
             "complete" => return Ok((row, 0)),
             "removed" | "declined" | "withdrawn" | "corrupt" => return Ok((row, ERROR)),
+            "offered" if row.direction == "in" => return Ok((row, ERROR)),
             "paused" => return Ok((row, TEMPORARY)),
             state
-                if state != "transferring"
+                if !matches!(state, "transferring" | "disk-full" | "disk-error")
                     && request != poll
                     && since.elapsed().as_secs() >= global.timeout =>
             {

@@ -150,3 +150,11 @@ fn read_reply(bytes: &[u8]) -> Result<Reply, ApiError> {
 fn unexpected(reply: &Reply) -> ApiError {
     ApiError::internal(format!("a command was answered with {reply:?}"))
 }
+
+/// Refuses a statement that skips so many numbers that a thief of the key could use them all up.
+fn check_jump(account: &Account, sequence: u64) -> Result<(), ApiError> {
+    match sequence.saturating_sub(account.sequence) >> 32 {
+        0 => Ok(()),
+        _ => Err(ApiError::BadStatement("the statement skips too many numbers".into())),
+    }
+}

@@ -90,20 +90,21 @@ fn commands() -> Vec<(&'static str, Command)> {
                 sealed_keys: sealed(6),
             },
         ),
-        (
-            "command reset-password",
-            Command::ResetPassword {
-                statement: statement.clone(),
-                password_hash: hash(2),
-                sealed_keys: sealed(6),
-            },
-        ),
+        ("command reset-password", reset_password()),
         ("command delete-account", Command::DeleteAccount { statement }),
         (
             "command extend-session",
             Command::ExtendSession { account_id, token_hash: token("t"), lifetime_ms: 60_000 },
         ),
     ]
+}
+
+fn reset_password() -> Command {
+    Command::ResetPassword {
+        statement: statement(),
+        password_hash: hash(2),
+        sealed_keys: sealed(6),
+    }
 }
 
 fn account() -> Account {

@@ -1,8 +1,10 @@
 //! Methods of the messenger for files.
 
 use std::io::Read;
+use std::time::Duration;
 
 use telegraph_proto::account::Username;
+use tokio::time::{Instant, sleep};
 
 use crate::content::{Attachment, ContentError, FileOffer, NewMessage};
 use crate::delivery::wake::WakeReason;
@@ -11,8 +13,12 @@ use crate::message::{Message, MessageId};
 use crate::messenger::Messenger;
 use crate::messenger::error::{ComposeError, MessengerError};
 use crate::messenger::history::MAX_PAGE;
-use crate::store::blob::{FileReader, SealedFile, new_key};
+use crate::store::blob::{FileReader, SealedFile, name_of, new_key};
+use crate::store::error::StoreError;
 use crate::store::file::Offer;
+
+/// Time within which a store notices that its disk has room again.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Messenger {
     /// Copies a file of exactly `size_bytes` into the store, encrypted. The original is not needed
@@ -58,7 +64,25 @@ impl Messenger {
                 .check_space(offer.description.size_bytes.saturating_sub(offer.file.done_bytes))?;
         }
         let (origin, key) = (context.origin(), new_key().map_err(FileError::Io)?);
-        context.store.write(move |view| view.act_on_file(origin, number, action, &key)).await??;
+        let act = |key: Vec<u8>| {
+            context.store.write(move |view| view.act_on_file(origin, number, action, &key))
+        };
+        match act(key).await {
+            // The file itself makes the room that recording its removal needs.
+            Err(StoreError::Full(_)) if action == FileAction::Remove => {
+                context
+                    .store
+                    .blobs()
+                    .remove(&[name_of(&offer.file.key)].into())
+                    .map_err(FileError::Io)?;
+                let end = Instant::now() + RECOVERY_TIMEOUT;
+                while context.store.write(|_| Ok(())).await.is_err() && Instant::now() < end {
+                    sleep(RECOVERY_TIMEOUT / 100).await;
+                }
+                act(Vec::new()).await??;
+            }
+            outcome => outcome??,
+        }
         context.files_changed.notify_one();
         self.inner.delivery.wake(offer.peer.number, WakeReason::PeerOnline);
         self.message(number).await

@@ -6,13 +6,14 @@ use std::path::Path;
 
 use raft_core_disk::{FileReader, FileWriter};
 
+use crate::conversation::Retention;
 use crate::envelope::Sender;
 use crate::store::Store;
 use crate::store::blob::{is_name, name_of};
 use crate::store::database::{Database, Files, failed, for_each_batch};
 use crate::store::error::StoreError;
 use crate::store::memtable::Memtable;
-use crate::store::table::{Table, WritableRows};
+use crate::store::table::{Table, WritableRows, second};
 use crate::store::view::View;
 
 /// Keys in [`Table::Meta`]: account, device and cluster; and the mark of a restored store.
@@ -121,6 +122,11 @@ impl<C: WritableRows> View<'_, C> {
                 return Err(StoreError::Foreign);
             }
             self.rows.remove(Table::Meta, RESTORED)?;
+            // The retention would at once delete what an old backup has brought back.
+            self.set_retention(Retention::default())?;
+            for (key, _) in self.rows_from(Table::Unread, 0, usize::MAX)? {
+                self.mark_showing(&[second(&key)?])?;
+            }
             for mut peer in self.newest_peers(usize::MAX, |_| true)? {
                 // The key may have been replaced since, so the directory is asked before anything
                 // is sent.

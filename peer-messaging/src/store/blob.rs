@@ -10,6 +10,7 @@ use std::fmt;
 use std::io::{self, ErrorKind, Read};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::thread::{self, JoinHandle};
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use raft_core_disk::{Disk, DiskFile, read_full, remove_unsynced};
@@ -19,6 +20,7 @@ use tokio::sync::{OwnedRwLockReadGuard, RwLock};
 
 use crate::cipher::subkey;
 use crate::file::{FileError, MAX_FILE_BYTES, RESERVE_BYTES};
+use crate::store::priority::Priority;
 
 /// Size of a chunk in bytes, on the wire and before it is sealed.
 pub(crate) const CHUNK_BYTES: u64 = 256 << 10;
@@ -26,7 +28,7 @@ pub(crate) const CHUNK_BYTES: u64 = 256 << 10;
 const OVERHEAD_BYTES: u64 = 16 + NONCE_LEN as u64;
 const SEALED_BYTES: u64 = CHUNK_BYTES + OVERHEAD_BYTES;
 /// Number of chunks from one sync to the next. The sync of a message may have to wait for as many.
-const SYNC_CHUNKS: u64 = 8;
+const SYNC_CHUNKS: u64 = 3;
 
 /// Folder of the blobs of a store.
 #[derive(Debug, Clone)]
@@ -35,6 +37,7 @@ pub(crate) struct Blobs {
     pub(crate) folder: PathBuf,
     /// Shared by all that need blobs which no row names. A sweep takes it for itself.
     pub(crate) in_use: Arc<RwLock<()>>,
+    pub(super) priority: Arc<Priority>,
 }
 
 /// Open blob, and a position in it.
@@ -54,6 +57,8 @@ pub(crate) struct BlobWriter {
     buffer: Vec<u8>,
     /// Number of chunks that are known to be on disk.
     synced: u64,
+    /// Sync that runs beside the next writes. It returns the number of chunks that it covers.
+    syncing: Option<JoinHandle<io::Result<u64>>>,
 }
 
 /// Copy of a file in the store that belongs to no message yet. Unless it is sent, it is deleted
@@ -89,7 +94,7 @@ pub(crate) fn new_key() -> io::Result<Vec<u8>> {
 
 impl Blobs {
     pub(crate) fn new(disk: Arc<dyn Disk>, folder: PathBuf) -> Self {
-        Self { disk, folder, in_use: Arc::default() }
+        Self { disk, folder, in_use: Arc::default(), priority: Arc::default() }
     }
 
     /// Checks that this much of a file leaves [`RESERVE_BYTES`] free, if the disk states its space.
@@ -120,7 +125,7 @@ impl Blobs {
         };
         self.disk.sync_dir(&self.folder)?;
         let blob = self.blob(file, key, size_bytes)?;
-        Ok(BlobWriter { blob, hash: Sha256::new(), buffer: Vec::new(), synced: 0 })
+        Ok(BlobWriter { blob, hash: Sha256::new(), buffer: Vec::new(), synced: 0, syncing: None })
     }
 
     /// Copies exactly `size_bytes` into a new blob, durably.
@@ -155,6 +160,9 @@ impl Blobs {
                 read => read?,
             }
             writer.append(&chunk[..length])?;
+            // Nothing else slows a local copy, and a saturated disk delays messages by tens of
+            // milliseconds.
+            writer.await_sync()?;
         }
         if source.read(&mut [0])? > 0 {
             return Err(FileError::Changed);
@@ -226,6 +234,8 @@ impl BlobWriter {
         match self.blob.read() {
             Ok(chunk) => {
                 self.hash.update(&chunk);
+                // The former writer was no further ahead of its syncs.
+                self.synced = self.blob.next.saturating_sub(2 * SYNC_CHUNKS);
                 Ok(!chunk.is_empty())
             }
             Err(error) if error.kind() == ErrorKind::InvalidData => self.sync().map(|()| false),
@@ -241,9 +251,10 @@ impl BlobWriter {
     /// Writes the next chunk. After [`FileError::Io`], the blob has to be opened again.
     pub(crate) fn append(&mut self, chunk: &[u8]) -> Result<(), FileError> {
         assert_eq!(chunk.len(), self.blob.next_length(), "callers check the length");
-        if self.blob.next >= self.synced + SYNC_CHUNKS {
+        self.blob.blobs.priority.give_way();
+        if self.blob.next.is_multiple_of(SYNC_CHUNKS) {
             self.check_space()?;
-            self.sync()?;
+            self.begin_sync()?;
         }
         let Self { blob, buffer, .. } = self;
         chunk.clone_into(buffer);
@@ -264,12 +275,26 @@ impl BlobWriter {
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        if let Err(error) = self.blob.file.sync_data() {
-            // The cache of the system would go on showing what has not reached the disk.
-            self.blob.file.cut(self.synced * SEALED_BYTES)?;
-            return Err(error);
+        self.begin_sync().and_then(|()| self.await_sync())
+    }
+
+    fn begin_sync(&mut self) -> io::Result<()> {
+        self.await_sync()?;
+        self.blob.blobs.priority.give_way();
+        let (file, chunks, synced) = (self.blob.file.clone(), self.blob.next, self.synced);
+        // After a failure, the cache of the system would go on showing what has not reached the
+        // disk.
+        let sync = move || {
+            file.sync_data().map(|()| chunks).inspect_err(|_| _ = file.cut(synced * SEALED_BYTES))
+        };
+        self.syncing = Some(thread::Builder::new().name("file-sync".into()).spawn(sync)?);
+        Ok(())
+    }
+
+    fn await_sync(&mut self) -> io::Result<()> {
+        if let Some(sync) = self.syncing.take() {
+            self.synced = sync.join().map_err(|_| ErrorKind::Other)??;
         }
-        self.synced = self.blob.next;
         Ok(())
     }
 }

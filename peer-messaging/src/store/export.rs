@@ -3,10 +3,12 @@
 use prost::Message as _;
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::peer::content::Kind;
+use telegraph_proto::peer::file_status::Decision;
 
 use crate::content;
 use crate::message::{IMPORTED_UNSENT, Message};
 use crate::store::error::StoreError;
+use crate::store::file::Offer;
 use crate::store::message::{CHUNK, OWN};
 use crate::store::peer::Peer;
 use crate::store::record::{
@@ -38,7 +40,8 @@ pub struct Imported {
     pub messages: u64,
     /// Offers whose files are missing here: each number in the export, with the one in this store.
     pub files: Vec<(u64, u64)>,
-    /// Contacts that have another key here than in the export. The key here stays.
+    /// Contacts that have another key here than in the export. One that is in use here stays; any
+    /// other has to be accepted.
     pub other_keys: Vec<Username>,
 }
 
@@ -118,7 +121,9 @@ impl<C: WritableRows> View<'_, C> {
         for record in &records.messages {
             let (row, is_new) = self.import_message(record)?;
             result.messages += u64::from(is_new);
-            if self.offer(row)?.is_some_and(|it| !it.is_stored()) {
+            // A file that was withdrawn must not be fetched after all.
+            let is_withdrawn = |it: &Offer| it.is_outgoing && it.file.ours() == Decision::Removed;
+            if self.offer(row)?.is_some_and(|it| !it.is_stored() && !is_withdrawn(&it)) {
                 result.files.push((record.number, row));
             }
         }
@@ -147,10 +152,25 @@ impl<C: WritableRows> View<'_, C> {
         {
             match self.peer_named(&name)? {
                 None => self.set_username(&mut peer, &name)?,
-                Some(mut current) if !self.with_predecessors(&current)?.contains(&peer.number) => {
-                    peer.predecessor = std::mem::replace(&mut current.predecessor, peer.number);
-                    (peer.username, peer.state.is_superseded) = (Some(name.clone()), true);
+                // A key that was only looked up is a new one, which our user has to accept.
+                Some(mut current)
+                    if current.number != peer.number
+                        && !current.is_known
+                        && !current.is_blocked
+                        && !current.state.is_verified
+                        && !old.state.is_superseded =>
+                {
+                    (current.username, peer.new_public_key) = (None, Some(current.public_key()?));
                     self.put_peer(&current)?;
+                    self.set_username(&mut peer, &name)?;
+                    other_key = Some(name);
+                }
+                Some(current) if !self.with_predecessors(&current)?.contains(&peer.number) => {
+                    let mut oldest = self
+                        .peer(self.with_predecessors(&current)?.pop().unwrap_or(current.number))?;
+                    (peer.username, peer.state.is_superseded) = (Some(name.clone()), true);
+                    oldest.predecessor = peer.number;
+                    self.put_peer(&oldest)?;
                     other_key = (!old.state.is_superseded).then_some(name);
                 }
                 Some(_) => {}

@@ -174,7 +174,9 @@ impl<C: WritableRows> View<'_, C> {
         mut offer: Offer,
         decision: Decision,
     ) -> Result<(), StoreError> {
-        let is_news = offer.file.ours() != decision && offer.decided() != TransferState::Complete;
+        // A restored store may have missed a pause, so its end is always sent.
+        let is_news = (offer.file.ours() != decision || decision == Decision::Active)
+            && offer.decided() != TransferState::Complete;
         if is_news && offer.peer.is_known && !offer.peer.state.is_superseded {
             let status = FileStatus {
                 message_id: offer.id.to_vec(),

@@ -4,8 +4,8 @@ use prost::Message as _;
 use telegraph_proto::account::{AccountId, DeviceId};
 use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::{
-    ContactRequest, Content, DeliverReply, Envelope, MarkReadRequest, Profile, Reaction,
-    ReadReceipt, Receipt, Timer, TypingRequest,
+    ContactRequest, Content, DeliverReply, Envelope, FileStatus, MarkReadRequest, Profile,
+    Reaction, ReadReceipt, Receipt, Timer, TypingRequest,
 };
 
 use crate::content::{self, Attachment, FileOffer, NewMessage, Span, Style, of_kind};
@@ -39,7 +39,7 @@ fn picture() -> FileOffer {
     }
 }
 
-pub(super) fn every_kind() -> [(&'static str, Content); 10] {
+pub(super) fn every_kind() -> [(&'static str, Content); 11] {
     let reaction = Reaction { message_id: ID.into(), is_own_message: true, emoji: "👍".into() };
     [
         ("text", text("hola")),
@@ -54,6 +54,14 @@ pub(super) fn every_kind() -> [(&'static str, Content); 10] {
         ("edit", Content { kind: Some(Kind::EditOf(ID.into())), ..text("hola") }),
         ("deletion", of_kind(Kind::DeletionOf(ID.into()))),
         ("reaction", of_kind(Kind::Reaction(reaction))),
+        (
+            "file-status",
+            of_kind(Kind::FileStatus(FileStatus {
+                message_id: ID.into(),
+                is_own_message: true,
+                decision: 2,
+            })),
+        ),
         ("profile", of_kind(Kind::Profile(Profile { display_name: "Ana".into() }))),
     ]
 }

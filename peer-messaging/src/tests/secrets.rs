@@ -1,7 +1,9 @@
 //! Tests that texts, names and keys cannot be read on disk.
 
 use crate::DeliveryStage;
-use crate::tests::harness::{Person, TestDirectory, numbers};
+use crate::connection::dial;
+use crate::tests::harness::{Person, TIMEOUT, TestDirectory, numbers};
+use crate::tls::{ALPN, Identity};
 
 /// Returns `true` if any file of `person` contains `needle`.
 fn finds(person: &Person, needle: &[u8]) -> bool {
@@ -55,4 +57,20 @@ async fn the_store_is_closed_to_other_users() {
     let alice = Person::online(&directory, "alice").await;
     let file = std::fs::metadata(alice.files.path().join("messages.redb")).unwrap();
     assert_eq!(file.permissions().mode() & 0o777, 0o600);
+}
+
+#[tokio::test]
+async fn every_connection_has_a_fresh_key_exchange() {
+    let (alice, bob) = crate::tests::harness::contacts().await;
+    let (identity, key) = (Identity::new(&alice.key).unwrap(), bob.key.public_key());
+    for _ in 0..2 {
+        let stream =
+            dial(&identity, &key, bob.messenger().local_addr(), ALPN, TIMEOUT).await.unwrap();
+        let tls = stream.get_ref().1;
+        assert_eq!(tls.handshake_kind(), Some(rustls::HandshakeKind::Full));
+        assert_eq!(
+            tls.negotiated_key_exchange_group().unwrap().name(),
+            rustls::NamedGroup::X25519MLKEM768
+        );
+    }
 }

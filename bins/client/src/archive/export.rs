@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::io;
 use std::path::Path;
 
+use peer_messaging::conversation::Retention;
 use peer_messaging::file::safe_name;
 use peer_messaging::link::ContactLink;
 use peer_messaging::{ExportPage, Message, Messenger};
@@ -100,6 +101,7 @@ pub(crate) fn import(
     }
     let after = runtime.block_on(messenger.history(None, 1))?.pop().map(|it| it.number);
     let (mut result, mut wanted) = (Imported { after, ..Imported::default() }, HashMap::new());
+    result.has_retention = messenger.retention()? != Retention::default();
     archive.for_each(|name, length, entry| {
         let mut parts = name.split('/');
         match (parts.next(), parts.next().and_then(|it| wanted.get(&it.parse::<u64>().ok()?))) {

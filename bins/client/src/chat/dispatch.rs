@@ -158,6 +158,16 @@ impl Chat {
         }
     }
 
+    /// Finishes the tasks that take as long as their data needs.
+    pub(super) async fn finish_long_tasks(&mut self) {
+        if self.tasks.active().any(Task::is_long) {
+            self.screen.remark(&t!("task-finishing"));
+        }
+        while self.tasks.active().any(Task::is_long) {
+            self.finish_tasks(WRITE_TIMEOUT).await;
+        }
+    }
+
     /// Gives the last messages time to be delivered, and reports how far they have come.
     pub(super) async fn await_delivery(&mut self) {
         let arrive = async {
@@ -174,6 +184,9 @@ impl Chat {
     pub(super) fn report_unsent_input(&mut self, typed: &mut Receiver<String>) {
         let mut unsent: Vec<(Option<Username>, String)> = Vec::new();
         for (task, is_begun) in self.tasks.cancel() {
+            if task.is_long() {
+                self.screen.remark(&t!("task-cut-off"));
+            }
             let Task::Send { to, text, .. } = task else { continue };
             if is_begun && self.messenger.is_known(&to) {
                 let text = preview(&text);

@@ -119,6 +119,10 @@ impl TaskQueue {
 }
 
 impl Task {
+    pub(crate) fn is_long(&self) -> bool {
+        matches!(self, Self::Perform(request) if request.is_long())
+    }
+
     /// Returns the person that the task is about, or otherwise a word that is not a valid username.
     fn subject(&self) -> &str {
         match self {
@@ -135,7 +139,7 @@ impl Task {
             Self::Perform(Request::Seen { .. } | Request::Devices | Request::Verify(_)) => {
                 "(managers)"
             }
-            Self::Perform(request) if request.is_long() => "(disk)",
+            _ if self.is_long() => "(disk)",
             Self::Perform(_) => "(store)",
         }
     }

@@ -21,7 +21,7 @@ pub(crate) enum Safekeeping {
     Export {
         #[command(flatten)]
         archive: Archive,
-        /// Format. It is age unless the name ends in .jsonl or .html and no passphrase is given.
+        /// Format. It is age unless the name ends in .jsonl or .html.
         #[arg(long, value_enum)]
         format: Option<ExportFormat>,
     },

@@ -51,6 +51,8 @@ pub(super) fn client(error: &ClientError) -> Phrase {
         ClientError::OtherAccount(who) => phrase!("error-other-account", who),
         ClientError::WrongRecoveryCode => phrase!("error-wrong-code"),
         ClientError::NumberNeeded(who) => phrase!("error-number-needed", who),
+        ClientError::PlainFormat => phrase!("error-plain-format"),
+        ClientError::Restoring => phrase!("error-restoring"),
         ClientError::ShortRetention => phrase!("error-short-retention"),
         ClientError::Key(KeyError::RecoveryCode) => phrase!("error-recovery-code"),
         ClientError::Key(_) | ClientError::Vault(_) => phrase!("error-key", why = chain(error)),

@@ -83,7 +83,8 @@ const EXPIRED: &str = "it expired at";
 impl ManagerError {
     /// Returns `true` if the session is over because the user continued on another device.
     pub fn is_replaced(&self) -> bool {
-        matches!(self, Self::SessionEnded(why) if why.contains(REPLACED) || why.contains(NEW_PASSWORD))
+        let Self::SessionEnded(why) = self else { return false };
+        why.contains(REPLACED) || why.contains(NEW_PASSWORD)
     }
 
     /// Returns `true` if the session was replaced or has expired, rather than being ended on

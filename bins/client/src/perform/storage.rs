@@ -33,6 +33,7 @@ pub(super) async fn export(
             &path,
             &Password::new(passphrase.as_ref().map_or("", |it| &it.0))?,
         ),
+        _ if passphrase.is_some() => Err(ClientError::PlainFormat),
         ExportFormat::Jsonl => export::json_lines(&messenger, &path),
         ExportFormat::Html => export::html(&messenger, &owner, &path),
     });

@@ -103,7 +103,7 @@ impl Vault {
     /// Returns the vault for a restored profile: without the session, and past the numbers that the
     /// old device may have announced to contacts alone.
     pub(crate) fn for_new_device(self) -> Self {
-        Self { token: None, sequence: self.sequence.saturating_add(1 << 32), ..self }
+        Self { token: None, sequence: self.sequence.saturating_add(1 << 20), ..self }
     }
 
     /// Replaces the old password with a new one.

@@ -67,14 +67,20 @@ pub(super) async fn recover(
         secrets::existing(arguments.code_file.as_deref(), "--code-file", &t!("recovery-code"))?;
     let code = RecoveryCode::parse(typed.expose()).map_err(ClientError::from)?;
     let password = secrets::new_password(arguments.new_password_file.as_deref())?;
-    let recovery_code =
-        client.recover(username.as_ref(), &code, &password).await?.recovery_code.to_string();
+    let recovered = client.recover(username.as_ref(), &code, &password).await;
+    if let Err(ClientError::Managers(_)) = recovered {
+        output::note(&t!("recover-again"));
+    }
+    let recovery_code = recovered?.recovery_code.to_string();
     // Unlike other output, this must not get lost in a closed pipe.
     let shown = output::format(&Response::Recovered { recovery_code }, global.json)
         .and_then(|it| stdout::write_line(&it));
     shown.map_err(|error| CommandError::output(&error))?;
     client.finish_recovery()?;
-    client.login(username.as_ref(), &password).await?;
+    client
+        .login(username.as_ref(), &password)
+        .await
+        .inspect_err(|_| output::note(&t!("recover-login")))?;
     Ok(0)
 }
 

@@ -117,9 +117,9 @@ pub(crate) struct Verification {
 pub(crate) enum ExportFormat {
     /// Encrypted, with contacts and files. For `import`, or for `age -d FILE | tar x`.
     Age,
-    /// Not encrypted: one message on each line, as JSON.
+    /// Unencrypted: one message on each line, as JSON.
     Jsonl,
-    /// Not encrypted: a page to read.
+    /// Unencrypted: a page to read.
     Html,
 }
 

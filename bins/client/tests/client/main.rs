@@ -3,6 +3,7 @@
 
 mod account;
 mod diagnostics;
+mod faults;
 mod harness;
 mod interface;
 mod messaging;
@@ -11,6 +12,7 @@ mod presence;
 mod profile;
 mod program;
 mod read_marks;
+mod safekeeping;
 mod settings;
 mod strangers;
 mod terminal;

@@ -106,6 +106,23 @@ impl Running {
         }
     }
 
+    /// Sends SIGKILL, and returns the events that were not taken yet.
+    pub(crate) fn kill(&mut self) -> Vec<Value> {
+        assert_eq!(self.child.try_wait().unwrap(), None, "it has ended by itself");
+        self.child.kill().and_then(|()| self.child.wait()).unwrap();
+        self.lines.iter().collect()
+    }
+
+    pub(crate) fn signal(&self, name: &str) {
+        assert!(
+            Command::new("kill")
+                .args([name, &self.child.id().to_string()])
+                .status()
+                .unwrap()
+                .success()
+        );
+    }
+
     pub(crate) fn types(&mut self, line: &str) {
         writeln!(self.child.stdin.as_mut().unwrap(), "{line}").unwrap();
     }

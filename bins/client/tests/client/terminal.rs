@@ -326,3 +326,27 @@ async fn lines_of_a_pipe_are_sent_in_order_and_each_that_is_not_is_named() {
         }
     });
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_offer_is_notified_and_its_picture_is_drawn_once_accepted_also_without_colour() {
+    let site = Site::new();
+    let _manager = site.manager().await;
+    let [alice, bob] = crate::safekeeping::contacts(&site);
+    image::RgbImage::from_pixel(2, 2, [255, 0, 0].into()).save(site.profile("red.png")).unwrap();
+    let (_at_alice, mut at_bob) = (
+        alice.run(),
+        Terminal::start(bob.command(&["run", "--notify", "desktop"]).env_remove("NO_COLOR")),
+    );
+    at_bob.until("is online at");
+    alice.ok("files send bob red.png");
+    at_bob.until("\x1b]9;Telegraph: message from alice");
+    at_bob.until("not accepted yet");
+    assert_eq!(bob.error("files show 1"), "error-not-stored");
+    at_bob.types("/files accept 1\r");
+    at_bob.until("\x1b[38;2;255;0;0;48;2;255;0;0m▀");
+    for (command, words) in [("show", "░░"), ("wait", "complete")] {
+        let mut plain = Terminal::start(bob.command(&["files", command, "1"]).env("NO_COLOR", "1"));
+        plain.until(words);
+        assert!(!plain.seen.contains(&0x1b));
+    }
+}

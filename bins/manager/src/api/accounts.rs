@@ -11,7 +11,7 @@ use telegraph_proto::statement;
 
 use crate::api::authentication::AuthenticatedUser;
 use crate::api::error::ApiError;
-use crate::api::{Api, unexpected};
+use crate::api::{Api, check_jump, unexpected};
 use crate::passwords::Password;
 
 /// Data of a registration.
@@ -160,6 +160,7 @@ impl Api {
         signed: &SignedStatement,
         keys: &SealedKeys,
     ) -> Result<PasswordBody, ApiError> {
+        check_jump(account, signed.sequence)?;
         let body: PasswordBody = statement::verify(
             signed,
             self.node.lineage_id().as_bytes(),

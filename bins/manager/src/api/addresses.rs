@@ -7,9 +7,9 @@ use telegraph_proto::account::{DeviceId, Username};
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
 use telegraph_proto::statement;
 
-use crate::api::Api;
 use crate::api::authentication::AuthenticatedUser;
 use crate::api::error::ApiError;
+use crate::api::{Api, check_jump};
 
 /// Address, and the statement that must name it.
 #[derive(Debug)]
@@ -47,6 +47,7 @@ impl Api {
         device_id: DeviceId,
         request: &SignedAddress,
     ) -> Result<(), ApiError> {
+        check_jump(account, request.statement.sequence)?;
         let body: AddressBody = statement::verify(
             &request.statement,
             self.node.lineage_id().as_bytes(),

@@ -73,5 +73,5 @@ impl Api {
 }
 
 fn admits(account: &Account, proof: &Secret) -> bool {
-    verifier::admits(&account.sealed_keys.by_recovery_code, &proof.0)
+    verifier::admits(&account.sealed_keys.by_recovery_code, account.credential_version, &proof.0)
 }

@@ -287,6 +287,8 @@ fn reconnect_cases(users: &TestUsers, case: MakeCase<'_>) -> Vec<Case> {
     other_device.device = [0xee; 16];
     other_device.sequence.set(1000);
     let stale = TestUser::new("alice", alice.cluster.into());
+    let greedy = TestUser::new("alice", alice.cluster.into());
+    greedy.sequence.set(1 << 33);
     let good = || alice.address_statement("127.0.0.1:9");
     let bobs = Case {
         token: Some(users.bob_token.clone()),
@@ -305,6 +307,11 @@ fn reconnect_cases(users: &TestUsers, case: MakeCase<'_>) -> Vec<Case> {
         case(
             "another device",
             body(9, &other_device.address_statement("127.0.0.1:9")),
+            ProblemKind::BadStatement,
+        ),
+        case(
+            "far ahead",
+            body(9, &greedy.address_statement("127.0.0.1:9")),
             ProblemKind::BadStatement,
         ),
         case("port 0", body(0, &good()), ProblemKind::Malformed),

@@ -1,0 +1,207 @@
+//! Kills and full disks, while two real programs exchange messages and files.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::unix::net::UnixStream;
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use telegraph_client::messaging::MessageId;
+
+use crate::harness::{Site, TIMEOUT};
+use crate::program::Person;
+use crate::safekeeping::{contacts, wait_until};
+
+/// Returns the reply of the running program, unless that is killed first.
+fn try_ask(person: &Person, request: &Value) -> Option<Value> {
+    let mut socket = UnixStream::connect(person.profile.join("control.sock")).ok()?;
+    socket.set_read_timeout(Some(TIMEOUT)).ok()?;
+    socket.write_all(format!("{request}\n").as_bytes()).ok()?;
+    serde_json::from_str(&BufReader::new(socket).lines().next()?.ok()?).ok()
+}
+
+/// Repeats a request until it is answered. An acknowledged one is never repeated.
+fn ask(person: &Person, request: Value) -> Value {
+    let mut reply = None;
+    wait_until(|| {
+        reply = try_ask(person, &request);
+        reply.is_some()
+    });
+    reply.unwrap()
+}
+
+fn about_file(person: &Person, action: &str, id: &str) -> Value {
+    let reply = ask(person, json!({"command": "files", "action": {action: {"message": id}}}));
+    reply["ok"]["messages"][0]["transfer"].clone()
+}
+
+fn random_file(site: &Site, length: usize) -> Vec<u8> {
+    let mut bytes = vec![0; length];
+    getrandom::fill(&mut bytes).unwrap();
+    site.file("original", &bytes);
+    bytes
+}
+
+/// Uses most requests once. Returns the ids of the messages, with their final texts and reactions.
+fn round(site: &Site, [from, to]: [&Person; 2], name: &str, original: &[u8]) -> Vec<Value> {
+    let ids = [(); 3].map(|()| MessageId::generate().to_string());
+    let [edited, deleted, file] = &ids;
+    for id in &ids {
+        let path = (id == file).then(|| site.profile("original"));
+        let reply = ask(
+            from,
+            json!({"command": "send", "to": name, "id": id, "text": "first", "file": path}),
+        );
+        assert!(reply["ok"].is_object(), "{reply}");
+    }
+    ask(from, json!({"command": "edit", "message": edited, "text": "second"}));
+    ask(from, json!({"command": "delete", "message": deleted, "for_both": true}));
+    wait_until(|| about_file(to, "accept", file).is_object());
+    ask(to, json!({"command": "react", "message": edited, "emoji": "+"}));
+    for person in [from, to] {
+        about_file(person, "pause", file);
+        about_file(person, "accept", file);
+    }
+    let (saved, exported) = (site.profile(file), site.profile(edited));
+    wait_until(|| about_file(from, "wait", file)["state"] == "complete");
+    assert!(ask(to, json!({"command": "compact"}))["ok"].is_object());
+    ask(to, json!({"command": "files", "action": {"save": {"message": file, "path": saved}}}));
+    assert!(fs::read(&saved).unwrap() == original, "{file} is corrupt");
+    fs::remove_file(saved).unwrap();
+    ask(to, json!({"command": "export", "format": "jsonl", "path": exported}));
+    assert!(fs::read_to_string(exported).unwrap().contains(file));
+    for person in [from, to] {
+        about_file(person, "remove", file);
+    }
+    vec![json!([edited, "second", "+"]), json!([deleted, "", null]), json!([file, "first", null])]
+}
+
+/// `KILLS` sets their number.
+#[tokio::test(flavor = "multi_thread")]
+#[expect(clippy::print_stdout, reason = "the figures are for the ledger")]
+async fn kills_of_either_side_lose_no_message_show_none_twice_as_new_and_corrupt_no_file() {
+    let site = Site::new();
+    let _manager = site.manager().await;
+    let (people, original, is_over) =
+        (contacts(&site), random_file(&site, 12 << 20), AtomicBool::new(false));
+    let ([alice, bob], kills) =
+        (&people, std::env::var("KILLS").map_or(30, |it| it.parse().unwrap()));
+    let (mut running, mut screen) = ([alice.run(), bob.run()], Vec::new());
+    let expected = std::thread::scope(|scope| {
+        let work = scope.spawn(|| {
+            let turns = [([alice, bob], "bob"), ([bob, alice], "alice")].into_iter().cycle();
+            let turns = turns.take_while(|_| !is_over.load(Ordering::Relaxed));
+            turns.flat_map(|(pair, name)| round(&site, pair, name, &original)).collect::<Vec<_>>()
+        });
+        for _ in 0..kills {
+            let random = getrandom::u64().unwrap();
+            std::thread::sleep(Duration::from_millis(random / 2 % 600));
+            let victim = (random % 2) as usize;
+            screen.extend(running[victim].kill());
+            running[victim] = people[victim].run();
+        }
+        is_over.store(true, Ordering::Relaxed);
+        work.join().unwrap()
+    });
+    for person in &people {
+        let summary = |it: &Value| {
+            json!([
+                it["message_id"],
+                it["text"],
+                it.get("own_reaction").or(it.get("their_reaction"))
+            ])
+        };
+        wait_until(|| {
+            person.history().iter().all(|it| it["stage"] == "read" || it["content"] == "deleted")
+        });
+        // A message that is cancelled before it leaves has no place at its recipient.
+        let found =
+            person.history().iter().map(summary).filter(|it| it[1] != "").collect::<Vec<_>>();
+        assert_eq!(found, expected.iter().filter(|it| it[1] != "").cloned().collect::<Vec<_>>());
+    }
+    screen.extend(running.iter_mut().flat_map(|it| it.kill()));
+    let mut shown = BTreeSet::new();
+    for event in screen.iter().filter(|it| it["event"] == "message") {
+        let is_first = shown.insert(event["message_id"].to_string());
+        assert!(is_first || event["repeated"] == true, "new twice: {event}");
+    }
+    assert!(expected.iter().all(|it| it[1] == "" || shown.contains(&it[0].to_string())));
+    let count = |is: fn(&&Value) -> bool| screen.iter().filter(is).count();
+    println!(
+        "{kills} kills, {} messages, {} files, {} marked as repeated",
+        expected.len(),
+        expected.len() / 3,
+        count(|it| it["repeated"] == true)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "mounts file systems: run it under `unshare --mount`"]
+async fn a_full_disk_on_either_side_pauses_says_so_and_goes_on() {
+    let site = Site::new();
+    let _manager = site.manager().await;
+    let disks = ["alice", "bob"].map(|name| site.profile(name));
+    for disk in &disks {
+        fs::create_dir(disk).unwrap();
+        let options = ["-t", "tmpfs", "-o", "size=160m", "none"];
+        assert!(Command::new("mount").args(options).arg(disk).status().unwrap().success());
+    }
+    let ([alice, bob], original) = (contacts(&site), random_file(&site, 64 << 20));
+    let fill = |who: &Person| {
+        io::copy(&mut io::repeat(1), &mut File::create(who.profile.join("filler")).unwrap())
+            .unwrap_err()
+    };
+    let free = |who: &Person| fs::remove_file(who.profile.join("filler")).unwrap();
+    let (at_alice, mut at_bob) = (alice.run(), bob.run());
+    fill(&alice);
+    assert_eq!(alice.error("files send bob original"), "error-no-space");
+    alice.error("send bob refused");
+    at_alice.until("store-waiting");
+    free(&alice);
+    at_alice.until("store-well");
+    let id = alice.ok("files send bob original")["message_id"].as_str().unwrap().to_owned();
+    wait_until(|| alice.ok(&format!("status {id}"))["stage"] == "read");
+
+    // The disk fills amid the transfer, whose sender is stopped meanwhile.
+    about_file(&bob, "accept", &id);
+    at_alice.until("transfer");
+    at_alice.signal("-STOP");
+    fill(&bob);
+    at_alice.signal("-CONT");
+    wait_until(|| {
+        ["disk-full", "complete"].iter().any(|it| about_file(&bob, "wait", &id)["state"] == *it)
+    });
+    alice.ok("send bob meanwhile --wait pending");
+    free(&bob);
+    wait_until(|| about_file(&alice, "wait", &id)["state"] == "complete");
+    bob.ok(&format!("files save {id} saved"));
+    assert!(fs::read(site.profile("saved")).unwrap() == original);
+
+    // The disk fills before a transfer has begun, and is still full at the next start.
+    fill(&bob);
+    bob.ok(&format!("files remove {id}"));
+    free(&bob);
+    wait_until(|| bob.error("compact") == "compacted");
+    wait_until(|| fs::read_dir(bob.profile.join("messages.redb.files")).unwrap().count() == 0);
+    at_alice.signal("-STOP");
+    bob.ok(&format!("files accept {id} --background"));
+    fill(&bob);
+    at_alice.signal("-CONT");
+    while at_bob.until("transfer")["message"]["transfer"]["state"] != "disk-full" {}
+    at_bob.kill();
+    let mut command = bob.line("run");
+    command.stderr(File::create(site.profile("notes")).unwrap());
+    let starting = std::thread::spawn(|| Person::start(command));
+    wait_until(|| {
+        starting.is_finished()
+            || fs::read_to_string(site.profile("notes")).unwrap().contains("the disk is full")
+    });
+    free(&bob);
+    let _at_bob = starting.join().unwrap();
+    wait_until(|| about_file(&bob, "wait", &id)["state"] == "complete");
+    wait_until(|| bob.history().last().unwrap()["text"] == "meanwhile");
+    assert!(Command::new("umount").arg("--lazy").args(disks).status().unwrap().success());
+}
