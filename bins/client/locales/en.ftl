@@ -290,7 +290,7 @@ mark-key-changed = KEY CHANGED, see `verify`
 offer = offer
 offer-stay = The file travels once { $to } accepts it and you are both online: `telegraph run`, or `telegraph files wait { $file }`
 more-files = older ones: `files list --before { $number }`
-no-files = no files: `telegraph files send NAME PATH` offers one
+no-files = no files. Offers arrive while `telegraph run` is online; `telegraph files send NAME PATH` makes one
 no-limit = no limit
 retention =
     messages are kept: { $messages }
@@ -329,3 +329,4 @@ task-cut-off = a command that copies or deletes was cut off: check `telegraph fi
 task-finishing = finishing a command first; Ctrl-C cuts it off
 recover-again = The code may be replaced already. Repeat `recover` in this profile, with the same code, to see the new one
 recover-login = The account is recovered. Finish with `telegraph login` and the new password
+offer-undelivered = the offer has not reached { $who }

@@ -130,7 +130,8 @@ pub(crate) enum Request {
     ///
     /// Unread and undelivered messages stay. The other side keeps its copies: see `timer`.
     Retention {
-        /// Age from which messages are deleted, such as 30d or 52w, or off. In JSON: seconds, or 0.
+        /// Age from which messages are deleted, such as 30d or 52w (at least 1d), or off. In JSON:
+        /// seconds, or 0.
         #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
         messages: Option<u32>,
         /// The same for files. Their messages stay.

@@ -222,7 +222,7 @@ fn a_command_of_a_later_version_stops_the_store_before_it_changes_anything() {
     let mut newer = entry(10, 10_000, Person::named("erin").register().encode());
     newer.version = 4;
     let error = store.apply(&[plain, newer], &|_| Vec::new()).unwrap_err();
-    assert!(error.to_string().contains("format 3"), "{error}");
+    assert!(error.to_string().contains("format 4"), "{error}");
     assert_eq!(reader.digest().unwrap(), digest);
 }
 

@@ -59,7 +59,9 @@ pub enum MessengerError {
     #[error("the export has invalid records")]
     NotAnExport,
     /// The safety number is not the one that this device has for the user.
-    #[error("the numbers differ: check for a typing error, and otherwise send {0} nothing secret")]
+    #[error(
+        "the numbers differ: check all 60 digits; if you typed them right, send {0} nothing secret"
+    )]
     SafetyNumberMismatch(String),
     /// The user is our own, who cannot be blocked or ignored.
     #[error("that is your own account")]

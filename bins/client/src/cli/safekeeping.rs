@@ -53,11 +53,11 @@ pub(crate) struct Recovery {
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Archive {
-    /// Path of the export or the backup. An existing file is never overwritten.
+    /// File that `export` writes for `import`, or `backup` for `restore`. It is never overwritten.
     #[arg(value_parser = parse_path)]
     pub(crate) file: PathBuf,
     /// Reads the passphrase from a file instead of prompting. You choose it when the export or the
     /// backup is written, and nothing can replace it.
-    #[arg(long, value_name = "FILE", env = "TELEGRAPH_PASSPHRASE_FILE")]
+    #[arg(long, value_name = "FILE")]
     pub(crate) passphrase_file: Option<PathBuf>,
 }

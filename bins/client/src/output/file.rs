@@ -42,6 +42,9 @@ pub(crate) fn progress(row: &MessageRow) -> Option<String> {
     else {
         return None;
     };
+    if transfer.state == "offered" && row.delivered_unix_ms.is_none() {
+        return Some(t!("offer-undelivered", who = row.with));
+    }
     let percent = transfer.done_bytes.saturating_mul(100).checked_div(*size_bytes).unwrap_or(0);
     Some(t!("transfer-state", state = transfer.state, percent, who = row.with))
 }

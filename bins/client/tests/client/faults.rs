@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use telegraph_client::messaging::MessageId;
 
 use crate::harness::{Site, TIMEOUT};
-use crate::program::Person;
+use crate::program::{Person, person};
 use crate::safekeeping::{contacts, wait_until};
 
 /// Returns the reply of the running program, unless that is killed first.
@@ -204,4 +204,56 @@ async fn a_full_disk_on_either_side_pauses_says_so_and_goes_on() {
     wait_until(|| about_file(&bob, "wait", &id)["state"] == "complete");
     wait_until(|| bob.history().last().unwrap()["text"] == "meanwhile");
     assert!(Command::new("umount").arg("--lazy").args(disks).status().unwrap().success());
+}
+
+/// Kills a command a little later each time, until it ends by itself or `is_done` says so of its
+/// output. Returns the number of kills, and the last output.
+fn kill_ever_later(person: &Person, line: &str, is_done: impl Fn(&[u8]) -> bool) -> (u32, Vec<u8>) {
+    let (mut kills, mut delay) = (0, Duration::from_millis(20));
+    loop {
+        let mut child = person.line(line).stdout(Stdio::piped()).spawn().unwrap();
+        std::thread::sleep(delay);
+        child.kill().unwrap();
+        let output = child.wait_with_output().unwrap();
+        assert!(output.status.code().is_none_or(|code| code == 0), "{line}: {output:?}");
+        if output.status.success() || is_done(&output.stdout) {
+            return (kills, output.stdout);
+        }
+        (kills, delay) = (kills + 1, delay + delay / 12);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes: every attempt derives a key from the passphrase"]
+#[expect(clippy::print_stdout, reason = "the figures are for the ledger")]
+async fn killed_backups_restores_recoveries_exports_and_imports_can_be_repeated() {
+    let site = Site::new();
+    let _manager = site.manager().await;
+    let ([alice, _], original) = (contacts(&site), random_file(&site, 16 << 20));
+    let (restored, imported) = (person(&site, "restored"), person(&site, "imported"));
+    alice.ok("files send alice original");
+    imported.ok("login alice");
+    let mut kills = 0;
+    for (who, line, result) in [
+        (&alice, "backup backup", "backup"),
+        (&alice, "export export", "export"),
+        (&restored, "restore backup", "restored/profile.toml"),
+        (&imported, "import export", "none"),
+    ] {
+        kills += kill_ever_later(who, &format!("{line} --passphrase-file password"), |_| {
+            site.profile(result).exists()
+        })
+        .0;
+    }
+    let recover = "recover --new-password-file password --code-file alice.code";
+    let (more, shown) = kill_ever_later(&restored, recover, |output| !output.is_empty());
+    let shown: Value = serde_json::from_slice(&shown).unwrap();
+    site.file("alice.code", shown["recovery_code"].as_str().unwrap().as_bytes());
+    alice.ok(recover);
+    for (who, name) in [(&restored, "one"), (&imported, "two")] {
+        assert_eq!(who.history().len(), 1);
+        who.ok(&format!("files save 1 {name}"));
+        assert!(fs::read(site.profile(name)).unwrap() == original);
+    }
+    println!("{} kills", kills + more);
 }

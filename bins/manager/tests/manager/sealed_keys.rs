@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use telegraph_proto::identity::SealedKeys;
 use telegraph_proto::statement::sealed_keys_hash;
 
-use crate::harness::{TestEnvironment, TestManager};
+use crate::harness::{TestEnvironment, TestManager, wait_until};
 use crate::user::TestUser;
 
 /// Collects all texts of a response: as they are, and decoded from Base64 and hexadecimal.
@@ -117,6 +117,11 @@ async fn only_a_recovery_replaces_the_code_and_it_can_be_repeated() {
     let refused = post("/account/password", change).await;
     assert!(format!("{refused:?}").contains("only a recovery"), "{refused:?}");
 
+    // A new cluster first has to learn that all its members read the command.
+    wait_until("the version is agreed", async || {
+        !format!("{:?}", post("/recovery", recovery.clone()).await).contains("/problems/updating")
+    })
+    .await;
     for _ in 0..2 {
         assert_eq!(post("/recovery", recovery.clone()).await.status, 200);
     }
