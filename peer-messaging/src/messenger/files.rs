@@ -13,7 +13,7 @@ use crate::message::{Message, MessageId};
 use crate::messenger::Messenger;
 use crate::messenger::error::{ComposeError, MessengerError};
 use crate::messenger::history::MAX_PAGE;
-use crate::store::blob::{FileReader, SealedFile, name_of, new_key};
+use crate::store::blob::{FileReader, SealedFile, new_key};
 use crate::store::error::StoreError;
 use crate::store::file::Offer;
 
@@ -70,11 +70,7 @@ impl Messenger {
         match act(key).await {
             // The file itself makes the room that recording its removal needs.
             Err(StoreError::Full(_)) if action == FileAction::Remove => {
-                context
-                    .store
-                    .blobs()
-                    .remove(&[name_of(&offer.file.key)].into())
-                    .map_err(FileError::Io)?;
+                context.store.blobs().discard(&offer.file.key).map_err(FileError::Io)?;
                 let end = Instant::now() + RECOVERY_TIMEOUT;
                 while context.store.write(|_| Ok(())).await.is_err() && Instant::now() < end {
                     sleep(RECOVERY_TIMEOUT / 100).await;

@@ -53,6 +53,7 @@ pub(crate) struct Blob {
 /// Blob that is being written, with the hash of its chunks so far.
 pub(crate) struct BlobWriter {
     pub(crate) blob: Blob,
+    path: PathBuf,
     hash: Sha256,
     buffer: Vec<u8>,
     /// Number of chunks that are known to be on disk.
@@ -125,7 +126,14 @@ impl Blobs {
         };
         self.disk.sync_dir(&self.folder)?;
         let blob = self.blob(file, key, size_bytes)?;
-        Ok(BlobWriter { blob, hash: Sha256::new(), buffer: Vec::new(), synced: 0, syncing: None })
+        Ok(BlobWriter {
+            blob,
+            path,
+            hash: Sha256::new(),
+            buffer: Vec::new(),
+            synced: 0,
+            syncing: None,
+        })
     }
 
     /// Copies exactly `size_bytes` into a new blob, durably.
@@ -139,7 +147,7 @@ impl Blobs {
         let key = new_key()?;
         let copied = self.copy(source, size_bytes, &key);
         // A sweep could not do this on a full disk.
-        let sha256 = copied.inspect_err(|_| _ = self.remove(&[name_of(&key)].into()))?;
+        let sha256 = copied.inspect_err(|_| _ = self.discard(&key))?;
         Ok(SealedFile { key, size_bytes, sha256, _in_use: in_use })
     }
 
@@ -183,6 +191,13 @@ impl Blobs {
 
     pub(crate) fn remove(&self, names: &HashSet<String>) -> io::Result<()> {
         names.iter().try_for_each(|name| remove_unsynced(&*self.disk, &self.folder.join(name)))
+    }
+
+    /// Removes a blob and frees its space, even while a transfer has it open.
+    pub(crate) fn discard(&self, key: &[u8]) -> io::Result<()> {
+        let open = self.disk.open_writable(&self.folder.join(name_of(key)));
+        self.remove(&[name_of(key)].into())?;
+        open.map_or(Ok(()), |file| file.cut(0))
     }
 
     fn blob(&self, file: Arc<dyn DiskFile>, key: &[u8], size_bytes: u64) -> io::Result<Blob> {
@@ -269,8 +284,9 @@ impl BlobWriter {
         Ok(())
     }
 
-    /// Makes the blob durable, and returns the hash of its content.
+    /// Makes the blob durable, and returns the hash of its content. Fails if it was discarded.
     pub(crate) fn finish(&mut self) -> io::Result<Vec<u8>> {
+        self.blob.blobs.disk.open(&self.path)?;
         self.sync().map(|()| self.hash.clone().finalize().to_vec())
     }
 

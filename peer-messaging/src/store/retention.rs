@@ -62,8 +62,7 @@ impl<R: Rows> View<'_, R> {
         let last = if record.is_outgoing { record.delivered_unix_ms } else { record.read_unix_ms };
         let is_in_use = self.offer(row)?.is_some_and(|it| {
             it.file.stored_unix_ms >= limit
-                || (!it.is_outgoing
-                    && matches!(it.transfer().state, Waiting | Paused | PausedByPeer))
+                || (!it.is_outgoing && matches!(it.decided(), Waiting | Paused | PausedByPeer))
         });
         Ok(record.added_unix_ms()?.max(last) < limit
             && !record.is_pending()

@@ -208,3 +208,13 @@ async fn a_hidden_person_sends_and_receives_files_that_survive_a_power_loss() {
     bob.act(sent, Start).await;
     bob.has_file(sent, 3 * CHUNK).await;
 }
+
+#[test]
+fn a_blob_that_is_discarded_while_it_is_written_is_never_complete() {
+    let person = Person::new(&TestDirectory::new(), "bob");
+    let blobs = person.open_store().blobs().clone();
+    let mut writer = blobs.writer(b"key", 1).unwrap();
+    blobs.discard(b"key").unwrap();
+    writer.append(b"a").unwrap();
+    assert!(writer.finish().is_err());
+}

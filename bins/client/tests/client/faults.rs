@@ -65,6 +65,8 @@ fn round(site: &Site, [from, to]: [&Person; 2], name: &str, original: &[u8]) -> 
         about_file(person, "pause", file);
         about_file(person, "accept", file);
     }
+    let status = || ask(from, json!({"command": "status", "message": edited}));
+    wait_until(|| status()["ok"]["message"]["their_reaction"] == "+");
     let (saved, exported) = (site.profile(file), site.profile(edited));
     wait_until(|| about_file(from, "wait", file)["state"] == "complete");
     assert!(ask(to, json!({"command": "compact"}))["ok"].is_object());
@@ -190,6 +192,7 @@ async fn a_full_disk_on_either_side_pauses_says_so_and_goes_on() {
     bob.ok(&format!("files accept {id} --background"));
     fill(&bob);
     at_alice.signal("-CONT");
+    wait_until(|| about_file(&bob, "wait", &id)["state"] == "disk-full");
     while at_bob.until("transfer")["message"]["transfer"]["state"] != "disk-full" {}
     at_bob.kill();
     let mut command = bob.line("run");
