@@ -197,12 +197,7 @@ impl Messenger {
                 let peer = view.peer(number)?;
                 names.extend(peer.username.clone().filter(|_| !peer.is_held()));
             }
-            names.extend(
-                view.transfers()?
-                    .into_iter()
-                    .filter(|it| !it.is_outgoing)
-                    .filter_map(|it| it.peer.username),
-            );
+            names.extend(view.transfers()?.into_iter().filter_map(|it| it.peer.username));
             let mut seen = HashSet::new();
             names.retain(|name| seen.insert(name.clone()));
             Ok(names)

@@ -50,9 +50,8 @@ pub(crate) async fn run(context: Arc<MessengerContext>, delivery: Delivery, task
 fn downloads(mut offers: Vec<Offer>) -> Vec<Offer> {
     let mut counts = HashMap::new();
     offers.retain(|it| {
-        !it.is_outgoing
-            && *counts.entry(it.peer.number).and_modify(|count| *count += 1).or_insert(1)
-                <= DOWNLOADS_PER_PEER
+        *counts.entry(it.peer.number).and_modify(|count| *count += 1).or_insert(1)
+            <= DOWNLOADS_PER_PEER
     });
     offers
 }

@@ -84,7 +84,7 @@ impl<R: Rows> View<'_, R> {
         Ok(Some(Offer { row, id, is_outgoing: record.is_outgoing, peer, description, file }))
     }
 
-    /// Returns the offers whose transfer has to go on, oldest first.
+    /// Returns the offers whose download has to go on, oldest first.
     pub(crate) fn transfers(&self) -> Result<Vec<Offer>, StoreError> {
         let mut offers = Vec::new();
         for (key, _) in self.rows_from(Table::Transfers, 0, usize::MAX)? {
@@ -268,7 +268,7 @@ impl<C: WritableRows> View<'_, C> {
             self.journal_message(UpdateKind::File, &offer.peer, offer.row);
         }
         match offer.decided() {
-            TransferState::Waiting => {
+            TransferState::Waiting if !offer.is_outgoing => {
                 self.rows.put(Table::Transfers, &offer.row.to_be_bytes(), &[])?
             }
             _ => self.rows.remove(Table::Transfers, &offer.row.to_be_bytes())?,

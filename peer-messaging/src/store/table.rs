@@ -58,7 +58,7 @@ pub(crate) enum Table {
     Postings,
     /// Maps the row number of an offer to a [`crate::store::record::FileRow`].
     Files,
-    /// Row number of each accepted offer whose transfer is neither paused nor over, without a
+    /// Row number of each accepted offer whose download is neither paused nor over, without a
     /// value.
     Transfers,
 }
