@@ -24,13 +24,12 @@
 //!
 //! It neither delivers nor stores messages (peer-messaging does), and contains no consensus code.
 //! It accepts no manager without the trusted authority ([`trust`]), takes no password from an
-//! argument ([`password`]), and stores no secret unencrypted. `chat.rs` is a user interface for a
+//! argument ([`password`]), and stores no secret unencrypted. `prompt.rs` is a user interface for a
 //! terminal, not an interface for programs: those use the socket (`docs/interface.md`), `--json`,
 //! or this library.
 
 mod account;
 mod archive;
-mod chat;
 mod cli;
 pub mod client;
 mod command_error;
@@ -56,6 +55,7 @@ mod picture;
 mod presence;
 pub mod profile;
 pub mod program;
+mod prompt;
 mod request;
 mod response;
 mod row;
@@ -66,6 +66,7 @@ mod telemetry;
 mod time;
 mod transfer_printer;
 pub mod trust;
+mod typed_line;
 
 /// Crate of the messenger that [`client::Client::messenger`] returns, with its message types.
 pub use peer_messaging as messaging;

@@ -30,7 +30,7 @@ use crate::request::files::FileCommand;
 use crate::request::{ExportFormat, HistoryPage, Outgoing, Request, TargetStage};
 use crate::response::{Response, SendStatus};
 use crate::trust::{Trust, TrustError};
-use crate::{chat, control, output, stdout, telemetry, transfer_printer};
+use crate::{control, output, prompt, stdout, telemetry, transfer_printer};
 
 /// Parses the command line, runs the command and prints the result. Wrong usage ends the process
 /// with code 2.
@@ -102,7 +102,7 @@ async fn stay_online(
     let password = password(global)?;
     unlock(&client, &password).await?;
     client.renew(&password).await?;
-    chat::run(client, chat::RunOptions { listen, advertise, notify, peek, json: global.json })
+    prompt::run(client, prompt::RunOptions { listen, advertise, notify, peek, json: global.json })
         .await?;
     Ok(0)
 }

@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 
 use tracing_subscriber::EnvFilter;
 
-use crate::chat::screen::Screen;
+use crate::prompt::screen::Screen;
 
 /// Starts logging with `filter`. An invalid filter is replaced by `error`. A second call does
 /// nothing.

@@ -6,9 +6,9 @@ use peer_messaging::Message;
 use peer_messaging::file::TransferState;
 use tokio::time::Instant;
 
-use crate::chat::tasks::Task;
-use crate::chat::{Chat, output_error};
 use crate::error::ClientError;
+use crate::prompt::tasks::Task;
+use crate::prompt::{Prompt, output_error};
 use crate::request::MessageRef;
 use crate::request::files::{FileCommand, FileRef};
 use crate::row::MessageRow;
@@ -18,7 +18,7 @@ use crate::{output, stdout};
 /// Minimum time between two lines about a file in the same state.
 const INTERVAL: Duration = Duration::from_secs(10);
 
-impl Chat {
+impl Prompt {
     pub(super) async fn show_progress(&mut self, number: u64) -> Result<(), ClientError> {
         let Ok(message) = self.messenger.message(number).await else { return Ok(()) };
         if self.options.json {

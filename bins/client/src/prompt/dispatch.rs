@@ -7,15 +7,15 @@ use telegraph_proto::account::Username;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::{Duration, Instant, timeout, timeout_at};
 
-use crate::chat::command::ChatCommand;
-use crate::chat::tasks::{Task, TaskOutput};
-use crate::chat::{Chat, delivery_updates, explain, output_error};
 use crate::error::ClientError;
 use crate::escape::{for_terminal, preview};
 use crate::language::t;
 use crate::output;
+use crate::prompt::tasks::{Task, TaskOutput};
+use crate::prompt::{Prompt, delivery_updates, explain, output_error};
 use crate::request::MessageRef;
 use crate::response::Response;
+use crate::typed_line::TypedLine;
 
 /// Maximum number of lines of a response that are shown between messages.
 const MAX_LINES: usize = 50;
@@ -26,15 +26,15 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time that an exit allows for the delivery of the last messages.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
 
-impl Chat {
+impl Prompt {
     /// Starts what a typed line asks for. Returns `Break` if the user wants to exit.
     pub(super) async fn execute(&mut self, typed: &str) -> ControlFlow<()> {
-        match ChatCommand::parse(typed) {
-            ChatCommand::Empty => {}
-            ChatCommand::Quit => return ControlFlow::Break(()),
-            ChatCommand::Help => self.screen.remark(&t!("typed-help")),
-            ChatCommand::Perform(request) => self.tasks.add(Task::Perform(request)),
-            ChatCommand::Reply(number, text) => match self.messenger.message(number).await {
+        match TypedLine::parse(typed) {
+            TypedLine::Empty => {}
+            TypedLine::Quit => return ControlFlow::Break(()),
+            TypedLine::Help => self.screen.remark(&t!("typed-help")),
+            TypedLine::Perform(request) => self.tasks.add(Task::Perform(request)),
+            TypedLine::Reply(number, text) => match self.messenger.message(number).await {
                 Ok(original) if original.with.username.is_none() => {
                     self.report_unsent(None, text, &t!("no-name-yet"))
                 }
@@ -43,8 +43,8 @@ impl Chat {
                 }
                 Err(error) => self.report_unsent(None, text, &explain(&error.into())),
             },
-            ChatCommand::SetRecipient(None) => self.set_recipient(None),
-            ChatCommand::SetRecipient(Some(name)) => match Username::parse(name) {
+            TypedLine::SetRecipient(None) => self.set_recipient(None),
+            TypedLine::SetRecipient(Some(name)) => match Username::parse(name) {
                 Ok(who) => {
                     if !self.messenger.is_known(&who) {
                         self.tasks.add(Task::Lookup(who.clone()));
@@ -57,12 +57,12 @@ impl Chat {
                     self.set_recipient(None);
                 }
             },
-            ChatCommand::Send(text) => self.send(self.recipient.clone(), text, None),
-            ChatCommand::SendTo(name, text) => match Username::parse(name) {
+            TypedLine::Send(text) => self.send(self.recipient.clone(), text, None),
+            TypedLine::SendTo(name, text) => match Username::parse(name) {
                 Ok(to) => self.tasks.add(Task::Send { to, text: text.to_owned(), reply: None }),
                 Err(error) => self.report_unsent(None, text, &explain(&error.into())),
             },
-            ChatCommand::Invalid(why) => self.screen.remark(&why),
+            TypedLine::Invalid(why) => self.screen.remark(&why),
         }
         ControlFlow::Continue(())
     }

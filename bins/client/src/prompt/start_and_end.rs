@@ -7,12 +7,12 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::chat::screen::Screen;
 use crate::client::Client;
 use crate::command_error::CommandError;
 use crate::error::ClientError;
 use crate::language::t;
 use crate::output;
+use crate::prompt::screen::Screen;
 
 /// Time for which a program that ended by itself keeps the terminal, as the user may be typing.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(60);

@@ -7,10 +7,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use telegraph_proto::account::Username;
 use unicode_width::UnicodeWidthStr;
 
-use crate::chat::editor::{Editor, EditorEvent};
-use crate::chat::keys::Key;
-use crate::chat::terminal;
 use crate::language::t;
+use crate::prompt::editor::{Editor, EditorEvent};
+use crate::prompt::keys::Key;
+use crate::prompt::terminal;
 use crate::{output, stdout};
 
 /// Minimum number of columns for typed text. In a narrower window, the prompt is left out.

@@ -10,10 +10,10 @@ use peer_messaging::MAX_TEXT_BYTES;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
-use crate::chat::editor::EditorEvent;
-use crate::chat::keys::{KeyParser, MAX_PASTE_BYTES};
-use crate::chat::screen::Screen;
 use crate::language::t;
+use crate::prompt::editor::EditorEvent;
+use crate::prompt::keys::{KeyParser, MAX_PASTE_BYTES};
+use crate::prompt::screen::Screen;
 
 /// Maximum number of lines read ahead from a pipe. Further lines wait in the pipe.
 const PIPE_QUEUE: usize = 16;

@@ -6,9 +6,9 @@ use peer_messaging::MAX_TEXT_BYTES;
 use unicode_segmentation::UnicodeSegmentation;
 use unicode_width::UnicodeWidthStr;
 
-use crate::chat::keys::{Key, MAX_PASTE_BYTES};
 use crate::escape::for_terminal;
 use crate::language::t;
+use crate::prompt::keys::{Key, MAX_PASTE_BYTES};
 
 /// Maximum number of earlier lines that the key Up brings back.
 const MAX_HISTORY: usize = 50;

@@ -7,9 +7,9 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::chat::screen::Screen;
-use crate::chat::terminal;
 use crate::error::ERROR;
+use crate::prompt::screen::Screen;
+use crate::prompt::terminal;
 
 /// Time limit for an exit after a signal. It is longer than the tasks under way need. Without it,
 /// output that no reader takes would delay the exit forever.

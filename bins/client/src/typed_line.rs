@@ -12,7 +12,7 @@ const READ_LIMIT: u32 = 10;
 
 /// A typed line.
 #[derive(Debug, PartialEq)]
-pub(crate) enum ChatCommand<'a> {
+pub(crate) enum TypedLine<'a> {
     /// Blank.
     Empty,
     Quit,
@@ -31,7 +31,7 @@ pub(crate) enum ChatCommand<'a> {
     Invalid(String),
 }
 
-impl<'a> ChatCommand<'a> {
+impl<'a> TypedLine<'a> {
     /// Parses a line. Only its beginning distinguishes commands from messages: a message may begin
     /// with any word.
     pub(crate) fn parse(typed: &'a str) -> Self {
@@ -107,32 +107,32 @@ mod tests {
     #[test]
     fn the_first_character_tells_a_message_from_a_command() {
         for (typed, expected) in [
-            ("", ChatCommand::Empty),
-            ("  ", ChatCommand::Empty),
-            ("bob told me", ChatCommand::Send("bob told me")),
-            ("bob", ChatCommand::Send("bob")),
-            ("    if x {", ChatCommand::Send("    if x {")),
-            (" /quit", ChatCommand::Send(" /quit")),
-            ("two\nlines\n", ChatCommand::Send("two\nlines")),
-            ("@bob hello there", ChatCommand::SendTo("bob", "hello there")),
-            ("@bob   code", ChatCommand::SendTo("bob", "  code")),
-            ("@bob /quit", ChatCommand::SendTo("bob", "/quit")),
-            ("@ñandú ¿qué?", ChatCommand::SendTo("ñandú", "¿qué?")),
-            ("@@bob", ChatCommand::Send("@bob")),
-            ("/to bob", ChatCommand::SetRecipient(Some("bob"))),
-            ("/to bob smith", ChatCommand::SetRecipient(Some("bob smith"))),
-            ("/to", ChatCommand::SetRecipient(None)),
-            ("/peers", ChatCommand::Perform(Request::Peers)),
+            ("", TypedLine::Empty),
+            ("  ", TypedLine::Empty),
+            ("bob told me", TypedLine::Send("bob told me")),
+            ("bob", TypedLine::Send("bob")),
+            ("    if x {", TypedLine::Send("    if x {")),
+            (" /quit", TypedLine::Send(" /quit")),
+            ("two\nlines\n", TypedLine::Send("two\nlines")),
+            ("@bob hello there", TypedLine::SendTo("bob", "hello there")),
+            ("@bob   code", TypedLine::SendTo("bob", "  code")),
+            ("@bob /quit", TypedLine::SendTo("bob", "/quit")),
+            ("@ñandú ¿qué?", TypedLine::SendTo("ñandú", "¿qué?")),
+            ("@@bob", TypedLine::Send("@bob")),
+            ("/to bob", TypedLine::SetRecipient(Some("bob"))),
+            ("/to bob smith", TypedLine::SetRecipient(Some("bob smith"))),
+            ("/to", TypedLine::SetRecipient(None)),
+            ("/peers", TypedLine::Perform(Request::Peers)),
             (
                 "/block 1a2b3c4d",
-                ChatCommand::Perform(Request::Block { whom: Some("1a2b3c4d".into()) }),
+                TypedLine::Perform(Request::Block { whom: Some("1a2b3c4d".into()) }),
             ),
-            ("/reply #7 -5 \"degrees", ChatCommand::Reply(7, "-5 \"degrees")),
-            ("/quit", ChatCommand::Quit),
-            ("/help ", ChatCommand::Help),
-            ("//etc/passwd", ChatCommand::Send("/etc/passwd")),
+            ("/reply #7 -5 \"degrees", TypedLine::Reply(7, "-5 \"degrees")),
+            ("/quit", TypedLine::Quit),
+            ("/help ", TypedLine::Help),
+            ("//etc/passwd", TypedLine::Send("/etc/passwd")),
         ] {
-            assert_eq!(ChatCommand::parse(typed), expected, "{typed:?}");
+            assert_eq!(TypedLine::parse(typed), expected, "{typed:?}");
         }
     }
 
@@ -152,7 +152,7 @@ mod tests {
             "/",
             "@",
         ] {
-            assert!(matches!(ChatCommand::parse(typed), ChatCommand::Invalid(_)), "{typed:?}");
+            assert!(matches!(TypedLine::parse(typed), TypedLine::Invalid(_)), "{typed:?}");
         }
     }
 }

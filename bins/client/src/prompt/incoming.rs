@@ -9,10 +9,10 @@ use peer_messaging::conversation::{Subject, Update, UpdateKind};
 use peer_messaging::{Correspondent, Direction, Message, MessengerError, StoreError, StoreHealth};
 use tokio::time::Instant;
 
-use crate::chat::{Chat, RunOptions, explain, output_error};
 use crate::error::ClientError;
 use crate::language::t;
 use crate::output;
+use crate::prompt::{Prompt, RunOptions, explain, output_error};
 use crate::row::{MessageRow, is_unread};
 use crate::subscription::EventRow;
 
@@ -25,7 +25,7 @@ const MAX_LINES: usize = 50;
 /// Minimum time between two notifications.
 const NOTIFICATION_INTERVAL: Duration = Duration::from_secs(3);
 
-impl Chat {
+impl Prompt {
     /// Shows the messages that were not shown yet. Each is written after the reader has taken the
     /// one before. If the reader stops, the rest stays unread.
     pub(super) async fn show_unread(&mut self) -> Result<(), ClientError> {

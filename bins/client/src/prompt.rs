@@ -1,6 +1,5 @@
 //! `telegraph run`: stays online, prints incoming messages, and sends typed lines.
 
-mod command;
 mod delivery_updates;
 mod dispatch;
 mod editor;
@@ -34,12 +33,6 @@ use tokio::sync::broadcast::error::TryRecvError;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-use crate::chat::delivery_updates::DeliveryUpdates;
-use crate::chat::output_tracker::OutputTracker;
-use crate::chat::requests::Requests;
-use crate::chat::screen::Screen;
-use crate::chat::start_and_end::{go_online, wait_for_return};
-use crate::chat::tasks::TaskQueue;
 use crate::client::Client;
 use crate::command_error::CommandError;
 use crate::control::ControlServer;
@@ -50,6 +43,12 @@ use crate::event_text::describe;
 use crate::language::t;
 use crate::managers::error::ManagerError;
 use crate::notification::Notify;
+use crate::prompt::delivery_updates::DeliveryUpdates;
+use crate::prompt::output_tracker::OutputTracker;
+use crate::prompt::requests::Requests;
+use crate::prompt::screen::Screen;
+use crate::prompt::start_and_end::{go_online, wait_for_return};
+use crate::prompt::tasks::TaskQueue;
 use crate::row::Progress;
 use crate::{output, subscription};
 
@@ -69,7 +68,7 @@ pub(crate) struct RunOptions {
     pub(crate) notify: Notify,
 }
 
-struct Chat {
+struct Prompt {
     client: Client,
     messenger: Messenger,
     options: RunOptions,
@@ -125,32 +124,32 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
     let mut input_lines = input::spawn_reader(screen);
     let messenger = client.messenger().await?;
     let mut events = messenger.events();
-    let mut chat = Chat::new(client.clone(), messenger, options, screen);
-    chat.print_online(&who.username.unwrap_or_default(), address)?;
+    let mut prompt = Prompt::new(client.clone(), messenger, options, screen);
+    prompt.print_online(&who.username.unwrap_or_default(), address)?;
     let ended = tokio::select! {
         // This drops the operation under way.
         () = stop.cancelled() => Ok(ExitReason::Interrupted),
-        ended = chat.run_events(&mut events, &mut client_events, &mut input_lines) => ended,
+        ended = prompt.run_events(&mut events, &mut client_events, &mut input_lines) => ended,
     };
-    chat.mark_shown_at_exit().await;
+    prompt.mark_shown_at_exit().await;
     if matches!(ended, Ok(ExitReason::Requested)) {
-        stop.run_until_cancelled(chat.finish_long_tasks()).await;
+        stop.run_until_cancelled(prompt.finish_long_tasks()).await;
         tokio::select! {
             () = stop.cancelled() => {}
-            () = chat.finish_tasks(QUIT_TIMEOUT) => chat.await_delivery().await,
+            () = prompt.finish_tasks(QUIT_TIMEOUT) => prompt.await_delivery().await,
         }
     }
-    chat.finish_tasks(EXIT_TIMEOUT).await;
-    chat.report_unsent_input(&mut input_lines);
-    chat.report_pending().await;
+    prompt.finish_tasks(EXIT_TIMEOUT).await;
+    prompt.report_unsent_input(&mut input_lines);
+    prompt.report_pending().await;
     if let Some(control) = control {
         control.shutdown().await;
     }
     client.go_offline().await?;
     // A replaced session takes precedence over `ended`: it has caused any other failure.
-    let outcome = chat.drain_client_events(&mut client_events)?.map_or(ended, Err);
+    let outcome = prompt.drain_client_events(&mut client_events)?.map_or(ended, Err);
     // This releases the profile for other processes.
-    drop((chat, client));
+    drop((prompt, client));
     let why = match &outcome {
         Ok(ExitReason::Requested | ExitReason::Interrupted) => return Ok(()),
         Ok(ExitReason::SessionEnded) => t!("ended-by-command"),
@@ -167,7 +166,7 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
     outcome.map(drop)
 }
 
-impl Chat {
+impl Prompt {
     /// Handles events and typed lines until there is a reason to exit.
     async fn run_events(
         &mut self,
