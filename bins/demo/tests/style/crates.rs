@@ -18,7 +18,13 @@ struct Rule {
     not_at_all: &'static [&'static str],
 }
 
-const RULES: [Rule; 18] = [
+const RULES: [Rule; 19] = [
+    Rule {
+        name: "telegraph-web",
+        uses: &["raft-core-net"],
+        not_itself: &[],
+        not_at_all: &["openraft", "sled", "redb"],
+    },
     Rule {
         name: "telegraph-proto",
         uses: &[],
@@ -123,6 +129,7 @@ const RULES: [Rule; 18] = [
             "raft-core-net",
             "identity-store",
             "telegraph-proto",
+            "telegraph-web",
         ],
         not_itself: &["openraft", "sled"],
         not_at_all: &["peer-messaging", "redb"],
@@ -135,8 +142,9 @@ const RULES: [Rule; 18] = [
             "raft-core-disk",
             "raft-core-net",
             "telegraph-proto",
+            "telegraph-web",
         ],
-        not_itself: &["axum"],
+        not_itself: &[],
         not_at_all: &["openraft", "raft-core", "identity-store", "sled"],
     },
     Rule {
