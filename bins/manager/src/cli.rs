@@ -14,6 +14,7 @@ mod query;
 mod restore;
 mod serve;
 mod settings;
+mod status_page;
 
 use std::path::PathBuf;
 use std::process::ExitCode;

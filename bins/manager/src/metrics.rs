@@ -66,6 +66,15 @@ impl Metrics {
         times.or_insert_with(|| Histogram::new(&STEP)).time(elapsed);
     }
 
+    /// Returns the number of answered requests, and the seconds that they took.
+    pub(crate) fn all_requests(&self) -> (u64, f64) {
+        let requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
+        requests
+            .values()
+            .map(Histogram::read)
+            .fold((0, 0.0), |all, it| (all.0 + it.count(), all.1 + it.sum()))
+    }
+
     fn expose_requests(&self, page: &mut Page) {
         let help = "Time to answer a request, by route and status.";
         let requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);

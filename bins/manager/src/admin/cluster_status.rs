@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use raft_core::Node;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_proto::admin::{
-    Caller, Check, ClusterStatus, DescribeManagerRequest, ManagerStatus, Member, Quorum,
+    Caller, Check, ClusterStatus, DescribeManagerRequest, ManagerStatus, Member, Quorum, Timing,
 };
 use tokio::time::{Instant, timeout};
 
@@ -23,6 +23,7 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
     let until = node.certificate_expiry();
     // The view cannot be read while it is replaced by a snapshot.
     let counts = edge.api.reader.counts().unwrap_or_default();
+    let (count, seconds) = edge.metrics.all_requests();
     ManagerStatus {
         node_id: status.node_id,
         name: node.own_member().name,
@@ -46,7 +47,21 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
             })
             .collect(),
         stop_requested: edge.is_stop_requested(),
+        requests: Some(timing(count, seconds)),
+        syncs: syncs(node),
     }
+}
+
+fn syncs(node: &Node) -> Option<Timing> {
+    let page = node.metrics();
+    let sample = |name| page.lines().find_map(|line| line.strip_prefix(name));
+    let (count, seconds) =
+        (sample("raft_wal_sync_seconds_count ")?, sample("raft_wal_sync_seconds_sum ")?);
+    Some(timing(count.parse().ok()?, seconds.parse().ok()?))
+}
+
+fn timing(count: u64, seconds: f64) -> Timing {
+    Timing { count, total_us: (seconds * 1e6) as u64 }
 }
 
 /// Describes all members of the cluster, or only this manager while it belongs to none.
@@ -116,10 +131,10 @@ async fn describe_member(edge: &Edge, member: Member) -> Member {
         Ok(Ok(reply)) => {
             let status = reply.into_inner();
             // The clock was read in the middle of the call, more or less.
-            let half = u64::try_from(began.elapsed().as_millis() / 2).unwrap_or_default();
-            let own = began_unix_ms.saturating_add(half);
+            let round_trip_us = u64::try_from(began.elapsed().as_micros()).unwrap_or_default();
+            let own = began_unix_ms.saturating_add(round_trip_us / 2000);
             let clock_offset_ms = status.clock_unix_ms.wrapping_sub(own).cast_signed();
-            return Member { status: Some(status), clock_offset_ms, ..member };
+            return Member { status: Some(status), clock_offset_ms, round_trip_us, ..member };
         }
         Ok(Err(status)) => status.message().to_owned(),
         Err(_) => format!("no answer within {} s", ANSWER_TIMEOUT.as_secs()),

@@ -15,8 +15,7 @@ const SECONDS_PER_DAY: u64 = 86_400;
 pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
     let quorum = cluster.quorum.unwrap_or_default();
     let asked = cluster.members.iter().find_map(|member| member.status.as_ref());
-    let leader = leader_of(cluster);
-    let is_ready = leader.is_some() && spare(quorum).is_some();
+    let is_ready = is_ready(cluster);
     if as_json {
         let managers: Vec<Value> = cluster.members.iter().map(|it| as_value(cluster, it)).collect();
         let all = json!({
@@ -41,17 +40,29 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
         let (all, online) = (status.accounts, status.accounts_online);
         print::line(&format!("accounts  {all}, {online} online"));
     }
+    problems(cluster).iter().for_each(|line| print::line(line));
+    is_ready
+}
+
+/// Returns `true` if the cluster serves its clients.
+pub(super) fn is_ready(cluster: &ClusterStatus) -> bool {
+    leader_of(cluster).is_some() && spare(cluster.quorum.unwrap_or_default()).is_some()
+}
+
+/// Describes the unmet checks, and the managers that do not answer.
+pub(super) fn problems(cluster: &ClusterStatus) -> Vec<String> {
+    let mut lines = Vec::new();
     for member in &cluster.members {
         let status = member.status.as_ref();
         let unmet = status.into_iter().flat_map(|status| &status.checks).filter(|it| !it.is_met);
         for check in unmet {
-            print::line(&format!("{}  {}: {}", name(member), check.name, check.detail));
+            lines.push(format!("{}  {}: {}", name(member), check.name, check.detail));
         }
         if !member.error.is_empty() {
-            print::line(&format!("{}  does not answer: {}", name(member), member.error));
+            lines.push(format!("{}  does not answer: {}", name(member), member.error));
         }
     }
-    is_ready
+    lines
 }
 
 /// Returns the checks of a manager, one line each.
@@ -69,7 +80,7 @@ fn leader_of(cluster: &ClusterStatus) -> Option<u64> {
     newest.map(|status| status.leader_node_id)
 }
 
-fn role(cluster: &ClusterStatus, member: &Member) -> &'static str {
+pub(super) fn role(cluster: &ClusterStatus, member: &Member) -> &'static str {
     match &member.status {
         None => "away",
         Some(_) if leader_of(cluster) == Some(member.node_id) => "leader",
@@ -91,7 +102,7 @@ fn certificate_days(status: &ManagerStatus) -> u64 {
     status.certificate_until_unix_s.saturating_sub(now) / SECONDS_PER_DAY
 }
 
-fn row(cluster: &ClusterStatus, member: &Member) -> Vec<String> {
+pub(super) fn row(cluster: &ClusterStatus, member: &Member) -> Vec<String> {
     let mut row = vec![name(member), role(cluster, member).to_owned()];
     match &member.status {
         None => row.extend(std::iter::repeat_n("-".to_owned(), 5)),

@@ -9,11 +9,11 @@ use clap::Args;
 use serde_json::json;
 use telegraph_manager::admin;
 use telegraph_manager::probe::Probe;
-use telegraph_proto::admin::{DescribeClusterRequest, DescribeManagerRequest};
+use telegraph_proto::admin::{ClusterStatus, DescribeClusterRequest, DescribeManagerRequest};
 use tokio::time::{sleep, timeout};
 
 use crate::cli::duration::DurationFlag;
-use crate::cli::{overview, print};
+use crate::cli::{overview, print, status_page};
 
 /// Exit code when the manager is not ready.
 const NOT_READY: u8 = 3;
@@ -47,6 +47,15 @@ pub(crate) struct StatusArgs {
     /// Look again every two seconds, until Ctrl-C.
     #[arg(long)]
     watch: bool,
+    /// Serve a live, read-only page on a loopback port and open it, until Ctrl-C. Needs --data-dir.
+    #[arg(long, requires = "data_dir", conflicts_with_all = ["json", "watch"])]
+    web: bool,
+    /// Port of that page, for a tunnel with the same port at both ends [default: a free one]
+    #[arg(long, requires = "web", value_name = "PORT")]
+    page_port: Option<u16>,
+    /// Only print the link to that page.
+    #[arg(long, requires = "web")]
+    no_open: bool,
 }
 
 /// Way to the manager that is asked.
@@ -97,6 +106,12 @@ pub(crate) async fn health(query: &QueryArgs, live: bool) -> anyhow::Result<Exit
 
 /// Prints the state of all managers or, over the network, what one of them knows.
 pub(crate) async fn status(args: &StatusArgs) -> anyhow::Result<ExitCode> {
+    if let (true, Some(data_dir)) = (args.web, &args.query.data_dir) {
+        let look = async || describe_cluster(data_dir, args).await;
+        return status_page::serve(args.page_port.unwrap_or(0), !args.no_open, look)
+            .await
+            .map(|()| ExitCode::SUCCESS);
+    }
     let target = args.query.target().await?;
     loop {
         let printed = match &target {
@@ -121,12 +136,16 @@ pub(crate) async fn status(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 /// Prints the state of all managers, as the one with this data directory sees them. Returns whether
 /// all is well.
 async fn print_cluster(data_dir: &Path, args: &StatusArgs) -> anyhow::Result<bool> {
+    Ok(overview::print(&describe_cluster(data_dir, args).await?, args.json))
+}
+
+async fn describe_cluster(data_dir: &Path, args: &StatusArgs) -> anyhow::Result<ClusterStatus> {
     let asking = async {
         let mut manager = admin::connect(data_dir).await?;
         let cluster = manager.describe_cluster(DescribeClusterRequest {}).await;
         Ok(cluster.map_err(print::status)?.into_inner())
     };
-    Ok(overview::print(&within(args.query.timeout.0, asking).await?, args.json))
+    within(args.query.timeout.0, asking).await
 }
 
 /// Error of a manager that runs on this machine, but is silent.

@@ -129,7 +129,7 @@ pub(super) async fn cluster(State(edge): State<Edge>) -> HandlerResult<rest::Clu
         // backup.
         cluster_id: edge.api.node.lineage_id().to_string(),
         node_id: status.node_id,
-        leader: status.leader.unwrap_or(0),
+        leader: status.leader.filter(|_| edge.api.node.reaches_leader()).unwrap_or(0),
         voters: u32::try_from(members.len()).unwrap_or(u32::MAX),
         managers: members.iter().map(|member| member.service_address.clone()).collect(),
         version: env!("CARGO_PKG_VERSION").into(),
