@@ -122,7 +122,7 @@ fn term_at(tokens: &[Token<'_>], at: usize) -> Term {
 }
 
 /// Removes the differences that a search ignores.
-fn fold(text: &str) -> String {
+pub fn fold(text: &str) -> String {
     let (mut folded, mut rest) = (String::with_capacity(text.len()), text);
     while !rest.is_empty() {
         let (ascii, after) = rest.split_at(rest.bytes().take_while(u8::is_ascii).count());

@@ -3,9 +3,9 @@
 pub(crate) mod config;
 pub(crate) mod help;
 pub(crate) mod safekeeping;
+pub(crate) mod staying;
 
 use std::ffi::OsString;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use clap::builder::BoolishValueParser;
@@ -15,10 +15,10 @@ use peer_messaging::MessageId;
 
 use crate::cli::config::{ConfigFile, Setting};
 use crate::cli::safekeeping::Safekeeping;
+use crate::cli::staying::{OnlineSettings, PageSettings, RunSettings, ScreenSettings};
 use crate::command_error::CommandError;
 use crate::error::EXIT_CODES;
-use crate::language::{Language, t};
-use crate::notification::Notify;
+use crate::language::Language;
 use crate::options::Options;
 use crate::request::{MessageRef, Request, TargetStage};
 use crate::time::parse_date;
@@ -165,6 +165,21 @@ pub(crate) struct Global {
 /// Command with its arguments.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum Command {
+    /// Opens Telegraph in your browser, and stays online. Begin here: it also creates the account.
+    Web {
+        #[command(flatten)]
+        page: PageSettings,
+        #[command(flatten)]
+        online: OnlineSettings,
+    },
+    /// Shows your conversations on the whole terminal, and stays online.
+    #[command(mut_arg("notify", |flag| flag.default_value("sound")))]
+    Chat {
+        #[command(flatten)]
+        screen: ScreenSettings,
+        #[command(flatten)]
+        run: RunSettings,
+    },
     /// Creates an account and logs in. Prints the recovery code, once.
     Register {
         /// 2 to 32 of a-z 0-9 . _ -
@@ -222,36 +237,6 @@ pub(crate) enum Command {
     Man,
     /// Prints the JSON Schema of the lines on the profile's socket.
     Schema,
-}
-
-#[derive(Debug, Clone, Args)]
-pub(crate) struct RunSettings {
-    /// Address at which to listen for other clients. Port 0 selects a free port; the default is
-    /// every address, IPv4 and IPv6.
-    #[arg(long, value_name = "IP:PORT", env = "TELEGRAPH_LISTEN", default_value = "[::]:0")]
-    pub(crate) listen: SocketAddr,
-    /// Address to announce to others, if it differs from the one that this machine sees.
-    #[arg(long, value_name = "IP:PORT", env = "TELEGRAPH_ADVERTISE", value_parser = address)]
-    pub(crate) advertise: Option<SocketAddr>,
-    /// Asks the router to forward a port, by PCP, NAT-PMP or UPnP. `status` shows the result.
-    #[arg(long, env = "TELEGRAPH_PORT_MAPPING", value_name = "on|off")]
-    #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
-    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on")]
-    #[arg(action = ArgAction::Set, default_value = "off")]
-    pub(crate) port_mapping: bool,
-    /// Accepts every registered user who writes. For bots.
-    #[arg(long, env = "TELEGRAPH_ACCEPT_ALL", value_name = "on|off")]
-    #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
-    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on")]
-    #[arg(action = ArgAction::Set, default_value = "off")]
-    pub(crate) accept_all: bool,
-    /// Has the terminal ring, or show a notification with the sender's name, when a message
-    /// arrives.
-    #[arg(long, value_enum, default_value = "off", env = "TELEGRAPH_NOTIFY")]
-    pub(crate) notify: Notify,
-    /// Leaves the messages unread.
-    #[arg(long, env = "TELEGRAPH_PEEK", value_parser = BoolishValueParser::new())]
-    pub(crate) peek: bool,
 }
 
 #[derive(Debug, Clone, Args)]
@@ -315,7 +300,14 @@ pub(crate) struct ReadArguments {
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum ConfigAction {
     /// Prints each setting and where it comes from, in the format of config.toml.
-    Print(RunSettings),
+    Print {
+        #[command(flatten)]
+        run: RunSettings,
+        #[command(flatten)]
+        page: PageSettings,
+        #[command(flatten)]
+        screen: ScreenSettings,
+    },
 }
 
 /// Action on sessions.
@@ -345,18 +337,6 @@ pub(crate) fn words(line: &str) -> impl Iterator<Item = &str> {
     parts.flat_map(|(at, it)| if at % 2 == 1 { vec![it] } else { it.split_whitespace().collect() })
 }
 
-/// Parses an address that belongs to one machine. For any other text, returns the reason why it is
-/// refused.
-fn address(text: &str) -> Result<SocketAddr, String> {
-    let address: SocketAddr = text.parse().map_err(|_| t!("not-an-address"))?;
-    let ip = address.ip();
-    let broadcast = ip == IpAddr::V4(Ipv4Addr::BROADCAST);
-    if ip.is_unspecified() || ip.is_multicast() || broadcast {
-        return Err(t!("not-one-machine", ip));
-    }
-    Ok(address)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -379,7 +359,8 @@ mod tests {
                     continue;
                 }
                 let variable = flag.get_env().and_then(|v| v.to_str()).unwrap_or_default();
-                let is_setting = flag.is_global_set() || command.get_name() == "run";
+                let is_setting =
+                    flag.is_global_set() || ["run", "web", "chat"].contains(&command.get_name());
                 assert!(
                     !is_setting || variable.starts_with("TELEGRAPH_"),
                     "--{name} has no variable"

@@ -192,7 +192,7 @@ pub(crate) const USAGE: u8 = 2;
 /// No account, user or object of that name.
 pub(crate) const NOT_FOUND: u8 = 4;
 pub(crate) const CONFLICT: u8 = 5;
-const AUTHENTICATION: u8 = 6;
+pub(crate) const AUTHENTICATION: u8 = 6;
 const UNAVAILABLE: u8 = 69;
 /// Accepted, but not finished yet.
 pub(crate) const TEMPORARY: u8 = 75;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{LazyLock, OnceLock};
+use std::sync::{LazyLock, PoisonError, RwLock};
 
 use fluent_bundle::concurrent::FluentBundle;
 use fluent_bundle::{FluentArgs, FluentResource, FluentValue};
@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Language of this process. English until it is chosen.
-static CURRENT: OnceLock<Language> = OnceLock::new();
+static CURRENT: RwLock<Language> = RwLock::new(Language::English);
 
 /// Language of the texts for people.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -55,12 +55,12 @@ pub(crate) use {phrase, t};
 
 impl Language {
     pub(crate) fn current() -> Self {
-        CURRENT.get().copied().unwrap_or(Self::English)
+        *CURRENT.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes this the language of the process, unless one was chosen before.
+    /// Makes this the language of the process.
     pub(crate) fn choose(self) {
-        CURRENT.get_or_init(|| self);
+        *CURRENT.write().unwrap_or_else(PoisonError::into_inner) = self;
     }
 
     /// Returns the language of the locale (POSIX.1, section 8.2).

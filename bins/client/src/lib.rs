@@ -30,6 +30,7 @@
 
 mod account;
 mod archive;
+mod chat;
 mod cli;
 pub mod client;
 mod command_error;
@@ -46,6 +47,7 @@ mod local_file;
 pub mod managers;
 mod markdown;
 mod notification;
+mod online;
 pub mod options;
 mod output;
 pub mod password;
@@ -58,15 +60,18 @@ pub mod program;
 mod prompt;
 mod request;
 mod response;
+mod rich_text;
 mod row;
 pub mod session;
 mod stdout;
 mod subscription;
 mod telemetry;
 mod time;
+mod timeline;
 mod transfer_printer;
 pub mod trust;
 mod typed_line;
+mod web;
 
 /// Crate of the messenger that [`client::Client::messenger`] returns, with its message types.
 pub use peer_messaging as messaging;

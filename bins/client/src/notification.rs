@@ -4,7 +4,6 @@
 use std::io::{self, IsTerminal, Write};
 
 use clap::ValueEnum;
-use peer_messaging::Correspondent;
 
 use crate::language::t;
 
@@ -19,7 +18,7 @@ pub(crate) enum Notify {
 }
 
 impl Notify {
-    pub(crate) fn message_from(self, who: &Correspondent) {
+    pub(crate) fn message_from(self, who: &dyn std::fmt::Display) {
         let sequence = match self {
             _ if !io::stderr().is_terminal() => return,
             Self::Off => return,

@@ -3,7 +3,7 @@
 mod account;
 mod contacts;
 mod files;
-mod messages;
+pub(crate) mod messages;
 mod storage;
 
 use peer_messaging::MessengerError;

@@ -61,6 +61,10 @@ impl Thumbnail {
         })
     }
 
+    pub(crate) fn rows(&self) -> &[Vec<[u8; 3]>] {
+        &self.rows
+    }
+
     /// Draws with half blocks in direct colour (ITU-T T.416), or with shades.
     pub(crate) fn draw(&self, in_colour: bool) -> String {
         let cell = |(top, bottom): (&[u8; 3], &[u8; 3])| {

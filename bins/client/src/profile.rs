@@ -22,6 +22,8 @@ use crate::trust::Trust;
 pub(crate) const STORE: &str = "messages.redb";
 pub(crate) const STORE_FILES: &str = "messages.redb.files";
 pub(crate) const RESTORING: &str = "restoring";
+/// Name of the file with a sealed recovery code that the user has yet to confirm.
+pub(crate) const RECOVERY_CODE: &str = "recovery-code";
 
 /// Access mode of the directory.
 const DIRECTORY_MODE: u32 = 0o700;
@@ -224,7 +226,7 @@ impl Profile {
 
     /// Removes keys, messages and files.
     pub(crate) fn remove_secrets(&self) -> Result<(), ProfileError> {
-        for name in [STORE, "messages.redb.wal", "messages.redb.new", "vault.json"] {
+        for name in [STORE, "messages.redb.wal", "messages.redb.new", RECOVERY_CODE, "vault.json"] {
             self.remove(name)?;
         }
         for path in [STORE_FILES, RESTORING]

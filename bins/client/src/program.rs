@@ -14,10 +14,11 @@ use telegraph_proto::rest::Secret;
 
 use crate::cli::config::{self, Setting};
 use crate::cli::safekeeping::Safekeeping;
+use crate::cli::staying::{OnlineSettings, RunSettings};
 use crate::cli::{
-    Arguments, Command, Global, ReadArguments, RunSettings, SendArguments, SessionsAction,
-    Strangers, help,
+    Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction, Strangers, help,
 };
+use crate::client::Client;
 use crate::command_error::CommandError;
 use crate::error::{self, ClientError};
 use crate::executor::{Executor, open_profile, password, unlock};
@@ -30,7 +31,7 @@ use crate::request::files::FileCommand;
 use crate::request::{ExportFormat, HistoryPage, Outgoing, Request, TargetStage};
 use crate::response::{Response, SendStatus};
 use crate::trust::{Trust, TrustError};
-use crate::{control, output, prompt, stdout, telemetry, transfer_printer};
+use crate::{chat, control, output, prompt, stdout, telemetry, transfer_printer, web};
 
 /// Parses the command line, runs the command and prints the result. Wrong usage ends the process
 /// with code 2.
@@ -57,7 +58,8 @@ pub async fn run() -> ExitCode {
 
 async fn dispatch() -> Result<u8, CommandError> {
     let (Arguments { global, command }, settings) = Arguments::read()?;
-    telemetry::start(&global.log);
+    let is_covered = matches!(command, Command::Chat { .. }) && io::stderr().is_terminal();
+    telemetry::start(if is_covered { "off" } else { &global.log });
     let (global, options) = (&global, options(&global)?);
     let documented = || help::translate(Arguments::command(), Language::current());
     let text = match command {
@@ -77,8 +79,18 @@ async fn dispatch() -> Result<u8, CommandError> {
         Command::Safekeeping(Safekeeping::Restore(it)) => {
             return access::restore(global, options, it).await;
         }
+        Command::Web { page, online } => {
+            return Box::pin(web::run(global, staying(options, online)?, page, online))
+                .await
+                .map(|()| 0);
+        }
         _ if !Profile::has_account(&options.profile) => return Err(ClientError::NoAccount.into()),
         Command::Run(settings) => return Box::pin(stay_online(global, options, settings)).await,
+        Command::Chat { screen, run } => {
+            let keys = chat::prepare(&options.profile)?;
+            let client = unlocked(global, staying(options, run.online)?).await?;
+            return Box::pin(chat::run(client, run, screen.theme, keys)).await.map(|()| 0);
+        }
         Command::Events { after } => return print_events(&options.profile, after).await,
         other => return execute(global, options, other).await,
     };
@@ -90,7 +102,19 @@ async fn stay_online(
     options: Options,
     settings: RunSettings,
 ) -> Result<u8, CommandError> {
-    let RunSettings { listen, advertise, port_mapping, accept_all, notify, peek } = settings;
+    let RunSettings { online: online @ OnlineSettings { listen, advertise, .. }, notify, peek } =
+        settings;
+    let client = unlocked(global, staying(options, online)?).await?;
+    prompt::run(client, prompt::RunOptions { listen, advertise, notify, peek, json: global.json })
+        .await?;
+    Ok(0)
+}
+
+/// Returns the options of a command that stays online.
+fn staying(
+    options: Options,
+    OnlineSettings { port_mapping, accept_all, .. }: OnlineSettings,
+) -> Result<Options, CommandError> {
     if accept_all && options.refuse_strangers {
         return Err(usage(phrase!(
             "error-conflict",
@@ -98,13 +122,15 @@ async fn stay_online(
             other = "--strangers refuse"
         )));
     }
-    let client = open_profile(global, Options { port_mapping, accept_all, ..options }).await?;
+    Ok(Options { port_mapping, accept_all, ..options })
+}
+
+async fn unlocked(global: &Global, options: Options) -> Result<Client, CommandError> {
+    let client = open_profile(global, options).await?;
     let password = password(global)?;
     unlock(&client, &password).await?;
     client.renew(&password).await?;
-    prompt::run(client, prompt::RunOptions { listen, advertise, notify, peek, json: global.json })
-        .await?;
-    Ok(0)
+    Ok(client)
 }
 
 /// Copies the events of the running program to stdout, until either side ends.

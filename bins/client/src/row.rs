@@ -295,10 +295,43 @@ pub(crate) fn is_request(conversation: &Conversation) -> bool {
 }
 
 impl MessageRow {
+    pub(crate) fn is_own(&self) -> bool {
+        self.direction == "out"
+    }
+
+    pub(crate) fn is_unread(&self) -> bool {
+        self.progress.stage == "unread"
+    }
+
+    /// Returns `true` if the message is in the outbox.
+    pub(crate) fn is_waiting(&self) -> bool {
+        ["pending", "sent", "held"].contains(&&*self.progress.stage)
+    }
+
     pub(crate) fn has_received_picture(&self) -> bool {
         self.direction == "in"
             && matches!(self.content, ContentRow::File { width: 1.., .. })
             && self.transfer.as_ref().is_some_and(|it| it.stored)
+    }
+}
+
+impl ConversationRow {
+    /// Returns the name by which requests refer to the conversation.
+    pub(crate) fn whom(&self) -> &str {
+        self.username.as_deref().unwrap_or(&self.account_id)
+    }
+
+    pub(crate) fn is_accepted(&self) -> bool {
+        ["known", "you"].contains(&&*self.standing)
+    }
+
+    /// Returns `true` if the conversation is left out of the usual list.
+    pub(crate) fn is_put_away(&self) -> bool {
+        !self.is_request() && (self.archived || ["ignored", "blocked"].contains(&&*self.standing))
+    }
+
+    pub(crate) fn is_request(&self) -> bool {
+        self.standing == "stranger" && self.request_messages > 0
     }
 }
 

@@ -4,7 +4,7 @@
 //! was never seen, and must not count as shown.
 
 use std::io::{self, IsTerminal, Write};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -22,6 +22,13 @@ const MAX_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Number of bytes written by this process.
 static WRITTEN: AtomicU64 = AtomicU64::new(0);
+/// Whether texts go to a screen that does its own styling.
+static IS_PLAIN: AtomicBool = AtomicBool::new(false);
+
+/// Makes [`is_styled`] return `false` from now on.
+pub(crate) fn disable_styles() {
+    IS_PLAIN.store(true, Ordering::Relaxed);
+}
 
 /// Writes one line. Fails when stdout is closed or cannot be written.
 pub(crate) fn write_line(text: &str) -> io::Result<()> {
@@ -34,7 +41,8 @@ pub(crate) fn write_line(text: &str) -> io::Result<()> {
 
 /// Returns `true` if stdout is a terminal on which styles are wanted.
 pub(crate) fn is_styled() -> bool {
-    let is_plain = std::env::var_os("TERM").is_some_and(|name| name == "dumb");
+    let is_plain = IS_PLAIN.load(Ordering::Relaxed)
+        || std::env::var_os("TERM").is_some_and(|name| name == "dumb");
     io::stdout().is_terminal() && !is_plain && std::env::var_os("NO_COLOR").is_none() && !cfg!(test)
 }
 

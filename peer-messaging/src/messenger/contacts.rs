@@ -31,6 +31,19 @@ impl Messenger {
         Ok(all)
     }
 
+    /// Returns the conversation with a user, who may only have been looked up. Fails like
+    /// [`Messenger::accept`], but does not ask the directory.
+    pub async fn conversation(&self, whom: &str) -> Result<Conversation, MessengerError> {
+        let context = &self.inner.context;
+        let peer = self
+            .find_stored(whom)
+            .await?
+            .ok_or_else(|| MessengerError::UnknownContact(whom.to_owned()))?;
+        let mut found = context.store.read_now(|view| view.conversation(&peer))?;
+        found.last_message.iter_mut().for_each(|it| context.progress.complete(it));
+        Ok(found)
+    }
+
     /// Returns `true` if the user `who` was written to or accepted. A message received from a user
     /// does not make the user known.
     pub fn is_known(&self, who: &Username) -> bool {

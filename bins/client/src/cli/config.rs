@@ -1,6 +1,6 @@
-//! `config.toml` in the profile. Its keys are the names of the global flags and of those of `run`.
-//! Its values become their defaults, so flags and variables take precedence, and one parser checks
-//! all.
+//! `config.toml` in the profile. Its keys are the names of the global flags and of those of `run`,
+//! `web` and `chat`. Its values become their defaults, so flags and variables take precedence, and
+//! one parser checks all.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -9,10 +9,12 @@ use std::path::{Path, PathBuf};
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, ValueEnum};
+use raft_core_disk::{RealDisk, replace};
 use serde::Serialize;
 
 use crate::command_error::CommandError;
 use crate::language::{Language, phrase, t};
+use crate::local_file::failed;
 
 /// Flags that the file cannot set: its own place, and what differs from one call to the next.
 const NO_SETTINGS: [&str; 3] = ["profile", "json", "peek"];
@@ -106,6 +108,20 @@ impl Setting {
     }
 }
 
+/// Changes settings in the file, and keeps the rest of it with its comments.
+pub(crate) fn save(profile: &Path, new: &[(&str, toml_edit::Value)]) -> Result<(), CommandError> {
+    let path = profile.join("config.toml");
+    let old = match std::fs::read_to_string(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
+        text => text.map_err(failed(&path))?,
+    };
+    let mut file: toml_edit::DocumentMut = old.parse().map_err(|why: toml_edit::TomlError| {
+        CommandError::usage(phrase!("error-config", why, path = path.display()))
+    })?;
+    new.iter().for_each(|(key, value)| file[key] = toml_edit::value(value.clone()));
+    Ok(replace(&RealDisk, &path, file.to_string().as_bytes()).map_err(failed(&path))?)
+}
+
 /// Returns the value of a flag or of its variable before the arguments are parsed, which needs the
 /// file and the language.
 pub(super) fn early(words: &[OsString], name: &str) -> Option<OsString> {
@@ -151,7 +167,9 @@ pub(super) fn language(words: &[OsString], file: Option<&ConfigFile>) -> Languag
 }
 
 fn settings(command: &Command) -> Vec<Arg> {
-    let commands = [command].into_iter().chain(command.find_subcommand("run"));
+    let commands = [command]
+        .into_iter()
+        .chain(command.find_subcommand("config").and_then(|it| it.find_subcommand("print")));
     let is_setting = |flag: &&Arg| flag.get_long().is_some_and(|name| !NO_SETTINGS.contains(&name));
     commands.flat_map(Command::get_arguments).filter(is_setting).cloned().collect()
 }

@@ -1,6 +1,8 @@
 //! Password changes, logout, and deletion of the account.
 
+use hkdf::Hkdf;
 use peer_messaging::Derived;
+use sha2::Sha256;
 use telegraph_proto::identity::{DeleteBody, PasswordBody, SealedKeys, StatementKind};
 use telegraph_proto::rest::{Base64, DeleteRequest, PasswordRequest, Secret};
 use telegraph_proto::statement::sealed_keys_hash;
@@ -11,8 +13,26 @@ use crate::client::derived_keys::{derive_keys, keys_for_vault};
 use crate::error::ClientError;
 use crate::managers::error::ManagerError;
 use crate::password::Password;
+use crate::profile::vault::Key;
 
 impl Client {
+    /// Fails with [`ClientError::WrongPassword`] unless the password opens this profile.
+    pub(crate) async fn check_password(&self, password: &Password) -> Result<(), ClientError> {
+        let account = self.state().await.account()?.clone();
+        let vault = self.profile().vault()?.ok_or(ClientError::NoAccount)?;
+        let derived = keys_for_vault(Some(&vault), password, &account.username).await?;
+        vault.open_by_password(&derived.store_key).map(drop).map_err(|_| ClientError::WrongPassword)
+    }
+
+    /// Derives a key of this profile (RFC 5869) that opens nothing of another purpose.
+    pub(crate) async fn key_for(&self, purpose: &str) -> Result<Key, ClientError> {
+        let (secret, mut key) =
+            (Key::new(self.state().await.account()?.data_key()), Key::default());
+        let keys = Hkdf::<Sha256>::new(Some(b"telegraph/profile"), &*secret);
+        keys.expand(purpose.as_bytes(), &mut *key).expect("one hash is not too long");
+        Ok(key)
+    }
+
     /// Ends the session and goes offline. The account and the messages stay. Fails without any
     /// change if no manager can be reached.
     pub async fn logout(&self) -> Result<(), ClientError> {

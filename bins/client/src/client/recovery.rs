@@ -5,6 +5,7 @@ use telegraph_proto::account::Username;
 use telegraph_proto::identity::{PasswordBody, SealedKeys, StatementKind};
 use telegraph_proto::rest::{Base64, RecoveryKey, RecoveryKeyRequest, RecoveryRequest, Secret};
 use telegraph_proto::statement::sealed_keys_hash;
+use zeroize::Zeroizing;
 
 use crate::account::unix_ms;
 use crate::client::Client;
@@ -13,6 +14,7 @@ use crate::client::enrol::{Enrolled, profile_username};
 use crate::error::ClientError;
 use crate::managers::error::ManagerError;
 use crate::password::Password;
+use crate::profile::{RECOVERY_CODE, vault};
 
 /// File of an unfinished recovery: random bytes that lead from the old code to the new one.
 const SALT: &str = "recovery-salt";
@@ -71,7 +73,24 @@ impl Client {
 
     /// Records that the user has the new code. The old one then leads nowhere.
     pub fn finish_recovery(&self) -> Result<(), ClientError> {
-        Ok(self.profile().remove(SALT)?)
+        Ok([SALT, RECOVERY_CODE].into_iter().try_for_each(|it| self.profile().remove(it))?)
+    }
+
+    /// Keeps a new code, sealed, until [`Client::finish_recovery`].
+    pub(crate) async fn keep_recovery_code(&self, new: &Enrolled) -> Result<(), ClientError> {
+        let sealed =
+            vault::seal(&*self.key_for(RECOVERY_CODE).await?, "", new.recovery_code.as_bytes())?;
+        Ok(self.profile().write(RECOVERY_CODE, &sealed.0)?)
+    }
+
+    /// Returns the code that the user has yet to confirm.
+    pub(crate) async fn kept_recovery_code(
+        &self,
+    ) -> Result<Option<Zeroizing<String>>, ClientError> {
+        let (key, sealed) =
+            (self.key_for(RECOVERY_CODE).await?, self.profile().read(RECOVERY_CODE)?);
+        let code = sealed.and_then(|it| vault::open(&key, "", &Base64(it)).ok());
+        Ok(code.map(|it| String::from_utf8_lossy(&it).into_owned().into()))
     }
 
     async fn open_by_code(

@@ -1,5 +1,8 @@
 //! Requests about presence.
 
+use std::collections::HashSet;
+
+use futures_util::future::join_all;
 use reqwest::Method;
 use telegraph_proto::account::Username;
 use telegraph_proto::rest;
@@ -8,6 +11,28 @@ use crate::managers::error::ManagerError;
 use crate::managers::{ManagerClient, READ_TIMEOUT};
 
 impl ManagerClient {
+    /// Finds a manager that reaches a leader, and prefers it: the presence that others report may
+    /// be of any age. Fails with the number of managers that answer.
+    pub(crate) async fn find_current(&self) -> Result<(), usize> {
+        let (call, endpoints, mut answering) =
+            (Self::read_call(&["cluster"]), self.endpoints(), HashSet::new());
+        let (preferred, others) = endpoints.split_at(endpoints.len().min(1));
+        for group in [preferred, others] {
+            let answers =
+                join_all(group.iter().map(|it| it.attempt::<rest::Cluster>(&call, READ_TIMEOUT)))
+                    .await;
+            for (endpoint, answer) in group.iter().zip(answers) {
+                let Ok(cluster) = answer else { continue };
+                if cluster.leader != 0 {
+                    self.prefer(endpoint);
+                    return Ok(());
+                }
+                answering.insert(cluster.node_id);
+            }
+        }
+        Err(answering.len())
+    }
+
     /// One page of `GET /peers`.
     pub async fn peers(&self, after: Option<&str>) -> Result<rest::Peers, ManagerError> {
         let mut call = self.authorized(Self::read_call(&["peers"]));

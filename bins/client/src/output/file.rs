@@ -16,7 +16,7 @@ pub(crate) fn line(row: &MessageRow) -> String {
 }
 
 /// Returns name, size and state of the file of a message, and the command for the next step.
-pub(super) fn note(row: &MessageRow) -> Option<String> {
+pub(crate) fn note(row: &MessageRow) -> Option<String> {
     let (ContentRow::File { name, size_bytes, width, height, .. }, Some(transfer)) =
         (&row.content, &row.transfer)
     else {

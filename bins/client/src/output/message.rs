@@ -36,7 +36,7 @@ pub(crate) fn progress(progress: &Progress) -> String {
 }
 
 /// Returns a username with its nickname. The username stays, because commands take only that.
-pub(super) fn name(username: &str, nickname: Option<&str>) -> String {
+pub(crate) fn name(username: &str, nickname: Option<&str>) -> String {
     nickname.map_or(username.to_owned(), |nickname| format!("{nickname} ({username})"))
 }
 

@@ -1,6 +1,6 @@
 //! Requests about messages.
 
-use std::io::{BufReader, Read, Seek};
+use std::io::{BufRead, BufReader, Read, Seek};
 use std::path::Path;
 use std::time::Duration;
 
@@ -217,15 +217,19 @@ fn bounded(limit: Option<u32>) -> usize {
 /// Opens a file that is to be offered.
 fn describe(path: &Path) -> Result<(FileOffer, Content), ClientError> {
     let (mut file, size_bytes) = local_file::open(path)?;
-    let found =
-        (size_bytes <= picture::MAX_FILE_BYTES).then(|| picture::describe(BufReader::new(&file)));
+    let offer = offer(
+        path.file_name().unwrap_or_default().to_string_lossy().into(),
+        size_bytes,
+        BufReader::new(&file),
+    );
+    file.rewind().map_err(local_file::failed(path))?;
+    Ok((offer, Box::new(file)))
+}
+
+/// Describes a file by its content, of which the beginning is enough.
+pub(crate) fn offer(name: String, size_bytes: u64, content: impl BufRead + Seek) -> FileOffer {
+    let found = (size_bytes <= picture::MAX_FILE_BYTES).then(|| picture::describe(content));
     let (media_type, (width, height)) =
         found.flatten().unwrap_or(("application/octet-stream", (0, 0)));
-    file.rewind().map_err(local_file::failed(path))?;
-    let (name, media_type) =
-        (path.file_name().unwrap_or_default().to_string_lossy().into(), media_type.into());
-    Ok((
-        FileOffer { name, size_bytes, media_type, sha256: Vec::new(), width, height },
-        Box::new(file),
-    ))
+    FileOffer { name, size_bytes, media_type: media_type.into(), sha256: Vec::new(), width, height }
 }

@@ -186,7 +186,7 @@ fn to_key(bytes: Zeroizing<Vec<u8>>) -> Result<Key, VaultError> {
 }
 
 /// Returns `nonce | XChaCha20-Poly1305(key, nonce, purpose, plain)`.
-fn seal(key: &[u8; 32], purpose: &str, plain: &[u8]) -> Result<Base64, VaultError> {
+pub(crate) fn seal(key: &[u8; 32], purpose: &str, plain: &[u8]) -> Result<Base64, VaultError> {
     let mut nonce = [0; NONCE_BYTES];
     getrandom::fill(&mut nonce).map_err(|_| VaultError::Random)?;
     let payload = Payload { msg: plain, aad: purpose.as_bytes() };
@@ -196,7 +196,11 @@ fn seal(key: &[u8; 32], purpose: &str, plain: &[u8]) -> Result<Base64, VaultErro
     Ok(Base64([nonce.as_slice(), &sealed].concat()))
 }
 
-fn open(key: &[u8; 32], purpose: &str, sealed: &Base64) -> Result<Zeroizing<Vec<u8>>, VaultError> {
+pub(crate) fn open(
+    key: &[u8; 32],
+    purpose: &str,
+    sealed: &Base64,
+) -> Result<Zeroizing<Vec<u8>>, VaultError> {
     let (nonce, sealed) =
         sealed.0.split_first_chunk::<NONCE_BYTES>().ok_or(VaultError::WrongKey)?;
     let payload = Payload { msg: sealed, aad: purpose.as_bytes() };

@@ -39,7 +39,7 @@ pub(crate) struct Search {
     pub(crate) limit: Option<u32>,
 }
 
-#[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Default, Args, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ConversationSettings {
     /// Username, or at least the first eight digits of the account's id.

@@ -1,0 +1,172 @@
+// Typed text on its way to the program. Drafts and messages go to the journal first, and leave it
+// when the program has stored them. A message has its id from the start, so it is sent only once.
+
+import { coalesce, report, template } from './display.js';
+import * as timeline from './history.js';
+import * as journal from './journal.js';
+import { patchChildren } from './patch.js';
+import { $, Disconnected, call } from './session.js';
+
+const SAVE_DELAY_MS = 250;
+const TYPING_INTERVAL_MS = 3000;
+
+/** Drafts by user: `{text, reply: {at, excerpt}, edit: {at, excerpt, text}, isUnsaved}`. */
+const drafts = new Map();
+/** Messages that the program does not have, oldest first: `{id, order, to, text, reply, error}`. */
+let outbox = [];
+let lastTyping = 0;
+let saveTimer;
+
+const request = (command, fields) => call('request', { command, ...fields });
+const draft = () => drafts.get(timeline.open.whom);
+const fits = (text) => new TextEncoder().encode(text).length <= $('#text').dataset.limit;
+
+function store(whom, fields) {
+  const changed = { ...drafts.get(whom), ...fields };
+  drafts.set(whom, changed);
+  journal.put(`draft ${whom}`, (changed.isUnsaved || changed.reply || changed.edit) && changed);
+}
+
+function change(fields) {
+  store(timeline.open.whom, 'text' in fields ? { ...fields, isUnsaved: true } : fields);
+  saveTimer ??= setTimeout(() => {
+    saveTimer = undefined;
+    flush();
+  }, SAVE_DELAY_MS);
+  render();
+}
+
+function render() {
+  const { text, reply, edit } = draft();
+  const [field, context, shown] = [$('#text'), $('#context'), edit?.text ?? text];
+  if (field.value !== shown) field.value = shown;
+  if (!CSS.supports('field-sizing', 'content')) field.rows = shown.split('\n').length;
+  context.hidden = !edit && !reply;
+  $('#context-text').textContent = context.hidden ? ''
+    : `${context.dataset[edit ? 'edit' : 'reply']} · ${(edit ?? reply).excerpt}`;
+}
+
+function renderOutbox() {
+  const rows = new DocumentFragment();
+  for (const { id, to, text, error } of outbox) {
+    if (to !== timeline.open.whom || $(`#messages [data-id="${id}"]`)) continue;
+    const row = rows.appendChild(Object.assign(template('.message'), { id }));
+    $('.text', row).textContent = text;
+    $('.bad', row).textContent = error;
+    $(error ? '.meta' : '.refusal', row).remove();
+  }
+  patchChildren($('#outbox'), rows);
+}
+
+function onInput() {
+  const [{ edit }, text] = [draft(), $('#text').value];
+  change(edit ? { edit: { ...edit, text } } : { text });
+  if (!text || Date.now() - lastTyping < TYPING_INTERVAL_MS) return;
+  lastTyping = Date.now();
+  request('typing', { to: timeline.open.whom }).catch(() => {});
+}
+
+async function handOver(message) {
+  const { id, to, text, reply } = message;
+  try {
+    await request('send', { id, to, text, reply });
+  } catch (error) {
+    if (error instanceof Disconnected || error.code === 'error-stopped') throw new Disconnected();
+    if (error.code === 'error-unknown-message' && reply) {
+      return handOver(Object.assign(message, { reply: undefined }));
+    }
+    // A taken id is that of this message, which was stored earlier and has been changed since.
+    if (error.code !== 'error-id-taken') return setError(id, error.message);
+  }
+  journal.put(`message ${id}`);
+  await timeline.refresh().finally(() => discard(id));
+}
+
+/** Hands messages and drafts to the program, in order. Whatever remains waits for the next call. */
+export const flush = coalesce(async () => {
+  try {
+    for (let next; next = outbox.find((it) => !it.error);) await handOver(next);
+    for (const [whom, { text, isUnsaved }] of drafts) {
+      if (!isUnsaved || !fits(text)) continue;
+      await request('conversation', { whom, draft: text });
+      if (drafts.get(whom).text === text) store(whom, { isUnsaved: false });
+    }
+  } catch (error) {
+    report(error);
+  }
+});
+
+export async function send() {
+  const [{ reply, edit }, to, text] = [draft(), timeline.open.whom, $('#text').value];
+  $('#text').focus();
+  if (!text.trim()) return;
+  if (!fits(text)) throw new Error($('#text').dataset.tooLong);
+  if (edit) {
+    $('#text').readOnly = true;
+    await request('edit', { message: edit.at, text }).finally(() => $('#text').readOnly = false);
+    store(to, { edit: undefined });
+    return render();
+  }
+  const order = (outbox.at(-1)?.order ?? 0) + 1;
+  const message = { id: journal.newId(), order, to, text, reply: reply?.at };
+  outbox.push(message);
+  journal.put(`message ${message.id}`, message);
+  change({ text: '', reply: undefined });
+  renderOutbox();
+  timeline.followEnd();
+  lastTyping = 0;
+  flush();
+}
+
+/** Marks a message as refused or, without an error, tries it again. */
+export function setError(id, error) {
+  journal.put(`message ${id}`, Object.assign(outbox.find((it) => it.id === id), { error }));
+  renderOutbox();
+  flush();
+}
+
+export function discard(id) {
+  outbox = outbox.filter((it) => it.id !== id);
+  journal.put(`message ${id}`);
+  renderOutbox();
+}
+
+export function takeBack(id) {
+  change({ text: [outbox.find((it) => it.id === id).text, draft().text].join('\n').trimEnd() });
+  discard(id);
+  $('#text').focus();
+}
+
+/** Begins a `reply` to a message, or its `edit`. The draft returns after an edit. */
+export function begin(kind, row) {
+  const about = { at: Number(row.dataset.at), excerpt: row.dataset.excerpt };
+  change({ [kind]: kind === 'edit' ? { ...about, text: $('.text', row).textContent } : about });
+  $('dialog').close();
+  $('#text').focus();
+}
+
+/** Ends the edit, or else the reply. */
+export function forget() {
+  change({ [draft().edit ? 'edit' : 'reply']: undefined });
+  $('#text').focus();
+}
+
+export function install(records) {
+  for (const [name, value] of records) {
+    const [kind, whom] = name.split(' ');
+    if (kind === 'draft') drafts.set(whom, value);
+    if (kind === 'message') outbox.push(value);
+  }
+  outbox.sort((one, other) => one.order - other.order);
+  $('#text').addEventListener('input', onInput);
+  addEventListener('rendered', renderOutbox);
+  addEventListener('opened', () => {
+    if (!draft()) drafts.set(timeline.open.whom, { text: timeline.open.draft ?? '' });
+    render();
+  });
+}
+
+export function close() {
+  drafts.clear();
+  outbox = [];
+}

@@ -1,0 +1,85 @@
+// Means of display that all parts share: local times, results of actions, and updates.
+
+import { parse } from './patch.js';
+import { $, $$, Disconnected, call } from './session.js';
+
+const TOAST_MS = 6000;
+
+const { lang } = document.documentElement;
+const locale = navigator.languages.find((it) => RegExp(`^${lang}-[A-Z]{2}$`).test(it)) ?? lang;
+const formatter = (options) => new Intl.DateTimeFormat(locale, options).format;
+const relative = new Intl.RelativeTimeFormat(locale, { numeric: 'auto' });
+const shortDate = formatter({ month: 'short', day: 'numeric' });
+const longDate = formatter({ dateStyle: 'full' });
+const midnight = (date) => new Date(date).setHours(0, 0, 0, 0);
+const daysUntil = (date) => Math.round((midnight(date) - midnight(Date.now())) / 864e5);
+
+function distance(ms) {
+  const units = [['day', 864e5], ['hour', 36e5], ['minute', 6e4]];
+  const [unit, size] = units.find((it) => Math.abs(ms) >= it[1]) ?? ['second', 1000];
+  return relative.format(Math.round(ms / size), unit);
+}
+
+export const formats = {
+  clock: formatter({ timeStyle: 'short' }),
+  exact: formatter({ dateStyle: 'medium', timeStyle: 'medium' }),
+  short: (date) => (daysUntil(date) ? shortDate(date) : formats.clock(date)),
+  day: (it) => (Math.abs(daysUntil(it)) > 1 ? longDate(it) : relative.format(daysUntil(it), 'day')),
+  ago: (date) => distance(Math.min(date - Date.now(), 0)),
+  countdown: (date) => distance(Math.max(date - Date.now(), 0)),
+};
+
+/** Returns the time of an element. A sender's clock may lie beyond what a `Date` can hold. */
+export const timeOf = (element) => Math.min(Number(element.dataset.ms), Date.UTC(9999));
+
+export function wordTimes(root, selector = 'time') {
+  for (const time of $$(selector, root)) {
+    time.textContent = formats[time.dataset.format](timeOf(time));
+    time.title = formats.exact(timeOf(time));
+  }
+}
+
+export async function fetchPart(path, parameters = {}) {
+  const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value));
+  const part = parse(await (await call(`${path}?${query}`)).text());
+  wordTimes(part);
+  return part;
+}
+
+/** Returns a function that runs `task` after its current run. Calls meanwhile share one run. */
+export function coalesce(task) {
+  let current = Promise.resolve();
+  let next;
+  return () => next ??= current.catch(() => {}).then(() => {
+    next = undefined;
+    return current = task();
+  });
+}
+
+/** Makes one item of a list, with its controls, the only one that the Tab key reaches. */
+export function markTabStop(items, chosen) {
+  for (const item of items) {
+    for (const it of [item, ...$$('a, button', item)]) it.tabIndex = item === chosen ? 0 : -1;
+  }
+}
+
+export const template = (selector) => $(selector, $('#templates').content).cloneNode(true);
+export const signal = (name, detail) => dispatchEvent(new CustomEvent(name, { detail }));
+
+let toastTimer;
+
+/** Shows a result where the user is looking. An error stays until the next action. */
+export function say(text, { form, isError = false } = {}) {
+  const place = (form?.checkVisibility() && $('.outcome', form))
+    || $('dialog[open] > * > .outcome') || $('#toast') || $('.outcome') || $('#root');
+  place.textContent = text;
+  place.classList.toggle('bad', isError);
+  place.scrollIntoView({ block: 'nearest' });
+  clearTimeout(toastTimer);
+  if (!isError) toastTimer = setTimeout(() => $('#toast')?.replaceChildren(), TOAST_MS);
+}
+
+/** Shows the error of work in the background, unless the banner explains it already. */
+export function report(error) {
+  if (!(error instanceof Disconnected)) say(error.message, { isError: true });
+}

@@ -1,0 +1,202 @@
+// Messages of the open conversation. The page holds at most a hundred, around the one in the
+// middle of the view. Scrolling, new messages and changes are all the same: fetch those again, and
+// keep that one where it is.
+
+import {
+  coalesce, fetchPart, formats, markTabStop, report, signal, template, timeOf,
+} from './display.js';
+import { patchById } from './patch.js';
+import { $, $$, call, session } from './session.js';
+
+/** Number of messages from an end of those held at which more are fetched. */
+const MARGIN = 25;
+const GROUP_MS = 60000;
+
+/** State of the conversation as the program reports it, with `query`, `reveal` and `divider`. */
+export let open = {};
+/** Number that outdates the answers under way whenever the user goes elsewhere. */
+let turn = 0;
+let showing;
+let isAtEnd = true;
+/** Scroll position that is accounted for. Any other is the work of the user. */
+let knownTop = 0;
+/** Whether the user has opened or touched the page. Any site can open it in a window. */
+let isEngaged = false;
+/** Addresses of the pictures in memory, by the numbers of their messages. */
+const pictures = new Map();
+
+const rows = (root = document) => $$('#messages > .message', root);
+const box = (element) => element.getBoundingClientRect();
+
+function visibleRows() {
+  const { top, bottom } = box($('#scroller'));
+  return rows().filter((row) => box(row).bottom > top + 16 && box(row).top < bottom - 16);
+}
+
+function middleRow() {
+  const visible = visibleRows();
+  return visible[visible.length >> 1];
+}
+
+export const isAttended = () => isEngaged && !document.hidden && document.hasFocus()
+  && !$('dialog').open && $('#scroller').checkVisibility();
+
+/** Adds what depends on the time zone or on this page: dividers, groups, the tab stop. */
+function decorate(parts) {
+  const all = rows(parts);
+  let last = {};
+  for (const row of all) {
+    const at = timeOf($('time', row));
+    const now = { at, day: formats.day(at), isOwn: row.matches('.own') };
+    if (now.day !== last.day) {
+      const separator = { id: `day-${now.day}`, className: 'divider day', textContent: now.day };
+      row.before(Object.assign(document.createElement('li'), separator));
+    }
+    if (row.id === `m${open.divider}`) row.before(template('#new'));
+    row.classList.toggle('grouped', now.isOwn === last.isOwn && Math.abs(at - last.at) < GROUP_MS);
+    row.classList.toggle('target', row.id === `m${open.target}`);
+    last = now;
+  }
+  const stop = document.activeElement.closest('.message') ?? (isAtEnd ? null : middleRow());
+  markTabStop(all, all.find((it) => it.id === stop?.id) ?? all.at(-1));
+  for (const [number, url] of pictures) {
+    const image = $(`[data-picture="${number}"]`, parts);
+    if (image && url) image.src = url;
+    if (!image && pictures.delete(number)) URL.revokeObjectURL(url);
+  }
+}
+
+async function loadPicture(image) {
+  const number = image.dataset.picture;
+  if (pictures.has(number)) return;
+  pictures.set(number, '');
+  pictures.set(number, image.src = URL.createObjectURL(await (await call(`file/${number}`)).blob()));
+}
+
+const stateOf = (parts) => JSON.parse($('#heading', parts).dataset.state);
+
+function render(parts) {
+  decorate(parts);
+  patchById(parts);
+  $('#composer').hidden = !open.canWrite;
+  signal('rendered');
+}
+
+function scrollTo(top) {
+  $('#scroller').scrollTop = top;
+  knownTop = $('#scroller').scrollTop;
+}
+
+function readPosition(isForced = false) {
+  const { scrollTop, scrollHeight, clientHeight } = $('#scroller');
+  if (!clientHeight || (scrollTop === knownTop && !isForced)) return;
+  isAtEnd = !open.hasNewer && scrollHeight - scrollTop - clientHeight < 8;
+  knownTop = scrollTop;
+}
+
+/** Acts on what is in view: buttons, pictures and read marks. */
+function settle() {
+  if (!$('#scroller')) return;
+  if (isAtEnd) scrollTo($('#scroller').scrollHeight);
+  const visible = visibleRows();
+  $('#jumps').classList.toggle('scrolled', !isAtEnd);
+  $('#jumps').classList.toggle('passed', open.firstUnread < Number(visible[0]?.dataset.at));
+  for (const image of visible.flatMap((row) => $$('img', row))) loadPicture(image).catch(report);
+  markShown().catch(report);
+}
+
+const markShown = coalesce(async () => {
+  const unread = isAttended() ? visibleRows().filter((it) => it.matches('.unread')) : [];
+  if (!unread.length) return;
+  await call('request', { command: 'shown', numbers: unread.map((it) => Number(it.dataset.at)) });
+  for (const row of unread) row.classList.remove('unread');
+  signal('changed');
+});
+
+export const refresh = coalesce(async () => {
+  await showing?.catch(() => {});
+  if (!open.whom) return;
+  readPosition();
+  const [own, { whom, query, reveal }] = [turn, open];
+  const at = isAtEnd ? undefined : middleRow()?.dataset.at;
+  const parts = await fetchPart('conversation', { whom, query, reveal, at });
+  if (own !== turn) return;
+  readPosition();
+  // The bubble stays, since the space above it depends on the message before.
+  const anchors = visibleRows().map((row) => $('.bubble', row)).map((it) => [it, box(it).top]);
+  const hadUnread = open.firstUnread;
+  Object.assign(open, stateOf(parts));
+  if (!hadUnread && open.firstUnread && !isAttended()) open.divider = open.firstUnread;
+  if (!isAtEnd) open.divider ??= open.firstUnread;
+  isAtEnd &&= !open.hasNewer;
+  render(parts);
+  const [anchor, top] = anchors.find(([it]) => it.isConnected) ?? [];
+  if (anchor) scrollTo($('#scroller').scrollTop + box(anchor).top - top);
+  settle();
+});
+
+/** Opens a conversation at its first unread message, or the message `at` in its conversation. */
+export function show({ whom, at, query, reveal }) {
+  const own = ++turn;
+  showing = fetchPart('conversation', { whom, at, query, reveal, unread: true }).then((parts) => {
+    if (own !== turn) return;
+    const state = stateOf(parts);
+    const divider = at && state.whom === open.whom ? open.divider : state.firstUnread;
+    open = { ...state, query, reveal, divider, target: at };
+    turn++;
+    $('#welcome').hidden = true;
+    $('#conversation').hidden = false;
+    $('#app').classList.add('chatting');
+    render(parts);
+    signal('opened');
+    const target = $(at ? `#m${at}` : '#new');
+    if (target) target.scrollIntoView({ block: at ? 'center' : 'start' });
+    else scrollTo($('#scroller').scrollHeight);
+    readPosition(true);
+    ((at && target) || $(open.canWrite ? '#text' : '#heading h2')).focus({ preventScroll: true });
+    settle();
+    // The rest can wait until this is on the screen.
+    requestAnimationFrame(() => setTimeout(() => {
+      call('focus', { whom: open.whom }).catch(report);
+      signal('changed');
+    }));
+  });
+  return showing;
+}
+
+/** Stays at the newest message from the next refresh on. */
+export function followEnd() {
+  if (!isAtEnd) turn++;
+  isAtEnd = true;
+  open.query = open.target = undefined;
+  scrollTo($('#scroller').scrollHeight);
+}
+
+function onScroll() {
+  readPosition();
+  const [all, middle] = [rows(), middleRow()];
+  const index = all.indexOf(middle);
+  const isNearEdge = (open.hasOlder && index < MARGIN)
+    || (open.hasNewer && index >= all.length - MARGIN);
+  if (middle && isNearEdge && !isAtEnd) refresh().catch(report);
+  settle();
+}
+
+export function install() {
+  const isReload = performance.getEntriesByType('navigation')[0]?.type === 'reload';
+  isEngaged ||= session.cameByLink || (isReload && 'engaged' in sessionStorage);
+  if (isEngaged) sessionStorage.engaged = true;
+  else delete sessionStorage.engaged;
+  $('#scroller').addEventListener('scroll', onScroll);
+  new ResizeObserver(settle).observe($('#scroller'));
+  for (const type of ['focus', 'visibilitychange']) addEventListener(type, settle);
+  $('dialog').addEventListener('close', settle);
+}
+
+for (const type of ['keydown', 'click', 'wheel']) {
+  addEventListener(type, () => {
+    if (isEngaged) return;
+    sessionStorage.engaged = isEngaged = true;
+    settle();
+  });
+}

@@ -1,0 +1,114 @@
+// Start of the page, its events, and the list of conversations.
+
+import { installActions, showRoot } from './actions.js';
+import * as composer from './composer.js';
+import { coalesce, fetchPart, markTabStop, report, wordTimes } from './display.js';
+import * as timeline from './history.js';
+import * as journal from './journal.js';
+import { installKeys } from './keys.js';
+import { patchById } from './patch.js';
+import { notify } from './preferences.js';
+import { $, $$, call, connect } from './session.js';
+
+const ANNOUNCEMENTS = 10;
+
+let epoch;
+let isOpen = false;
+
+/** Loads the page anew, which also drops all that it has shown. */
+async function reload() {
+  await journal.settled();
+  location.reload();
+}
+
+const refreshList = coalesce(async () => {
+  const parts = await fetchPart('list');
+  const entries = $$('.entry', parts);
+  const find = (whom) => entries.find((it) => whom && it.dataset.whom === whom);
+  const current = find(timeline.open.whom);
+  current?.setAttribute('aria-current', 'true');
+  markTabStop(entries, find(document.activeElement.dataset.whom) ?? current ?? entries[0]);
+  const unread = entries.reduce((sum, it) => sum + Number(it.dataset.unread ?? 0), 0);
+  document.title = unread ? `(${unread}) Telegraph` : 'Telegraph';
+  patchById(parts);
+});
+
+function refresh() {
+  if (!isOpen) return;
+  composer.flush();
+  // The open conversation comes first, if the program is busy.
+  timeline.refresh().finally(refreshList).catch(report);
+}
+
+function announce(arrival) {
+  const isHere = isOpen && arrival.whom === timeline.open.whom;
+  if (!arrival.muted) notify(arrival, isHere && timeline.isAttended());
+  if (!isOpen || (arrival.muted && !isHere)) return;
+  const line = document.createElement('p');
+  line.textContent = isHere ? arrival.text : arrival.name;
+  $('#announcements').append(line);
+  for (const old of $$('#announcements p').slice(0, -ANNOUNCEMENTS)) old.remove();
+}
+
+/** Keeps the program from locking during input, and locks by itself while that does not run. */
+function watchInput() {
+  let [last, reported] = [Date.now(), 0];
+  const lockIfDue = () => {
+    const limit = Number($('#app')?.dataset.lockAfter);
+    if (!limit || Date.now() - last < limit || !document.body.matches('.stale')) return;
+    isOpen = false;
+    document.title = 'Telegraph';
+    $('#root').replaceChildren();
+    journal.close();
+    composer.close();
+  };
+  const record = () => {
+    lockIfDue();
+    last = Date.now();
+    if (last - reported < 1000 || !$('#app, #code')) return;
+    reported = last;
+    call('input', {}).catch(() => {});
+  };
+  for (const type of ['keydown', 'click', 'input', 'wheel']) addEventListener(type, record);
+  setInterval(() => ($('form[aria-busy]') ? record() : lockIfDue()), 1000);
+}
+
+async function followLink() {
+  const at = /^#m(\d+)$/.exec(location.hash)?.[1];
+  if (!at) return false;
+  history.replaceState(null, '', '/');
+  $('dialog').close();
+  return timeline.show({ at }).then(() => true, report);
+}
+
+async function start() {
+  await showRoot();
+  if (!$('#app')) return;
+  const records = await journal.open($('#app').dataset.key);
+  $('#app').removeAttribute('data-key');
+  composer.install(records);
+  timeline.install();
+  installKeys();
+  addEventListener('hashchange', followLink);
+  addEventListener('changed', refresh);
+  addEventListener('opened', () => journal.put('last', timeline.open.whom));
+  setInterval(() => wordTimes(document, '[data-format=countdown]'), 1000);
+  isOpen = true;
+  call('focus', {}).catch(report);
+  if (!await followLink()) {
+    const newest = () => refreshList().then(() => $('#list .entry')?.dataset.whom);
+    const whom = records.get('last') ?? await newest();
+    if (whom && !timeline.open.whom) await timeline.show({ whom }).catch(report);
+  }
+  refresh();
+}
+
+installActions();
+watchInput();
+connect((event) => {
+  if (event.arrival) announce(event.arrival);
+  else if (!('epoch' in event)) refresh();
+  else if (epoch === undefined) start().catch(report);
+  else if (epoch !== event.epoch || !isOpen) reload();
+  epoch ??= event.epoch;
+}, reload);

@@ -1,0 +1,167 @@
+//! `telegraph chat`: conversations on the whole terminal (`docs/screen.md`).
+//!
+//! Each round takes input (`chat/input.rs`, `chat/commands.rs`) or a change, stores the draft,
+//! draws the state (`chat/state.rs`, `chat/draw.rs`), and marks what was drawn as read. So text
+//! that has appeared in the composer is on disk.
+
+mod commands;
+mod draw;
+mod history;
+mod input;
+mod keymap;
+mod overlay;
+mod palette;
+mod state;
+
+use std::io::{self, IsTerminal};
+use std::path::Path;
+use std::time::Duration;
+
+use crossterm::event::{self, Event};
+use ratatui::DefaultTerminal;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use crate::chat::keymap::Keymap;
+use crate::chat::palette::Palette;
+use crate::chat::state::Chat;
+use crate::cli::staying::{RunSettings, Theme};
+use crate::client::Client;
+use crate::command_error::CommandError;
+use crate::error::{AUTHENTICATION, ClientError};
+use crate::language::{phrase, t};
+use crate::online::{self, Online};
+use crate::{output, stdout};
+
+/// Minimum time between two readings of the store after changes, and between two notifications.
+const RELOAD_INTERVAL: Duration = Duration::from_millis(60);
+const NOTIFY_INTERVAL: Duration = Duration::from_secs(2);
+/// Time for which the end waits for deliveries under way.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
+/// Number of keys that wait for a round.
+const KEYS: usize = 256;
+
+/// Checks the terminal and reads the keys, before the password is asked for.
+pub(crate) fn prepare(profile: &Path) -> Result<Keymap, CommandError> {
+    let is_dumb = std::env::var_os("TERM").is_some_and(|it| it == "dumb");
+    if is_dumb || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
+        return Err(CommandError::usage(phrase!("error-needs-terminal")));
+    }
+    Keymap::read(&profile.join("keys.toml"))
+}
+
+/// Runs until the user or a signal ends it. Fails if the session has ended by then.
+pub(crate) async fn run(
+    client: Client,
+    settings: RunSettings,
+    theme: Theme,
+    keys: Keymap,
+) -> Result<(), CommandError> {
+    let online = Online::start(client, settings.online).await?;
+    stdout::disable_styles();
+    let mut chat = Chat::new(online.clone(), Palette::of(theme), keys).await?;
+    let mut terminal = enter().map_err(ClientError::Output)?;
+    let outcome = tokio::select! {
+        outcome = rounds(&mut chat, &mut terminal, &settings) => outcome.map_err(ClientError::Output),
+        outcome = online::termination() => outcome,
+    };
+    chat.save_draft().await;
+    restore();
+    if let Some(text) = chat.unsaved_draft() {
+        output::note(&t!("draft", text = crate::escape::for_terminal(&text, "")));
+    }
+    let (has_ended, deadline) = (online.ended.is_cancelled(), Instant::now() + DELIVERY_TIMEOUT);
+    while online.messenger.is_delivering() && Instant::now() < deadline {
+        tokio::time::sleep(RELOAD_INTERVAL).await;
+    }
+    if let count @ 1.. = online.messenger.pending() {
+        output::note(&t!("ui-waiting", count));
+    }
+    online.stop().await.and(outcome)?;
+    if has_ended {
+        Err(CommandError::new(AUTHENTICATION, phrase!("error-chat-ended")))
+    } else {
+        Ok(())
+    }
+}
+
+async fn rounds(
+    chat: &mut Chat,
+    terminal: &mut DefaultTerminal,
+    settings: &RunSettings,
+) -> io::Result<()> {
+    let (mut changes, mut arrivals) =
+        (chat.online.changes.subscribe(), chat.online.arrivals.subscribe());
+    let (mut input, mut events) = (read_input(), Vec::new());
+    let (mut next_reload, mut next_notification) = (Instant::now(), Instant::now());
+    chat.online.focus(Some(chat.whom()));
+    while !chat.is_leaving {
+        chat.save_draft().await;
+        if std::mem::take(&mut chat.needs_repaint) {
+            terminal.resize(terminal.size()?.into())?;
+        }
+        terminal.draw(|frame| chat.draw(frame))?;
+        if !settings.peek {
+            chat.mark_shown().await;
+        }
+        // Countdowns go on without a change.
+        let changed = async move |changes: &mut tokio::sync::watch::Receiver<()>| {
+            sleep_until(next_reload).await;
+            timeout(Duration::from_secs(1), changes.changed()).await.is_ok()
+        };
+        tokio::select! {
+            count = input.recv_many(&mut events, KEYS) => {
+                chat.is_leaving = count == 0;
+                for event in events.drain(..) {
+                    chat.handle(event).await;
+                }
+            }
+            Some(Ok(finished)) = chat.tasks.join_next() => chat.finish(finished).await,
+            has_changed = changed(&mut changes) => if has_changed {
+                chat.reload().await;
+                next_reload = Instant::now() + RELOAD_INTERVAL;
+            },
+            Ok(it) = arrivals.recv() => {
+                let is_in_sight = chat.is_attended() && it.message.with == chat.whom();
+                if !it.is_muted && !is_in_sight && Instant::now() >= next_notification {
+                    settings.notify.message_from(&it.message.with);
+                    next_notification = Instant::now() + NOTIFY_INTERVAL;
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn read_input() -> mpsc::Receiver<Event> {
+    let (sender, events) = mpsc::channel(KEYS);
+    std::thread::spawn(
+        move || while event::read().is_ok_and(|it| sender.blocking_send(it).is_ok()) {},
+    );
+    events
+}
+
+fn enter() -> io::Result<DefaultTerminal> {
+    let (terminal, report) = (ratatui::try_init()?, std::panic::take_hook());
+    std::panic::set_hook(Box::new(move |panic| {
+        restore();
+        report(panic);
+    }));
+    crossterm::execute!(
+        io::stdout(),
+        event::EnableBracketedPaste,
+        event::EnableFocusChange,
+        event::EnableMouseCapture
+    )?;
+    Ok(terminal)
+}
+
+fn restore() {
+    let _ = crossterm::execute!(
+        io::stdout(),
+        event::DisableBracketedPaste,
+        event::DisableFocusChange,
+        event::DisableMouseCapture
+    );
+    let _ = ratatui::try_restore();
+}

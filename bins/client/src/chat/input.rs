@@ -1,0 +1,215 @@
+//! Effects of keys, of the mouse and of pasted text.
+
+use std::time::Duration;
+
+use crossterm::clipboard::CopyToClipboard;
+use crossterm::event::{
+    Event, KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
+};
+use peer_messaging::MAX_TEXT_BYTES;
+use ratatui_textarea::TextArea;
+use tokio::time::Instant;
+
+use crate::chat::keymap::Action;
+use crate::chat::overlay::{Overlay, Target};
+use crate::chat::state::{Chat, editor, text_of, typeable};
+use crate::error::ClientError;
+use crate::language::t;
+use crate::request::{MessageRef, Request, TargetStage, Whom};
+use crate::row::ContentRow;
+use crate::timeline::Position;
+use crate::typed_line::TypedLine;
+
+const TYPING_INTERVAL: Duration = Duration::from_secs(3);
+/// Number of lines for a step of the wheel.
+const WHEEL: isize = 3;
+
+impl Chat {
+    pub(super) async fn handle(&mut self, event: Event) {
+        let mut outcome = Ok(());
+        match event {
+            _ if self.is_leaving => {}
+            Event::Key(key) => outcome = self.press(key).await,
+            Event::Mouse(mouse) => outcome = self.point(mouse).await,
+            Event::Paste(text) => self.change(|editor| {
+                // Pasted text is never a command.
+                let (text, cursor) = (typeable(&text), editor.cursor());
+                let escape =
+                    if (cursor.0, cursor.1) == (0, 0) && text.starts_with('/') { "/" } else { "" };
+                editor.insert_str(escape.to_owned() + &text)
+            }),
+            Event::FocusGained | Event::FocusLost => self.has_focus = event == Event::FocusGained,
+            Event::Resize(..) => {}
+        }
+        outcome.unwrap_or_else(|error| self.fail(error));
+    }
+
+    async fn press(&mut self, key: KeyEvent) -> Result<(), ClientError> {
+        (self.has_focus, self.outcome) = (true, None);
+        let control = |letter| key == KeyEvent::new(KeyCode::Char(letter), KeyModifiers::CONTROL);
+        match (self.keys.action(key), key.code, &self.overlay) {
+            (_, KeyCode::Enter, Some(overlay)) => {
+                let choice = overlay.choices.get(overlay.cursor).cloned();
+                self.overlay = None;
+                if let Some(choice) = choice {
+                    self.go(choice).await?;
+                }
+            }
+            (Some(action), ..) => self.act(action).await?,
+            (_, KeyCode::Up, Some(_)) => self.scroll(-1).await,
+            (_, KeyCode::Down, Some(_)) => self.scroll(1).await,
+            _ if control('u') => self.change(TextArea::delete_line_by_head),
+            _ if control('z') => self.change(TextArea::undo),
+            _ => self.change(|editor| editor.input(key)),
+        }
+        Ok(())
+    }
+
+    /// Edits the text, unless it would become too long to be stored.
+    fn change(&mut self, edit: impl FnOnce(&mut TextArea<'static>) -> bool) {
+        if !edit(self.editor()) {
+            return;
+        }
+        self.overlay = None;
+        let text = text_of(self.editor());
+        if text.len() > MAX_TEXT_BYTES {
+            self.editor().undo();
+            self.outcome =
+                Some((t!("typed-too-long", bytes = text.len(), limit = MAX_TEXT_BYTES), true));
+        } else if !text.is_empty() && !text.starts_with('/') && Instant::now() >= self.next_typing {
+            self.next_typing = Instant::now() + TYPING_INTERVAL;
+            self.whom().parse().iter().for_each(|to| self.online.messenger.report_typing(to));
+        }
+    }
+
+    async fn act(&mut self, action: Action) -> Result<(), ClientError> {
+        let page = self.history.height.saturating_sub(2).max(1).cast_signed();
+        match action {
+            Action::Send => Box::pin(self.submit()).await?,
+            Action::Newline => self.change(|editor| editor.insert_str("\n")),
+            Action::Next | Action::Previous | Action::Unread => self.step(action).await?,
+            Action::Older => self.scroll(-page).await,
+            Action::Newer => self.scroll(page).await,
+            Action::Latest => {
+                self.history.follow_end();
+                self.reload_history().await;
+            }
+            Action::SelectOlder | Action::SelectNewer => {
+                self.history.select(if action == Action::SelectOlder { -1 } else { 1 });
+                self.reload_history().await;
+            }
+            Action::Reply | Action::Edit | Action::Details | Action::Copy => {
+                self.act_on_message(action)
+            }
+            Action::Command => self.command = Some(editor("/")),
+            Action::Search => self.command = Some(editor("/search ")),
+            Action::People => {
+                let own = self.online.client.link().await?.username;
+                self.overlay =
+                    Some(Overlay::people(&self.online, &self.conversations, own.as_str()));
+            }
+            Action::Retry => {
+                self.online.focus(Some(self.whom()));
+                self.start(Request::Connect(Whom { whom: self.whom() }));
+            }
+            Action::Cancel => {
+                if self.overlay.take().is_none()
+                    && self.command.take().is_none()
+                    && self.history.selected.take().is_none()
+                {
+                    self.online.dismiss_warnings();
+                }
+            }
+            Action::Redraw => self.needs_repaint = true,
+            Action::Help => self.overlay = Some(Overlay::help(&self.keys)),
+            Action::Quit => self.is_leaving = true,
+        }
+        Ok(())
+    }
+
+    /// Acts on the selected message. A reply or an edit is written into the draft, and kept with
+    /// it.
+    fn act_on_message(&mut self, action: Action) {
+        let chosen = match action {
+            Action::Edit => self.history.chosen(|it| it.is_own() && it.content == ContentRow::Text),
+            _ => self.history.chosen(|_| true),
+        };
+        let (Some(message), draft) = (chosen, text_of(&self.composer)) else { return };
+        let number = message.number;
+        match action {
+            Action::Reply => {
+                let text = match TypedLine::parse(&draft) {
+                    TypedLine::Reply(_, text) | TypedLine::Send(text) => text,
+                    _ if draft.starts_with("/reply ") && draft.split_whitespace().count() <= 2 => {
+                        ""
+                    }
+                    _ => &draft,
+                };
+                self.composer = editor(&format!("/reply {number} {text}"));
+            }
+            Action::Edit if draft.is_empty() => {
+                self.composer = editor(&format!("/edit {number} {}", message.text))
+            }
+            Action::Edit => self.outcome = Some((t!("ui-draft-first"), true)),
+            Action::Copy => {
+                let _ = crossterm::execute!(
+                    std::io::stdout(),
+                    CopyToClipboard::to_clipboard_from(typeable(&message.text))
+                );
+                self.outcome = Some((t!("ui-copy-asked"), false));
+            }
+            _ => self.start(Request::Status {
+                message: Some(MessageRef::Number(number)),
+                wait: TargetStage::Pending,
+            }),
+        }
+    }
+
+    async fn step(&mut self, action: Action) -> Result<(), ClientError> {
+        let (mut all, index) = self.listed();
+        all.rotate_left(index + usize::from(action != Action::Previous));
+        let next = match action {
+            Action::Previous => all.last(),
+            Action::Unread => all.iter().find(|it| it.unread > 0),
+            _ => all.first(),
+        };
+        let Some(whom) = next.map(|it| it.whom().to_owned()) else { return Ok(()) };
+        self.open(&whom, Position::Unread).await
+    }
+
+    async fn scroll(&mut self, lines: isize) {
+        match &mut self.overlay {
+            Some(overlay) => overlay.cursor = overlay.cursor.saturating_add_signed(lines),
+            None => {
+                self.history.scroll(lines);
+                self.reload_history().await;
+            }
+        }
+    }
+
+    async fn point(&mut self, mouse: MouseEvent) -> Result<(), ClientError> {
+        let target = self.targets.iter().find(|it| it.0.contains((mouse.column, mouse.row).into()));
+        match (mouse.kind, target.map(|it| it.1.clone())) {
+            (MouseEventKind::ScrollUp, _) => self.scroll(-WHEEL).await,
+            (MouseEventKind::ScrollDown, _) => self.scroll(WHEEL).await,
+            (MouseEventKind::Down(MouseButton::Left), Some(target)) => self.go(target).await?,
+            _ => {}
+        }
+        Ok(())
+    }
+
+    async fn go(&mut self, target: Target) -> Result<(), ClientError> {
+        match target {
+            Target::Conversation(name) => {
+                self.open(&self.look_up(&name).await?, Position::Unread).await?
+            }
+            Target::Message(number) => self.history.selected = Some(number),
+            Target::Hit { whom, number, query } => {
+                self.open(&whom, Position::Message(number)).await?;
+                self.history.query = query;
+            }
+            Target::MoreHits(search) => self.start(Request::Search(search)),
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,131 @@
+//! Answers that cover the history: help, hits, people, safety numbers, and those of other commands.
+//! The composer stays usable meanwhile.
+
+use ratatui::style::{Color, Style};
+use ratatui::text::{Line, Span};
+
+use crate::chat::history::local;
+use crate::chat::keymap::Keymap;
+use crate::chat::palette::Palette;
+use crate::escape::on_one_line;
+use crate::language::t;
+use crate::online::Online;
+use crate::output;
+use crate::picture::Thumbnail;
+use crate::request::Search;
+use crate::response::Response;
+use crate::row::{ConversationRow, MessageRow};
+use crate::timeline::{attributed, title};
+
+/// Destination of a click or a choice.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Target {
+    Conversation(String),
+    /// Message on the screen.
+    Message(u64),
+    Hit {
+        whom: String,
+        number: u64,
+        query: String,
+    },
+    MoreHits(Search),
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Overlay {
+    pub(super) title: String,
+    /// QR code or picture, which is never wrapped.
+    pub(super) picture: Vec<Line<'static>>,
+    pub(super) lines: Vec<String>,
+    /// Destination of each line, if they are choices.
+    pub(super) choices: Vec<Target>,
+    /// Index of the chosen line, or else of the first that is visible.
+    pub(super) cursor: usize,
+}
+
+impl Overlay {
+    pub(super) fn text(text: &str) -> Self {
+        Self { lines: text.lines().map(on_one_line).collect(), ..Self::default() }
+    }
+
+    pub(super) fn of(response: &Response, palette: &Palette) -> Self {
+        let mut overlay = Self::text(&output::to_text(response));
+        match response {
+            Response::Picture(it) if palette.has_colour => {
+                (overlay.picture, overlay.lines) = (picture(it), Vec::new())
+            }
+            Response::SafetyNumber(_) | Response::Link { .. } => {
+                let length = overlay.lines.iter().take_while(|it| !it.is_empty()).count();
+                let black_on_white = Style::new().fg(Color::Indexed(16)).bg(Color::Indexed(231));
+                let style =
+                    if palette.has_colour { black_on_white } else { Style::new().reversed() };
+                overlay.picture = overlay
+                    .lines
+                    .drain(..length)
+                    .map(|it| Span::styled(it, style).into())
+                    .collect();
+                overlay.lines.iter_mut().for_each(|it| {
+                    *it = it.replace("`verify", "`/verify").replace("`accept", "`/accept")
+                });
+            }
+            _ => {}
+        }
+        overlay
+    }
+
+    pub(super) fn help(keys: &Keymap) -> Self {
+        let commands = t!("ui-screen-help");
+        let mut help = Self { title: t!("ui-help-title"), ..Self::text(&(commands + "\n\n")) };
+        help.lines.extend(
+            keys.0
+                .iter()
+                .map(|it| format!("{:<22} {:<13} {}", it.keys.join(", "), it.name, it.meaning)),
+        );
+        help
+    }
+
+    pub(super) fn hits(search: Search, hits: &[MessageRow], next: Option<u64>) -> Self {
+        let query = search.words.join(" ");
+        let hit = |it: &MessageRow| {
+            let line =
+                format!("{}  {:<12} {}", local(it.composed_unix_ms, "%F"), it.with, attributed(it));
+            (line, Target::Hit { whom: it.with.clone(), number: it.number, query: query.clone() })
+        };
+        let more =
+            next.map(|_| (t!("ui-older"), Target::MoreHits(Search { before: next, ..search })));
+        let (lines, choices) = hits.iter().map(hit).chain(more).unzip();
+        Self { title: t!("ui-hits", count = hits.len()), lines, choices, ..Self::default() }
+    }
+
+    pub(super) fn people(online: &Online, all: &[ConversationRow], own: &str) -> Self {
+        let choice = |whom: &str, title: &str, state: String| {
+            (format!("{title:<32} {state}"), Target::Conversation(whom.into()))
+        };
+        let state = |it: &ConversationRow| match &*it.standing {
+            _ if it.is_request() => t!("note-request"),
+            "known" if it.unread > 0 => t!("mark-unread", count = it.unread),
+            "known" if it.archived => t!("mark-archived"),
+            "known" | "you" => String::new(),
+            standing => t!("standing", standing),
+        };
+        let others = online
+            .people()
+            .into_iter()
+            .filter(|name| name != own && !all.iter().any(|it| it.whom() == name));
+        let known = all.iter().map(|it| choice(it.whom(), &title(it), state(it)));
+        let (lines, choices) =
+            known.chain(others.map(|it| choice(&it, &it, t!("ui-online")))).unzip();
+        Self { title: t!("ui-everyone"), lines, choices, ..Self::default() }
+    }
+}
+
+fn picture(thumbnail: &Thumbnail) -> Vec<Line<'static>> {
+    let cell = |(top, bottom): (&[u8; 3], &[u8; 3])| {
+        Span::styled("▀", Style::new().fg((*top).into()).bg((*bottom).into()))
+    };
+    thumbnail
+        .rows()
+        .chunks(2)
+        .map(|pair| pair[0].iter().zip(&pair[pair.len() - 1]).map(cell).collect())
+        .collect()
+}

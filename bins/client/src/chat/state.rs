@@ -1,0 +1,205 @@
+//! State of the screen, and its exchange with the store.
+
+use std::sync::Arc;
+
+use peer_messaging::conversation::Preferences;
+use ratatui::layout::Rect;
+use ratatui::style::Style;
+use ratatui_textarea::{CursorMove, TextArea, WrapMode};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use crate::chat::history::History;
+use crate::chat::keymap::Keymap;
+use crate::chat::overlay::{Overlay, Target};
+use crate::chat::palette::Palette;
+use crate::command_error::CommandError;
+use crate::error::ClientError;
+use crate::online::Online;
+use crate::request::Request;
+use crate::response::Response;
+use crate::row::ConversationRow;
+use crate::timeline::{Position, Timeline};
+
+/// Request that has run in the background, with its outcome.
+pub(super) type Finished = (Request, Result<Response, ClientError>);
+
+pub(super) struct Chat {
+    pub(super) online: Arc<Online>,
+    pub(super) palette: Palette,
+    pub(super) keys: Keymap,
+    pub(super) conversations: Vec<ConversationRow>,
+    pub(super) history: History,
+    pub(super) composer: TextArea<'static>,
+    /// Line for a command, which covers the composer and leaves its draft alone.
+    pub(super) command: Option<TextArea<'static>>,
+    pub(super) overlay: Option<Overlay>,
+    /// Result of the last action, and whether it is an error.
+    pub(super) outcome: Option<(String, bool)>,
+    pub(super) tasks: JoinSet<Finished>,
+    /// Parts of the last frame that can be clicked.
+    pub(super) targets: Vec<(Rect, Target)>,
+    pub(super) next_typing: Instant,
+    /// False while the terminal reports that another window has the focus.
+    pub(super) has_focus: bool,
+    pub(super) needs_repaint: bool,
+    pub(super) is_leaving: bool,
+    /// Draft as it is in the store, if that is known.
+    pub(super) saved: Option<String>,
+}
+
+impl Chat {
+    /// Begins in the first conversation of the list, or else in the notes.
+    pub(super) async fn new(
+        online: Arc<Online>,
+        palette: Palette,
+        keys: Keymap,
+    ) -> Result<Self, ClientError> {
+        let all = online.conversations().await?;
+        let whom = match all.iter().find(|it| !it.is_put_away() && !it.is_request()) {
+            Some(first) => first.whom().to_owned(),
+            None => online.messenger.add_contact(online.client.link().await?).await?.to_string(),
+        };
+        let timeline = Timeline::load(&online.messenger, &whom, Position::Unread, false).await?;
+        let draft = timeline.conversation.draft.clone().unwrap_or_default();
+        Ok(Self {
+            conversations: online.conversations().await?,
+            online,
+            palette,
+            keys,
+            history: History::new(timeline, Position::Unread),
+            composer: editor(&draft),
+            command: None,
+            overlay: None,
+            outcome: None,
+            tasks: JoinSet::new(),
+            targets: Vec::new(),
+            next_typing: Instant::now(),
+            has_focus: true,
+            needs_repaint: false,
+            is_leaving: false,
+            saved: Some(draft),
+        })
+    }
+
+    pub(super) fn whom(&self) -> String {
+        self.history.timeline.conversation.whom().to_owned()
+    }
+
+    /// Returns the conversations of the list, and the index of the open one among them.
+    pub(super) fn listed(&self) -> (Vec<&ConversationRow>, usize) {
+        let open = &self.history.timeline.conversation;
+        let mut all: Vec<_> = self.conversations.iter().filter(|it| !it.is_put_away()).collect();
+        let index = all.iter().position(|it| it.whom() == open.whom()).unwrap_or(all.len());
+        all.extend((index == all.len()).then_some(open));
+        (all, index)
+    }
+
+    /// Returns the editor that takes the keys.
+    pub(super) fn editor(&mut self) -> &mut TextArea<'static> {
+        self.command.as_mut().unwrap_or(&mut self.composer)
+    }
+
+    pub(super) fn is_attended(&self) -> bool {
+        self.has_focus && self.overlay.is_none()
+    }
+
+    /// Changes to a stored conversation. Stays if the draft of this one cannot be stored.
+    pub(super) async fn open(&mut self, whom: &str, position: Position) -> Result<(), ClientError> {
+        self.store_draft().await?;
+        let timeline = Timeline::load(&self.online.messenger, whom, position, false).await?;
+        let draft = timeline.conversation.draft.clone().unwrap_or_default();
+        (self.composer, self.saved) = (editor(&draft), Some(draft));
+        (self.history, self.overlay, self.command) = (History::new(timeline, position), None, None);
+        self.online.focus(Some(self.whom()));
+        self.online.changes.send_replace(());
+        Ok(())
+    }
+
+    pub(super) async fn reload(&mut self) {
+        self.reload_history().await;
+        match self.online.conversations().await {
+            Ok(all) => self.conversations = all,
+            Err(error) => self.fail(error),
+        }
+    }
+
+    pub(super) async fn reload_history(&mut self) {
+        match Timeline::load(
+            &self.online.messenger,
+            &self.whom(),
+            self.history.position(),
+            self.history.reveals,
+        )
+        .await
+        {
+            Ok(timeline) => self.history.update(timeline, self.is_attended()),
+            Err(error) => self.fail(error.into()),
+        }
+    }
+
+    pub(super) fn unsaved_draft(&self) -> Option<String> {
+        Some(text_of(&self.composer)).filter(|it| Some(it) != self.saved.as_ref())
+    }
+
+    pub(super) async fn save_draft(&mut self) {
+        if let Err(error) = self.store_draft().await {
+            self.fail(error);
+        }
+    }
+
+    async fn store_draft(&mut self) -> Result<(), ClientError> {
+        if let draft @ Some(_) = self.unsaved_draft() {
+            self.online
+                .messenger
+                .set_preferences(
+                    &self.whom(),
+                    Preferences { draft: draft.clone(), ..Preferences::default() },
+                )
+                .await?;
+            self.saved = draft;
+        }
+        Ok(())
+    }
+
+    /// Marks the messages of the last frame as read.
+    pub(super) async fn mark_shown(&mut self) {
+        let is_drawn =
+            |number: &u64| self.targets.iter().any(|(_, it)| *it == Target::Message(*number));
+        let unread = self.history.timeline.messages.iter().filter(|it| it.is_unread());
+        let numbers: Vec<u64> = unread.map(|it| it.number).filter(is_drawn).collect();
+        if self.is_attended()
+            && !numbers.is_empty()
+            && self.online.messenger.mark_shown(numbers).await.is_ok()
+        {
+            self.online.changes.send_replace(());
+        }
+    }
+
+    pub(super) fn fail(&mut self, error: ClientError) {
+        self.outcome = Some((CommandError::from(error).to_string(), true));
+    }
+}
+
+/// Returns an editor with the cursor after a text. The terminal's own cursor marks it.
+pub(super) fn editor(text: &str) -> TextArea<'static> {
+    let mut editor = TextArea::from(typeable(text).split('\n'));
+    editor.set_wrap_mode(WrapMode::WordOrGlyph);
+    editor.set_cursor_line_style(Style::new());
+    editor.set_cursor_style(Style::new());
+    editor.set_selection_style(Style::new().reversed());
+    editor.move_cursor(CursorMove::Bottom);
+    editor.move_cursor(CursorMove::End);
+    editor
+}
+
+pub(super) fn text_of(editor: &TextArea<'_>) -> String {
+    editor.lines().join("\n")
+}
+
+/// Unifies line breaks, and removes the control characters that a terminal would act on.
+pub(super) fn typeable(text: &str) -> String {
+    text.replace("\r\n", "\n")
+        .replace('\r', "\n")
+        .replace(|it: char| it.is_control() && !"\n\t".contains(it), "")
+}

@@ -1,0 +1,263 @@
+//! Client that stays online behind the page or the screen. Both perform requests of the local
+//! interface, and draw again from the store whenever something has changed.
+
+pub(crate) mod availability;
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use peer_messaging::conversation::{Subject, Update, UpdateKind};
+use peer_messaging::{Event, Messenger, StoreHealth};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::{Notify, broadcast, watch};
+use tokio::time::{Instant, sleep_until, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::cli::staying::OnlineSettings;
+use crate::client::Client;
+use crate::control::ControlServer;
+use crate::error::ClientError;
+use crate::event::ClientEvent;
+use crate::event_text::describe;
+use crate::language::{Phrase, phrase};
+use crate::online::availability::{Availability, INTERVAL, Outage, Survey};
+use crate::perform::perform;
+use crate::request::Request;
+use crate::response::Response;
+use crate::row::{ConversationRow, MessageRow, is_unread};
+use crate::subscription;
+
+/// Time for which a report of typing holds.
+const TYPING: Duration = Duration::from_secs(5);
+/// Number of arrivals that are kept for a slow listener.
+const ARRIVALS: usize = 32;
+/// Number of conversations whose presence is asked for by name, where too many are online to list.
+const RECENT: usize = 10;
+
+/// Client that is online, with the passing states that a user interface shows.
+#[derive(Debug)]
+pub(crate) struct Online {
+    pub(crate) client: Client,
+    pub(crate) messenger: Messenger,
+    /// Signal that something may look different. Presence is asked for while it has a receiver.
+    pub(crate) changes: watch::Sender<()>,
+    pub(crate) arrivals: broadcast::Sender<Arrival>,
+    /// Cancelled when the session or the messenger has ended.
+    pub(crate) ended: CancellationToken,
+    survey_wanted: Notify,
+    state: Mutex<State>,
+}
+
+/// New message of a contact.
+#[derive(Debug, Clone)]
+pub(crate) struct Arrival {
+    pub(crate) message: MessageRow,
+    pub(crate) is_muted: bool,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    control: Option<ControlServer>,
+    survey: Survey,
+    /// User whose conversation is open.
+    focus: Option<String>,
+    typing_until: HashMap<String, Instant>,
+    /// Newest warning of each kind.
+    warnings: BTreeMap<&'static str, Phrase>,
+}
+
+impl Online {
+    /// Brings an unlocked client online, and serves its socket. Fails like [`Client::go_online`].
+    pub(crate) async fn start(
+        client: Client,
+        settings: OnlineSettings,
+    ) -> Result<Arc<Self>, ClientError> {
+        raft_core_net::descriptors::raise();
+        let (events, mut state) = (client.events(), State::default());
+        client.go_online(settings.listen, settings.advertise).await?;
+        let messenger = client.messenger().await?;
+        match ControlServer::bind(client.clone(), client.directory()) {
+            Ok(control) => state.control = Some(control),
+            Err(error) => drop(state.warnings.insert("no-socket", phrase!("no-socket", error))),
+        }
+        let online = Arc::new(Self {
+            client,
+            messenger,
+            changes: watch::Sender::new(()),
+            arrivals: broadcast::Sender::new(ARRIVALS),
+            ended: CancellationToken::new(),
+            survey_wanted: Notify::new(),
+            state: Mutex::new(state),
+        });
+        let this = online.clone();
+        tokio::spawn(async move {
+            tokio::select! {
+                () = this.follow(events) => {}
+                () = this.keep_surveying() => {}
+                () = this.messenger.ended() => {}
+            }
+            this.ended.cancel();
+        });
+        Ok(online)
+    }
+
+    pub(crate) async fn stop(&self) -> Result<(), ClientError> {
+        let control = self.state().control.take();
+        if let Some(control) = control {
+            control.shutdown().await;
+        }
+        self.client.go_offline().await
+    }
+
+    pub(crate) async fn perform(&self, request: Request) -> Result<Response, ClientError> {
+        Box::pin(perform(&self.client, request)).await
+    }
+
+    /// Returns the conversations of every standing: requests, pinned ones, then the newest.
+    pub(crate) async fn conversations(&self) -> Result<Vec<ConversationRow>, ClientError> {
+        let mut all: Vec<ConversationRow> =
+            self.messenger.conversations().await?.iter().map(Into::into).collect();
+        all.sort_by_key(|it| !it.is_request());
+        Ok(all)
+    }
+
+    pub(crate) fn availability(&self, with: &ConversationRow) -> Availability {
+        self.state().survey.availability(with)
+    }
+
+    pub(crate) fn outage(&self) -> Option<Outage> {
+        self.state().survey.outage
+    }
+
+    /// Returns the first few hundred users who are online, by name.
+    pub(crate) fn people(&self) -> Vec<String> {
+        self.state().survey.people()
+    }
+
+    pub(crate) fn is_typing(&self, who: &str) -> bool {
+        self.state().typing_until.contains_key(who)
+    }
+
+    pub(crate) fn warnings(&self) -> Vec<Phrase> {
+        let mut all: Vec<Phrase> = self.state().warnings.values().cloned().collect();
+        if let StoreHealth::Waiting(why) | StoreHealth::Failed(why) =
+            &*self.messenger.store_health().borrow()
+        {
+            all.push(phrase!("store-waiting", why));
+        }
+        all
+    }
+
+    pub(crate) fn dismiss_warnings(&self) {
+        self.state().warnings.clear();
+        self.changes.send_replace(());
+    }
+
+    /// Asks the managers now, and from now on also when this user was last seen.
+    pub(crate) fn focus(&self, who: Option<String>) {
+        self.state().focus = who;
+        self.survey_wanted.notify_one();
+    }
+
+    /// Asks the managers who is online.
+    pub(crate) async fn survey(&self) {
+        let (focus, is_partial) = {
+            let state = self.state();
+            (state.focus.clone(), state.survey.is_partial())
+        };
+        let recent =
+            if is_partial { self.conversations().await.unwrap_or_default() } else { Vec::new() };
+        let recent =
+            recent.into_iter().filter(ConversationRow::is_accepted).filter_map(|it| it.username);
+        let names = focus.into_iter().chain(recent.take(RECENT)).collect();
+        let survey = Survey::take(self.client.managers(), names).await;
+        self.state().survey = survey;
+        self.changes.send_replace(());
+    }
+
+    async fn keep_surveying(&self) {
+        loop {
+            if self.changes.receiver_count() > 0 {
+                self.survey().await;
+            }
+            let _ = timeout(INTERVAL, self.survey_wanted.notified()).await;
+        }
+    }
+
+    /// Records events until the session ends.
+    async fn follow(&self, mut client_events: broadcast::Receiver<ClientEvent>) {
+        let (mut events, mut health) = (self.messenger.events(), self.messenger.store_health());
+        let mut updates =
+            subscription::updates(self.messenger.clone(), self.messenger.last_cursor());
+        loop {
+            let due = self.state().typing_until.values().min().copied();
+            tokio::select! {
+                Some(update) = updates.next() => self.record_update(update).await,
+                Some(event) = events.recv() => self.record_event(event),
+                event = client_events.recv() => match event {
+                    Ok(ClientEvent::SessionEnded { .. }) => return,
+                    Ok(event) => self.record_client_event(&event),
+                    Err(_) => {}
+                },
+                Ok(()) = health.changed() => {}
+                () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {
+                    self.state().typing_until.retain(|_, until| Some(*until) > due);
+                }
+            }
+            self.changes.send_replace(());
+        }
+    }
+
+    async fn record_update(&self, update: Update) {
+        let (UpdateKind::Added, Subject::Message(message)) = (update.kind, update.subject) else {
+            return;
+        };
+        if is_unread(&message) {
+            let message = MessageRow::from(&*message);
+            self.state().typing_until.remove(&message.with);
+            let is_muted =
+                self.messenger.conversation(&message.with).await.is_ok_and(|it| it.is_muted);
+            let _ = self.arrivals.send(Arrival { message, is_muted });
+        }
+    }
+
+    fn record_event(&self, event: Event) {
+        let mut state = self.state();
+        match event {
+            Event::Typing { with } => {
+                state.typing_until.insert(with.to_string(), Instant::now() + TYPING);
+            }
+            Event::ProfileOutdated { with } => {
+                state.warnings.insert("profile-outdated", phrase!("profile-outdated", with));
+            }
+            _ => {}
+        }
+    }
+
+    fn record_client_event(&self, event: &ClientEvent) {
+        match event {
+            ClientEvent::ManagersAway { .. } | ClientEvent::ManagersBack => {
+                self.survey_wanted.notify_one()
+            }
+            ClientEvent::AddressChanged { .. } | ClientEvent::AddressRestored { .. } => {
+                self.state().warnings.remove("no-address");
+            }
+            other => self.state().warnings.extend([describe(other)]),
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Completes at SIGINT or SIGTERM.
+pub(crate) async fn termination() -> Result<(), ClientError> {
+    let mut terminate = signal(SignalKind::terminate()).map_err(ClientError::Output)?;
+    tokio::select! {
+        _ = terminate.recv() => Ok(()),
+        ended = tokio::signal::ctrl_c() => ended.map_err(ClientError::Output),
+    }
+}

@@ -1,0 +1,172 @@
+//! Part of a conversation that the page or the screen holds, and the words that both use for it.
+//! Its size does not depend on the length of the history.
+
+use std::collections::HashMap;
+
+use peer_messaging::conversation::{Page, Scope};
+use peer_messaging::{Messenger, MessengerError};
+
+use crate::escape::on_one_line;
+use crate::language::t;
+use crate::online::availability::Availability;
+use crate::output::message::name;
+use crate::row::{ContentRow, ConversationRow, MessageRow};
+use crate::time::timer;
+
+/// Number of messages on each side of a position.
+const REACH: usize = 50;
+/// Length of an excerpt in characters.
+const EXCERPT: usize = 120;
+
+/// Position in a conversation.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) enum Position {
+    /// First unread message, or else the end.
+    Unread,
+    Message(u64),
+    End,
+}
+
+/// Messages around a position.
+#[derive(Debug)]
+pub(crate) struct Timeline {
+    pub(crate) conversation: ConversationRow,
+    /// Messages, oldest first. At the end of the conversation, waiting ones are last.
+    pub(crate) messages: Vec<MessageRow>,
+    /// Excerpts of the messages that these answer, by number.
+    pub(crate) quotes: HashMap<u64, String>,
+    pub(crate) first_unread: Option<u64>,
+    pub(crate) has_older: bool,
+    pub(crate) has_newer: bool,
+    /// Whether messages are left out, because their sender is not accepted.
+    pub(crate) is_concealed: bool,
+}
+
+impl Timeline {
+    pub(crate) async fn load(
+        messenger: &Messenger,
+        whom: &str,
+        position: Position,
+        reveals: bool,
+    ) -> Result<Self, MessengerError> {
+        let (conversation, scope) =
+            (ConversationRow::from(&messenger.conversation(whom).await?), Scope::With(whom.into()));
+        let first_unread = messenger.count_unread(&scope).await?.1;
+        let middle = match position {
+            Position::Unread => first_unread.unwrap_or(u64::MAX),
+            Position::Message(number) => number,
+            Position::End => u64::MAX,
+        };
+        let older = messenger.page(&scope, Page::Before(middle), REACH + 1).await?;
+        let newer = messenger.page(&scope, Page::From(middle), REACH + 1).await?;
+        let is_concealed = !conversation.is_accepted() && !reveals && older.len() + newer.len() > 0;
+        let (older, newer) = if is_concealed { Default::default() } else { (older, newer) };
+        let (has_older, has_newer) = (older.len() > REACH, newer.len() > REACH);
+        let mut messages: Vec<MessageRow> = older
+            .iter()
+            .skip(has_older.into())
+            .chain(newer.iter().take(REACH))
+            .map(Into::into)
+            .collect();
+        messages.sort_by_key(|it| !has_newer && it.is_waiting());
+        let mut quotes = HashMap::new();
+        for message in &messages {
+            if let Some(number) = message.reply_to
+                && let Ok(quoted) = messenger.message(number).await
+            {
+                quotes.insert(number, attributed(&(&quoted).into()));
+            }
+        }
+        Ok(Self {
+            conversation,
+            messages,
+            quotes,
+            first_unread,
+            has_older,
+            has_newer,
+            is_concealed,
+        })
+    }
+
+    /// Returns `true` if the message at this index is the last with a former key.
+    pub(crate) fn key_changes_after(&self, index: usize) -> bool {
+        self.messages[index].former_key
+            && self.messages.get(index + 1).map_or(!self.has_newer, |next| !next.former_key)
+    }
+
+    /// Returns the excerpt of the message that one answers.
+    pub(crate) fn quote(&self, row: &MessageRow) -> Option<String> {
+        let quoted = row.reply_to.and_then(|it| self.quotes.get(&it).cloned());
+        quoted.or_else(|| row.reply_to_id.as_ref().map(|_| t!("note-reply-gone")))
+    }
+
+    /// Explains why messages wait, unless they are just on their way.
+    pub(crate) fn delay(&self, availability: Availability) -> Option<String> {
+        let with = &self.conversation;
+        let (who, count) = (title(with), with.pending);
+        let has_failed = self.messages.iter().any(|it| it.is_waiting() && it.attempts > 0);
+        let why = match availability {
+            _ if count == 0 || with.new_account_id.is_some() || !with.is_accepted() => return None,
+            Availability::Offline { .. } => t!("ui-peer-offline", who),
+            _ if !has_failed => return None,
+            _ if with.awaits_acceptance => t!("not-accepted", who) + ".",
+            _ => t!("ui-peer-unreachable", who),
+        };
+        Some(format!("{} {why}", t!("ui-waiting", count)))
+    }
+
+    /// Returns the time of the next attempt to deliver.
+    pub(crate) fn next_try_unix_ms(&self) -> Option<u64> {
+        self.messages.iter().filter_map(|it| it.next_attempt_unix_ms).min()
+    }
+}
+
+pub(crate) fn title(with: &ConversationRow) -> String {
+    match &with.username {
+        _ if with.standing == "you" => t!("ui-notes"),
+        Some(username) => on_one_line(&name(username, with.nickname.as_deref())),
+        None => with.account_id.chars().take(8).collect(),
+    }
+}
+
+pub(crate) fn author(row: &MessageRow) -> String {
+    if row.is_own() {
+        t!("ui-you")
+    } else {
+        on_one_line(row.nickname.as_ref().unwrap_or(&row.with))
+    }
+}
+
+/// Describes a message that is neither a text nor a file.
+pub(crate) fn remark(row: &MessageRow) -> Option<String> {
+    match row.content {
+        ContentRow::Text | ContentRow::File { .. } => None,
+        ContentRow::ContactRequest => Some(t!("note-request")),
+        ContentRow::Timer { seconds } => Some(timer(seconds).to_string()),
+        ContentRow::Deleted => Some(t!("note-deleted")),
+        ContentRow::Unknown => Some(t!("note-unknown")),
+    }
+}
+
+/// Returns the beginning of a message, on one line.
+pub(crate) fn excerpt(row: &MessageRow) -> String {
+    match &row.content {
+        _ if !row.text.is_empty() => shorten(&row.text),
+        ContentRow::File { name, .. } => shorten(name),
+        _ => remark(row).unwrap_or_default(),
+    }
+}
+
+pub(crate) fn attributed(row: &MessageRow) -> String {
+    format!("{}: {}", author(row), excerpt(row))
+}
+
+pub(crate) fn shorten(text: &str) -> String {
+    let begun: String = text.chars().take(EXCERPT).collect();
+    on_one_line(&begun.replace('\n', " ")) + if begun.len() < text.len() { "…" } else { "" }
+}
+
+/// Returns the word for a stage of a sent message.
+pub(crate) fn stage_name(stage: &str) -> String {
+    if stage == "pending" { t!("ui-queued") } else { t!("stage", stage) }
+}

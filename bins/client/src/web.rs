@@ -1,0 +1,121 @@
+//! `telegraph web`: the page in the browser (`docs/page.md`).
+//!
+//! The page posts requests of the local interface (`web/routes.rs`). When an event says that
+//! something has changed, it fetches what it shows again, as HTML (`web/view.rs`). Its scripts in
+//! `assets/` keep the scroll position, the focus, and all typed text that is not stored yet.
+
+mod app;
+mod entry;
+mod failure;
+mod files;
+mod routes;
+mod view;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use raft_core_disk::{Disk as _, DiskLock, RealDisk};
+use telegraph_web::{Document, Server, Site};
+
+use crate::cli::Global;
+use crate::cli::staying::{OnlineSettings, PageSettings};
+use crate::command_error::CommandError;
+use crate::error::{CONFLICT, ClientError};
+use crate::language::{phrase, t};
+use crate::local_file::failed;
+use crate::options::Options;
+use crate::profile::Profile;
+use crate::web::app::App;
+use crate::{control, executor, online, output};
+
+macro_rules! assets {
+    ($($name:literal),*) => { &[$(($name, include_str!(concat!("../assets/", $name)))),*] };
+}
+
+const ASSETS: &[(&str, &str)] = assets!(
+    "page.css",
+    "page.js",
+    "actions.js",
+    "composer.js",
+    "display.js",
+    "history.js",
+    "journal.js",
+    "keys.js",
+    "preferences.js"
+);
+
+/// Serves the page until Ctrl-C or SIGTERM.
+pub(crate) async fn run(
+    global: &Global,
+    options: Options,
+    page: PageSettings,
+    settings: OnlineSettings,
+) -> Result<(), CommandError> {
+    let profile = options.profile.clone();
+    let _lock = claim(&profile).await?;
+    files::remove_leftovers(&profile);
+    let server = bind(&profile, page.page_port).await?;
+    let app = Arc::new(App::new(global.clone(), options, settings, page.lock_after));
+    if global.password_file.is_some() && Profile::has_account(&profile) {
+        entry::unlock(&app, &executor::password(global)?).await?;
+    }
+    output::note(&t!("ui-serving"));
+    let announce = |link: &str| {
+        let json = serde_json::json!({ "event": "link", "link": link }).to_string();
+        let _ = output::print_text(if global.json { &json } else { link });
+    };
+    let site = Site { document, assets: ASSETS, api: routes::router(app.clone()) };
+    tokio::select! {
+        () = server.serve(site, !page.no_open, announce) => {}
+        () = app.supervise() => {}
+        ended = online::termination() => ended?,
+    }
+    Ok(app.leave().await?)
+}
+
+/// Keeps a second page from starting. The profile itself is taken only with the password.
+async fn claim(profile: &Path) -> Result<DiskLock, CommandError> {
+    let lock =
+        RealDisk.create_dir(profile).and_then(|()| RealDisk.lock(&profile.join("page.lock")));
+    match lock.map_err(failed(profile))? {
+        Some(lock) if !control::is_listening(profile).await => Ok(lock),
+        _ => Err(CommandError::new(CONFLICT, phrase!("error-running"))),
+    }
+}
+
+/// Prefers the port of the last time, under which the browser keeps unsaved text and preferences.
+async fn bind(profile: &Path, port: Option<u16>) -> Result<Server, CommandError> {
+    let refused = |why: std::io::Error| CommandError::usage(phrase!("error-page-port", why));
+    if let Some(port) = port {
+        return Server::bind(port).await.map_err(refused);
+    }
+    let file = profile.join("page-port");
+    if let Some(port) =
+        std::fs::read_to_string(&file).ok().and_then(|it| it.trim().parse::<u16>().ok())
+    {
+        match Server::bind(port).await {
+            Ok(server) => return Ok(server),
+            Err(_) => output::note(&t!("ui-port-taken", port)),
+        }
+    }
+    // Outgoing connections get higher ports, and so never take this one meanwhile.
+    let port = 10_000 + (getrandom::u32().unwrap_or_default() % 20_000) as u16;
+    let server = match Server::bind(port).await {
+        Ok(server) => server,
+        Err(_) => Server::bind(0).await.map_err(refused)?,
+    };
+    let saved =
+        raft_core_disk::replace(&RealDisk, &file, server.address().port().to_string().as_bytes());
+    saved.map(|()| server).map_err(failed(&file)).map_err(ClientError::into)
+}
+
+fn document() -> Document {
+    Document {
+        language: t!("language-tag"),
+        title: "Telegraph",
+        needs_link: t!("ui-needs-link"),
+        elsewhere: t!("ui-elsewhere"),
+        use_here: t!("ui-use-here"),
+        disconnected: t!("ui-disconnected"),
+    }
+}

@@ -1,0 +1,137 @@
+//! State behind the page: closed, open, or locked. A locked page stays online, and shows nothing.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use axum::extract::FromRequestParts;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use tokio::sync::{Mutex, watch};
+
+use crate::account::unix_ms;
+use crate::cli::Global;
+use crate::cli::staying::OnlineSettings;
+use crate::client::Client;
+use crate::error::ClientError;
+use crate::online::Online;
+use crate::options::Options;
+
+/// Interval at which the time of the lock and the end of the session are checked.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+#[derive(Debug)]
+pub(super) struct App {
+    pub(super) global: Global,
+    /// Options of the next client. Held while a client is started or ended.
+    pub(super) options: Mutex<Options>,
+    pub(super) stage: watch::Sender<Stage>,
+    settings: OnlineSettings,
+    /// Time without input until the lock; 0 for never.
+    pub(super) lock_after_ms: u64,
+    last_input_unix_ms: AtomicU64,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Stage {
+    /// Number that changes whenever the page has to be loaded anew.
+    pub(super) epoch: u64,
+    pub(super) online: Option<Arc<Online>>,
+    pub(super) is_locked: bool,
+    /// Whether a session has ended while this program ran.
+    pub(super) has_ended: bool,
+}
+
+/// Client of a page that is open. Routes that take it answer 423 otherwise.
+pub(super) struct Open(pub(super) Arc<Online>);
+
+impl FromRequestParts<Arc<App>> for Open {
+    type Rejection = StatusCode;
+
+    async fn from_request_parts(_: &mut Parts, app: &Arc<App>) -> Result<Self, StatusCode> {
+        app.current().open().map(Self).ok_or(StatusCode::LOCKED)
+    }
+}
+
+impl Stage {
+    pub(super) fn open(&self) -> Option<Arc<Online>> {
+        self.online.clone().filter(|it| !self.is_locked && !it.ended.is_cancelled())
+    }
+}
+
+impl App {
+    pub(super) fn new(
+        global: Global,
+        options: Options,
+        settings: OnlineSettings,
+        lock_after_seconds: u32,
+    ) -> Self {
+        Self {
+            global,
+            options: Mutex::new(options),
+            stage: watch::Sender::default(),
+            settings,
+            lock_after_ms: u64::from(lock_after_seconds) * 1000,
+            last_input_unix_ms: AtomicU64::new(0),
+        }
+    }
+
+    /// Returns the stage, after locking if that is due. The time counts while the machine sleeps.
+    pub(super) fn current(&self) -> Stage {
+        let is_open = self.stage.borrow().open().is_some();
+        let idle_ms = unix_ms().abs_diff(self.last_input_unix_ms.load(Ordering::Relaxed));
+        if is_open && (1..idle_ms).contains(&self.lock_after_ms) {
+            self.lock();
+        }
+        self.stage.borrow().clone()
+    }
+
+    pub(super) fn record_input(&self) {
+        self.last_input_unix_ms.store(unix_ms(), Ordering::Relaxed);
+    }
+
+    pub(super) fn lock(&self) {
+        self.advance(|stage| stage.is_locked = true);
+    }
+
+    pub(super) fn reload(&self) {
+        self.advance(|_| {});
+    }
+
+    pub(super) fn open(&self, online: Arc<Online>) {
+        self.record_input();
+        self.advance(|stage| {
+            *stage = Stage { epoch: stage.epoch, online: Some(online), ..Stage::default() }
+        });
+    }
+
+    pub(super) async fn go_online(&self, client: Client) -> Result<(), ClientError> {
+        Box::pin(Online::start(client, self.settings)).await.map(|it| self.open(it))
+    }
+
+    /// Goes offline, and gives up the profile with its keys.
+    pub(super) async fn leave(&self) -> Result<(), ClientError> {
+        let Some(online) = self.current().online else { return Ok(()) };
+        let stopped = online.stop().await;
+        self.advance(|stage| (stage.online, stage.has_ended) = (None, true));
+        stopped
+    }
+
+    /// Locks the page when that is due, and closes it with the session.
+    pub(super) async fn supervise(&self) {
+        loop {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            let turn = self.options.try_lock();
+            if self.current().online.is_some_and(|it| it.ended.is_cancelled()) && turn.is_ok() {
+                let _ = self.leave().await;
+            }
+        }
+    }
+
+    fn advance(&self, change: impl FnOnce(&mut Stage)) {
+        self.stage.send_modify(|stage| {
+            change(stage);
+            stage.epoch += 1;
+        });
+    }
+}

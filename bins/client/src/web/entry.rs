@@ -1,0 +1,140 @@
+//! Ways into the page: unlocking, registration, login and recovery.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use peer_messaging::RecoveryCode;
+use serde::Deserialize;
+use telegraph_proto::rest::Secret;
+
+use crate::client::Client;
+use crate::error::ClientError;
+use crate::executor::open_profile;
+use crate::language::phrase;
+use crate::managers::error::ManagerError;
+use crate::options::Options;
+use crate::password::Password;
+use crate::trust::Trust;
+use crate::web::app::{App, Open};
+use crate::web::failure::{Failure, Outcome};
+
+#[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Way {
+    Unlock,
+    Register,
+    Login,
+    Recover,
+}
+
+/// Form of any way. A profile that knows no managers also needs their address and fingerprint.
+#[derive(Deserialize)]
+pub(super) struct Form {
+    way: Way,
+    #[serde(default)]
+    username: String,
+    password: Secret,
+    code: Option<Secret>,
+    manager: Option<String>,
+    fingerprint: Option<String>,
+}
+
+/// Last group of the recovery code.
+#[derive(Deserialize)]
+pub(super) struct Confirmation {
+    group: String,
+}
+
+pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -> Outcome {
+    let password = Password::new(&form.password.0)?;
+    if form.way == Way::Unlock {
+        return Ok(Box::pin(unlock(&app, &password)).await?);
+    }
+    let (username, options) = (form.username.trim().parse()?, app.options.lock().await);
+    // Behind a lock, the client goes on until the code has proved right.
+    let running = app.current().online.map(|it| it.client.clone());
+    let client = match running {
+        Some(client) if form.way == Way::Recover => client,
+        _ => open_profile(&app.global, form.complete(options.clone())?).await?,
+    };
+    let mut recovered = None;
+    if form.way == Way::Register {
+        client.keep_recovery_code(&client.register(&username, &password).await?).await?;
+    } else if form.way == Way::Recover {
+        let code = RecoveryCode::parse(form.code.as_ref().map_or("", |it| &it.0))?;
+        recovered = Some(client.recover(Some(&username), &code, &password).await?);
+    }
+    let login = client.login(Some(&username), &password).await;
+    if login.is_err() && form.way == Way::Register {
+        // The account exists: its password leads on.
+        app.reload();
+    }
+    login?;
+    if let Some(new) = recovered {
+        client.keep_recovery_code(&new).await?;
+    }
+    app.leave().await?;
+    Ok(app.go_online(client).await?)
+}
+
+/// Opens the page of a profile that has an account. Needs the managers only without a session.
+pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientError> {
+    let options = app.options.lock().await;
+    if let Some(online) = app.current().online {
+        return online.client.check_password(password).await.map(|()| app.open(online));
+    }
+    let client = open_profile(&app.global, options.clone()).await?;
+    match resume(app, &client, password).await {
+        Err(ClientError::Unconfirmed(name)) => {
+            client.keep_recovery_code(&client.register(&name.parse()?, password).await?).await?
+        }
+        // The end of the session may have come with a new password.
+        Err(ClientError::WrongPassword) if !client.whoami().await?.logged_in => {}
+        Err(ClientError::NotLoggedIn | ClientError::Managers(ManagerError::SessionEnded(_))) => {}
+        outcome => return outcome,
+    }
+    client.login(None, password).await?;
+    app.go_online(client).await
+}
+
+async fn resume(app: &App, client: &Client, password: &Password) -> Result<(), ClientError> {
+    client.unlock(password).await?;
+    client.renew(password).await?;
+    app.go_online(client.clone()).await
+}
+
+pub(super) async fn confirm_code(
+    State(app): State<Arc<App>>,
+    Open(online): Open,
+    Json(form): Json<Confirmation>,
+) -> Outcome {
+    let last_group = |code: &str| code.trim().rsplit('-').next().map(str::to_uppercase);
+    if online
+        .client
+        .kept_recovery_code()
+        .await?
+        .is_some_and(|it| last_group(&it) != last_group(&form.group))
+    {
+        return Err(Failure::of(phrase!("error-code-group")));
+    }
+    Ok(online.client.finish_recovery().map(|()| app.reload())?)
+}
+
+impl Form {
+    fn complete(&self, mut options: Options) -> Result<Options, ClientError> {
+        if let Some(list) = &self.manager {
+            let bare = |it: &str| {
+                it.trim().trim_start_matches("https://").trim_end_matches('/').to_owned()
+            };
+            options.managers = list.split(',').map(bare).collect();
+        }
+        if let Some(hex) = &self.fingerprint {
+            options.trust = Some(
+                Trust::parse_fingerprint(hex.trim())
+                    .map_err(|it| ClientError::Options(it.into()))?,
+            );
+        }
+        Ok(options)
+    }
+}

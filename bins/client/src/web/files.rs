@@ -1,0 +1,149 @@
+//! Files between browser and profile, as streams. An upload is a line of JSON, then the bytes.
+
+use std::fs::{self, File};
+use std::io::{self, Cursor, Read};
+use std::path::Path;
+
+use axum::body::Body;
+use axum::http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
+use axum::response::{IntoResponse, Response};
+use axum::{Json, extract};
+use futures_util::StreamExt;
+use peer_messaging::file::FileError;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use telegraph_proto::rest::Secret;
+use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, DuplexStream, duplex};
+use tokio_util::io::{ReaderStream, SyncIoBridge};
+
+use crate::language::phrase;
+use crate::local_file::failed;
+use crate::output;
+use crate::perform::messages::offer;
+use crate::request::{ExportFormat, Request};
+use crate::web::app::Open;
+use crate::web::failure::{Failure, Outcome};
+
+/// Size of buffers, of the longest line of JSON, and of the part in which a picture states its
+/// size.
+const CHUNK: usize = 256 << 10;
+/// Folder in the profile for encrypted exports on their way.
+const SCRATCH: &str = "page-transfers";
+
+#[derive(Deserialize)]
+struct NewFile {
+    id: String,
+    to: String,
+    name: String,
+    size_bytes: u64,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Archive {
+    passphrase: Secret,
+}
+
+pub(super) fn remove_leftovers(profile: &Path) {
+    let _ = fs::remove_dir_all(profile.join(SCRATCH));
+}
+
+pub(super) async fn send(Open(online): Open, body: Body) -> Outcome {
+    receive(body, |file: NewFile, mut content| async move {
+        let mut head = Vec::new();
+        (&mut content).take(CHUNK as u64).read_to_end(&mut head).await.map_err(FileError::Io)?;
+        let offer = offer(file.name, file.size_bytes, Cursor::new(&head));
+        let content = Read::chain(Cursor::new(head), SyncIoBridge::new(content));
+        Ok(online
+            .client
+            .send_file(file.id.parse()?, &file.to.parse()?, Default::default(), offer, content)
+            .await?)
+    })
+    .await
+}
+
+pub(super) async fn download(Open(online): Open, number: extract::Path<u64>) -> Outcome<Response> {
+    let (offer, content) = online.messenger.open_file(*number)?;
+    Ok(attachment(content, offer.size_bytes))
+}
+
+/// Answers with the export, and with its summary in a header, in hexadecimal.
+pub(super) async fn export(
+    Open(online): Open,
+    Json(Archive { passphrase }): Json<Archive>,
+) -> Outcome<Response> {
+    let folder = scratch(online.client.directory())?;
+    let path = folder.path().join("telegraph.age");
+    let request = Request::Export {
+        path: path.clone(),
+        format: ExportFormat::Age,
+        passphrase: Some(passphrase),
+    };
+    let summary = output::to_text(&online.perform(request).await?)
+        .replace(&*path.to_string_lossy(), "telegraph.age");
+    let file = File::open(&path).map_err(failed(&path))?;
+    let size_bytes = file.metadata().map_err(failed(&path))?.len();
+    Ok(([("telegraph-summary", hex::encode(summary))], attachment(file, size_bytes))
+        .into_response())
+}
+
+pub(super) async fn import(Open(online): Open, body: Body) -> Outcome<Json<Value>> {
+    receive(body, |Archive { passphrase }, mut content| async move {
+        let folder = scratch(online.client.directory())?;
+        let path = folder.path().join("import");
+        let mut file = tokio::fs::File::create(&path).await.map_err(failed(&path))?;
+        tokio::io::copy_buf(&mut content, &mut file).await.map_err(failed(&path))?;
+        let imported = online.perform(Request::Import { path, passphrase }).await?;
+        Ok(Json(json!({ "message": output::to_text(&imported) })))
+    })
+    .await
+}
+
+fn scratch(profile: &Path) -> Outcome<TempDir> {
+    let path = profile.join(SCRATCH);
+    Ok(fs::create_dir_all(&path).and_then(|()| TempDir::new_in(&path)).map_err(failed(&path))?)
+}
+
+/// Passes an upload on. Reads all of it even after an error, which a browser would not show
+/// otherwise.
+async fn receive<D: DeserializeOwned, T, F: Future<Output = Outcome<T>>>(
+    body: Body,
+    take: impl FnOnce(D, BufReader<DuplexStream>) -> F,
+) -> Outcome<T> {
+    let ((mut input, output), mut chunks) = (duplex(CHUNK), body.into_data_stream());
+    let feeding = async move {
+        while let Some(Ok(chunk)) = chunks.next().await {
+            let _ = input.write_all(&chunk).await;
+        }
+    };
+    let taking = async move {
+        let (mut content, mut line) =
+            (BufReader::with_capacity(CHUNK, output), zeroize::Zeroizing::new(Vec::new()));
+        (&mut content)
+            .take(CHUNK as u64)
+            .read_until(b'\n', &mut line)
+            .await
+            .map_err(FileError::Io)?;
+        let details = serde_json::from_slice(&line)
+            .map_err(|error| Failure::of(phrase!("error-request", error)))?;
+        take(details, content).await
+    };
+    tokio::join!(feeding, Box::pin(taking)).1
+}
+
+/// Returns bytes that no browser interprets. After an error they end short of their length, and the
+/// browser discards them.
+fn attachment(content: impl Read + Send + 'static, size_bytes: u64) -> Response {
+    let (input, output) = duplex(CHUNK);
+    tokio::task::spawn_blocking(move || {
+        io::copy(&mut io::BufReader::with_capacity(CHUNK, content), &mut SyncIoBridge::new(input))
+    });
+    let headers = [(CONTENT_TYPE, "application/octet-stream"), (CONTENT_DISPOSITION, "attachment")];
+    (
+        headers,
+        [(CONTENT_LENGTH, size_bytes)],
+        Body::from_stream(ReaderStream::with_capacity(output, CHUNK)),
+    )
+        .into_response()
+}

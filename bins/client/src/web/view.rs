@@ -1,0 +1,97 @@
+//! Parts of the page as HTML. Templates escape every value; none here is marked as safe. The
+//! attributes `data-*` say what a control does (`assets/actions.js`).
+
+mod account;
+mod contact;
+mod conversation;
+mod frame;
+mod gate;
+mod help;
+mod list;
+mod message;
+mod widgets;
+
+use std::sync::Arc;
+
+use axum::extract::{Path, Query, State};
+use maud::{Markup, html};
+use serde::Deserialize;
+
+use crate::language::phrase;
+use crate::timeline::{Position, Timeline};
+use crate::web::app::{App, Open};
+use crate::web::entry::Way;
+use crate::web::failure::{Failure, Outcome};
+
+/// Parameters of any part.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Parameters {
+    way: Option<Way>,
+    whom: String,
+    /// Number of a message.
+    at: Option<u64>,
+    /// Whether a conversation begins at its first unread message.
+    unread: bool,
+    /// Whether the messages of a user are shown who is not accepted.
+    reveal: bool,
+    query: String,
+}
+
+pub(super) async fn root(
+    State(app): State<Arc<App>>,
+    Query(it): Query<Parameters>,
+) -> Outcome<Markup> {
+    let stage = app.current();
+    let Some(online) = stage.open() else {
+        return Ok(gate::form(&stage, &*app.options.lock().await, it.way));
+    };
+    Ok(match online.client.kept_recovery_code().await? {
+        Some(code) => gate::recovery_code(&code),
+        None => frame::render(&online.client, app.lock_after_ms).await?,
+    })
+}
+
+pub(super) async fn list(Open(online): Open) -> Outcome<Markup> {
+    let (all, own) = (online.conversations().await?, online.client.link().await?.username);
+    Ok(html! {
+        div #list { (list::conversations(&online, &all)) }
+        div #people { (list::people(&online, &all, own.as_str())) }
+        div #warnings { (list::warnings(&online)) }
+    })
+}
+
+pub(super) async fn conversation(
+    Open(online): Open,
+    Query(mut it): Query<Parameters>,
+) -> Outcome<Markup> {
+    if let (Some(number), "") = (it.at, &*it.whom) {
+        it.whom = online.messenger.message(number).await?.with.to_string();
+    }
+    let position =
+        it.at.map_or(if it.unread { Position::Unread } else { Position::End }, Position::Message);
+    let timeline = Timeline::load(&online.messenger, &it.whom, position, it.reveal).await?;
+    Ok(conversation::render(&online, &timeline, &it.query))
+}
+
+pub(super) async fn dialog(
+    Open(online): Open,
+    Path(name): Path<String>,
+    Query(it): Query<Parameters>,
+) -> Outcome<Markup> {
+    Ok(match &*name {
+        "begin" => contact::begin(&online).await?,
+        "contact" => contact::settings(&online, &it.whom).await?,
+        "verify" => contact::verification(&online, &it.whom).await?,
+        "others" => list::others(&online, &online.conversations().await?),
+        "search" => list::search(&it.whom),
+        "hits" => list::hits(&online, it.whom, &it.query, it.at).await?,
+        "message" => message::details(&online.messenger.message(it.at.unwrap_or(0)).await?),
+        "attach" => frame::attach(&it.whom),
+        "settings" => account::settings(&online)?,
+        "account" => account::account(&online).await?,
+        "sessions" => account::sessions(&online).await?,
+        "help" => help::render(),
+        _ => return Err(Failure::of(phrase!("error-usage"))),
+    })
+}

@@ -1,0 +1,152 @@
+//! Dialogs about the user's own account and settings.
+
+use maud::{Markup, html};
+use serde_json::json;
+
+use crate::language::{Language, t};
+use crate::online::Online;
+use crate::web::failure::Outcome;
+use crate::web::view::widgets::{button, dialog, field, new_secret, submit, switch, time};
+
+pub(super) fn settings(online: &Online) -> Outcome<Markup> {
+    let (options, name) = (online.client.options(), online.messenger.display_name()?);
+    let is_spanish = Language::current() == Language::Spanish;
+    let (system, normal) = (("system", t!("ui-system")), ("normal", t!("ui-normal")));
+    let preferences = [
+        (
+            "theme",
+            t!("ui-theme"),
+            vec![system.clone(), ("light", t!("ui-light")), ("dark", t!("ui-dark"))],
+        ),
+        ("contrast", t!("ui-contrast"), vec![system, normal.clone(), ("high", t!("ui-high"))]),
+        (
+            "size",
+            t!("ui-size"),
+            vec![normal, ("large", t!("ui-large")), ("largest", t!("ui-largest"))],
+        ),
+        (
+            "sound",
+            t!("ui-sound"),
+            vec![
+                ("off", t!("ui-off")),
+                ("others", t!("ui-sound-others")),
+                ("all", t!("ui-sound-all")),
+            ],
+        ),
+        (
+            "notify",
+            t!("ui-notify"),
+            vec![
+                ("off", t!("ui-off")),
+                ("nothing", t!("ui-notify-nothing")),
+                ("name", t!("ui-notify-name")),
+                ("text", t!("ui-notify-text")),
+            ],
+        ),
+    ];
+    Ok(dialog(
+        &t!("ui-settings"),
+        html! {
+            div .columns { @for (name, label, values) in preferences {
+                label { (label) select data-preference=(name) {
+                    @for (value, label) in values { option value=(value) { (label) } }
+                } }
+            } }
+            p #denied .bad role="alert" hidden { (t!("ui-denied")) }
+            h3 { (t!("ui-profile")) }
+            form .stack data-post="settings" {
+                div .columns {
+                    label { (t!("ui-display-name")) input name="display_name" value=(name); }
+                    label { (t!("ui-language")) select name="language" {
+                        option value="en" lang="en" { "English" }
+                        option value="es" lang="es" selected[is_spanish] { "Español" }
+                    } }
+                }
+                (switch(&t!("ui-receipts"), "receipts", options.read_receipts))
+                (switch(&t!("ui-share-typing"), "typing", options.typing))
+                (switch(&t!("ui-hide"), "hidden", options.hidden))
+                (submit(&t!("ui-save")))
+            }
+        },
+    ))
+}
+
+pub(super) async fn account(online: &Online) -> Outcome<Markup> {
+    let who = online.client.link().await?.username;
+    let [logout, passwd, delete] =
+        ["logout", "passwd", "delete-account"].map(|it| json!({ "command": it }));
+    Ok(dialog(
+        &t!("ui-account"),
+        html! {
+            div .row {
+                button data-do="sessions" { (t!("ui-sessions")) }
+                (button(&t!("ui-logout"), &logout))
+            }
+            details #passwd name="account" {
+                summary { (t!("ui-passwd")) }
+                form .stack data-post="request" data-body=(passwd) {
+                    (field(&t!("password"), "old", "current-password"))
+                    (new_secret(&t!("new-password"), "new"))
+                    (submit(&t!("ui-save")))
+                }
+            }
+            details #export name="account" {
+                summary { (t!("ui-export")) }
+                form .stack data-do="export" {
+                    (new_secret(&t!("new-passphrase"), "passphrase"))
+                    (submit(&t!("ui-download")))
+                }
+            }
+            details #import name="account" {
+                summary { (t!("ui-import")) }
+                form .stack data-do="import" {
+                    label { (t!("ui-file")) input type="file" required; }
+                    (field(&t!("passphrase"), "passphrase", "current-password"))
+                    progress hidden aria-label=(t!("ui-import")) {}
+                    (submit(&t!("ui-import-now")))
+                }
+            }
+            details #deletion name="account" {
+                summary .bad { (t!("ui-delete-account")) }
+                form .stack data-post="request" data-body=(delete) {
+                    label {
+                        (t!("ui-deletion-note", who))
+                        input required autocomplete="off" pattern=(who.as_str().replace('.', "\\."));
+                    }
+                    (field(&t!("password"), "password", "current-password"))
+                    (submit(&t!("ui-delete-for-ever")))
+                }
+            }
+        },
+    ))
+}
+
+pub(super) async fn sessions(online: &Online) -> Outcome<Markup> {
+    let (sessions, account) =
+        (online.client.sessions().await?, online.client.managers().account().await?);
+    let revoke = |id: &str| json!({ "command": "revoke", "session_id": id });
+    let others = json!({ "command": "revoke-others" });
+    Ok(dialog(
+        &t!("ui-sessions"),
+        html! {
+            p { (t!("ui-sessions-note")) }
+            @for device in account.devices {
+                @let own = Vec::from_iter(sessions.iter().filter(|it| it.device_id == device.device_id));
+                div .panel.stack {
+                    h3 { @if device.name.is_empty() { (t!("unnamed")) } @else { (device.name) } }
+                    small { (t!("ui-first-login")) ": " (time(device.added_unix_ms, "exact")) }
+                    @if own.is_empty() { p { (t!("other-device")) } }
+                    @for it in own {
+                        dl {
+                            dt { (t!("ui-since")) } dd { (time(it.created_unix_ms, "exact")) }
+                            dt { (t!("ui-until")) } dd { (time(it.expires_unix_ms, "exact")) }
+                            @if it.current { dt { (t!("ui-last-used")) } dd { (t!("ui-used-now")) } }
+                        }
+                        (button(&t!("ui-revoke"), &revoke(&it.session_id)))
+                    }
+                }
+            }
+            (button(&t!("ui-revoke-others"), &others))
+        },
+    ))
+}

@@ -1,0 +1,117 @@
+//! Dialogs about another user.
+
+use maud::{Markup, html};
+use serde_json::json;
+
+use crate::escape::on_one_line;
+use crate::language::t;
+use crate::online::Online;
+use crate::row::ConversationRow;
+use crate::time::duration;
+use crate::timeline::title;
+use crate::web::failure::Outcome;
+use crate::web::view::widgets::{button, decision, dialog, field, qr_code, submit, switch};
+
+/// Lifetimes of messages that are offered, in seconds.
+const TIMERS: [u32; 6] = [0, 30, 300, 3600, 86_400, 604_800];
+
+pub(super) async fn begin(online: &Online) -> Outcome<Markup> {
+    let link = online.client.link().await?.to_string();
+    Ok(dialog(
+        &t!("ui-begin"),
+        html! {
+            form .stack data-post="begin" {
+                label {
+                    (t!("ui-whom"))
+                    input name="whom" autocomplete="off" autocapitalize="none" required autofocus;
+                }
+                (submit(&t!("ui-open")))
+            }
+            button data-post="begin" data-body=(json!({ "whom": link })) { (t!("ui-notes")) }
+            details {
+                summary { (t!("ui-own-link")) }
+                div .stack {
+                    (qr_code(&link))
+                    code { (link) }
+                    button data-do="copy" data-text=(link) { (t!("ui-copy")) }
+                }
+            }
+        },
+    ))
+}
+
+pub(super) async fn settings(online: &Online, whom: &str) -> Outcome<Markup> {
+    let with = ConversationRow::from(&online.messenger.conversation(whom).await?);
+    let settings = json!({ "command": "conversation", "whom": whom });
+    let timer = |seconds: u32| json!({ "command": "timer", "username": whom, "seconds": seconds });
+    Ok(dialog(
+        &title(&with),
+        html! {
+            @if let Some(name) = &with.display_name {
+                p { (t!("mark-display-name", name = on_one_line(name))) }
+            }
+            form .stack data-post="request" data-body=(settings) {
+                label {
+                    (t!("ui-nickname"))
+                    input name="nickname" value=[&with.nickname] autocomplete="off";
+                }
+                (switch(&t!("ui-pin"), "pin", with.pinned))
+                (switch(&t!("ui-mute"), "mute", with.muted))
+                (switch(&t!("ui-archive"), "archive", with.archived))
+                (submit(&t!("ui-save")))
+            }
+            @if with.is_accepted() {
+                h3 #timer { (t!("ui-timer")) }
+                div .row role="group" aria-labelledby="timer" { @for it in TIMERS {
+                    button data-post="request" data-body=(timer(it))
+                        aria-pressed=(it == with.timer_seconds) {
+                        (duration(it).unwrap_or_else(|| t!("off")))
+                    }
+                } }
+            }
+            div .row {
+                button data-do="searchHere" { (t!("ui-search-here")) }
+                @match &*with.standing {
+                    "you" => {}
+                    "blocked" => (decision(&t!("ui-unblock"), "unblock", whom)),
+                    _ => (decision(&t!("ui-block"), "block", whom)),
+                }
+            }
+        },
+    ))
+}
+
+pub(super) async fn verification(online: &Online, who: &str) -> Outcome<Markup> {
+    // For a name that is not stored, the next call would pin a key.
+    online.messenger.conversation(who).await?;
+    let (number, with) = online.messenger.safety_number(who).await?;
+    let (digits, verify) = (number.digits(), json!({ "command": "verify", "whom": who }));
+    // The mark is for the number on display, even if the key changes meanwhile.
+    let mark = json!({ "command": "verify", "whom": who, "number": digits });
+    let clear = json!({ "command": "verify", "whom": who, "clear": true });
+    let accept = json!({ "command": "accept-key", "username": who });
+    Ok(dialog(
+        &t!("ui-safety-number", who),
+        html! {
+            @if with.new_account_id.is_some() { p .banner { (t!("ui-new-key", who)) } }
+            p { (t!("ui-verify-note", who)) }
+            div .row {
+                (qr_code(&digits.replace(' ', "")))
+                div .stack {
+                    code #digits { (digits) }
+                    p #emoji { @for it in number.emoji().chars() { span { (it) } } }
+                }
+            }
+            @if with.is_verified {
+                (button(&t!("ui-unverify"), &clear))
+            } @else {
+                form .stack data-post="request" data-body=(verify) {
+                    (field(&t!("ui-their-digits", who), "number", "off"))
+                    (submit(&t!("ui-compare")))
+                }
+                @if with.new_account_id.is_some() { (button(&t!("ui-accept-key"), &accept)) }
+                @else { (button(&t!("ui-mark-verified"), &mark)) }
+            }
+        },
+    ))
+}

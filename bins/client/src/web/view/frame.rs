@@ -1,0 +1,109 @@
+//! Parts of the open page that stay. No update touches the composer.
+
+use maud::{Markup, html};
+use peer_messaging::MAX_TEXT_BYTES;
+use serde_json::json;
+
+use crate::client::Client;
+use crate::error::ClientError;
+use crate::language::t;
+use crate::web::view::widgets::{avatar, dialog, stage, submit, tool};
+
+pub(super) async fn render(client: &Client, lock_after_ms: u64) -> Result<Markup, ClientError> {
+    let (own, key) =
+        (client.link().await?.username, hex::encode(*client.key_for("page-journal").await?));
+    Ok(html! {
+        div #app data-key=(key) data-lock-after=(lock_after_ms) {
+            header { h1 .unseen { "Telegraph" } div #warnings {} }
+            nav aria-label=(t!("ui-conversations")) {
+                div .bar {
+                    h2 { (t!("ui-conversations")) }
+                    (tool("search", &t!("ui-search")))
+                    (tool("begin", &t!("ui-begin")))
+                }
+                div #sidebar data-roving=".entry" { div #list {} div #people {} }
+                div .bar {
+                    button .entry data-do="account" title=(t!("ui-account")) {
+                        (avatar(own.as_str()))
+                        span .lines { b { (own) } " " small {
+                            (t!("ui-account")) @if client.options().hidden { " · " (t!("hidden")) }
+                        } }
+                    }
+                    (tool("settings", &t!("ui-settings")))
+                    (tool("help", &t!("ui-help")))
+                    (tool("lock", &t!("ui-lock")))
+                }
+            }
+            main {
+                div #welcome .empty.stack {
+                    p { (t!("ui-choose")) }
+                    button .primary data-do="begin" { (t!("ui-begin")) }
+                }
+                (conversation())
+            }
+        }
+        dialog aria-labelledby="dialog-title" {}
+        div #toast role="status" data-copied=(t!("ui-copied")) {}
+        div #announcements .unseen role="log" aria-live="polite" aria-relevant="additions" {}
+        (templates())
+    })
+}
+
+fn conversation() -> Markup {
+    html! { div #conversation hidden data-drop=(t!("ui-drop")) {
+        div #heading .bar {}
+        div #standing {}
+        div #scroller tabindex="-1" {
+            ol #messages data-roving=".message" aria-label=(t!("ui-messages")) {}
+            ol #outbox {}
+        }
+        div #jumps {}
+        div #delay {}
+        div #context .bar hidden data-reply=(t!("ui-reply")) data-edit=(t!("ui-edit")) {
+            span #context-text {}
+            (tool("forget", &t!("ui-cancel")))
+        }
+        form #composer .bar data-do="send" {
+            (tool("attach", &t!("ui-attach")))
+            input #files type="file" multiple hidden;
+            textarea #text rows="1" dir="auto" autocomplete="off" aria-label=(t!("ui-message"))
+                aria-describedby="context-text" placeholder=(t!("ui-message"))
+                data-limit=(MAX_TEXT_BYTES) data-too-long=(t!("ui-too-long")) {}
+            button .primary { (t!("ui-send")) }
+        }
+    } }
+}
+
+/// Returns what the script shows without asking the program.
+fn templates() -> Markup {
+    html! { template #templates {
+        li #new .divider.new { (t!("ui-new-messages")) }
+        li .message.own { div .bubble {
+            p .text dir="auto" {}
+            small .meta { (stage("pending")) }
+            div .refusal {
+                p .bad role="alert" {}
+                div .row {
+                    (stage("failed"))
+                    button data-do="resend" { (t!("ui-retry")) }
+                    button data-do="takeBack" { (t!("ui-edit")) }
+                    button data-do="discard" { (t!("ui-cancel")) }
+                }
+            }
+        } }
+    } }
+}
+
+pub(super) fn attach(who: &str) -> Markup {
+    dialog(
+        &t!("ui-attach-to", who),
+        html! {
+            form .stack data-do="sendFiles" data-body=(json!({ "to": who })) {
+                p #chosen .panel.text {}
+                small { (t!("ui-attach-note")) }
+                progress hidden aria-label=(t!("ui-attach")) {}
+                (submit(&t!("ui-send")))
+            }
+        },
+    )
+}

@@ -1,0 +1,94 @@
+//! Forms in front of the conversations.
+
+use maud::{Markup, html};
+use serde_json::json;
+
+use crate::language::{Language, t};
+use crate::options::Options;
+use crate::profile::Profile;
+use crate::web::app::Stage;
+use crate::web::entry::Way;
+use crate::web::view::widgets::{field, new_secret, submit};
+
+pub(super) fn form(stage: &Stage, options: &Options, way: Option<Way>) -> Markup {
+    let owner = Profile::settings_of(&options.profile).and_then(|it| it.username);
+    let ways: &[Way] = match (&owner, &stage.online) {
+        (None, _) => &[Way::Register, Way::Login, Way::Recover],
+        (_, None) => &[Way::Unlock, Way::Login, Way::Recover],
+        _ => &[Way::Unlock, Way::Recover],
+    };
+    let way = way.unwrap_or(ways[0]);
+    let describe = |way| match way {
+        Way::Unlock if stage.has_ended => ("unlock", t!("ui-login")),
+        Way::Unlock => ("unlock", t!("ui-unlock")),
+        Way::Register => ("register", t!("ui-register")),
+        Way::Login if owner.is_some() => ("login", t!("ui-login-anew")),
+        Way::Login => ("login", t!("ui-login")),
+        Way::Recover => ("recover", t!("ui-recover")),
+    };
+    let (name, title) = describe(way);
+    let (tag, language) = if Language::current() == Language::English {
+        ("es", "Español")
+    } else {
+        ("en", "English")
+    };
+    html! { main .card {
+        h1 { "Telegraph" }
+        p {
+            @if stage.online.is_some() { (t!("ui-locked")) }
+            @else if stage.has_ended && owner.is_some() { (t!("ui-ended")) }
+            @else { (t!("ui-welcome")) }
+        }
+        form #(name) .stack data-post="enter" data-body=(json!({ "way": name })) {
+            h2 { (title) }
+            @if let Some(owner) = &owner {
+                label {
+                    (t!("ui-username"))
+                    input name="username" value=(owner) autocomplete="username" readonly;
+                }
+            } @else {
+                (field(&t!("ui-username"), "username", "username"))
+            }
+            @if way == Way::Recover { (field(&t!("recovery-code"), "code", "off")) }
+            @match way {
+                Way::Register => (new_secret(&t!("password"), "password")),
+                Way::Recover => (new_secret(&t!("new-password"), "password")),
+                _ => (field(&t!("password"), "password", "current-password")),
+            }
+            @if owner.is_none() { (managers(options)) }
+            @if way == Way::Login { small { (t!("ui-login-note")) } }
+            (submit(&title))
+        }
+        div .row {
+            @for (name, title) in ways.iter().filter(|it| **it != way).map(|it| describe(*it)) {
+                button .link data-do="way" data-way=(name) { (title) }
+            }
+            button .link lang=(tag) data-post="language" data-body=(json!({ "language": tag })) {
+                (language)
+            }
+        }
+    } }
+}
+
+/// Asks for what the flags have not said about the managers.
+fn managers(options: &Options) -> Markup {
+    let is_lost = options.managers.is_empty() && options.dns.is_none() && options.sweep.is_none();
+    html! {
+        @if is_lost { (field(&t!("ui-manager"), "manager", "off")) }
+        @if options.trust.is_none() { (field(&t!("ui-fingerprint"), "fingerprint", "off")) }
+        @if is_lost || options.trust.is_none() { small { (t!("ui-manager-note")) } }
+    }
+}
+
+pub(super) fn recovery_code(code: &str) -> Markup {
+    html! { main .card {
+        h1 { (t!("recovery-code")) }
+        p { (t!("ui-code-note")) }
+        code #code .panel { (code) }
+        form .stack data-post="confirm-code" {
+            button type="button" data-do="copy" data-text=(code) { (t!("ui-copy")) }
+            (field(&t!("ui-code-group"), "group", "off"))
+            (submit(&t!("ui-code-kept")))
+        }
+    } }
+}

@@ -1,0 +1,44 @@
+//! Sheet of the stages of a message, and of the shortcuts in `assets/keys.js`.
+
+use maud::{Markup, html};
+
+use crate::language::t;
+use crate::web::view::widgets::{dialog, stage};
+
+pub(super) fn render() -> Markup {
+    let stages = [
+        ("pending", t!("ui-means-pending")),
+        ("sent", t!("ui-means-sent")),
+        ("delivered", t!("ui-means-delivered")),
+        ("read", t!("ui-means-read")),
+        ("held", t!("ui-means-held")),
+        ("failed", t!("ui-means-failed")),
+    ];
+    let keys = [
+        ("Enter", t!("ui-send")),
+        ("Shift+Enter", t!("ui-newline")),
+        ("Alt+↑ ↓", t!("ui-keys-step")),
+        ("Alt+Shift+↑ ↓", t!("ui-keys-unread")),
+        ("Ctrl+1…9", t!("ui-keys-number")),
+        ("Ctrl+K", t!("ui-begin")),
+        ("Ctrl+F", t!("ui-search")),
+        ("Ctrl+Shift+F", t!("ui-search-here")),
+        ("↑ ↓", t!("ui-keys-arrows")),
+        ("Esc", t!("ui-keys-escape")),
+        ("Ctrl+J", t!("ui-latest")),
+        ("Ctrl+D", t!("ui-details")),
+        ("Ctrl+Shift+R", t!("ui-reply")),
+        ("Ctrl+U", t!("ui-attach")),
+        ("Ctrl+,", t!("ui-settings")),
+        ("Ctrl+Shift+L", t!("ui-lock")),
+        ("Ctrl+/, F1", t!("ui-help")),
+    ];
+    dialog(
+        &t!("ui-help"),
+        html! {
+            dl .panel { @for (name, meaning) in stages { dt { (stage(name)) } dd { (meaning) } } }
+            dl { @for (key, meaning) in keys { dt { kbd { (key) } } dd { (meaning) } } }
+            small { (t!("ui-keys-mac")) }
+        },
+    )
+}
