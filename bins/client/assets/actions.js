@@ -53,7 +53,10 @@ async function download(response, name) {
 
 function uploadFrom(form, path, details, file) {
   const bar = Object.assign($('progress', form), { hidden: false });
-  return upload(path, details, file, (value) => bar.value = value).finally(() => bar.hidden = true);
+  const abort = new AbortController();
+  $('dialog').onclose = () => abort.abort();
+  return upload(path, details, file, (value) => bar.value = value, abort.signal)
+    .finally(() => bar.hidden = true);
 }
 
 async function choose(files) {
@@ -73,7 +76,7 @@ async function find(at) {
 const actions = {
   way: (button) => showRoot(button.dataset.way),
   close: () => $('dialog').close(),
-  lock: () => call('lock', {}),
+  lock: () => call('lock', {}).catch(() => signal('unattended')),
   open: (button) => go({ whom: button.dataset.whom }),
   jump: ({ dataset: { at, query } }) => go({ at, query }),
   reveal: () => go({ whom: timeline.open.whom, reveal: true }),
@@ -105,7 +108,7 @@ const actions = {
     say($('#toast')?.dataset.copied ?? '✓');
   },
   async sendFiles(form) {
-    for (const files = chosen; files.length; files.shift()) {
+    for (const files = chosen; files.length && form.checkVisibility(); files.shift()) {
       const { id, file } = files[0];
       const details = { ...bodyOf(form), id, name: file.name, size_bytes: file.size };
       await uploadFrom(form, 'file', details, file);
@@ -128,10 +131,13 @@ const actions = {
 };
 
 async function post(control) {
+  const place = () => `${timeline.open.whom} ${$('#text')?.value}`;
+  const before = place();
   const response = await call(control.dataset.post, bodyOf(control));
   const { message, open } = JSON.parse(await response.text() || '{}');
   control.closest('dialog')?.close();
-  if (open) return go({ whom: open });
+  // A slow lookup must not change the recipient in the middle of a sentence.
+  if (open && place() === before) return go({ whom: open });
   if (message) say(message);
   if (!$('#app') || control.dataset.post === 'settings') return;
   await timeline.refresh();

@@ -9,8 +9,10 @@ import { $, Disconnected, call } from './session.js';
 
 const SAVE_DELAY_MS = 250;
 const TYPING_INTERVAL_MS = 3000;
+/** Errors after which a message is handed over again, under the same id. */
+const PASSING_ERRORS = ['error-stopped', 'error-locked', 'error-maybe-sent'];
 
-/** Drafts by user: `{text, reply: {at, excerpt}, edit: {at, excerpt, text}, isUnsaved}`. */
+/** Drafts by user: `{text, reply: {at, excerpt}, edit: {…, text, original}, isUnsaved}`. */
 const drafts = new Map();
 /** Messages that the program does not have, oldest first: `{id, order, to, text, reply, error}`. */
 let outbox = [];
@@ -71,10 +73,11 @@ async function handOver(message) {
   try {
     await request('send', { id, to, text, reply });
   } catch (error) {
-    if (error instanceof Disconnected || error.code === 'error-stopped') throw new Disconnected();
+    if (error instanceof Disconnected || PASSING_ERRORS.includes(error.code)) throw error;
     if (error.code === 'error-unknown-message' && reply) {
       return handOver(Object.assign(message, { reply: undefined }));
     }
+    if (to !== timeline.open.whom && error.code !== 'error-id-taken') report(error);
     // A taken id is that of this message, which was stored earlier and has been changed since.
     if (error.code !== 'error-id-taken') return setError(id, error.message);
   }
@@ -99,7 +102,7 @@ export const flush = coalesce(async () => {
 export async function send() {
   const [{ reply, edit }, to, text] = [draft(), timeline.open.whom, $('#text').value];
   $('#text').focus();
-  if (!text.trim()) return;
+  if (!text.trim() || timeline.arriving) return;
   if (!fits(text)) throw new Error($('#text').dataset.tooLong);
   if (edit) {
     $('#text').readOnly = true;
@@ -131,8 +134,18 @@ export function discard(id) {
   renderOutbox();
 }
 
+const append = (text) => change({ text: [draft().text, text].filter(Boolean).join('\n') });
+
+/** Gives up an edit. Text that was typed for it joins the draft. */
+function endEdit() {
+  const { edit } = draft();
+  if (edit?.text !== edit?.original) append(edit.text);
+  change({ edit: undefined });
+}
+
 export function takeBack(id) {
-  change({ text: [outbox.find((it) => it.id === id).text, draft().text].join('\n').trimEnd() });
+  endEdit();
+  append(outbox.find((it) => it.id === id).text);
   discard(id);
   $('#text').focus();
 }
@@ -140,14 +153,17 @@ export function takeBack(id) {
 /** Begins a `reply` to a message, or its `edit`. The draft returns after an edit. */
 export function begin(kind, row) {
   const about = { at: Number(row.dataset.at), excerpt: row.dataset.excerpt };
-  change({ [kind]: kind === 'edit' ? { ...about, text: $('.text', row).textContent } : about });
+  endEdit();
+  const text = $('.text', row).textContent;
+  change({ [kind]: kind === 'edit' ? { ...about, text, original: text } : about });
   $('dialog').close();
   $('#text').focus();
 }
 
 /** Ends the edit, or else the reply. */
 export function forget() {
-  change({ [draft().edit ? 'edit' : 'reply']: undefined });
+  if (draft().edit) endEdit();
+  else change({ reply: undefined });
   $('#text').focus();
 }
 

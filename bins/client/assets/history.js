@@ -6,7 +6,7 @@ import {
   coalesce, fetchPart, formats, markTabStop, report, signal, template, timeOf,
 } from './display.js';
 import { patchById } from './patch.js';
-import { $, $$, call, session } from './session.js';
+import { $, $$, call } from './session.js';
 
 /** Number of messages from an end of those held at which more are fetched. */
 const MARGIN = 25;
@@ -20,8 +20,8 @@ let showing;
 let isAtEnd = true;
 /** Scroll position that is accounted for. Any other is the work of the user. */
 let knownTop = 0;
-/** Whether the user has opened or touched the page. Any site can open it in a window. */
-let isEngaged = false;
+/** Number of conversations that are being fetched in place of this one. */
+export let arriving = 0;
 /** Addresses of the pictures in memory, by the numbers of their messages. */
 const pictures = new Map();
 
@@ -38,7 +38,7 @@ function middleRow() {
   return visible[visible.length >> 1];
 }
 
-export const isAttended = () => isEngaged && !document.hidden && document.hasFocus()
+export const isAttended = () => !arriving && !document.hidden && document.hasFocus()
   && !$('dialog').open && $('#scroller').checkVisibility();
 
 /** Adds what depends on the time zone or on this page: dividers, groups, the tab stop. */
@@ -106,7 +106,8 @@ function settle() {
 }
 
 const markShown = coalesce(async () => {
-  const unread = isAttended() ? visibleRows().filter((it) => it.matches('.unread')) : [];
+  const isSeen = isAttended() && !(isAtEnd && open.hasNewer);
+  const unread = isSeen ? visibleRows().filter((it) => it.matches('.unread')) : [];
   if (!unread.length) return;
   await call('request', { command: 'shown', numbers: unread.map((it) => Number(it.dataset.at)) });
   for (const row of unread) row.classList.remove('unread');
@@ -130,6 +131,8 @@ export const refresh = coalesce(async () => {
   if (!isAtEnd) open.divider ??= open.firstUnread;
   isAtEnd &&= !open.hasNewer;
   render(parts);
+  // A stranger goes by an account id until the managers have named them.
+  if (open.whom !== whom) signal('opened');
   const [anchor, top] = anchors.find(([it]) => it.isConnected) ?? [];
   if (anchor) scrollTo($('#scroller').scrollTop + box(anchor).top - top);
   settle();
@@ -138,7 +141,9 @@ export const refresh = coalesce(async () => {
 /** Opens a conversation at its first unread message, or the message `at` in its conversation. */
 export function show({ whom, at, query, reveal }) {
   const own = ++turn;
-  showing = fetchPart('conversation', { whom, at, query, reveal, unread: true }).then((parts) => {
+  arriving++;
+  const asked = fetchPart('conversation', { whom, at, query, reveal, unread: true });
+  showing = asked.finally(() => arriving--).then((parts) => {
     if (own !== turn) return;
     const state = stateOf(parts);
     const divider = at && state.whom === open.whom ? open.divider : state.firstUnread;
@@ -183,20 +188,8 @@ function onScroll() {
 }
 
 export function install() {
-  const isReload = performance.getEntriesByType('navigation')[0]?.type === 'reload';
-  isEngaged ||= session.cameByLink || (isReload && 'engaged' in sessionStorage);
-  if (isEngaged) sessionStorage.engaged = true;
-  else delete sessionStorage.engaged;
   $('#scroller').addEventListener('scroll', onScroll);
   new ResizeObserver(settle).observe($('#scroller'));
   for (const type of ['focus', 'visibilitychange']) addEventListener(type, settle);
   $('dialog').addEventListener('close', settle);
-}
-
-for (const type of ['keydown', 'click', 'wheel']) {
-  addEventListener(type, () => {
-    if (isEngaged) return;
-    sessionStorage.engaged = isEngaged = true;
-    settle();
-  });
 }

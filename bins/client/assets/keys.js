@@ -66,7 +66,7 @@ export function installKeys() {
     const effect = !event.isComposing && $('#app') && effectOf(nameOf(event), event.target);
     if (!effect) return;
     event.preventDefault();
-    effect();
+    if (!event.repeat || event.key !== 'Enter') effect();
   });
   addEventListener('focusin', ({ target }) => {
     const [items, at] = itemsAround(target);

@@ -14,6 +14,7 @@ const ANNOUNCEMENTS = 10;
 
 let epoch;
 let isOpen = false;
+let isWiped = false;
 
 /** Loads the page anew, which also drops all that it has shown. */
 async function reload() {
@@ -22,7 +23,7 @@ async function reload() {
 }
 
 const refreshList = coalesce(async () => {
-  const parts = await fetchPart('list');
+  const parts = await fetchPart('list', { whom: timeline.open.whom });
   const entries = $$('.entry', parts);
   const find = (whom) => entries.find((it) => whom && it.dataset.whom === whom);
   const current = find(timeline.open.whom);
@@ -46,22 +47,30 @@ function announce(arrival) {
   if (!isOpen || (arrival.muted && !isHere)) return;
   const line = document.createElement('p');
   line.textContent = isHere ? arrival.text : arrival.name;
-  $('#announcements').append(line);
-  for (const old of $$('#announcements p').slice(0, -ANNOUNCEMENTS)) old.remove();
+  // Everything behind an open dialog is silent.
+  const log = $('dialog[open] [role=log]') ?? $('#announcements');
+  log.append(line);
+  for (const old of $$('p', log).slice(0, -ANNOUNCEMENTS)) old.remove();
+}
+
+/** Locks without the program. */
+function wipe() {
+  isOpen = false;
+  isWiped = true;
+  document.title = 'Telegraph';
+  $('#root').replaceChildren();
+  journal.settled().then(journal.close);
+  composer.close();
 }
 
 /** Keeps the program from locking during input, and locks by itself while that does not run. */
 function watchInput() {
   let [last, reported] = [Date.now(), 0];
   const lockIfDue = () => {
-    const limit = Number($('#app')?.dataset.lockAfter);
-    if (!limit || Date.now() - last < limit || !document.body.matches('.stale')) return;
-    isOpen = false;
-    document.title = 'Telegraph';
-    $('#root').replaceChildren();
-    journal.close();
-    composer.close();
+    const limit = Number($('[data-lock-after]')?.dataset.lockAfter);
+    if (limit && Date.now() - last >= limit && document.body.matches('.stale')) wipe();
   };
+  addEventListener('unattended', wipe);
   const record = () => {
     lockIfDue();
     last = Date.now();
@@ -109,6 +118,7 @@ connect((event) => {
   if (event.arrival) announce(event.arrival);
   else if (!('epoch' in event)) refresh();
   else if (epoch === undefined) start().catch(report);
-  else if (epoch !== event.epoch || !isOpen) reload();
+  else if (epoch !== event.epoch) reload();
+  else if (isWiped) call('lock', {}).catch(reload);
   epoch ??= event.epoch;
 }, reload);

@@ -4,6 +4,7 @@
 pub(crate) mod availability;
 
 use std::collections::{BTreeMap, HashMap};
+use std::io::IsTerminal;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -26,11 +27,13 @@ use crate::online::availability::{Availability, INTERVAL, Outage, Survey};
 use crate::perform::perform;
 use crate::request::Request;
 use crate::response::Response;
-use crate::row::{ConversationRow, MessageRow, is_unread};
+use crate::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
 use crate::subscription;
 
 /// Time for which a report of typing holds.
 const TYPING: Duration = Duration::from_secs(5);
+/// Time without requests after which the next draws attention again.
+const REQUEST_PAUSE: Duration = Duration::from_secs(60);
 /// Number of arrivals that are kept for a slow listener.
 const ARRIVALS: usize = 32;
 /// Number of conversations whose presence is asked for by name, where too many are online to list.
@@ -50,7 +53,7 @@ pub(crate) struct Online {
     state: Mutex<State>,
 }
 
-/// New message of a contact.
+/// New message of a contact, or the request of a stranger without its text.
 #[derive(Debug, Clone)]
 pub(crate) struct Arrival {
     pub(crate) message: MessageRow,
@@ -61,6 +64,7 @@ pub(crate) struct Arrival {
 struct State {
     control: Option<ControlServer>,
     survey: Survey,
+    last_request: Option<Instant>,
     /// User whose conversation is open.
     focus: Option<String>,
     typing_until: HashMap<String, Instant>,
@@ -211,6 +215,23 @@ impl Online {
     }
 
     async fn record_update(&self, update: Update) {
+        if let Subject::Conversation(it) = &update.subject
+            && is_request(it)
+            && let Some(name) = &it.with.username
+            && self
+                .state()
+                .last_request
+                .replace(Instant::now())
+                .is_none_or(|it| it.elapsed() > REQUEST_PAUSE)
+        {
+            let message = MessageRow {
+                with: name.to_string(),
+                content: ContentRow::ContactRequest,
+                ..MessageRow::default()
+            };
+            let _ = self.arrivals.send(Arrival { message, is_muted: it.is_muted });
+        }
+
         let (UpdateKind::Added, Subject::Message(message)) = (update.kind, update.subject) else {
             return;
         };
@@ -253,10 +274,18 @@ impl Online {
     }
 }
 
-/// Completes at SIGINT or SIGTERM.
+/// Completes at SIGINT or SIGTERM, and when the terminal in use is closed.
 pub(crate) async fn termination() -> Result<(), ClientError> {
+    // Under `nohup`, the signal has to stay ignored.
+    let closing = if std::io::stdout().is_terminal() {
+        SignalKind::hangup()
+    } else {
+        SignalKind::terminate()
+    };
+    let mut closed = signal(closing).map_err(ClientError::Output)?;
     let mut terminate = signal(SignalKind::terminate()).map_err(ClientError::Output)?;
     tokio::select! {
+        _ = closed.recv() => Ok(()),
         _ = terminate.recv() => Ok(()),
         ended = tokio::signal::ctrl_c() => ended.map_err(ClientError::Output),
     }

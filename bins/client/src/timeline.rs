@@ -14,7 +14,7 @@ use crate::row::{ContentRow, ConversationRow, MessageRow};
 use crate::time::timer;
 
 /// Number of messages on each side of a position.
-const REACH: usize = 50;
+pub(crate) const REACH: usize = 50;
 /// Length of an excerpt in characters.
 const EXCERPT: usize = 120;
 
@@ -28,7 +28,7 @@ pub(crate) enum Position {
 }
 
 /// Messages around a position.
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 pub(crate) struct Timeline {
     pub(crate) conversation: ConversationRow,
     /// Messages, oldest first. At the end of the conversation, waiting ones are last.

@@ -28,7 +28,7 @@ function patch(old, fresh) {
   if (old.isEqualNode(fresh)) return old;
   if (!old.attributes) return Object.assign(old, { nodeValue: fresh.nodeValue });
   for (const name of old.getAttributeNames()) {
-    if (!fresh.hasAttribute(name)) old.removeAttribute(name);
+    if (!fresh.hasAttribute(name) && name !== 'aria-busy') old.removeAttribute(name);
   }
   for (const { name, value } of fresh.attributes) {
     if (old.getAttribute(name) !== value) old.setAttribute(name, value);

@@ -6,7 +6,7 @@ const RETRY_MS = 1000;
 /** Error of a request that the program may not have received. */
 export class Disconnected extends Error {}
 
-export const session = { isConnected: false, cameByLink: false };
+let isConnected = false;
 let secrets;
 
 export const $ = (selector, root = document) => root.querySelector(selector);
@@ -34,17 +34,18 @@ async function check(response) {
 
 /** Gets `path`, or posts `body` to it. Throws an error with the program's `message` and `code`. */
 export async function call(path, body) {
-  if (!session.isConnected) throw new Disconnected();
+  if (!isConnected) throw new Disconnected();
   return check(await exchange(path, body && { method: 'POST', body: JSON.stringify(body) }));
 }
 
 /** Posts a line of JSON followed by a file. Unlike `fetch`, this can report its progress. */
-export async function upload(path, details, file, onProgress) {
-  if (!session.isConnected) throw new Disconnected();
+export async function upload(path, details, file, onProgress, signal) {
+  if (!isConnected) throw new Disconnected();
   const request = new XMLHttpRequest();
   request.open('POST', `/api/${path}`);
   request.setRequestHeader('authorization', bearer(secrets.credential).authorization);
   request.upload.onprogress = (event) => onProgress(event.loaded / event.total);
+  signal.onabort = () => request.abort();
   request.send(new Blob([JSON.stringify(details), '\n', file]));
   await new Promise((resolve) => { request.onloadend = resolve; });
   if (request.getResponseHeader('telegraph-proof') !== secrets.proof) throw new Disconnected();
@@ -55,13 +56,12 @@ async function redeemToken() {
   const headers = bearer(token());
   history.replaceState(null, '', '/');
   const response = await fetch('/credential', { method: 'POST', headers });
-  if (!response.ok) return;
-  localStorage.secrets = await response.text();
-  session.cameByLink = true;
+  if (response.ok) localStorage.secrets = await response.text();
+  return response.ok;
 }
 
-function setConnected(isConnected) {
-  session.isConnected = isConnected;
+function setConnected(now) {
+  isConnected = now;
   $('#disconnected').hidden = isConnected;
   document.body.classList.toggle('stale', !isConnected);
 }
@@ -88,12 +88,17 @@ async function listen(onEvent) {
  */
 export async function connect(onEvent, reload = () => location.reload()) {
   addEventListener('hashchange', () => token() && reload());
+  const stepAside = () => {
+    sessionStorage.replaced = true;
+    reload();
+  };
   // A page from the browser's cache would show what may be locked by now.
-  addEventListener('pageshow', (event) => event.persisted && reload());
-  if (token()) await redeemToken();
-  const isReplaced = sessionStorage.replaced && !session.cameByLink;
+  addEventListener('pageshow', (event) => event.persisted && stepAside());
+  // Any site can open this address in a window, which must then do nothing without a click.
+  const isReload = performance.getEntriesByType('navigation')[0]?.type === 'reload';
+  const isWanted = (token() && await redeemToken()) || (isReload && !sessionStorage.replaced);
   delete sessionStorage.replaced;
-  if (isReplaced) {
+  if (!isWanted && localStorage.secrets) {
     $('#elsewhere').hidden = false;
     $('#elsewhere button').onclick = reload;
     return;
@@ -101,10 +106,7 @@ export async function connect(onEvent, reload = () => location.reload()) {
   secrets = JSON.parse(localStorage.secrets ?? 'null');
   const tabs = new BroadcastChannel('tabs');
   // Only a tab that has reached the program says so: a reload does not load another's page.
-  tabs.onmessage = () => {
-    sessionStorage.replaced = true;
-    reload();
-  };
+  tabs.onmessage = stepAside;
   for (let wasConnected = false; ; await pause(RETRY_MS)) {
     await listen((event) => {
       if (!wasConnected) tabs.postMessage('opened');

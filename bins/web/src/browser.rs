@@ -9,7 +9,13 @@ use tempfile::NamedTempFile;
 /// Opens a link with `$BROWSER` or the system's choice. Other users can read the arguments of a
 /// process, so it gets a private file that redirects. Keep that until the link is used.
 pub(crate) fn open(link: &str) -> io::Result<NamedTempFile> {
-    let mut file = tempfile::Builder::new().prefix("telegraph-").suffix(".html").tempfile()?;
+    // A browser that is a snap has its own temporary folder, and reads plain names at home.
+    let is_confined = ["/snap/bin/firefox", "/snap/bin/chromium"]
+        .iter()
+        .any(|it| std::path::Path::new(it).exists());
+    let folder = std::env::home_dir().filter(|_| is_confined).unwrap_or_else(std::env::temp_dir);
+    let mut file =
+        tempfile::Builder::new().prefix("telegraph-").suffix(".html").tempfile_in(folder)?;
     write!(file, "<!DOCTYPE html><meta http-equiv=refresh content=\"0;url={link}\">")?;
     let usual = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
     let start = |program: &str| {

@@ -75,7 +75,7 @@ pub struct Document {
     pub title: &'static str,
     /// Advice for a browser without the credential.
     pub needs_link: String,
-    /// Explanation in a tab that a newer one has replaced.
+    /// Explanation in a tab that a newer one has replaced, or that was opened without a link.
     pub elsewhere: String,
     /// Label of the button that ends this.
     pub use_here: String,

@@ -36,7 +36,7 @@ impl Chat {
         let line = complete(&typed, &whom, self.command.is_some());
         match if line.starts_with('@') { TypedLine::Send(&line) } else { TypedLine::parse(&line) } {
             TypedLine::Empty | TypedLine::SendTo(..) => {}
-            TypedLine::Quit => self.is_leaving = true,
+            TypedLine::Quit => self.leave(),
             TypedLine::Help | TypedLine::SetRecipient(None) => {
                 self.overlay = Some(Overlay::help(&self.keys))
             }
@@ -65,8 +65,18 @@ impl Chat {
         Ok(())
     }
 
+    pub(super) fn leave(&mut self) {
+        self.is_leaving = self.tasks.is_empty() || std::mem::replace(&mut self.is_warned, true);
+        self.outcome = Some((t!("ui-still-working"), false));
+    }
+
+    fn answer(&mut self, overlay: Overlay) {
+        if self.has_typed { self.late_answer = Some(overlay) } else { self.overlay = Some(overlay) }
+    }
+
     /// Performs a request in the background.
     pub(super) fn start(&mut self, request: Request) {
+        (self.has_typed, self.is_warned, self.late_answer) = (false, false, None);
         let online = self.online.clone();
         self.tasks.spawn(async move { (request.clone(), online.perform(request).await) });
     }
@@ -75,7 +85,7 @@ impl Chat {
         match finished {
             (_, Err(error)) => self.fail(error),
             (Request::Search(search), Ok(Response::Hits { messages, next })) => {
-                self.overlay = Some(Overlay::hits(search, &messages, next))
+                self.answer(Overlay::hits(search, &messages, next))
             }
             (_, Ok(done @ Response::Done { .. })) => {
                 self.outcome = Some((output::to_text(&done), false))
@@ -86,7 +96,7 @@ impl Chat {
                 Ok(Response::Conversations { .. } | Response::Sent(_)),
             ) => self.outcome = Some((t!("done"), false)),
             (request, Ok(Response::Files { .. })) if request.starts_delivery() => {}
-            (_, Ok(response)) => self.overlay = Some(Overlay::of(&response, &self.palette)),
+            (_, Ok(response)) => self.answer(Overlay::of(&response, &self.palette)),
         }
         self.reload().await;
     }

@@ -6,6 +6,7 @@ use ratatui::layout::{Layout, Rect};
 use ratatui::style::Style;
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Block, BorderType, Borders, Padding};
+use ratatui_textarea::CursorMove;
 
 use crate::account::unix_ms;
 use crate::chat::history::{local, wrap};
@@ -47,7 +48,7 @@ impl Chat {
             self.draw_list(frame, list);
             self.draw_conversation(frame, conversation);
         }
-        self.draw_composer(frame, composer);
+        self.draw_composer(frame, composer, typed);
         let elsewhere =
             self.listed().0.iter().any(|it| it.unread > 0 && !it.muted && it.whom() != self.whom());
         let keys =
@@ -69,18 +70,24 @@ impl Chat {
             .title(title)
     }
 
-    fn draw_composer(&mut self, frame: &mut Frame<'_>, area: Rect) {
+    fn draw_composer(&mut self, frame: &mut Frame<'_>, area: Rect, lines: usize) {
         let block = self.frame(&if self.command.is_some() {
             t!("ui-command")
         } else {
             title(&self.history.timeline.conversation)
         });
-        let (inner, editor) = (block.inner(area), &*self.editor());
+        let (inner, editor) = (block.inner(area), self.editor());
         frame.render_widget(block, area);
         if inner.is_empty() {
             return;
         }
-        frame.render_widget(editor, inner);
+        // The editor does not scroll back by itself when its text shrinks.
+        let (cursor, top) = (editor.cursor(), editor.scroll_offset().0);
+        if usize::from(top) > lines.saturating_sub(inner.height.into()) {
+            editor.scroll((-i16::MAX, 0));
+            editor.move_cursor(CursorMove::Jump(cursor.0 as u16, cursor.1 as u16));
+        }
+        frame.render_widget(&*editor, inner);
         let (cursor, (top, left)) = (editor.screen_cursor(), editor.scroll_offset());
         frame.set_cursor_position((
             inner.x + (cursor.col as u16).saturating_sub(left),
@@ -179,6 +186,7 @@ impl Chat {
                 .map(|it| retry(it, timeline.next_try_unix_ms())),
         ];
         let hints = [
+            self.late_answer.as_ref().map(|_| t!("ui-answered")),
             (!self.tasks.is_empty()).then(|| t!("ui-working")),
             (with.standing == "you" && timeline.messages.is_empty())
                 .then(|| t!("ui-screen-welcome")),
@@ -222,8 +230,8 @@ impl Chat {
         }
         if self.history.position() != Position::End {
             let count = self.history.timeline.conversation.unread;
-            let text =
-                format!("↓ {} · {}", t!("mark-unread", count), self.keys.hint(Action::Latest));
+            let unread = if count > 0 { t!("mark-unread", count) + " · " } else { String::new() };
+            let text = format!("↓ {unread}{}", self.keys.hint(Action::Latest));
             frame.render_widget(Line::styled(text, self.palette.accent).right_aligned(), more);
         }
     }
@@ -233,6 +241,8 @@ impl Chat {
         let block = self
             .frame(&overlay.title)
             .title_bottom(format!(" ↑↓ · {} ", self.keys.hint(Action::Cancel)));
+        let error = self.outcome.as_ref().map(|it| on_one_line(&it.0)).unwrap_or_default();
+        let block = block.title_bottom(Span::styled(error, self.palette.bad));
         let (mut inner, mut lines) = (block.inner(area), overlay.picture.clone());
         frame.render_widget(block, area);
         let (width, height) =

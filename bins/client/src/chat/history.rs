@@ -13,10 +13,12 @@ use crate::language::t;
 use crate::output::file;
 use crate::rich_text::runs;
 use crate::row::{ContentRow, MessageRow};
-use crate::timeline::{Position, Timeline, author, remark, stage_name};
+use crate::timeline::{Position, REACH, Timeline, author, remark, stage_name};
 
 /// Width of the bar that shows the progress of a file.
 const GAUGE: usize = 20;
+/// Number of lines beyond which those of a message run on, so that none can make drawing slow.
+const MAX_LINES: usize = 500;
 
 pub(super) struct History {
     pub(super) timeline: Timeline,
@@ -25,6 +27,8 @@ pub(super) struct History {
     pub(super) reveals: bool,
     /// Message before which "new messages" stands.
     divider: Option<u64>,
+    /// Newest message when the user last jumped to the end.
+    passed: Option<u64>,
     /// Message at the top of the view, and how many of its lines are above; `None` at the end.
     top: Option<(u64, usize)>,
     /// Lines, and the width for which they were made.
@@ -35,8 +39,10 @@ pub(super) struct History {
 
 pub(super) struct Row {
     pub(super) number: u64,
-    /// False for dividers and headings, by which a message is not read yet.
+    /// False for dividers and headings.
     pub(super) is_content: bool,
+    /// True for the line with which a message counts as shown.
+    pub(super) is_last: bool,
     pub(super) line: Line<'static>,
 }
 
@@ -46,6 +52,7 @@ impl History {
         let top = selected.or(timeline.first_unread).map(|it| (it, 0));
         Self {
             divider: timeline.first_unread,
+            passed: None,
             timeline,
             selected,
             query: String::new(),
@@ -61,19 +68,34 @@ impl History {
         self.top.map_or(Position::End, |it| Position::Message(it.0))
     }
 
-    pub(super) fn update(&mut self, timeline: Timeline, is_attended: bool) {
+    pub(super) fn update(&mut self, timeline: Timeline, is_attended: bool, palette: &Palette) {
+        if timeline == self.timeline {
+            return;
+        }
+
         if self.timeline.first_unread.is_none() && (!is_attended || self.top.is_some()) {
             self.divider = timeline.first_unread.or(self.divider);
         }
-        (self.timeline, self.width) = (timeline, None);
+        // The view follows new messages until the first unread one reaches its top.
+        let first = timeline.first_unread.filter(|it| Some(*it) > self.passed);
+        self.top = self.top.or(first.map(|it| (it, 0)));
+        self.timeline = timeline;
+        // More keys may scroll before the next frame.
+        if let Some(width) = self.width.take() {
+            self.lay_out(width, self.height, palette);
+        }
     }
 
     pub(super) fn follow_end(&mut self) {
+        self.passed = self.timeline.conversation.last_message.as_ref().map(|it| it.number);
         (self.top, self.selected, self.query) = (None, None, String::new());
     }
 
     pub(super) fn scroll(&mut self, lines: isize) {
         self.set_start(self.start().saturating_add_signed(lines));
+        if self.top.is_none() {
+            self.passed = self.rows.last().map(|it| it.number);
+        }
     }
 
     /// Moves the selection by one message, and brings it into view.
@@ -103,7 +125,8 @@ impl History {
                 .flat_map(|it| self.rows_of(it, width, palette))
                 .collect();
         }
-        self.height = height;
+        // A timeline is certain to fill this many lines.
+        self.height = height.min(2 * REACH - 2);
         self.set_start(self.start());
     }
 
@@ -154,14 +177,19 @@ impl History {
             .timeline
             .key_changes_after(index)
             .then(|| divider(t!("ui-key-changed"), palette.bad));
-        let row = |is_content| move |line| Row { number: message.number, is_content, line };
+        let row = |is_content| {
+            move |line| Row { number: message.number, is_content, is_last: false, line }
+        };
         let above = above
             .into_iter()
             .flatten()
             .chain(wrap(heading(message, palette), width))
             .map(row(false));
         let content = content.map(|line| [bar.clone()].into_iter().chain(line).collect());
-        above.chain(content.map(row(true))).chain(below.map(row(false))).collect()
+        let mut rows: Vec<Row> = above.chain(content.map(row(true))).collect();
+        rows.last_mut().into_iter().for_each(|it| it.is_last = true);
+        rows.extend(below.map(row(false)));
+        rows
     }
 
     /// Returns the paragraphs of a message: at least one.
@@ -187,11 +215,12 @@ impl History {
             _ => style,
         };
         if !message.text.is_empty() || all.is_empty() {
+            let line_break = if message.text.lines().count() > MAX_LINES { "↵" } else { "\n" };
             let runs = runs(message, &self.query).into_iter();
             all.push(
                 runs.map(|it| {
                     Span::styled(
-                        for_terminal(it.text, ""),
+                        for_terminal(&it.text.replace('\n', line_break), ""),
                         it.styles.iter().fold(Style::new(), add),
                     )
                 })

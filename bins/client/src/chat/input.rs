@@ -28,6 +28,11 @@ impl Chat {
     pub(super) async fn handle(&mut self, event: Event) {
         let mut outcome = Ok(());
         match event {
+            Event::FocusLost => self.last_input = None,
+            Event::Resize(..) | Event::Mouse(MouseEvent { kind: MouseEventKind::Moved, .. }) => {}
+            _ => self.last_input = Some(Instant::now()),
+        }
+        match event {
             _ if self.is_leaving => {}
             Event::Key(key) => outcome = self.press(key).await,
             Event::Mouse(mouse) => outcome = self.point(mouse).await,
@@ -38,26 +43,29 @@ impl Chat {
                     if (cursor.0, cursor.1) == (0, 0) && text.starts_with('/') { "/" } else { "" };
                 editor.insert_str(escape.to_owned() + &text)
             }),
-            Event::FocusGained | Event::FocusLost => self.has_focus = event == Event::FocusGained,
-            Event::Resize(..) => {}
+            Event::FocusGained | Event::FocusLost | Event::Resize(..) => {}
         }
         outcome.unwrap_or_else(|error| self.fail(error));
     }
 
     async fn press(&mut self, key: KeyEvent) -> Result<(), ClientError> {
-        (self.has_focus, self.outcome) = (true, None);
+        // An error stays while the user types on.
+        let is_action = self.keys.action(key).is_some();
+        self.outcome.take_if(|(_, is_error)| is_action || !*is_error);
         let control = |letter| key == KeyEvent::new(KeyCode::Char(letter), KeyModifiers::CONTROL);
         match (self.keys.action(key), key.code, &self.overlay) {
             (_, KeyCode::Enter, Some(overlay)) => {
-                let choice = overlay.choices.get(overlay.cursor).cloned();
-                self.overlay = None;
-                if let Some(choice) = choice {
-                    self.go(choice).await?;
+                match overlay.choices.get(overlay.cursor).cloned() {
+                    Some(choice) => self.go(choice).await?,
+                    None => self.overlay = None,
                 }
             }
             (Some(action), ..) => self.act(action).await?,
             (_, KeyCode::Up, Some(_)) => self.scroll(-1).await,
             (_, KeyCode::Down, Some(_)) => self.scroll(1).await,
+            (_, code, Some(overlay)) if !overlay.choices.is_empty() => {
+                self.overlay.iter_mut().for_each(|it| it.seek(code.as_char()))
+            }
             _ if control('u') => self.change(TextArea::delete_line_by_head),
             _ if control('z') => self.change(TextArea::undo),
             _ => self.change(|editor| editor.input(key)),
@@ -67,12 +75,13 @@ impl Chat {
 
     /// Edits the text, unless it would become too long to be stored.
     fn change(&mut self, edit: impl FnOnce(&mut TextArea<'static>) -> bool) {
+        let limit = text_of(self.editor()).len().max(MAX_TEXT_BYTES);
         if !edit(self.editor()) {
             return;
         }
-        self.overlay = None;
+        (self.overlay, self.has_typed) = (None, true);
         let text = text_of(self.editor());
-        if text.len() > MAX_TEXT_BYTES {
+        if text.len() > limit {
             self.editor().undo();
             self.outcome =
                 Some((t!("typed-too-long", bytes = text.len(), limit = MAX_TEXT_BYTES), true));
@@ -112,6 +121,7 @@ impl Chat {
                 self.online.focus(Some(self.whom()));
                 self.start(Request::Connect(Whom { whom: self.whom() }));
             }
+            Action::Cancel if self.late_answer.is_some() => self.overlay = self.late_answer.take(),
             Action::Cancel => {
                 if self.overlay.take().is_none()
                     && self.command.take().is_none()
@@ -122,7 +132,7 @@ impl Chat {
             }
             Action::Redraw => self.needs_repaint = true,
             Action::Help => self.overlay = Some(Overlay::help(&self.keys)),
-            Action::Quit => self.is_leaving = true,
+            Action::Quit => self.leave(),
         }
         Ok(())
     }

@@ -41,9 +41,22 @@ pub(super) struct Overlay {
     pub(super) choices: Vec<Target>,
     /// Index of the chosen line, or else of the first that is visible.
     pub(super) cursor: usize,
+    /// Letters that were typed to find a choice.
+    sought: String,
 }
 
 impl Overlay {
+    /// Moves to the first choice that begins with the letters so far. Any other key starts anew.
+    pub(super) fn seek(&mut self, letter: Option<char>) {
+        self.sought =
+            letter.map(|it| format!("{}{}", self.sought, it.to_lowercase())).unwrap_or_default();
+        self.cursor = self
+            .lines
+            .iter()
+            .position(|it| it.to_lowercase().starts_with(&self.sought))
+            .unwrap_or(self.cursor);
+    }
+
     pub(super) fn text(text: &str) -> Self {
         Self { lines: text.lines().map(on_one_line).collect(), ..Self::default() }
     }

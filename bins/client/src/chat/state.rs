@@ -1,6 +1,7 @@
 //! State of the screen, and its exchange with the store.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use peer_messaging::conversation::Preferences;
 use ratatui::layout::Rect;
@@ -21,6 +22,9 @@ use crate::response::Response;
 use crate::row::ConversationRow;
 use crate::timeline::{Position, Timeline};
 
+/// Time after an input for which the user counts as looking. Many terminals report no focus.
+const ATTENTION: Duration = Duration::from_secs(120);
+
 /// Request that has run in the background, with its outcome.
 pub(super) type Finished = (Request, Result<Response, ClientError>);
 
@@ -40,8 +44,14 @@ pub(super) struct Chat {
     /// Parts of the last frame that can be clicked.
     pub(super) targets: Vec<(Rect, Target)>,
     pub(super) next_typing: Instant,
-    /// False while the terminal reports that another window has the focus.
-    pub(super) has_focus: bool,
+    /// Time of the last input, unless the terminal has reported since that it lost the focus.
+    pub(super) last_input: Option<Instant>,
+    /// Whether text was typed since the last command.
+    pub(super) has_typed: bool,
+    /// Answer that came after that, and must not take the keys unasked.
+    pub(super) late_answer: Option<Overlay>,
+    /// Whether the user has been warned that leaving cuts a command off.
+    pub(super) is_warned: bool,
     pub(super) needs_repaint: bool,
     pub(super) is_leaving: bool,
     /// Draft as it is in the store, if that is known.
@@ -75,7 +85,10 @@ impl Chat {
             tasks: JoinSet::new(),
             targets: Vec::new(),
             next_typing: Instant::now(),
-            has_focus: true,
+            last_input: Some(Instant::now()),
+            has_typed: false,
+            late_answer: None,
+            is_warned: false,
             needs_repaint: false,
             is_leaving: false,
             saved: Some(draft),
@@ -101,7 +114,7 @@ impl Chat {
     }
 
     pub(super) fn is_attended(&self) -> bool {
-        self.has_focus && self.overlay.is_none()
+        self.last_input.is_some_and(|it| it.elapsed() < ATTENTION) && self.overlay.is_none()
     }
 
     /// Changes to a stored conversation. Stays if the draft of this one cannot be stored.
@@ -133,7 +146,7 @@ impl Chat {
         )
         .await
         {
-            Ok(timeline) => self.history.update(timeline, self.is_attended()),
+            Ok(timeline) => self.history.update(timeline, self.is_attended(), &self.palette),
             Err(error) => self.fail(error.into()),
         }
     }
@@ -162,10 +175,10 @@ impl Chat {
         Ok(())
     }
 
-    /// Marks the messages of the last frame as read.
+    /// Marks the messages as read whose ends are in the last frame.
     pub(super) async fn mark_shown(&mut self) {
-        let is_drawn =
-            |number: &u64| self.targets.iter().any(|(_, it)| *it == Target::Message(*number));
+        let drawn = self.history.visible();
+        let is_drawn = |number: &u64| drawn.iter().any(|it| it.is_last && it.number == *number);
         let unread = self.history.timeline.messages.iter().filter(|it| it.is_unread());
         let numbers: Vec<u64> = unread.map(|it| it.number).filter(is_drawn).collect();
         if self.is_attended()

@@ -68,7 +68,11 @@ impl Client {
             statement: Base64::statement(&statement),
         };
         self.managers().recover(&request).await?;
-        Ok(Enrolled { recovery_code: new.to_string().into() })
+        let recovered = Enrolled { recovery_code: new.to_string().into() };
+        if let Err(error) = self.seal_code(&key, &recovered) {
+            tracing::debug!(%error, "only the caller has the new code");
+        }
+        Ok(recovered)
     }
 
     /// Records that the user has the new code. The old one then leads nowhere.
@@ -78,8 +82,11 @@ impl Client {
 
     /// Keeps a new code, sealed, until [`Client::finish_recovery`].
     pub(crate) async fn keep_recovery_code(&self, new: &Enrolled) -> Result<(), ClientError> {
-        let sealed =
-            vault::seal(&*self.key_for(RECOVERY_CODE).await?, "", new.recovery_code.as_bytes())?;
+        self.seal_code(&self.state().await.account()?.key, new)
+    }
+
+    fn seal_code(&self, key: &AccountKey, new: &Enrolled) -> Result<(), ClientError> {
+        let sealed = vault::seal(&key.local_key(), RECOVERY_CODE, new.recovery_code.as_bytes())?;
         Ok(self.profile().write(RECOVERY_CODE, &sealed.0)?)
     }
 
@@ -88,8 +95,8 @@ impl Client {
         &self,
     ) -> Result<Option<Zeroizing<String>>, ClientError> {
         let (key, sealed) =
-            (self.key_for(RECOVERY_CODE).await?, self.profile().read(RECOVERY_CODE)?);
-        let code = sealed.and_then(|it| vault::open(&key, "", &Base64(it)).ok());
+            (self.state().await.account()?.key.local_key(), self.profile().read(RECOVERY_CODE)?);
+        let code = sealed.and_then(|it| vault::open(&key, RECOVERY_CODE, &Base64(it)).ok());
         Ok(code.map(|it| String::from_utf8_lossy(&it).into_owned().into()))
     }
 

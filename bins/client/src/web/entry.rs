@@ -15,6 +15,7 @@ use crate::language::phrase;
 use crate::managers::error::ManagerError;
 use crate::options::Options;
 use crate::password::Password;
+use crate::profile::Profile;
 use crate::trust::Trust;
 use crate::web::app::{App, Open};
 use crate::web::failure::{Failure, Outcome};
@@ -49,7 +50,12 @@ pub(super) struct Confirmation {
 pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -> Outcome {
     let password = Password::new(&form.password.0)?;
     if form.way == Way::Unlock {
-        return Ok(Box::pin(unlock(&app, &password)).await?);
+        let outcome = Box::pin(unlock(&app, &password)).await;
+        // The name of an unfinished registration may have been taken meanwhile.
+        if !Profile::has_account(&app.options.lock().await.profile) {
+            app.reload();
+        }
+        return Ok(outcome?);
     }
     let (username, options) = (form.username.trim().parse()?, app.options.lock().await);
     // Behind a lock, the client goes on until the code has proved right.
@@ -58,12 +64,14 @@ pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -
         Some(client) if form.way == Way::Recover => client,
         _ => open_profile(&app.global, form.complete(options.clone())?).await?,
     };
-    let mut recovered = None;
-    if form.way == Way::Register {
+    if form.way == Way::Register
+        || (form.way == Way::Login
+            && client.profile().vault()?.is_some_and(|it| it.is_unconfirmed()))
+    {
         client.keep_recovery_code(&client.register(&username, &password).await?).await?;
     } else if form.way == Way::Recover {
         let code = RecoveryCode::parse(form.code.as_ref().map_or("", |it| &it.0))?;
-        recovered = Some(client.recover(Some(&username), &code, &password).await?);
+        client.recover(Some(&username), &code, &password).await?;
     }
     let login = client.login(Some(&username), &password).await;
     if login.is_err() && form.way == Way::Register {
@@ -71,9 +79,7 @@ pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -
         app.reload();
     }
     login?;
-    if let Some(new) = recovered {
-        client.keep_recovery_code(&new).await?;
-    }
+
     app.leave().await?;
     Ok(app.go_online(client).await?)
 }

@@ -47,13 +47,17 @@ pub(super) async fn root(
         return Ok(gate::form(&stage, &*app.options.lock().await, it.way));
     };
     Ok(match online.client.kept_recovery_code().await? {
-        Some(code) => gate::recovery_code(&code),
+        Some(code) => gate::recovery_code(&code, app.lock_after_ms),
         None => frame::render(&online.client, app.lock_after_ms).await?,
     })
 }
 
-pub(super) async fn list(Open(online): Open) -> Outcome<Markup> {
-    let (all, own) = (online.conversations().await?, online.client.link().await?.username);
+pub(super) async fn list(Open(online): Open, Query(it): Query<Parameters>) -> Outcome<Markup> {
+    let (mut all, own) = (online.conversations().await?, online.client.link().await?.username);
+    // A conversation that was just begun has nothing yet by which the store would list it.
+    if !all.iter().any(|row| row.whom() == it.whom) {
+        all.extend(online.messenger.conversation(&it.whom).await.iter().map(Into::into));
+    }
     Ok(html! {
         div #list { (list::conversations(&online, &all)) }
         div #people { (list::people(&online, &all, own.as_str())) }

@@ -79,7 +79,7 @@ fn document() -> Document {
         language: "en".into(),
         title: "Telegraph managers",
         needs_link: "Open the newest link that “telegraph-manager status --web” printed.".into(),
-        elsewhere: "This page is open in another tab.".into(),
+        elsewhere: "This page works in one tab at a time.".into(),
         use_here: "Show it here".into(),
         disconnected: "“telegraph-manager status --web” has ended. Start it again.".into(),
     }

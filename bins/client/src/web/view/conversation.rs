@@ -19,7 +19,7 @@ pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Marku
         "firstUnread": timeline.first_unread,
         "hasOlder": timeline.has_older,
         "hasNewer": timeline.has_newer,
-        "canWrite": with.standing != "blocked" && !timeline.is_concealed,
+        "canWrite": with.standing != "blocked" && with.username.is_some() && !timeline.is_concealed,
     });
     html! {
         div #heading data-state=(state) { (heading(online, with)) }

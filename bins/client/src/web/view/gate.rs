@@ -80,8 +80,8 @@ fn managers(options: &Options) -> Markup {
     }
 }
 
-pub(super) fn recovery_code(code: &str) -> Markup {
-    html! { main .card {
+pub(super) fn recovery_code(code: &str, lock_after_ms: u64) -> Markup {
+    html! { main .card data-lock-after=(lock_after_ms) {
         h1 { (t!("recovery-code")) }
         p { (t!("ui-code-note")) }
         code #code .panel { (code) }

@@ -52,6 +52,7 @@ pub(super) fn dialog(title: &str, content: Markup) -> Markup {
     html! {
         div .bar { h2 #dialog-title { (title) } (tool("close", &t!("ui-close"))) }
         div .stack { (content) (outcome()) }
+        div .unseen role="log" {}
     }
 }
 
