@@ -194,15 +194,15 @@ impl System {
     }
 
     /// Returns a path outside of the directories that are searched for secrets.
-    fn password_file(&self, name: &str) -> PathBuf {
+    pub(crate) fn password_file(&self, name: &str) -> PathBuf {
         self.root.join("private").join(name)
     }
 
-    fn profile(&self, name: &str) -> PathBuf {
+    pub(crate) fn profile(&self, name: &str) -> PathBuf {
         machine(&self.root, name).join("profile")
     }
 
-    fn log(&self, name: &str) -> PathBuf {
+    pub(crate) fn log(&self, name: &str) -> PathBuf {
         let logs = self.root.join("logs");
         fs::create_dir_all(&logs).expect("the directory is made");
         logs.join(format!("{name}.log"))

@@ -1,0 +1,7 @@
+// Returns the violations that axe-core finds.
+{
+  const runOnly = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa'];
+  const options = { runOnly, preload: false, resultTypes: ['violations'] };
+  const { violations } = await axe.run(document, options);
+  return violations.map(({ id, nodes: [first] }) => [id, first.html, first.failureSummary]);
+}

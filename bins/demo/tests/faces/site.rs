@@ -1,0 +1,192 @@
+//! Three managers, and the programs of their users.
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use telegraph_client::client::Client;
+use telegraph_client::messaging::DeliveryStage;
+use telegraph_client::options::Options;
+use telegraph_client::password::Password;
+use telegraph_client::trust::Trust;
+use tempfile::TempDir;
+use tokio::runtime::Runtime;
+use tokio::task::JoinSet;
+
+use crate::process::{Process, wait_until};
+use crate::system::{CANARY_PASSWORD, System, shown, text};
+
+pub(crate) struct Site {
+    pub(crate) system: System,
+    pub(crate) root: TempDir,
+}
+
+pub(crate) fn patience() -> Duration {
+    Duration::from_secs(std::env::var("PATIENCE").map_or(120, |it| it.parse().unwrap()))
+}
+
+/// Waits for a condition, and returns whether it came to hold.
+pub(crate) fn eventually(mut condition: impl FnMut() -> bool) -> bool {
+    let deadline = Instant::now() + patience();
+    while !condition() {
+        if Instant::now() > deadline {
+            return false;
+        }
+        std::thread::park_timeout(Duration::from_millis(40));
+    }
+    true
+}
+
+pub(crate) fn password(name: &str) -> String {
+    format!("{CANARY_PASSWORD}-{name}")
+}
+
+/// Returns the newest link that a program has printed since its last start.
+pub(crate) fn link(program: &mut Process) -> String {
+    let mut link = None;
+    wait_until("a link", patience(), || {
+        program.assert_running();
+        let printed = fs::read_to_string(&program.screen).unwrap();
+        link = printed
+            .strip_suffix('\n')
+            .and_then(|it| it.lines().last())
+            .filter(|it| it.starts_with("http"))
+            .map(String::from);
+        link.is_some()
+    });
+    link.unwrap()
+}
+
+impl Site {
+    /// Starts the managers, and registers users.
+    pub(crate) fn start(names: &[&str]) -> Self {
+        let root = tempfile::tempdir().unwrap();
+        let mut system = System::prepare(root.path(), 3);
+        system.managers.iter_mut().for_each(Process::start);
+        (0..3).for_each(|it| system.await_manager(it));
+        names.iter().for_each(|name| assert!(system.register(name)));
+        Self { system, root }
+    }
+
+    /// Starts with alice and bob, who have accepted each other.
+    pub(crate) fn with_contacts() -> Self {
+        let site = Self::start(&["alice", "bob"]);
+        site.ok("alice", &["accept", "bob"]);
+        site.ok("bob", &["accept", "alice"]);
+        site
+    }
+
+    /// Returns the arguments of a command that stays online. A registered user's has the password.
+    pub(crate) fn arguments(&self, name: &str, command: &[&str]) -> Vec<String> {
+        let (profile, password) = (self.system.profile(name), self.system.password_file(name));
+        let flags =
+            ["--profile", text(&profile), "--language=en", "--timeout=120", "--listen=127.0.0.1:0"];
+        let password = password.exists().then(|| format!("--password-file={}", text(&password)));
+        command.iter().chain(&flags).map(ToString::to_string).chain(password).collect()
+    }
+
+    pub(crate) fn launch(&self, program: &str, name: &str, arguments: Vec<String>) -> Process {
+        let mut process = Process::new(program, arguments, self.system.log(name));
+        process.screen = self.system.log(name).with_extension("out");
+        process.start();
+        process
+    }
+
+    pub(crate) fn web(&self, name: &str) -> Process {
+        self.launch("telegraph", name, self.arguments(name, &["web", "--no-open"]))
+    }
+
+    /// Keeps a user online who reads nothing.
+    pub(crate) fn online(&self, name: &str) -> Process {
+        let mut program = self.web(name);
+        link(&mut program);
+        program
+    }
+
+    #[track_caller]
+    pub(crate) fn ok(&self, name: &str, arguments: &[&str]) -> Value {
+        let output = self.system.command(name, arguments);
+        assert!(output.status.success(), "{arguments:?}: {}", shown(&output));
+        serde_json::from_slice(&output.stdout).unwrap()
+    }
+
+    /// Returns a field of each message in a conversation.
+    pub(crate) fn history(&self, name: &str, with: &str, field: &str) -> Vec<Value> {
+        let read = self.ok(name, &["read", with, "--peek"]);
+        read["messages"].as_array().unwrap().iter().map(|it| it[field].clone()).collect()
+    }
+
+    pub(crate) fn file(&self, name: &str, content: &[u8]) -> PathBuf {
+        fs::write(self.root.path().join(name), content).unwrap();
+        self.root.path().join(name)
+    }
+
+    /// Has `user0`, `user1` and so on deliver these numbers of messages to alice, who reads them.
+    /// Their clocks are a day ahead.
+    pub(crate) fn fill(&self, counts: &[usize]) {
+        Runtime::new().unwrap().block_on(async {
+            let alice = self.client("alice").await;
+            for (index, count) in counts.iter().enumerate() {
+                let (name, mut sending) = (format!("user{index}"), JoinSet::new());
+                let user = self.client(&name).await;
+                alice
+                    .messenger()
+                    .await
+                    .unwrap()
+                    .add_contact(user.link().await.unwrap())
+                    .await
+                    .unwrap();
+                user.messenger()
+                    .await
+                    .unwrap()
+                    .add_contact(alice.link().await.unwrap())
+                    .await
+                    .unwrap();
+                for number in 1..=*count {
+                    let (user, text) = (
+                        user.clone(),
+                        format!("Note n{number}x {}", "about the trip ".repeat(number % 9)),
+                    );
+                    sending.spawn(async move {
+                        let id = user.send(&"alice".parse().unwrap(), &text).await.unwrap();
+                        user.wait_for(id, DeliveryStage::Delivered, patience()).await.unwrap()
+                    });
+                    if sending.len() == 500 || number == *count {
+                        assert!(
+                            std::mem::take(&mut sending)
+                                .join_all()
+                                .await
+                                .iter()
+                                .all(|it| *it == DeliveryStage::Delivered)
+                        );
+                    }
+                }
+                user.go_offline().await.unwrap();
+            }
+            alice.mark_shown(1..=counts.iter().sum::<usize>() as u64).await.unwrap();
+            alice.go_offline().await.unwrap();
+        });
+    }
+
+    async fn client(&self, name: &str) -> Client {
+        let trust = Some(Trust::Authority(fs::read(self.system.authority()).unwrap()));
+        let options = Options {
+            managers: self.system.addresses(),
+            trust,
+            read_receipts: false,
+            timeout: patience(),
+            ..Options::new(self.system.profile(name))
+        };
+        options.clock.advance(Duration::from_hours(if name == "alice" { 0 } else { 24 }));
+        let (client, password) =
+            (Client::open(options).unwrap(), Password::new(&password(name)).unwrap());
+        if client.unlock(&password).await.is_err() {
+            self.system.write_password(name);
+            client.register(&name.parse().unwrap(), &password).await.unwrap();
+            client.login(None, &password).await.unwrap();
+        }
+        client.go_online("127.0.0.1:0".parse().unwrap(), None).await.unwrap();
+        client
+    }
+}
