@@ -326,7 +326,7 @@ pub struct Cluster {
     pub cluster_id: String,
     /// Node id of the manager that answered.
     pub node_id: u64,
-    /// Node id of the leader; 0 if unknown.
+    /// Node id of the leader; 0 unless this manager reaches one.
     pub leader: u64,
     /// Number of voting managers: 2k+1.
     pub voters: u32,

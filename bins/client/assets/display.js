@@ -39,9 +39,15 @@ export function wordTimes(root, selector = 'time') {
   }
 }
 
-export async function fetchPart(path, parameters = {}) {
+export async function fetchHtml(path, parameters = {}) {
   const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value));
-  const part = parse(await (await call(`${path}?${query}`)).text());
+  return (await call(`${path}?${query}`)).text();
+}
+
+export const fetchPart = (path, parameters) => fetchHtml(path, parameters).then(toPart);
+
+export function toPart(html) {
+  const part = parse(html);
   wordTimes(part);
   return part;
 }

@@ -2,17 +2,19 @@
 
 import { installActions, showRoot } from './actions.js';
 import * as composer from './composer.js';
-import { coalesce, fetchPart, markTabStop, report, wordTimes } from './display.js';
+import { coalesce, fetchHtml, markTabStop, report, toPart, wordTimes } from './display.js';
 import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { installKeys } from './keys.js';
 import { patchById } from './patch.js';
 import { notify } from './preferences.js';
-import { $, $$, call, connect } from './session.js';
+import { $, $$, call, connect, pause } from './session.js';
 
 const ANNOUNCEMENTS = 10;
 
 let epoch;
+/** Everything on which the displayed list depends. */
+let listed;
 let isOpen = false;
 let isWiped = false;
 
@@ -23,7 +25,13 @@ async function reload() {
 }
 
 const refreshList = coalesce(async () => {
-  const parts = await fetchPart('list', { whom: timeline.open.whom });
+  const html = await fetchHtml('list', { whom: timeline.open.whom });
+  const state = `${new Date().toDateString()} ${timeline.open.whom} ${html}`;
+  if (state === listed) return;
+  listed = state;
+  const parts = toPart(html);
+  // A long list takes a while, and keys come first.
+  await pause(0);
   const entries = $$('.entry', parts);
   const find = (whom) => entries.find((it) => whom && it.dataset.whom === whom);
   const current = find(timeline.open.whom);

@@ -31,6 +31,7 @@ use crate::command_error::CommandError;
 use crate::error::{AUTHENTICATION, ClientError};
 use crate::language::{phrase, t};
 use crate::online::{self, Online};
+use crate::timeline::Position;
 use crate::{output, stdout};
 
 /// Minimum time between two readings of the store after changes, and between two notifications.
@@ -62,7 +63,7 @@ pub(crate) async fn run(
     let mut chat = Chat::new(online.clone(), Palette::of(theme), keys).await?;
     let mut terminal = enter().map_err(ClientError::Output)?;
     let outcome = tokio::select! {
-        outcome = rounds(&mut chat, &mut terminal, &settings) => outcome.map_err(ClientError::Output),
+        ended = rounds(&mut chat, &mut terminal, &settings) => ended.map_err(ClientError::Output),
         outcome = online::termination() => outcome,
     };
     chat.save_draft().await;
@@ -122,7 +123,8 @@ async fn rounds(
                 next_reload = Instant::now() + RELOAD_INTERVAL;
             },
             Ok(it) = arrivals.recv() => {
-                let is_in_sight = chat.is_attended() && it.message.with == chat.whom();
+                let is_in_sight = chat.is_attended() && it.message.with == chat.whom()
+                    && chat.history.position() == Position::End;
                 if !it.is_muted && !is_in_sight && Instant::now() >= next_notification {
                     settings.notify.message_from(&it.message.with);
                     next_notification = Instant::now() + NOTIFY_INTERVAL;

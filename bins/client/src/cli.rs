@@ -152,7 +152,7 @@ pub(crate) struct Global {
     #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     #[arg(action = ArgAction::Set, default_value = "on", global = true)]
     pub(crate) receipts: bool,
-    /// Lets programs on the socket report typing to contacts, and receive theirs.
+    /// Shows contacts that you are typing in `web` or `chat`, and you that they are.
     #[arg(long, env = "TELEGRAPH_TYPING", value_name = "on|off")]
     #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     #[arg(action = ArgAction::Set, default_value = "on", global = true)]

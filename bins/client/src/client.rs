@@ -119,29 +119,6 @@ impl Client {
         Ok(Self { inner: Arc::new(Inner { options, profile, managers, events, state }) })
     }
 
-    /// Goes offline, and hands profile and account over to a client with other options for messages
-    /// and presence. This one is locked afterwards.
-    pub(crate) async fn reconfigure(&self, options: Options) -> Result<Self, ClientError> {
-        let mut old = self.state().await;
-        presence::disconnect(&mut old).await?;
-        let state = State {
-            settings: old.settings.clone(),
-            account: old.account.take(),
-            messenger: None,
-            presence: None,
-        };
-        let (profile, managers) = (self.profile().clone(), self.managers().clone());
-        Ok(Self {
-            inner: Arc::new(Inner {
-                options,
-                profile,
-                managers,
-                events: EventSender::new(),
-                state: Mutex::new(state),
-            }),
-        })
-    }
-
     /// Returns a receiver of the events between this client and the managers.
     pub fn events(&self) -> broadcast::Receiver<ClientEvent> {
         self.inner.events.subscribe()

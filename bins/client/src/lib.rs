@@ -24,9 +24,9 @@
 //!
 //! It neither delivers nor stores messages (peer-messaging does), and contains no consensus code.
 //! It accepts no manager without the trusted authority ([`trust`]), takes no password from an
-//! argument ([`password`]), and stores no secret unencrypted. `prompt.rs` is a user interface for a
-//! terminal, not an interface for programs: those use the socket (`docs/interface.md`), `--json`,
-//! or this library.
+//! argument ([`password`]), and stores no secret unencrypted. `web.rs`, `chat.rs` and `prompt.rs`
+//! are user interfaces, not interfaces for programs: those use the socket (`docs/interface.md`),
+//! `--json`, or this library.
 
 mod account;
 mod archive;

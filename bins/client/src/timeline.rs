@@ -100,15 +100,20 @@ impl Timeline {
         quoted.or_else(|| row.reply_to_id.as_ref().map(|_| t!("note-reply-gone")))
     }
 
+    /// Returns `true` if an attempt to deliver what waits has failed.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.messages.iter().any(|it| it.is_waiting() && it.attempts > 0)
+    }
+
     /// Explains why messages wait, unless they are just on their way.
     pub(crate) fn delay(&self, availability: Availability) -> Option<String> {
         let with = &self.conversation;
         let (who, count) = (title(with), with.pending);
-        let has_failed = self.messages.iter().any(|it| it.is_waiting() && it.attempts > 0);
+
         let why = match availability {
             _ if count == 0 || with.new_account_id.is_some() || !with.is_accepted() => return None,
             Availability::Offline { .. } => t!("ui-peer-offline", who),
-            _ if !has_failed => return None,
+            _ if !self.is_stalled() => return None,
             _ if with.awaits_acceptance => t!("not-accepted", who) + ".",
             _ => t!("ui-peer-unreachable", who),
         };

@@ -25,7 +25,7 @@ const LIST_WIDTH: u16 = 26;
 const TWO_COLUMNS: u16 = 70;
 /// Maximum number of lines in the composer.
 const COMPOSER_LINES: usize = 6;
-/// Least width of a text beside a picture.
+/// Minimum width of a text beside a picture.
 const CAPTION_WIDTH: u16 = 36;
 
 impl Chat {

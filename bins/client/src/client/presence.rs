@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use peer_messaging::{MessageQuota, Messenger, MessengerConfig, Store};
 use raft_core_discovery::Discovery;
+use tokio::sync::Mutex;
 
 use crate::account::Account;
-use crate::client::{Client, State};
+use crate::client::{Client, Inner, State};
 use crate::directory::ManagerDirectory;
 use crate::error::ClientError;
+use crate::event::EventSender;
 use crate::options::{self, Options};
 use crate::presence::Presence;
 use crate::presence::address::towards_managers;
@@ -80,6 +82,29 @@ impl Client {
     /// client is already offline.
     pub async fn go_offline(&self) -> Result<(), ClientError> {
         disconnect(&mut *self.state().await).await
+    }
+
+    /// Goes offline, and hands profile and account over to a client with other options for messages
+    /// and presence. This one is locked afterwards.
+    pub(crate) async fn reconfigure(&self, options: Options) -> Result<Self, ClientError> {
+        let mut old = self.state().await;
+        disconnect(&mut old).await?;
+        let state = State {
+            settings: old.settings.clone(),
+            account: old.account.take(),
+            messenger: None,
+            presence: None,
+        };
+        let (profile, managers) = (self.profile().clone(), self.managers().clone());
+        Ok(Self {
+            inner: Arc::new(Inner {
+                options,
+                profile,
+                managers,
+                events: EventSender::new(),
+                state: Mutex::new(state),
+            }),
+        })
     }
 
     pub(crate) async fn port_mapping(&self) -> PortMapping {

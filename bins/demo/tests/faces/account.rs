@@ -74,26 +74,27 @@ fn a_fresh_profile_registers_writes_restarts_and_recovers() {
         .see(".panel", "now, by this page")
         .check("sessions");
     page.see("main", "Your session has ended");
-    other.press("End all other").see("#toast", "have ended").see("#list", "Hello Bob");
-    other
-        .dialog("account")
+    change_and_delete(&other, new, old);
+}
+
+fn change_and_delete(page: &Browser, old: &str, new: &str) {
+    page.press("End all other").see("#toast", "have ended").see("#list", "Hello Bob");
+    page.dialog("account")
         .click("summary", "Change the")
         .keys("<tab>")
-        .fill(&[new, old, old])
+        .fill(&[old, new, new])
         .see("#toast", "password changed");
-    other
-        .dialog("account")
+    page.dialog("account")
         .press("Sessions and")
         .press("End this session")
         .see("#unlock", "")
-        .fill(&[old]);
-    other
-        .dialog("account")
+        .fill(&[new]);
+    page.dialog("account")
         .click("summary", "Delete")
         .keys("<tab>")
-        .fill(&["alic", old])
+        .fill(&["alic", new])
         .see("#deletion input:invalid:focus", "");
-    other.fill(&["alice"]).see("#register", "");
+    page.fill(&["alice"]).see("#register", "");
 }
 
 #[test]

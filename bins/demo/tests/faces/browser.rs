@@ -188,13 +188,17 @@ impl Browser {
     /// under the pointer.
     #[track_caller]
     pub(crate) fn click(&self, css: &str, text: &str) -> &Self {
-        let aim = format!("{{ const it = find({}, {}); delete sessionStorage.clicked;
+        let aim = format!(
+            "{{ const it = find({}, {}); delete sessionStorage.clicked;
             addEventListener('click', (event) => {{
                 if (it.contains(event.target)) return sessionStorage.clicked = 1;
                 event.stopPropagation();
                 event.preventDefault();
-            }}, {{ capture: true, once: true, signal: (window.aim = new AbortController()).signal }});
-            return it; }}", json!(css), json!(text));
+            }}, {{ capture: true, once: true, signal: (aim = new AbortController()).signal }});
+            return it; }}",
+            json!(css),
+            json!(text)
+        );
         let attempt = || {
             let found = self.see(css, text).try_eval(&aim).ok()?;
             let id = found.as_object()?.values().next()?.as_str()?.to_owned();

@@ -68,7 +68,8 @@ fn two_people_write_reply_edit_react_and_delete() {
 
 fn files(site: &Site, alice: &Browser, bob: &Browser) {
     let content = "<h1>Not a page</h1>\n".repeat(60_000);
-    let data = json!({ "items": [], "dragOperationsMask": 1, "files": [site.file("plan.html", content.as_bytes())] });
+    let file = site.file("plan.html", content.as_bytes());
+    let data = json!({ "items": [], "dragOperationsMask": 1, "files": [file] });
     for kind in ["dragEnter", "dragOver", "drop"] {
         alice.devtools(
             "Input.dispatchDragEvent",

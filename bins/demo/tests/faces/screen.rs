@@ -89,11 +89,18 @@ fn scrolling_keys_themes_and_notifications_work() {
     let alice = Terminal::start(&site, "alice", &[dark, ("TELEGRAPH_NOTIFY", "desktop")]);
     assert_eq!(alice.screen().cell(10, 10).unwrap().bgcolor(), Color::Idx(234));
     alice.see("#120").keys("\x1b[<64;50;9M").see("f2 Latest");
-    alice.keys(&"\x1b[5~".repeat(40)).see("#1\n").keys("\x1b[O\x1b[200~away\x1b[201~").see("away");
+    alice.keys(&"\x1b[5~".repeat(40)).see("#1\n").keys("away").see("away");
     site.ok("user0", &["send", "alice", "Hello"]);
     alice.see("↓ 1 new").see("#1\n");
     assert!(eventually(|| alice.has_written("\x1b]9;Telegraph: message from user0\x1b\\\x07")));
     alice.keys("\x1bOQ").see("New messages").see("▎ Hello").see("› user0");
+    // The answer comes after the report that the window has lost the focus.
+    alice.keys("\x18name Alice\r\x1b[O").see("gets the name");
+    for text in ["Unseen", "Still unseen"] {
+        site.ok("user0", &["send", "alice", text]);
+        alice.see(text);
+    }
+    alice.see("(2) user0").keys("\x1b[I").see("› user0");
     for (columns, rows) in [(2, 2), (5, 6), (3, 20), (80, 24)] {
         alice.resize(columns, rows).keys("!");
         let draft = || site.ok("alice", &["conversations"])["conversations"][0]["draft"].clone();

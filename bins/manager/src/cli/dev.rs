@@ -93,7 +93,8 @@ impl Development {
         print::line(&format!("data         {}", self.directory.display()));
         print::line(&format!("authority    {ca}"));
         print::line(&format!("fingerprint  {}", self.fingerprint));
-        print::line("try          in another terminal:");
+        print::line("try in another terminal:");
+        print::line(&format!("  telegraph --profile bob --manager {rest} --ca {ca} web"));
         print::line(&format!(
             "  telegraph --profile alice --manager {rest} --ca {ca} register alice"
         ));

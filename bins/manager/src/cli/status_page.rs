@@ -118,7 +118,7 @@ impl History {
                     }
                 }
                 h2 { "Recent events" }
-                ol #events { @for (at, text) in &self.events { li { time data-ms=(at) {} (text) } } }
+                ol #events { @for (at, it) in &self.events { li { time data-ms=(at) {} (it) } } }
             }
         }
     }
@@ -138,7 +138,7 @@ impl History {
                 @for member in &cluster.members {
                     tr {
                         th scope="row" { (name(member)) }
-                        @for (_, measure) in PLOTS { td { (plot(&series(member.node_id, measure))) } }
+                        @for (_, it) in PLOTS { td { (plot(&series(member.node_id, it))) } }
                     }
                 }
             } }

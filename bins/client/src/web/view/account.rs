@@ -111,7 +111,8 @@ pub(super) async fn account(online: &Online) -> Outcome<Markup> {
                 form .stack data-post="request" data-body=(delete) {
                     label {
                         (t!("ui-deletion-note", who))
-                        input required autocomplete="off" pattern=(who.as_str().replace('.', "\\."));
+                        input required autocomplete="off"
+                            pattern=(who.as_str().replace('.', "\\."));
                     }
                     (field(&t!("password"), "password", "current-password"))
                     (submit(&t!("ui-delete-for-ever")))
@@ -131,7 +132,8 @@ pub(super) async fn sessions(online: &Online) -> Outcome<Markup> {
         html! {
             p { (t!("ui-sessions-note")) }
             @for device in account.devices {
-                @let own = Vec::from_iter(sessions.iter().filter(|it| it.device_id == device.device_id));
+                @let own =
+                    Vec::from_iter(sessions.iter().filter(|it| it.device_id == device.device_id));
                 div .panel.stack {
                     h3 { @if device.name.is_empty() { (t!("unnamed")) } @else { (device.name) } }
                     small { (t!("ui-first-login")) ": " (time(device.added_unix_ms, "exact")) }
@@ -140,7 +142,9 @@ pub(super) async fn sessions(online: &Online) -> Outcome<Markup> {
                         dl {
                             dt { (t!("ui-since")) } dd { (time(it.created_unix_ms, "exact")) }
                             dt { (t!("ui-until")) } dd { (time(it.expires_unix_ms, "exact")) }
-                            @if it.current { dt { (t!("ui-last-used")) } dd { (t!("ui-used-now")) } }
+                            @if it.current {
+                                dt { (t!("ui-last-used")) } dd { (t!("ui-used-now")) }
+                            }
                         }
                         (button(&t!("ui-revoke"), &revoke(&it.session_id)))
                     }

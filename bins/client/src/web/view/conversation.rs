@@ -29,7 +29,7 @@ pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Marku
                 li #beginning .empty { small { (beginning(with)) } }
             }
             @for (index, row) in timeline.messages.iter().enumerate() {
-                (message::render(row, timeline.quote(row), query))
+                (message::render(row, timeline, query))
                 @if timeline.key_changes_after(index) {
                     li #key-change .divider.bad { (t!("ui-key-changed")) }
                 }

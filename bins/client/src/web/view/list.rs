@@ -101,7 +101,9 @@ pub(super) fn others(online: &Online, all: &[ConversationRow]) -> Markup {
             @for it in all.iter().filter(|it| it.is_put_away()).chain(requests) {
                 li .bar {
                     (entry(online, it))
-                    @if it.standing == "blocked" { (decision(&t!("ui-unblock"), "unblock", it.whom())) }
+                    @if it.standing == "blocked" {
+                        (decision(&t!("ui-unblock"), "unblock", it.whom()))
+                    }
                 }
             }
         } },

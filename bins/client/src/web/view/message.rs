@@ -8,7 +8,7 @@ use crate::language::t;
 use crate::output::file::{progress, size};
 use crate::rich_text::runs;
 use crate::row::{ContentRow, MessageRow};
-use crate::timeline::{attributed, author, excerpt, remark, shorten};
+use crate::timeline::{Timeline, attributed, author, excerpt, remark, shorten};
 use crate::web::failure::wording;
 use crate::web::view::widgets::{button, dialog, stage, time, tool};
 
@@ -19,7 +19,7 @@ const MAX_PICTURE_BYTES: u64 = 16 << 20;
 const LEAD_BYTES: usize = 20;
 
 /// Returns an item whose accessible name is sender, text, time and stage.
-pub(super) fn render(row: &MessageRow, quote: Option<String>, query: &str) -> Markup {
+pub(super) fn render(row: &MessageRow, timeline: &Timeline, query: &str) -> Markup {
     let number = row.number;
     let reactions = [(t!("ui-you"), &row.own_reaction), (row.with.clone(), &row.their_reaction)];
     html! {
@@ -29,7 +29,7 @@ pub(super) fn render(row: &MessageRow, quote: Option<String>, query: &str) -> Ma
             aria-labelledby={ "b" (number) } {
             div #{ "b" (number) } .bubble {
                 span .unseen { (author(row)) ": " }
-                @if let Some(quote) = quote {
+                @if let Some(quote) = timeline.quote(row) {
                     button .quote data-do="jump" data-at=[row.reply_to]
                         disabled[row.reply_to.is_none()] { (quote) }
                 }
@@ -45,7 +45,7 @@ pub(super) fn render(row: &MessageRow, quote: Option<String>, query: &str) -> Ma
                     (time(row.composed_unix_ms, "clock"))
                     @if row.is_own() { (stage(&row.progress.stage)) }
                 }
-                @if row.progress.stage == "failed" || (row.is_waiting() && row.attempts > 0) {
+                @if row.progress.stage == "failed" || (row.is_waiting() && timeline.is_stalled()) {
                     div .row { (delivery_actions(row)) }
                 }
             }
