@@ -11,6 +11,8 @@ import { $, $$, Disconnected, call, upload } from './session.js';
 
 /** Files in the dialog that asks whether to send them: `{id, file}`. */
 let chosen = [];
+/** Number of the message below which the search shows its hits. */
+let hitsBefore;
 
 /** Returns the message that a control belongs to, or else the newest. */
 function messageOf(control) {
@@ -68,9 +70,10 @@ async function choose(files) {
 }
 
 async function find(at) {
+  hitsBefore = at;
   const { value: query, dataset: { whom } } = $('#query');
   const hits = await fetchPart('dialog/hits', { whom, query, at });
-  if ($('#query')?.value === query) patchById(hits);
+  if ($('#query')?.value === query && at === hitsBefore) patchById(hits);
 }
 
 const actions = {
@@ -184,6 +187,13 @@ function onDrag(event) {
   if (event.type === 'drop') choose(event.dataTransfer.files).catch(report);
 }
 
+/** Keeps a dialog from showing a message that is gone or has changed. */
+function updateDialog() {
+  const shown = $('dialog[open] [data-excerpt]')?.dataset;
+  if (shown && $(`#m${shown.at}`)?.dataset.excerpt !== shown.excerpt) $('dialog').close();
+  if ($('dialog[open] #hits .entry')) find(hitsBefore).catch(report);
+}
+
 export function installActions() {
   addEventListener('click', (it) => activate(it.target.closest('button:is([data-do],[data-post])')));
   addEventListener('submit', (event) => {
@@ -191,13 +201,14 @@ export function installActions() {
     activate(event.target);
   });
   addEventListener('input', onInput);
+  addEventListener('rendered', updateDialog);
   addEventListener('paste', ({ clipboardData: pasted }) => {
     if (!pasted.getData('text')) choose(pasted.files).catch(report);
   });
   for (const type of ['dragover', 'dragleave', 'drop']) addEventListener(type, onDrag);
   addEventListener('notified', (event) => go({ whom: event.detail }).catch(report));
-  // A closed dialog must not keep a password.
+  // A closed dialog must not keep a password or a message.
   addEventListener('close', ({ target }) => {
-    if (!target.open) for (const form of $$('form', target)) form.reset();
+    if (!target.open) target.replaceChildren();
   }, true);
 }

@@ -64,6 +64,8 @@ function effectOf(name, target) {
 export function installKeys() {
   addEventListener('keydown', (event) => {
     const effect = !event.isComposing && $('#app') && effectOf(nameOf(event), event.target);
+    const isLetter = /^(shift\+)?\S$/u.test(nameOf(event));
+    if (isLetter && event.target.matches('.message')) $('#text').focus();
     if (!effect) return;
     event.preventDefault();
     if (!event.repeat || event.key !== 'Enter') effect();

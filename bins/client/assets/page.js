@@ -11,6 +11,7 @@ import { notify } from './preferences.js';
 import { $, $$, call, connect, pause } from './session.js';
 
 const ANNOUNCEMENTS = 10;
+const ANNOUNCEMENT_MS = 5000;
 
 let epoch;
 /** Everything on which the displayed list depends. */
@@ -44,9 +45,8 @@ const refreshList = coalesce(async () => {
 
 function refresh() {
   if (!isOpen) return;
-  composer.flush();
-  // The open conversation comes first, if the program is busy.
-  timeline.refresh().finally(refreshList).catch(report);
+  // The list comes last: it shows the drafts, and the open conversation is more urgent.
+  Promise.all([composer.flush(), timeline.refresh()]).finally(refreshList).catch(report);
 }
 
 function announce(arrival) {
@@ -58,6 +58,8 @@ function announce(arrival) {
   // Everything behind an open dialog is silent.
   const log = $('dialog[open] [role=log]') ?? $('#announcements');
   log.append(line);
+  // The text must not outlast a message that is deleted or disappears.
+  setTimeout(() => line.remove(), ANNOUNCEMENT_MS);
   for (const old of $$('p', log).slice(0, -ANNOUNCEMENTS)) old.remove();
 }
 

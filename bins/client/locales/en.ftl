@@ -349,7 +349,7 @@ ui-queued = queued
 ui-serving = Telegraph runs until Ctrl-C. If your browser does not show it, open the last link below.
     Each link works once, and is then followed by a new one.
 ui-port-taken = Another program has taken port { $port }, so the page moves. Copy any unsent text from an old tab, and close it without reloading.
-ui-needs-link = To open this page, use the last link that “telegraph web” has printed in its terminal.
+ui-needs-link = To open this page, run “telegraph web” and use the link that it prints.
 ui-elsewhere = Telegraph works in one tab at a time.
 ui-use-here = Use it here
 ui-disconnected = Telegraph is not running. Start “telegraph web” again. This browser keeps the messages that you type until then.
@@ -364,7 +364,7 @@ ui-unlock = Unlock
 ui-register = Create an account
 ui-login-anew = Use a password changed elsewhere
 ui-recover = Reset a forgotten password
-ui-locked = This page is locked. Messages still arrive.
+ui-locked = This page is locked. Messages still arrive, and commands in your terminal can read them.
 ui-ended = Your session has ended, here or from another device. Your messages are kept.
 ui-welcome = Messages go straight to the other person, encrypted. No server sees or keeps them.
 ui-username = Username
@@ -531,9 +531,9 @@ ui-screen-help =
     /accept /ignore     decide on the open request; /read shows it first
     /block /unblock     stop and allow this user's messages
     /verify             shows the safety number; then /verify --confirm
-    /file PATH          offers a file; /files accept N, /files save N PATH
+    /file PATH          offers a file; then /files accept N, show N, save N PATH
     /reply N TEXT       answers message #N; also /edit N TEXT, /react N EMOJI
-    /delete N           deletes it here; also /cancel N, /retry N, /status N
+    /delete N           deletes it here, or --for-both; also /cancel N, /retry N
     /conversation       with --mute on, --pin on, --archive on, --nickname NAME
     /COMMAND --help     explains other commands, such as /timer and /link
     /quit               ends the program. //TEXT is a message that begins with /
@@ -572,3 +572,4 @@ page-cancelled = The message is cancelled
 ui-copied = Copied
 ui-still-working = Quit again to cut off the command that is running.
 ui-answered = Your command has an answer: Esc shows it.
+ui-reopening = Telegraph is running already, and keeps its settings. This is its page:

@@ -638,7 +638,7 @@ ui-queued = en cola
 ui-serving = Telegraph funciona hasta Ctrl-C. Si tu navegador no lo muestra, abre el último enlace de abajo.
     Cada enlace sirve una vez, y entonces aparece otro.
 ui-port-taken = Otro programa ha ocupado el puerto { $port }, así que la página cambia de puerto. Copia el texto sin enviar de la pestaña anterior y ciérrala sin recargarla.
-ui-needs-link = Para abrir esta página, usa el último enlace que «telegraph web» ha mostrado en su terminal.
+ui-needs-link = Para abrir esta página, ejecuta «telegraph web» y usa el enlace que muestra.
 ui-elsewhere = Telegraph funciona en una sola pestaña a la vez.
 ui-use-here = Usarlo aquí
 ui-disconnected = Telegraph no está en marcha. Vuelve a iniciar «telegraph web». Hasta entonces, este navegador guarda los mensajes que escribas.
@@ -653,7 +653,7 @@ ui-unlock = Desbloquear
 ui-register = Crear una cuenta
 ui-login-anew = Usar una contraseña cambiada en otro equipo
 ui-recover = Restablecer una contraseña olvidada
-ui-locked = Esta página está bloqueada. Los mensajes siguen llegando.
+ui-locked = Esta página está bloqueada. Los mensajes siguen llegando, y los comandos de tu terminal pueden leerlos.
 ui-ended = Tu sesión ha terminado, aquí o desde otro dispositivo. Tus mensajes se conservan.
 ui-welcome = Los mensajes van directos a la otra persona, cifrados. Ningún servidor los ve ni los guarda.
 ui-username = Nombre de usuario
@@ -826,9 +826,9 @@ ui-screen-help =
     /accept /ignore     deciden la solicitud abierta; /read la muestra antes
     /block /unblock     impiden y permiten los mensajes de este usuario
     /verify             muestra el número de seguridad; luego /verify --confirm
-    /file RUTA          ofrece un archivo; /files accept N, /files save N RUTA
+    /file RUTA          ofrece un archivo; /files accept N, show N, save N RUTA
     /reply N TEXTO      responde a #N; también /edit N TEXTO, /react N EMOJI
-    /delete N           lo elimina aquí; también /cancel N, /retry N, /status N
+    /delete N           lo elimina aquí, o --for-both; también /cancel, /retry
     /conversation       con --mute on, --pin on, --archive on, --nickname APODO
     /COMANDO --help     explica otros comandos, como /timer y /link
     /quit               termina. //TEXTO es un mensaje que empieza por /
@@ -867,3 +867,4 @@ page-cancelled = El mensaje está cancelado
 ui-copied = Copiado
 ui-still-working = Vuelve a salir para interrumpir el comando en curso.
 ui-answered = Tu comando tiene respuesta: Esc la muestra.
+ui-reopening = Telegraph ya está en marcha, y mantiene sus ajustes. Esta es su página:

@@ -114,7 +114,7 @@ impl Timeline {
             _ if count == 0 || with.new_account_id.is_some() || !with.is_accepted() => return None,
             Availability::Offline { .. } => t!("ui-peer-offline", who),
             _ if !self.is_stalled() => return None,
-            _ if with.awaits_acceptance => t!("not-accepted", who) + ".",
+            _ if with.awaits_acceptance => String::new(),
             _ => t!("ui-peer-unreachable", who),
         };
         Some(format!("{} {why}", t!("ui-waiting", count)))

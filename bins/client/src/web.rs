@@ -13,8 +13,9 @@ mod view;
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
-use raft_core_disk::{Disk as _, DiskLock, RealDisk};
+use raft_core_disk::{Disk as _, RealDisk};
 use telegraph_web::{Document, Server, Site};
 
 use crate::cli::Global;
@@ -27,6 +28,9 @@ use crate::options::Options;
 use crate::profile::Profile;
 use crate::web::app::App;
 use crate::{control, executor, online, output};
+
+/// Time that a browser has to start.
+const BROWSER_TIMEOUT: Duration = Duration::from_secs(20);
 
 macro_rules! assets {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("../assets/", $name)))),*] };
@@ -52,7 +56,17 @@ pub(crate) async fn run(
     settings: OnlineSettings,
 ) -> Result<(), CommandError> {
     let profile = options.profile.clone();
-    let _lock = claim(&profile).await?;
+    // The profile itself is taken only with the password.
+    let lock =
+        RealDisk.create_dir(&profile).and_then(|()| RealDisk.lock(&profile.join("page.lock")));
+    let link_file = profile.join("page-link");
+    let Some(_lock) = lock.map_err(failed(&profile))? else {
+        return reopen(global, &link_file, page).await;
+    };
+    let _ = std::fs::remove_file(&link_file);
+    if control::is_listening(&profile).await {
+        return Err(CommandError::new(CONFLICT, phrase!("error-running")));
+    }
     files::remove_leftovers(&profile);
     let server = bind(&profile, page.page_port).await?;
     let app = Arc::new(App::new(global.clone(), options, settings, page.lock_after));
@@ -61,8 +75,8 @@ pub(crate) async fn run(
     }
     output::note(&t!("ui-serving"));
     let announce = |link: &str| {
-        let json = serde_json::json!({ "event": "link", "link": link }).to_string();
-        let _ = output::print_text(if global.json { &json } else { link });
+        let _ = raft_core_disk::replace(&RealDisk, &link_file, link.as_bytes());
+        print_link(global, link);
     };
     let site = Site { document, assets: ASSETS, api: routes::router(app.clone()) };
     tokio::select! {
@@ -73,14 +87,28 @@ pub(crate) async fn run(
     Ok(app.leave().await?)
 }
 
-/// Keeps a second page from starting. The profile itself is taken only with the password.
-async fn claim(profile: &Path) -> Result<DiskLock, CommandError> {
-    let lock =
-        RealDisk.create_dir(profile).and_then(|()| RealDisk.lock(&profile.join("page.lock")));
-    match lock.map_err(failed(profile))? {
-        Some(lock) if !control::is_listening(profile).await => Ok(lock),
-        _ => Err(CommandError::new(CONFLICT, phrase!("error-running"))),
+fn print_link(global: &Global, link: &str) {
+    let json = serde_json::json!({ "event": "link", "link": link }).to_string();
+    let _ = output::print_text(if global.json { &json } else { link });
+}
+
+/// Opens the page of the program that is running already.
+async fn reopen(global: &Global, file: &Path, page: PageSettings) -> Result<(), CommandError> {
+    let read = || std::fs::read_to_string(file).ok();
+    let link = read().ok_or_else(|| CommandError::new(CONFLICT, phrase!("error-running")))?;
+    output::note(&t!("ui-reopening"));
+    print_link(global, &link);
+    if !page.no_open
+        && let Ok(_redirection) = telegraph_web::browser::open(&link)
+    {
+        let used = async {
+            while read().as_ref() == Some(&link) {
+                tokio::time::sleep(BROWSER_TIMEOUT / 100).await;
+            }
+        };
+        let _ = tokio::time::timeout(BROWSER_TIMEOUT, used).await;
     }
+    Ok(())
 }
 
 /// Prefers the port of the last time, under which the browser keeps unsaved text and preferences.

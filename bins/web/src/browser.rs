@@ -8,7 +8,7 @@ use tempfile::NamedTempFile;
 
 /// Opens a link with `$BROWSER` or the system's choice. Other users can read the arguments of a
 /// process, so it gets a private file that redirects. Keep that until the link is used.
-pub(crate) fn open(link: &str) -> io::Result<NamedTempFile> {
+pub fn open(link: &str) -> io::Result<NamedTempFile> {
     // A browser that is a snap has its own temporary folder, and reads plain names at home.
     let is_confined = ["/snap/bin/firefox", "/snap/bin/chromium"]
         .iter()

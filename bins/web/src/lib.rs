@@ -17,7 +17,7 @@
 //! extensions of the browser. Routes for `GET` must change nothing: that is up to the caller.
 
 mod access;
-mod browser;
+pub mod browser;
 
 use std::convert::Infallible;
 use std::io;

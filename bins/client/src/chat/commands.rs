@@ -91,10 +91,8 @@ impl Chat {
                 self.outcome = Some((output::to_text(&done), false))
             }
             // The history and the list show these.
-            (
-                Request::Conversation(_) | Request::Files { .. },
-                Ok(Response::Conversations { .. } | Response::Sent(_)),
-            ) => self.outcome = Some((t!("done"), false)),
+            (Request::Files { .. }, Ok(Response::Sent(_))) => {}
+            (Request::Conversation(_), _) => self.outcome = Some((t!("done"), false)),
             (request, Ok(Response::Files { .. })) if request.starts_delivery() => {}
             (_, Ok(response)) => self.answer(Overlay::of(&response, &self.palette)),
         }
@@ -148,6 +146,9 @@ fn complete(typed: &str, whom: &str, is_command: bool) -> String {
     match name {
         "/file" if rest.is_empty() || rest == "--help" => "/files --help".into(),
         "/file" => format!("/files send {whom} \"{}\"", rest.trim_matches(['"', '\''])),
+        "/search" if rest.ends_with(char::is_alphanumeric) && !rest.contains("--") => {
+            format!("/search {rest}*")
+        }
         "/timer" if !rest.contains(' ') => format!("/timer {whom} {rest}"),
         _ if ABOUT_A_USER.contains(&name) && (rest.is_empty() || rest.starts_with('-')) => {
             format!("{name} {whom} {rest}")

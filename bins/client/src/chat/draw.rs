@@ -52,7 +52,7 @@ impl Chat {
         let elsewhere =
             self.listed().0.iter().any(|it| it.unread > 0 && !it.muted && it.whom() != self.whom());
         let keys =
-            [if elsewhere { Action::Unread } else { Action::People }, Action::Help, Action::Quit];
+            [Action::Help, Action::Quit, if elsewhere { Action::Unread } else { Action::People }];
         frame.render_widget(
             Line::styled(
                 format!(" {}", keys.map(|it| self.keys.hint(it)).join(" · ")),

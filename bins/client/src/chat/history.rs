@@ -251,6 +251,7 @@ fn heading(message: &MessageRow, palette: &Palette) -> Vec<Span<'static>> {
             palette.quiet,
         )),
         message.is_own().then(|| Span::styled(format!(" {mark} {}", stage_name(stage)), style)),
+        message.expires_unix_ms.map(|_| note(t!("label-expires"))),
         message.forwarded.then(|| note(t!("note-forwarded"))),
         message.edited_unix_ms.map(|_| note(t!("note-edited"))),
         message.own_reaction.as_ref().map(|emoji| note(t!("note-own-reaction", emoji))),

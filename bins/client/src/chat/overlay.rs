@@ -100,14 +100,28 @@ impl Overlay {
     pub(super) fn hits(search: Search, hits: &[MessageRow], next: Option<u64>) -> Self {
         let query = search.words.join(" ");
         let hit = |it: &MessageRow| {
-            let line =
-                format!("{}  {:<12} {}", local(it.composed_unix_ms, "%F"), it.with, attributed(it));
-            (line, Target::Hit { whom: it.with.clone(), number: it.number, query: query.clone() })
+            (
+                hit_line(it),
+                Target::Hit { whom: it.with.clone(), number: it.number, query: query.clone() },
+            )
         };
         let more =
             next.map(|_| (t!("ui-older"), Target::MoreHits(Search { before: next, ..search })));
         let (lines, choices) = hits.iter().map(hit).chain(more).unzip();
         Self { title: t!("ui-hits", count = hits.len()), lines, choices, ..Self::default() }
+    }
+
+    /// Reads the hits again, which may have been deleted or have disappeared.
+    pub(super) async fn update_hits(&mut self, online: &Online) {
+        for (line, choice) in self.lines.iter_mut().zip(&self.choices) {
+            if let Target::Hit { number, .. } = choice {
+                *line = online
+                    .messenger
+                    .message(*number)
+                    .await
+                    .map_or_else(|_| t!("note-deleted"), |it| hit_line(&(&it).into()));
+            }
+        }
     }
 
     pub(super) fn people(online: &Online, all: &[ConversationRow], own: &str) -> Self {
@@ -141,4 +155,8 @@ fn picture(thumbnail: &Thumbnail) -> Vec<Line<'static>> {
         .chunks(2)
         .map(|pair| pair[0].iter().zip(&pair[pair.len() - 1]).map(cell).collect())
         .collect()
+}
+
+fn hit_line(it: &MessageRow) -> String {
+    format!("{}  {:<12} {}", local(it.composed_unix_ms, "%F"), it.with, attributed(it))
 }

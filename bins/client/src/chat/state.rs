@@ -130,6 +130,10 @@ impl Chat {
     }
 
     pub(super) async fn reload(&mut self) {
+        for overlay in self.overlay.iter_mut().chain(&mut self.late_answer) {
+            overlay.update_hits(&self.online).await;
+        }
+
         self.reload_history().await;
         match self.online.conversations().await {
             Ok(all) => self.conversations = all,

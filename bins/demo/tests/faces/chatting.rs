@@ -32,9 +32,9 @@ fn two_people_write_reply_edit_react_and_delete() {
         .say("I will bring the map")
         .until("$('#text').value == 'half'");
     alice.see(".message", "the mapedited").say("Wrong chat").see("#messages", "Wrong chat");
-    bob.see(".message", "Wrong chat").until("$('#text').value == 'half'");
+    bob.see(".message", "Wrong chat").until("$('#text').value == 'half'").dialog("message");
     alice.dialog("message").click("summary", "Delete").press("Delete for both");
-    bob.see(".remark", "deleted").until("!$('#app').innerHTML.includes('Wrong chat')");
+    bob.see(".remark", "deleted").until("!document.body.innerHTML.includes('Wrong chat')");
     alice.dialog("message").click("summary", "Delete").press("Delete for me").gone(".remark");
     site.ok("alice", &["send", "bob", "--markdown", "Forecast: **sunny**, 21 °C", "--wait=read"]);
     alice
@@ -48,7 +48,7 @@ fn two_people_write_reply_edit_react_and_delete() {
         .check("details")
         .keys("<esc>");
     assert!(crate::site::eventually(|| {
-        bob.keys("a");
+        bob.click("#text", "").keys("a");
         alice.text("#heading").contains("typing…")
     }));
 

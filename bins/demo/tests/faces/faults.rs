@@ -18,7 +18,8 @@ fn banners_distinguish_an_absent_contact_from_absent_managers() {
         .see("#toast", "trying")
         .dialog("message")
         .press("Cancel")
-        .see("#delay", "2 messages");
+        .see("#delay", "2 messages")
+        .see("#messages > :last-child", "Or write");
     let _bob = site.online("bob");
     page.gone("#delay p")
         .see(".stage", "delivered")

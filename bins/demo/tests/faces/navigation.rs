@@ -48,9 +48,14 @@ fn the_keyboard_alone_is_enough_and_a_message_is_announced_once() {
         .keys("One<shift>\n")
         .keys("two\n")
         .see(".message:has(.delivered)", "One\ntwo");
+    page.eval(
+        "new MutationObserver((all) => (window.heard ??= []).push(
+        ...all.flatMap((it) => [...it.addedNodes]).map((it) => it.textContent)
+    )).observe($('[aria-live]'), { childList: true, subtree: true })",
+    );
     site.ok("bob", &["send", "alice", "Three", "--wait=read"]);
     site.ok("bob", &["react", "2", "👍"]);
-    assert_eq!(page.see(".reaction", "").text("#announcements"), "bob: Three");
+    assert_eq!(page.see(".reaction", "").eval("heard.join()"), "bob: Three");
     let tree = page.accessible();
     for wanted in [
         "navigation: Conversations",
@@ -98,7 +103,12 @@ fn the_keyboard_alone_is_enough_and_a_message_is_announced_once() {
         .see("#query:focus", "")
         .keys("thr\n")
         .see("#m2:focus mark", "Three");
-    page.keys("<ctrl>j").see("#text:focus", "").keys("<ctrl>/").see("dialog", "Shift+Enter");
+    page.keys("<ctrl>j")
+        .see("#text:focus", "")
+        .keys("<up>Hi")
+        .until("$('#text').value == 'Hi'")
+        .keys("<ctrl>/")
+        .see("dialog", "Shift+Enter");
     for stage in ["queued", "sent", "delivered", "read", "failed"] {
         page.see("dialog .stage:has(svg)", stage);
     }

@@ -94,6 +94,12 @@ fn the_page_locks_on_request_with_the_profile_and_after_a_time() {
     let mut program = site.web("alice");
     let page = Browser::open(&mut program);
     page.see("#text:focus", "").keys("kept<ctrl><shift>l").see("#unlock", "").check("locked");
+    // A second command leads to the same page, which stays locked.
+    let again = site.ok("alice", &["web", "--no-open"]);
+    page.eval("delete localStorage.secrets");
+    page.reload();
+    page.see("#needs-link", "").go(again["link"].as_str().unwrap());
+    page.see("#unlock", "");
     let status = "(await fetch('/api/list', { headers: {
         authorization: 'Bearer ' + JSON.parse(localStorage.secrets).credential } })).status";
     assert_eq!(page.eval(status), 423);

@@ -11,6 +11,8 @@ use crate::terminal::Terminal;
 #[test]
 fn a_request_becomes_a_conversation_with_replies_files_and_verification() {
     let site = Site::start(&["alice", "bob"]);
+    // The first lookup leaves a warning on the screen if a manager is slow.
+    site.ok("alice", &["verify", "bob"]);
     let (_bob, mut alice) = (site.online("bob"), Terminal::start(&site, "alice", &[]));
     alice.see("/to NAME");
     site.ok("bob", &["send", "alice", "Are we still on for Saturday?", "--wait=pending"]);
@@ -50,7 +52,12 @@ fn a_request_becomes_a_conversation_with_replies_files_and_verification() {
     alice.keys(&"\x7f".repeat(11)).see("│top").keys("\x0fbo\r").see("│I will bring the map ");
     let number = site.ok("bob", &["verify", "alice"]);
     alice.keys("\x18verify\r").see("█▀▀▀▀▀█").see(&number["digits"].as_str().unwrap()[..5]);
-    alice.keys("\x18verify --confirm\r").see("✓ Verified").keys("\r/help\r").matches("help");
+    alice
+        .keys("\x18verify --confirm\r")
+        .see("✓ Verified")
+        .see("bob is verified")
+        .keys("\r/help\r")
+        .matches("help");
     let file = site.file("the plan.txt", b"north");
     alice.keys(&format!("/file {}\r", text(&file))).see("accepted");
     site.ok("bob", &["files", "accept", "5"]);
@@ -101,6 +108,9 @@ fn scrolling_keys_themes_and_notifications_work() {
         alice.see(text);
     }
     alice.see("(2) user0").keys("\x1b[I").see("› user0");
+    alice.keys("\x06hel\r").see("user0: Hello");
+    site.ok("alice", &["delete", "121"]);
+    alice.see("› deleted").keys("\r").see("› user0");
     for (columns, rows) in [(2, 2), (5, 6), (3, 20), (80, 24)] {
         alice.resize(columns, rows).keys("!");
         let draft = || site.ok("alice", &["conversations"])["conversations"][0]["draft"].clone();

@@ -40,6 +40,9 @@ pub(super) fn render(row: &MessageRow, timeline: &Timeline, query: &str) -> Mark
                     @for (who, emoji) in reactions { @if let Some(emoji) = emoji {
                         bdi .reaction title=(who) { span .unseen { (who) " " } (shorten(emoji)) }
                     } }
+                    @if let Some(at) = row.expires_unix_ms {
+                        span { (t!("label-expires")) " " (time(at, "short")) " ·" }
+                    }
                     @if row.forwarded { span { (t!("note-forwarded")) } }
                     @if row.edited_unix_ms.is_some() { span { (t!("note-edited")) } }
                     (time(row.composed_unix_ms, "clock"))
@@ -145,7 +148,7 @@ pub(super) fn details(message: &Message) -> Markup {
         &t!("ui-details"),
         html! {
             p .panel dir="auto" { (attributed(row)) }
-            div .stack data-at=(row.number) { (actions(row)) }
+            div .stack data-at=(row.number) data-excerpt=(attributed(row)) { (actions(row)) }
             dl {
                 @if row.is_own() {
                     dt { (t!("ui-state")) } dd { (stage(&row.progress.stage)) }

@@ -99,7 +99,7 @@ pub(super) fn time(unix_ms: u64, format: &str) -> Markup {
 }
 
 pub(super) fn next_try(unix_ms: u64) -> Markup {
-    html! { small { (t!("label-next-attempt")) " " (time(unix_ms, "countdown")) } }
+    html! { small { (t!("label-next-attempt")) ": " (time(unix_ms, "countdown")) } }
 }
 
 pub(super) fn stage(stage: &str) -> Markup {
