@@ -2,7 +2,7 @@
 // of the form. `data-do` names one of the actions below, or else a dialog.
 
 import * as composer from './composer.js';
-import { fetchPart, report, say, signal } from './display.js';
+import { closeDialog, coalesce, fetchPart, report, say, signal } from './display.js';
 import * as timeline from './history.js';
 import { newId } from './journal.js';
 import { patchById } from './patch.js';
@@ -43,7 +43,7 @@ async function showDialog(name, parameters = { whom: timeline.open.whom }) {
 }
 
 function go(destination) {
-  $('dialog').close();
+  closeDialog();
   return timeline.show(destination);
 }
 
@@ -78,7 +78,7 @@ async function find(at) {
 
 const actions = {
   way: (button) => showRoot(button.dataset.way),
-  close: () => $('dialog').close(),
+  close: closeDialog,
   lock: () => call('lock', {}).catch(() => signal('unattended')),
   open: (button) => go({ whom: button.dataset.whom }),
   jump: ({ dataset: { at, query } }) => go({ at, query }),
@@ -117,7 +117,7 @@ const actions = {
       await uploadFrom(form, 'file', details, file);
     }
     if (!form.checkVisibility()) return;
-    $('dialog').close();
+    closeDialog();
     await actions.end();
   },
   async export(form) {
@@ -138,10 +138,10 @@ async function post(control) {
   const before = place();
   const response = await call(control.dataset.post, bodyOf(control));
   const { message, open } = JSON.parse(await response.text() || '{}');
-  control.closest('dialog')?.close();
+  if (control.closest('dialog')) closeDialog();
   // A slow lookup must not change the recipient in the middle of a sentence.
   if (open && place() === before) return go({ whom: open });
-  if (message) say(message);
+  if (message) say(message, { isError: Boolean(open) });
   if (!$('#app') || control.dataset.post === 'settings') return;
   await timeline.refresh();
   signal('changed');
@@ -187,11 +187,13 @@ function onDrag(event) {
   if (event.type === 'drop') choose(event.dataTransfer.files).catch(report);
 }
 
+const findAgain = coalesce(async () => $('#hits .entry') && find(hitsBefore));
+
 /** Keeps a dialog from showing a message that is gone or has changed. */
 function updateDialog() {
   const shown = $('dialog[open] [data-excerpt]')?.dataset;
-  if (shown && $(`#m${shown.at}`)?.dataset.excerpt !== shown.excerpt) $('dialog').close();
-  if ($('dialog[open] #hits .entry')) find(hitsBefore).catch(report);
+  if (shown && $(`#m${shown.at}`)?.dataset.excerpt !== shown.excerpt) closeDialog();
+  findAgain().catch(report);
 }
 
 export function installActions() {
@@ -207,8 +209,5 @@ export function installActions() {
   });
   for (const type of ['dragover', 'dragleave', 'drop']) addEventListener(type, onDrag);
   addEventListener('notified', (event) => go({ whom: event.detail }).catch(report));
-  // A closed dialog must not keep a password or a message.
-  addEventListener('close', ({ target }) => {
-    if (!target.open) target.replaceChildren();
-  }, true);
+  addEventListener('cancel', (event) => event.target.open && closeDialog(), true);
 }

@@ -1,7 +1,7 @@
 // Typed text on its way to the program. Drafts and messages go to the journal first, and leave it
 // when the program has stored them. A message has its id from the start, so it is sent only once.
 
-import { coalesce, report, template } from './display.js';
+import { closeDialog, coalesce, report, template } from './display.js';
 import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { patchChildren } from './patch.js';
@@ -12,7 +12,7 @@ const TYPING_INTERVAL_MS = 3000;
 /** Errors after which a message is handed over again, under the same id. */
 const PASSING_ERRORS = ['error-stopped', 'error-locked', 'error-maybe-sent'];
 
-/** Drafts by user: `{text, reply: {at, excerpt}, edit: {…, text, original}, isUnsaved}`. */
+/** Drafts by user: `{text, reply: {at}, edit: {at, text, original}, isUnsaved}`. */
 const drafts = new Map();
 /** Messages that the program does not have, oldest first: `{id, order, to, text, reply, error}`. */
 let outbox = [];
@@ -39,13 +39,19 @@ function change(fields) {
 }
 
 function render() {
-  const { text, reply, edit } = draft();
-  const [field, context, shown] = [$('#text'), $('#context'), edit?.text ?? text];
+  const { text, edit } = draft();
+  const [field, shown] = [$('#text'), edit?.text ?? text];
   if (field.value !== shown) field.value = shown;
   if (!CSS.supports('field-sizing', 'content')) field.rows = shown.split('\n').length;
+  renderContext();
+}
+
+function renderContext() {
+  const [{ reply, edit } = {}, context] = [draft(), $('#context')];
+  const excerpt = $(`#m${(edit ?? reply)?.at}`)?.dataset.excerpt ?? '…';
   context.hidden = !edit && !reply;
   $('#context-text').textContent = context.hidden ? ''
-    : `${context.dataset[edit ? 'edit' : 'reply']} · ${(edit ?? reply).excerpt}`;
+    : `${context.dataset[edit ? 'edit' : 'reply']} · ${excerpt}`;
 }
 
 function renderOutbox() {
@@ -152,11 +158,11 @@ export function takeBack(id) {
 
 /** Begins a `reply` to a message, or its `edit`. The draft returns after an edit. */
 export function begin(kind, row) {
-  const about = { at: Number(row.dataset.at), excerpt: row.dataset.excerpt };
+  const about = { at: Number(row.dataset.at) };
   endEdit();
   const text = $('.text', row).textContent;
   change({ [kind]: kind === 'edit' ? { ...about, text, original: text } : about });
-  $('dialog').close();
+  closeDialog();
   $('#text').focus();
 }
 
@@ -176,6 +182,7 @@ export function install(records) {
   outbox.sort((one, other) => one.order - other.order);
   $('#text').addEventListener('input', onInput);
   addEventListener('rendered', renderOutbox);
+  addEventListener('rendered', renderContext);
   addEventListener('opened', () => {
     if (!draft()) drafts.set(timeline.open.whom, { text: timeline.open.draft ?? '' });
     render();

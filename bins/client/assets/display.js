@@ -69,6 +69,17 @@ export function markTabStop(items, chosen) {
   }
 }
 
+/** Closes the dialog and empties it, so that it keeps no password and no message. */
+export function closeDialog() {
+  if (!$('dialog').open) return;
+  $('dialog').close();
+  $('dialog').replaceChildren();
+  // Chromium gives the focus back without the caret, and the field would then ignore all keys.
+  const focused = document.activeElement;
+  focused.blur();
+  focused.focus({ preventScroll: true });
+}
+
 export const template = (selector) => $(selector, $('#templates').content).cloneNode(true);
 export const signal = (name, detail) => dispatchEvent(new CustomEvent(name, { detail }));
 

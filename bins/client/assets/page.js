@@ -2,7 +2,9 @@
 
 import { installActions, showRoot } from './actions.js';
 import * as composer from './composer.js';
-import { coalesce, fetchHtml, markTabStop, report, toPart, wordTimes } from './display.js';
+import {
+  closeDialog, coalesce, fetchHtml, markTabStop, report, toPart, wordTimes,
+} from './display.js';
 import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { installKeys } from './keys.js';
@@ -96,7 +98,7 @@ async function followLink() {
   const at = /^#m(\d+)$/.exec(location.hash)?.[1];
   if (!at) return false;
   history.replaceState(null, '', '/');
-  $('dialog').close();
+  closeDialog();
   return timeline.show({ at }).then(() => true, report);
 }
 

@@ -573,3 +573,4 @@ ui-copied = Copied
 ui-still-working = Quit again to cut off the command that is running.
 ui-answered = Your command has an answer: Esc shows it.
 ui-reopening = Telegraph is running already, and keeps its settings. This is its page:
+ui-not-opened = You went on meanwhile, so the conversation with { $with } was not opened.

@@ -868,3 +868,4 @@ ui-copied = Copiado
 ui-still-working = Vuelve a salir para interrumpir el comando en curso.
 ui-answered = Tu comando tiene respuesta: Esc la muestra.
 ui-reopening = Telegraph ya está en marcha, y mantiene sus ajustes. Esta es su página:
+ui-not-opened = Mientras tanto has continuado, así que no se abrió la conversación con { $with }.

@@ -75,7 +75,8 @@ pub(crate) async fn run(
     }
     output::note(&t!("ui-serving"));
     let announce = |link: &str| {
-        let _ = raft_core_disk::replace(&RealDisk, &link_file, link.as_bytes());
+        let _ = std::fs::remove_file(&link_file);
+        let _ = raft_core_disk::replace_unsynced(&RealDisk, &link_file, link.as_bytes());
         print_link(global, link);
     };
     let site = Site { document, assets: ASSETS, api: routes::router(app.clone()) };

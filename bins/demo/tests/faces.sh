@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the pages in Chromium. Screenshots and logs of failures stay in target/tmp/.
+# Tests the pages in Chromium. Screenshots stay in target/tmp/screenshots.
 #   faces.sh [FILTER]   the tests
 #   faces.sh speed      the times with 100,000 messages
 set -euo pipefail
@@ -12,6 +12,7 @@ if ! command -v chromedriver >/dev/null && ! { apt-get update -qq &&
 fi
 
 # Debian has no axe-core. This package carries version 4.12.1; only that script is used.
+python3 -m pip --version >/dev/null || apt-get install -y -qq python3-pip || true
 rules=$PWD/target/tmp/axe
 export AXE=$rules/axe_playwright_python/axe.min.js
 if [[ ! -f $AXE ]] && ! python3 -m pip install -q --no-deps --only-binary :all: --target "$rules" \
@@ -20,7 +21,8 @@ if [[ ! -f $AXE ]] && ! python3 -m pip install -q --no-deps --only-binary :all: 
   unset AXE
 fi
 
-[[ ${1-} == speed ]] && more=(--nocapture) || more=(--skip speed::)
 # Naming the tests of both programs has cargo build these as it does for all tests.
-cargo test --locked --workspace --no-run --test client --test cli
-cargo test --locked --workspace --test faces -- --ignored "${more[@]}" "$@"
+cargo test --locked --workspace --no-run --test client --test cli --test faces
+tests=(cargo test --locked --workspace --test faces --)
+if (($#)); then exec "${tests[@]}" --include-ignored --nocapture "$@"; fi
+timeout --verbose 240 "${tests[@]}" --ignored --skip speed::

@@ -240,6 +240,7 @@ impl Chat {
         let Some(mut overlay) = self.overlay.take() else { return };
         let block = self
             .frame(&overlay.title)
+            .title(on_one_line(&overlay.sought))
             .title_bottom(format!(" ↑↓ · {} ", self.keys.hint(Action::Cancel)));
         let error = self.outcome.as_ref().map(|it| on_one_line(&it.0)).unwrap_or_default();
         let block = block.title_bottom(Span::styled(error, self.palette.bad));

@@ -1,5 +1,5 @@
 //! Answers that cover the history: help, hits, people, safety numbers, and those of other commands.
-//! The composer stays usable meanwhile.
+//! Typing closes one, except in a list of choices, where it seeks.
 
 use ratatui::style::{Color, Style};
 use ratatui::text::{Line, Span};
@@ -42,7 +42,7 @@ pub(super) struct Overlay {
     /// Index of the chosen line, or else of the first that is visible.
     pub(super) cursor: usize,
     /// Letters that were typed to find a choice.
-    sought: String,
+    pub(super) sought: String,
 }
 
 impl Overlay {

@@ -48,14 +48,20 @@ pub(super) struct Confirmation {
 }
 
 pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -> Outcome {
+    let has_account = async || Profile::has_account(&app.options.lock().await.profile);
+    let had_account = has_account().await;
+    let outcome = Box::pin(take_way(&app, form)).await;
+    // The name of an unfinished registration may have been taken meanwhile.
+    if had_account && !has_account().await {
+        app.reload();
+    }
+    outcome
+}
+
+async fn take_way(app: &App, form: Form) -> Outcome {
     let password = Password::new(&form.password.0)?;
     if form.way == Way::Unlock {
-        let outcome = Box::pin(unlock(&app, &password)).await;
-        // The name of an unfinished registration may have been taken meanwhile.
-        if !Profile::has_account(&app.options.lock().await.profile) {
-            app.reload();
-        }
-        return Ok(outcome?);
+        return Ok(Box::pin(unlock(app, &password)).await?);
     }
     let (username, options) = (form.username.trim().parse()?, app.options.lock().await);
     // Behind a lock, the client goes on until the code has proved right.
@@ -64,6 +70,7 @@ pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -
         Some(client) if form.way == Way::Recover => client,
         _ => open_profile(&app.global, form.complete(options.clone())?).await?,
     };
+    let mut recovered = None;
     if form.way == Way::Register
         || (form.way == Way::Login
             && client.profile().vault()?.is_some_and(|it| it.is_unconfirmed()))
@@ -71,7 +78,7 @@ pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -
         client.keep_recovery_code(&client.register(&username, &password).await?).await?;
     } else if form.way == Way::Recover {
         let code = RecoveryCode::parse(form.code.as_ref().map_or("", |it| &it.0))?;
-        client.recover(Some(&username), &code, &password).await?;
+        recovered = Some(client.recover(Some(&username), &code, &password).await?);
     }
     let login = client.login(Some(&username), &password).await;
     if login.is_err() && form.way == Way::Register {
@@ -79,6 +86,9 @@ pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -
         app.reload();
     }
     login?;
+    if let Some(new) = recovered {
+        client.keep_recovery_code(&new).await?;
+    }
 
     app.leave().await?;
     Ok(app.go_online(client).await?)

@@ -102,7 +102,8 @@ async fn begin(Open(online): Open, Json(Whom { whom }): Json<Whom>) -> Outcome<J
         link if link.contains(':') => online.messenger.add_contact(link.parse()?).await?,
         name => online.messenger.set_preferences(name, Default::default()).await?.with,
     };
-    Ok(Json(json!({ "open": with.to_string() })))
+    let message = t!("ui-not-opened", with);
+    Ok(Json(json!({ "open": with.to_string(), "message": message })))
 }
 
 async fn choose_language(

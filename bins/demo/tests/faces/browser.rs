@@ -2,14 +2,12 @@
 
 use std::fs;
 use std::io::{self, BufRead, BufReader};
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use fantoccini::wd::WebDriverCompatibleCommand;
 use fantoccini::{Client, ClientBuilder, Locator};
 use hyper_util::client::legacy::connect::HttpConnector;
-use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -65,7 +63,7 @@ impl Browser {
     pub(crate) fn open(program: &mut Process) -> Self {
         let (folder, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
         let mut command = Command::new("chromedriver");
-        command.arg("--port=0").env("TMPDIR", folder.path()).process_group(0);
+        command.arg("--port=0").env("TMPDIR", folder.path());
         let mut driver =
             command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("see faces.sh");
         let mut output = BufReader::new(driver.stdout.take().unwrap());
@@ -339,7 +337,8 @@ impl Drop for Browser {
                 self.console()
             );
         }
-        let _ = kill_process_group(Pid::from_child(&self.driver), Signal::KILL);
+        let _ = self.runtime.block_on(self.client.clone().close());
+        let _ = self.driver.kill();
         let _ = self.driver.wait();
     }
 }

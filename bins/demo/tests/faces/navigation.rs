@@ -107,6 +107,10 @@ fn the_keyboard_alone_is_enough_and_a_message_is_announced_once() {
         .see("#text:focus", "")
         .keys("<up>Hi")
         .until("$('#text').value == 'Hi'")
+        .keys("<ctrl>f")
+        .see("#query:focus", "")
+        .keys("x<esc>!")
+        .until("$('#text').value == 'Hi!'")
         .keys("<ctrl>/")
         .see("dialog", "Shift+Enter");
     for stage in ["queued", "sent", "delivered", "read", "failed"] {

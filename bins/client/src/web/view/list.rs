@@ -141,7 +141,7 @@ pub(super) async fn hits(
     let rows: Vec<MessageRow> = found.iter().filter(|it| !it.is_stranger).map(Into::into).collect();
     Ok(html! { div #hits {
         small role="status" { (t!("ui-hits", count = rows.len())) }
-        ul { @for row in &rows { li {
+        ul { @for row in &rows { li #{ "h" (row.number) } {
             button .entry data-do="jump" data-at=(row.number) data-query=(query) {
                 span .lines {
                     b { (author(row)) @if row.is_own() { " → " (row.with) } } " "
