@@ -78,6 +78,10 @@ fn the_keyboard_alone_is_enough_and_a_message_is_announced_once() {
         "account", "open", "begin", "search",
     ];
     assert_eq!(order.map(stop), order);
+    shortcuts(&site, &page);
+}
+
+fn shortcuts(site: &Site, page: &Browser) {
     page.keys("<esc><up><up>").see("#m1:focus-visible", "").check("keyboard");
     page.keys("<ctrl>d").see("dialog", "You: One").keys("<esc>").see("#m1:focus", "");
     page.keys("<down><ctrl><shift>r")
