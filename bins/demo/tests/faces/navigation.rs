@@ -22,7 +22,7 @@ fn history_scrolls_both_ways_without_moving_the_view() {
         .see(".target:focus mark", "n77x");
     page.eval("location.hash = 'm30'");
     let top = || page.eval("Math.round($('#m30').getBoundingClientRect().top)");
-    page.see("#m30:focus", "").eval("frame()");
+    page.see("#m30.target:focus", "").eval("frame()");
     let before = top();
     for text in ["Are you there?", "The train is late"] {
         site.ok("user0", &["send", "alice", text]);
