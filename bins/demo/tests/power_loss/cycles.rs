@@ -71,6 +71,15 @@ fn nothing_acknowledged_is_lost_in_power_losses_under_load() {
 #[should_panic(expected = "the log has lost")]
 fn a_flush_that_is_taken_for_a_sync_is_found() {
     let mut site = Site::new(seed());
+    // A snapshot just before the power fails would hold all that was reported, and hide the loss.
+    for number in 1..=ALICE {
+        let mut arguments = site.system.manager_arguments(number);
+        let flag = arguments.iter().position(|it| it == "--snapshot-after").unwrap();
+        arguments[flag + 1] = "100000".into();
+        let log = site.system.log(MACHINES[number - 1]);
+        site.system.managers[number - 1] = Process::new("telegraph-manager", arguments, log);
+    }
+    site.start(&[0, 1, 2]);
     site.mounts[..ALICE].iter().for_each(|mount| mount.volume().ignored_syncs = Some("/log"));
     site.endure(CYCLES_PER_SYSTEM);
 }
