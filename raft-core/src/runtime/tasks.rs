@@ -11,6 +11,7 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use raft_core_types::member::{ClusterId, NodeId};
 use thiserror::Error;
+use tokio::runtime::{EnterGuard, Handle};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -32,6 +33,8 @@ pub(crate) struct TaskSet {
     ended: CancellationToken,
     alive: TaskTracker,
     span: Span,
+    /// Runtime on which the node was started. Callers may come from another one.
+    runtime: Option<Handle>,
     fatal_error: FatalError,
     /// Cancelled once a task has recorded its failure in `fatal_error`.
     failed: CancellationToken,
@@ -72,6 +75,7 @@ impl Default for TaskSet {
             ended: CancellationToken::default(),
             alive: TaskTracker::default(),
             span: Span::none(),
+            runtime: Handle::try_current().ok(),
             fatal_error: FatalError::default(),
             failed: CancellationToken::default(),
         }
@@ -88,6 +92,11 @@ impl TaskSet {
     /// Tracing span of the node.
     pub(crate) fn span(&self) -> &Span {
         &self.span
+    }
+
+    /// Makes the node's runtime the one on which this thread spawns, while the guard lives.
+    pub(crate) fn enter(&self) -> Option<EnterGuard<'_>> {
+        self.runtime.as_ref().map(Handle::enter)
     }
 
     /// Spawns a task that is dropped when the node stops. A panic in the task stops the node.
@@ -108,6 +117,7 @@ impl TaskSet {
         let task = async move {
             ended.run_until_cancelled_owned(task).await;
         };
+        let _runtime = self.enter();
         self.alive.spawn(ALIVE.scope(self.alive.clone(), task.instrument(self.span.clone())));
     }
 
@@ -295,5 +305,18 @@ mod tests {
         tasks.clone().last("the service", async {}, CancellationToken::new()).await;
         assert!(tasks.failed().is_cancelled());
         assert_eq!(tasks.fatal_error.cause().unwrap().to_string(), "the service ended by itself");
+    }
+
+    #[tokio::test]
+    async fn a_task_runs_on_the_runtime_of_its_node_and_not_on_that_of_the_caller() {
+        let (tasks, (sender, ran_on)) = (TaskSet::default(), tokio::sync::oneshot::channel());
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                let other = tokio::runtime::Builder::new_current_thread().build().unwrap();
+                let _other = other.enter();
+                tasks.spawn(async { sender.send(std::thread::current().id()).unwrap() });
+            });
+        });
+        assert_eq!(ran_on.await, Ok(std::thread::current().id()));
     }
 }

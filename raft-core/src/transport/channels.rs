@@ -168,7 +168,7 @@ impl Dialer {
             .keep_alive_while_idle(true)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
-        let dialer = self.clone();
+        let (dialer, _runtime) = (self.clone(), self.tasks.enter());
         endpoint.connect_with_connector_lazy(tower::service_fn(move |_: Uri| {
             let (known_addresses, dialer) = (known_addresses.clone(), dialer.clone());
             async move {
