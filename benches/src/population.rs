@@ -3,13 +3,17 @@
 use std::error::Error;
 use std::sync::mpsc;
 use std::thread;
+use std::time::{SystemTime, UNIX_EPOCH};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use ed25519_dalek::SigningKey;
 use identity_store::{Command, IdentityStore};
 use raft_core::Position;
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
-use telegraph_proto::account::{DeviceId, PublicKey};
+use sha2::{Digest as _, Sha256};
+use telegraph_proto::account::{AccountId, DeviceId, PublicKey};
 use telegraph_proto::identity::{RegisterBody, SealedKeys, StatementKind};
 use telegraph_proto::statement::{sealed_keys_hash, sign};
 
@@ -18,7 +22,7 @@ const BATCH: u64 = 4096;
 /// Number of batches prepared in advance.
 const AHEAD: usize = 2;
 /// Lifetime of a session, in milliseconds.
-const LIFETIME_MS: u64 = 24 * 60 * 60 * 1000;
+const LIFETIME_MS: u64 = 30 * 24 * 60 * 60 * 1000;
 
 /// Users of one cluster, by number. They differ only in name and key.
 #[derive(Clone, Copy, Debug)]
@@ -49,18 +53,24 @@ impl Population {
         // Has the format of a bcrypt hash, but is never compared with a password.
         let password_hash = format!("$2b$12${}", "a".repeat(53));
         let device_id = device();
-        Command::Register { statement, password_hash, device_id, sealed_keys }.encode()
+        Command::Register {
+            invitation_hash: None,
+            statement,
+            password_hash,
+            device_id,
+            sealed_keys,
+        }
+        .encode()
     }
 
     /// Returns the command that logs a registered user in. `login` must be different each time.
     #[must_use]
     pub fn log_in(&self, person: u64, login: u64) -> Bytes {
-        let mut token_hash = [0; 32];
-        token_hash[..8].copy_from_slice(&login.to_be_bytes());
+        let token_hash = Sha256::digest(secret(login)).into();
         let mut session_id = [0; 16];
         session_id[..8].copy_from_slice(&login.to_be_bytes());
         let command = Command::CreateSession {
-            account_id: PublicKey::from(key(person).verifying_key()).account_id(),
+            account_id: Population::account_id(person),
             credential_version: 1,
             token_hash,
             session_id,
@@ -73,31 +83,70 @@ impl Population {
         command.encode()
     }
 
+    /// Returns the account id of a user.
+    #[must_use]
+    pub fn account_id(person: u64) -> AccountId {
+        PublicKey::from(key(person).verifying_key()).account_id()
+    }
+
+    /// Returns the session token of a login.
+    #[must_use]
+    pub fn token(login: u64) -> String {
+        format!("tg_{}", URL_SAFE_NO_PAD.encode(secret(login)))
+    }
+
     /// Registers the first `people` users in a store that does not belong to a member yet.
     ///
     /// # Errors
     ///
     /// If the store fails.
     pub fn settle(&self, store: &mut IdentityStore, people: u64) -> Result<(), Box<dyn Error>> {
-        let (sender, batches) = mpsc::sync_channel(AHEAD);
-        thread::scope(|scope| {
-            // Signing takes as long as applying, so both run in parallel.
-            scope.spawn(move || {
-                for first in (0..people).step_by(BATCH as usize) {
-                    let last = people.min(first + BATCH);
-                    let batch = (first..last).map(|person| self.register(person));
-                    if sender.send(entries(first + 1, batch)).is_err() {
-                        return;
-                    }
-                }
-            });
-            for batch in batches {
-                // Without records, the engine considers the state machine empty.
-                store.apply(&batch, &|_| Vec::new())?;
-            }
-            Ok(())
-        })
+        apply_all(store, people, 1, |person| self.register(person))
     }
+
+    /// Works like [`Population::settle`], and logs each user in now, with the user's number as that
+    /// of the login.
+    ///
+    /// # Errors
+    ///
+    /// If the store fails.
+    pub fn settle_online(
+        &self,
+        store: &mut IdentityStore,
+        people: u64,
+    ) -> Result<(), Box<dyn Error>> {
+        self.settle(store, people)?;
+        let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis().try_into()?;
+        apply_all(store, people, now, |person| self.log_in(person, person))
+    }
+}
+
+/// Applies one command for each user, at a log time.
+fn apply_all(
+    store: &mut IdentityStore,
+    people: u64,
+    time_unix_ms: u64,
+    command: impl Fn(u64) -> Bytes + Send,
+) -> Result<(), Box<dyn Error>> {
+    let (sender, batches) = mpsc::sync_channel(AHEAD);
+    thread::scope(|scope| {
+        // Signing takes as long as applying, so both run in parallel.
+        scope.spawn(move || {
+            for first in (0..people).step_by(BATCH as usize) {
+                let mut batch =
+                    entries(first + 1, (first..people.min(first + BATCH)).map(&command));
+                batch.iter_mut().for_each(|entry| entry.time_unix_ms = time_unix_ms);
+                if sender.send(batch).is_err() {
+                    return;
+                }
+            }
+        });
+        for batch in batches {
+            // Without records, the engine considers the state machine empty.
+            store.apply(&batch, &|_| Vec::new())?;
+        }
+        Ok(())
+    })
 }
 
 /// Returns commands as log entries, starting at index `first`.
@@ -109,9 +158,13 @@ pub fn entries(first: u64, commands: impl Iterator<Item = Bytes>) -> Vec<Entry> 
 }
 
 fn key(person: u64) -> SigningKey {
+    SigningKey::from_bytes(&secret(person))
+}
+
+fn secret(number: u64) -> [u8; 32] {
     let mut secret = [0; 32];
-    secret[..8].copy_from_slice(&person.to_be_bytes());
-    SigningKey::from_bytes(&secret)
+    secret[..8].copy_from_slice(&number.to_be_bytes());
+    secret
 }
 
 fn device() -> DeviceId {

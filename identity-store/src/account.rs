@@ -56,6 +56,8 @@ pub struct Account {
     pub last_seen_unix_ms: u64,
     /// Log time of the registration, in milliseconds since 1970.
     pub created_unix_ms: u64,
+    /// Whether an operator has forbidden logins. Such an account has no live session.
+    pub is_disabled: bool,
 }
 
 impl Account {

@@ -4,7 +4,7 @@ use crate::account::{Account, AccountRecord, Tombstone};
 use crate::error::StoreError;
 use crate::key_values::{KeyValues, WriteBatch};
 use crate::keys::{self, Range};
-use crate::lookup::{Clock, Counts, Lookup, encode_clock, encode_counts};
+use crate::lookup::{Clock, Counts, Lookup, decode_expiry, encode_clock, encode_counts};
 use crate::overlay::Overlay;
 use crate::record::{encode_account_record, encode_session};
 use crate::session::{MAX_STORED_SESSIONS, Session};
@@ -108,7 +108,7 @@ impl<'a> AccountWriter<'a> {
     }
 
     /// Reserves the username and the id of a deleted account.
-    pub(crate) fn put_tombstone(&mut self, tombstone: Tombstone) {
+    fn put_tombstone(&mut self, tombstone: Tombstone) {
         let id = tombstone.account_id;
         self.overlay.put(keys::username(&tombstone.username), id.as_bytes().to_vec());
         self.overlay
@@ -165,6 +165,33 @@ impl<'a> AccountWriter<'a> {
             self.unexpired = self.unexpired.after(&key);
         }
         Ok(())
+    }
+
+    pub(crate) fn put_invitation(&mut self, code_hash: &[u8; 32], expires_unix_ms: u64) {
+        self.overlay.put(keys::invitation(code_hash), expires_unix_ms.to_be_bytes().into());
+    }
+
+    pub(crate) fn remove_invitation(&mut self, code_hash: &[u8; 32]) {
+        self.overlay.remove(keys::invitation(code_hash));
+    }
+
+    /// Deletes the expired invitations, and returns the number of the others.
+    pub(crate) fn remove_expired_invitations(
+        &mut self,
+        now_unix_ms: u64,
+    ) -> Result<usize, StoreError> {
+        let mut open = 0;
+        for (key, expiry) in self.overlay.range(&Range::of(keys::INVITATION), usize::MAX)? {
+            match now_unix_ms < decode_expiry(&expiry)? {
+                true => open += 1,
+                false => self.overlay.remove(key),
+            }
+        }
+        Ok(open)
+    }
+
+    pub(crate) fn put_token_key(&mut self, key: [u8; 32]) {
+        self.overlay.put(keys::token_key(), key.into());
     }
 
     fn set_counts(&mut self, counts: Counts) {

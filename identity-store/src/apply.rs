@@ -5,6 +5,7 @@
 //! into batches makes no difference.
 
 mod address;
+mod administration;
 mod checks;
 mod context;
 mod delete;
@@ -67,9 +68,16 @@ fn execute(
     accounts: &mut AccountWriter<'_>,
 ) -> Result<Reply, ApplyError> {
     match command {
-        Command::Register { statement, password_hash, device_id, sealed_keys } => {
+        Command::Register { statement, password_hash, device_id, sealed_keys, invitation_hash } => {
             let hash = &password_hash;
-            register::register(context, accounts, statement, hash, device_id, sealed_keys)
+            let reply =
+                register::register(context, accounts, statement, hash, device_id, sealed_keys)?;
+            if let (Reply::Registered { repeated: false, .. }, Some(hash)) =
+                (&reply, invitation_hash)
+            {
+                administration::take_invitation(context, accounts, &hash)?;
+            }
+            Ok(reply)
         }
         Command::CreateSession {
             account_id,
@@ -111,6 +119,7 @@ fn execute(
         Command::ResetPassword { statement, password_hash, sealed_keys } => {
             password::change(context, accounts, &statement, &password_hash, None, sealed_keys)
         }
+        Command::Administer(action) => administration::administer(context, accounts, action),
         Command::DeleteAccount { statement } => delete::delete(context, accounts, &statement),
         Command::ExtendSession { account_id, token_hash, lifetime_ms } => {
             session::extend(context, accounts, &account_id, &token_hash, lifetime_ms)

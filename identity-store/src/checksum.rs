@@ -7,8 +7,36 @@
 use sha2::{Digest as _, Sha256};
 
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, WriteBatch, for_each};
+use crate::key_values::{KeyValues, Pair, WriteBatch, for_each, pair_bytes};
 use crate::keys::{self, Range};
+
+/// Checksum of a set of pairs, independent of their order.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Checksum(u128);
+
+impl Checksum {
+    /// Returns checksum and size in bytes of a range, without the stored checksum.
+    pub(crate) fn of(state: &dyn KeyValues, range: &Range) -> Result<(Checksum, u64), StoreError> {
+        let (mut sum, mut bytes) = (Checksum::default(), 0);
+        for_each(state, range, |key, value| {
+            if key != [keys::CHECKSUM] {
+                sum.add(key, value);
+                bytes += pair_bytes(key, Some(value));
+            }
+            Ok::<_, StoreError>(())
+        })?;
+        Ok((sum, bytes))
+    }
+
+    pub(crate) fn add(&mut self, key: &[u8], value: &[u8]) {
+        self.0 = self.0.wrapping_add(pair_hash(key, value));
+    }
+
+    /// Returns the pair that stores this checksum.
+    pub(crate) fn to_pair(self) -> Pair {
+        (keys::checksum(), self.0.to_be_bytes().into())
+    }
+}
 
 /// Adds to `changes` the checksum of `state` after these changes. Calls `visit` with the current
 /// value of each changed key.
@@ -32,18 +60,12 @@ pub(crate) fn add_checksum(
     Ok(())
 }
 
-/// Reads the whole state and computes its checksum. Fails with [`StoreError::Damaged`] when it
-/// differs from the stored one.
-pub(crate) fn verify(state: &dyn KeyValues) -> Result<(), StoreError> {
-    let mut sum: u128 = 0;
-    for_each(state, &Range::all(), |key, value| {
-        if key != keys::checksum() {
-            sum = sum.wrapping_add(pair_hash(key, value));
-        }
-        Ok::<_, StoreError>(())
-    })?;
+/// Reads the whole state, and returns its size in bytes. Fails with [`StoreError::Damaged`] when
+/// its checksum differs from the stored one.
+pub(crate) fn verify(state: &dyn KeyValues) -> Result<u64, StoreError> {
+    let (Checksum(sum), bytes) = Checksum::of(state, &Range::all())?;
     match sum == stored_checksum(state)? {
-        true => Ok(()),
+        true => Ok(bytes),
         false => Err(StoreError::Damaged("it lost something")),
     }
 }
@@ -70,7 +92,7 @@ fn pair_hash(key: &[u8], value: &[u8]) -> u128 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::key_values::RestoreTarget as _;
+    use crate::database::memory::write;
     use std::collections::BTreeMap;
 
     #[test]
@@ -84,7 +106,7 @@ mod tests {
                 (vec![0], Some(vec![n])),
             ]);
             add_checksum(&state, &mut changes, |_, _| Ok(())).unwrap();
-            state.write(changes).unwrap();
+            write(&mut state, changes);
             verify(&state).unwrap();
         }
         let keys: Vec<Vec<u8>> = state.keys().cloned().collect();

@@ -10,7 +10,7 @@ use telegraph_proto::identity::{SealedKeys, SignedStatement};
 
 /// Version of the command format, as entries declare it. It rises when a command changes its
 /// meaning, or gains a field that older programs must not ignore.
-pub(crate) const COMMAND_VERSION: u32 = 3;
+pub(crate) const COMMAND_VERSION: u32 = 4;
 
 /// Maximum number of transitions in one [`Command::ChangePresence`]; some 300 KiB.
 pub const MAX_TRANSITIONS: usize = 4096;
@@ -28,6 +28,8 @@ pub enum Command {
         device_id: DeviceId,
         /// Sealed keys whose hash the statement contains; at most 1,024 bytes each.
         sealed_keys: SealedKeys,
+        /// SHA-256 of an invitation that this uses up, which requires version 4.
+        invitation_hash: Option<[u8; 32]>,
     },
     /// Logs in. Ends the sessions of other devices.
     CreateSession {
@@ -106,6 +108,32 @@ pub enum Command {
         /// New lifetime, starting now, in milliseconds of log time; 1 s to 400 days.
         lifetime_ms: u64,
     },
+    /// Carries out a decision of an operator or a manager. Requires version 4.
+    Administer(AdminAction),
+}
+
+/// Decision of an operator or a manager.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AdminAction {
+    /// Ends the sessions of an account, and refuses its logins and recoveries.
+    Disable(AccountId),
+    /// Allows them again.
+    Enable(AccountId),
+    /// Ends all sessions of an account.
+    EndSessions(AccountId),
+    /// Deletes an account. Its username stays reserved.
+    Delete(AccountId),
+    /// Allows one registration. At most 10,000 invitations are open.
+    Invite {
+        /// SHA-256 of the code.
+        code_hash: [u8; 32],
+        /// Lifetime, in milliseconds of log time; 1 s to 400 days.
+        lifetime_ms: u64,
+    },
+    /// Removes the open invitation with this hash.
+    RevokeInvitation([u8; 32]),
+    /// Stores the key by which managers recognise each other's tokens, unless there is one.
+    SetTokenKey([u8; 32]),
 }
 
 /// Selects the sessions of an account that [`Command::EndSession`] ends.
@@ -146,6 +174,7 @@ impl Command {
         match self {
             Command::ExtendSession { .. } => 2,
             Command::ResetPassword { .. } => 3,
+            Command::Administer(_) | Command::Register { invitation_hash: Some(_), .. } => 4,
             _ => 1,
         }
     }
@@ -162,6 +191,7 @@ impl Command {
             Command::ResetPassword { .. } => "reset-password",
             Command::DeleteAccount { .. } => "delete-account",
             Command::ExtendSession { .. } => "extend-session",
+            Command::Administer(_) => "administer",
         }
     }
 }

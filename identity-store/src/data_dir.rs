@@ -2,7 +2,7 @@
 //!
 //! | name | content |
 //! |---|---|
-//! | `view` | the view |
+//! | `view` | the view: its generations by number, and `current`, which names one |
 //! | `view.lock` | locked while a store has the view open |
 //! | `view.suspect` | present while the view is being opened, and after a failure |
 //! | `view.corrupt-N` | a view that was set aside, kept for analysis |

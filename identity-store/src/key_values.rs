@@ -22,10 +22,9 @@ pub(crate) trait KeyValues {
     fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError>;
 }
 
-/// Destination of a restore: a state that has no readers until it is complete.
-pub(crate) trait RestoreTarget: KeyValues {
-    /// Applies the changes. Fails when they cannot be written.
-    fn write(&mut self, changes: WriteBatch) -> Result<(), StoreError>;
+/// Returns the size of a key and its value in bytes; 0 without a value.
+pub(crate) fn pair_bytes(key: &[u8], value: Option<&[u8]>) -> u64 {
+    value.map_or(0, |value| (key.len() + value.len()) as u64)
 }
 
 /// Pairs per read of a long range. Bounds memory use, not the range.

@@ -6,6 +6,8 @@
 //! | 01 | | term, index and log time of the last command, 8 bytes each, big-endian |
 //! | 02 | account id | `AccountRecord` |
 //! | 03 | token hash | `SessionRecord` |
+//! | 04 | hash of an invitation | its expiry, 8 bytes, big-endian |
+//! | 05 | | key that marks tokens, 32 bytes |
 //! | 10 | username | account id; includes deleted accounts |
 //! | 11 | username | account id, for accounts that are online |
 //! | 12 | account id, session id | token hash |
@@ -13,7 +15,7 @@
 //! | 14 | | number of accounts, accounts online and sessions, 8 bytes each, big-endian |
 //! | 20 | | checksum over all other pairs, 16 bytes, big-endian |
 //!
-//! Prefixes 01 to 03 are the state. Prefixes 10 to 14 are derived from it.
+//! Prefixes 01 to 05 are the state. Prefixes 10 to 14 are derived from it.
 
 use telegraph_proto::account::{AccountId, Username};
 
@@ -21,6 +23,8 @@ pub(crate) const ENGINE_RECORD: u8 = 0x00;
 pub(crate) const CLOCK: u8 = 0x01;
 pub(crate) const ACCOUNT: u8 = 0x02;
 pub(crate) const SESSION: u8 = 0x03;
+pub(crate) const INVITATION: u8 = 0x04;
+pub(crate) const TOKEN_KEY: u8 = 0x05;
 pub(crate) const USERNAME: u8 = 0x10;
 pub(crate) const ONLINE: u8 = 0x11;
 pub(crate) const ACCOUNT_SESSION: u8 = 0x12;
@@ -46,6 +50,11 @@ impl Range {
         Range { from: vec![CLOCK], to: vec![USERNAME] }
     }
 
+    /// All keys after the state.
+    pub(crate) fn derived() -> Range {
+        Range { from: vec![USERNAME], ..Range::all() }
+    }
+
     /// All keys, of every prefix.
     pub(crate) fn all() -> Range {
         Range { from: Vec::new(), to: vec![0xff; 64] }
@@ -59,12 +68,9 @@ impl Range {
         Range { from, to }
     }
 
-    /// Usernames of the accounts online, starting after `username`.
-    pub(crate) fn online_after(username: Option<&Username>) -> Range {
-        match username {
-            Some(username) => Range::of(ONLINE).after(&online(username)),
-            None => Range::of(ONLINE),
-        }
+    /// Entries of the index [`USERNAME`] or [`ONLINE`], starting after `username`.
+    pub(crate) fn names_after(index: u8, username: Option<&Username>) -> Range {
+        Range::of(index).after(&concat(index, &[username.map_or("", Username::as_str).as_bytes()]))
     }
 
     /// Returns `true` if the range contains `key`.
@@ -94,6 +100,14 @@ pub(crate) fn account(id: &AccountId) -> Vec<u8> {
 
 pub(crate) fn session(token_hash: &[u8; 32]) -> Vec<u8> {
     concat(SESSION, &[token_hash])
+}
+
+pub(crate) fn invitation(code_hash: &[u8; 32]) -> Vec<u8> {
+    concat(INVITATION, &[code_hash])
+}
+
+pub(crate) fn token_key() -> Vec<u8> {
+    vec![TOKEN_KEY]
 }
 
 pub(crate) fn username(username: &Username) -> Vec<u8> {

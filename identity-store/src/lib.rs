@@ -14,7 +14,8 @@
 //!    under the keys of `keys.rs`.
 //! 5. The changes of the batch and the engine's records are committed as one atomic batch on one
 //!    tree: `view.rs`, `tree.rs`, `database.rs`. Then the replies are returned: `reply.rs`.
-//! 6. Callers read the result through [`IdentityReader`]: `reader.rs`.
+//! 6. Callers read the result through [`IdentityReader`]: `reader.rs`. Sessions in use are kept in
+//!    memory (`session_cache.rs`), and the leader follows presence (`presence_feed.rs`).
 //!
 //! # The view is never the source of truth
 //!
@@ -22,7 +23,9 @@
 //! (`checksum.rs`, `audit.rs`). A view that does not open, has lost data, is inconsistent or failed
 //! before is set aside for an empty one (`data_dir.rs`), and the engine rebuilds it. `snapshot.rs`
 //! defines the contents of a snapshot. It is written from a point-in-time view of the state while
-//! commits continue (`snapshot_view.rs`, `pre_images.rs`). `digest.rs` compares replicas.
+//! commits continue (`snapshot_view.rs`, `pre_images.rs`). `digest.rs` compares replicas. A restore
+//! (`indexes.rs`) or a compaction (`compaction.rs`) fills new files, and the old ones are deleted
+//! (`generation.rs`).
 //!
 //! # Limits of this crate
 //!
@@ -36,20 +39,25 @@ mod apply;
 mod audit;
 mod checksum;
 mod command;
+mod compaction;
 mod data_dir;
 mod database;
 mod digest;
 mod error;
+mod generation;
+mod indexes;
 mod key_values;
 mod keys;
 mod lookup;
 mod overlay;
 mod password_hash;
 mod pre_images;
+mod presence_feed;
 mod reader;
 mod record;
 mod reply;
 mod session;
+mod session_cache;
 mod snapshot;
 mod snapshot_view;
 mod store;
@@ -60,14 +68,15 @@ mod view;
 
 pub use account::{Account, Device, MAX_ADDRESSES, MAX_DEVICE_NAME, Presence};
 pub use command::{
-    Command, MAX_TRANSITIONS, MalformedCommand, PresenceTransition, SessionSelector,
+    AdminAction, Command, MAX_TRANSITIONS, MalformedCommand, PresenceTransition, SessionSelector,
 };
 #[cfg(any(test, feature = "memory"))]
 pub use database::memory::MemoryDatabase;
 pub use error::{SnapshotError, StoreError};
 pub use lookup::Counts;
 pub use password_hash::PasswordHash;
-pub use reader::IdentityReader;
+pub use reader::{IdentityReader, ViewSize};
 pub use reply::{MalformedReply, Rejection, RejectionReason, Reply};
 pub use session::{Session, SessionEnd};
+pub use session_cache::SessionOwner;
 pub use store::IdentityStore;

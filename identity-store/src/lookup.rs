@@ -89,6 +89,21 @@ impl Lookup<'_> {
         owned.iter().map(|(_, token_hash)| self.indexed_session(token_hash)).collect()
     }
 
+    /// Returns `true` if an invitation is open at that log time.
+    pub(crate) fn has_invitation(
+        &self,
+        code_hash: &[u8; 32],
+        now_unix_ms: u64,
+    ) -> Result<bool, StoreError> {
+        let expiry = self.0.get(&keys::invitation(code_hash))?;
+        expiry.map_or(Ok(false), |expiry| Ok(now_unix_ms < decode_expiry(&expiry)?))
+    }
+
+    pub(crate) fn token_key(&self) -> Result<Option<[u8; 32]>, StoreError> {
+        let key = self.0.get(&keys::token_key())?.map(<[u8; 32]>::try_from);
+        key.transpose().map_err(|_| StoreError::Damaged("the key of tokens"))
+    }
+
     /// Returns the accounts that entries of a username index refer to.
     pub(crate) fn indexed_accounts(&self, pairs: Vec<Pair>) -> Result<Vec<Account>, StoreError> {
         let account = |(_, id): Pair| {
@@ -116,6 +131,10 @@ pub(crate) fn encode_clock(clock: Clock) -> Vec<u8> {
 pub(crate) fn decode_clock(bytes: &[u8]) -> Result<Clock, StoreError> {
     let [term, index, time_unix_ms] = decode_u64s(bytes, "the clock")?;
     Ok(Clock { position: Position { term, index }, time_unix_ms })
+}
+
+pub(crate) fn decode_expiry(bytes: &[u8]) -> Result<u64, StoreError> {
+    bytes.try_into().map(u64::from_be_bytes).map_err(|_| StoreError::Damaged("an invitation"))
 }
 
 pub(crate) fn encode_counts(counts: Counts) -> Vec<u8> {

@@ -10,13 +10,23 @@ use crate::account::{Account, AccountRecord};
 use crate::digest::digest;
 use crate::error::StoreError;
 use crate::key_values::KeyValues as _;
-use crate::keys::Range;
-use crate::lookup::{Counts, Lookup};
+use crate::keys::{self, Range};
+use crate::lookup::{Counts, Lookup, account_id};
 use crate::session::Session;
+use crate::session_cache::SessionOwner;
 use crate::view::View;
 
 /// Accounts per read when all accounts online are listed. Commits wait for each read.
 const PAGE: usize = 256;
+
+/// Size of the view on disk, and of the data in it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ViewSize {
+    /// Size of the files, in bytes.
+    pub disk_bytes: u64,
+    /// Size of all keys and values, with the indexes, in bytes.
+    pub live_bytes: u64,
+}
 
 /// Reads the applied state. Cheap to clone.
 ///
@@ -26,7 +36,7 @@ const PAGE: usize = 256;
 ///   with [`StoreError::Closed`].
 ///
 /// Most reads take microseconds, though they may wait for a commit.
-/// [`digest`](IdentityReader::digest) and [`for_each_online`](IdentityReader::for_each_online) take
+/// [`digest`](IdentityReader::digest) and [`watch_presence`](IdentityReader::watch_presence) take
 /// longer: do not call them from an async task. All fallible methods fail with [`StoreError::View`]
 /// or [`StoreError::Damaged`] when the view is damaged.
 #[derive(Clone)]
@@ -73,6 +83,21 @@ impl IdentityReader {
         self.view.read(|tree| Lookup(tree).session(token_hash))
     }
 
+    /// Returns the owner of the session with a token hash; `None` if there is no such session, or
+    /// it was ended. Repeated calls are answered from memory.
+    pub fn session_owner(&self, token_hash: &[u8; 32]) -> Result<Option<SessionOwner>, StoreError> {
+        if let Some(owner) = self.view.sessions().get(token_hash) {
+            return Ok(Some(owner));
+        }
+        self.view.read(|tree| {
+            let session = Lookup(tree).session(token_hash)?.filter(|it| it.ended.is_none());
+            let Some(session) = session else { return Ok(None) };
+            let account = Lookup(tree).account(&session.account_id)?;
+            let owner = account.map(|account| SessionOwner::of(&session, &account));
+            Ok(owner.inspect(|owner| self.view.sessions().insert(*token_hash, owner.clone())))
+        })
+    }
+
     /// Returns the stored sessions of an account, ordered by session id. Includes ended sessions
     /// that have not been deleted yet. At most 64.
     pub fn sessions_of(&self, id: &AccountId) -> Result<Vec<Session>, StoreError> {
@@ -86,23 +111,83 @@ impl IdentityReader {
         limit: usize,
     ) -> Result<Vec<Account>, StoreError> {
         self.view.read(|tree| {
-            let names = tree.range(&Range::online_after(after), limit)?;
+            let names = tree.range(&Range::names_after(keys::ONLINE, after), limit)?;
             Lookup(tree).indexed_accounts(names)
         })
     }
 
-    /// Calls `each` for every account that is online, ordered by username. Accounts that come
-    /// online or go offline meanwhile may be included or not.
-    pub fn for_each_online(&self, mut each: impl FnMut(&Account)) -> Result<(), StoreError> {
-        let mut after: Option<Username> = None;
+    /// Returns up to `limit` usernames in order, starting after `after`, each with its account
+    /// unless that was deleted.
+    pub fn usernames(
+        &self,
+        after: Option<&Username>,
+        limit: usize,
+    ) -> Result<Vec<(Username, Option<Account>)>, StoreError> {
+        self.view.read(|tree| {
+            let named = |id: &[u8]| match Lookup(tree).account_record(&account_id(id)?)? {
+                Some(AccountRecord::Account(account)) => {
+                    Ok((account.username.clone(), Some(*account)))
+                }
+                Some(AccountRecord::Tombstone(tombstone)) => Ok((tombstone.username, None)),
+                None => Err(StoreError::Damaged("a name leads to no account")),
+            };
+            tree.range(&Range::names_after(keys::USERNAME, after), limit)?
+                .iter()
+                .map(|(_, id)| named(id))
+                .collect()
+        })
+    }
+
+    /// Returns the accounts that are online, and begins to record
+    /// [`presence_changes`](IdentityReader::presence_changes), which complete the list. A store has
+    /// one such observer: the latest.
+    pub fn watch_presence(&self) -> Result<Vec<AccountId>, StoreError> {
+        self.view.start_presence_feed()?;
+        let (mut online, mut rest) = (Vec::new(), Range::of(keys::ONLINE));
         loop {
-            let page = self.online(after.as_ref(), PAGE)?;
-            page.iter().for_each(&mut each);
-            match page.into_iter().next_back() {
-                Some(last) => after = Some(last.username),
-                None => return Ok(()),
+            let page = self.view.read(|tree| tree.range(&rest, PAGE))?;
+            let Some((last, _)) = page.last() else { return Ok(online) };
+            rest = rest.after(last);
+            for (_, id) in page {
+                online.push(account_id(&id)?);
             }
         }
+    }
+
+    /// Takes the accounts that were changed in any way since the last call, in order, each with
+    /// whether it is online. A change is here before a read can see it. `None` if the observer has
+    /// to begin again: after a restore, or 250,000 changes that it did not take.
+    pub fn presence_changes(&self) -> Option<Vec<(AccountId, bool)>> {
+        self.view.presence().take()
+    }
+
+    /// Returns `true` if the invitation with this hash is open.
+    pub fn has_invitation(&self, code_hash: &[u8; 32]) -> Result<bool, StoreError> {
+        let now_unix_ms = self.log_time_unix_ms();
+        self.view.read(|tree| Lookup(tree).has_invitation(code_hash, now_unix_ms))
+    }
+
+    /// Returns the key that marks the tokens of this cluster; `None` before it is set.
+    pub fn token_key(&self) -> Result<Option<[u8; 32]>, StoreError> {
+        self.view.read(|tree| Lookup(tree).token_key())
+    }
+
+    /// Returns the size of the view.
+    pub fn size(&self) -> Result<ViewSize, StoreError> {
+        self.view.read(|tree| {
+            Ok(ViewSize {
+                disk_bytes: tree.current().tables.disk_bytes(),
+                live_bytes: tree.live_bytes(),
+            })
+        })
+    }
+
+    /// Copies the view into new files and deletes the old ones, while reads and commits continue.
+    /// The state stays the same, also after an error or a crash. Blocks until the end, and calls
+    /// `go_on` every few milliseconds. Returns `false` if that, a restore or a failed write to the
+    /// copy has ended it early.
+    pub fn compact(&self, go_on: impl FnMut() -> bool) -> Result<bool, StoreError> {
+        self.view.compact(go_on)
     }
 
     /// Returns a SHA-256 over the whole state, without the engine's records. It is the same on all

@@ -60,6 +60,7 @@ fn encode_account(account: &Account) -> proto::AccountRecord {
         last_seen_unix_ms: account.last_seen_unix_ms,
         created_unix_ms: account.created_unix_ms,
         deleted_unix_ms: 0,
+        is_disabled: account.is_disabled,
     }
 }
 
@@ -101,7 +102,7 @@ fn decode_account(record: proto::AccountRecord) -> Result<Option<Account>, Accou
     let account = Account {
         account_id: AccountId::from_slice(&record.account_id)?,
         username: username(&record.username)?,
-        public_key: PublicKey::from_slice(&record.public_key)?,
+        public_key: PublicKey::from_stored(&record.public_key)?,
         register,
         address: record.address,
         password_hash,
@@ -114,6 +115,7 @@ fn decode_account(record: proto::AccountRecord) -> Result<Option<Account>, Accou
         presence_version: record.presence_version,
         last_seen_unix_ms: record.last_seen_unix_ms,
         created_unix_ms: record.created_unix_ms,
+        is_disabled: record.is_disabled,
     };
     let active_is_known = account
         .active_device_id
@@ -162,6 +164,7 @@ pub(crate) fn encode_session(session: &Session) -> Vec<u8> {
             Some(SessionEnd::Revoked) => proto::SessionEnd::Revoked,
             Some(SessionEnd::ReplacedByNewerLogin) => proto::SessionEnd::ReplacedByNewerLogin,
             Some(SessionEnd::PasswordChanged) => proto::SessionEnd::PasswordChanged,
+            Some(SessionEnd::EndedByOperator) => proto::SessionEnd::EndedByOperator,
         }
         .into(),
     }
@@ -177,6 +180,7 @@ pub(crate) fn decode_session(bytes: &[u8]) -> Result<Session, StoreError> {
         Ok(proto::SessionEnd::Revoked) => Some(SessionEnd::Revoked),
         Ok(proto::SessionEnd::ReplacedByNewerLogin) => Some(SessionEnd::ReplacedByNewerLogin),
         Ok(proto::SessionEnd::PasswordChanged) => Some(SessionEnd::PasswordChanged),
+        Ok(proto::SessionEnd::EndedByOperator) => Some(SessionEnd::EndedByOperator),
         Err(_) => return Err(DAMAGED_SESSION),
     };
     if !is_device_name(&record.device_name) {

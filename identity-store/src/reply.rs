@@ -86,10 +86,14 @@ pub enum RejectionReason {
     UsernameRetired,
     /// The key has, or had, another username.
     KeyInUse,
+    /// An operator has disabled the account.
+    AccountDisabled,
+    /// The invitation was never made, or is used, revoked or expired.
+    UnknownInvitation,
 }
 
 /// Every reason with its counterpart on the wire.
-const REASONS: [(RejectionReason, WireReason); 11] = [
+const REASONS: [(RejectionReason, WireReason); 13] = [
     (RejectionReason::UsernameTaken, WireReason::UsernameTaken),
     (RejectionReason::UnknownAccount, WireReason::UnknownAccount),
     (RejectionReason::StaleCredential, WireReason::StaleCredential),
@@ -101,6 +105,8 @@ const REASONS: [(RejectionReason, WireReason); 11] = [
     (RejectionReason::Malformed, WireReason::Malformed),
     (RejectionReason::UsernameRetired, WireReason::UsernameRetired),
     (RejectionReason::KeyInUse, WireReason::KeyInUse),
+    (RejectionReason::AccountDisabled, WireReason::AccountDisabled),
+    (RejectionReason::UnknownInvitation, WireReason::UnknownInvitation),
 ];
 
 /// Error of bytes that are not a reply.

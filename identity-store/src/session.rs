@@ -60,4 +60,6 @@ pub enum SessionEnd {
     ReplacedByNewerLogin,
     /// The user changed the password.
     PasswordChanged,
+    /// An operator ended it, or disabled the account.
+    EndedByOperator,
 }

@@ -15,15 +15,11 @@
 
 use std::io::{BufReader, BufWriter, Read, Write};
 
-use crate::account::AccountRecord;
-use crate::account_writer::AccountWriter;
 use crate::digest::Digest;
 use crate::error::{SnapshotError, StoreError};
-use crate::key_values::{KeyValues, Pair, RestoreTarget, for_each};
-use crate::keys::{self, Range};
-use crate::lookup::decode_clock;
-use crate::record::{decode_account_record, decode_session, encode_account_record, encode_session};
-use crate::session::MAX_STORED_SESSIONS;
+use crate::indexes::Indexes;
+use crate::key_values::{KeyValues, Pair, for_each};
+use crate::keys::Range;
 
 const MAGIC: [u8; 8] = *b"TGACCTS\0";
 const FORMAT: u32 = 1;
@@ -34,9 +30,6 @@ const END: u8 = 0;
 const MAX_KEY: usize = 33;
 /// Maximum size of a value, in bytes. The largest account is below 16 KiB.
 const MAX_VALUE: usize = 64 << 10;
-/// Pairs imported with one write: at most 16 MiB in memory, in practice far below 1 MiB.
-const CHUNK: usize = 256;
-
 /// Writes a snapshot of a state that does not change meanwhile. Equal states have equal snapshots.
 pub(crate) fn export(
     state: &dyn KeyValues,
@@ -65,10 +58,11 @@ pub(crate) fn export(
     Ok(())
 }
 
-/// Fills an empty `target` from a snapshot. Fails when the snapshot cannot be the output of
-/// [`export`] for this cluster. `target` is then partly filled, and the caller must discard it.
+/// Passes the pairs of a snapshot and of its indexes to `insert`, in order. Fails when the snapshot
+/// cannot be the output of [`export`] for this cluster. The caller must then discard those that it
+/// got.
 pub(crate) fn import(
-    target: &mut dyn RestoreTarget,
+    insert: &mut dyn FnMut(Pair) -> Result<(), StoreError>,
     cluster_id: &[u8; 16],
     from: &mut dyn Read,
 ) -> Result<(), StoreError> {
@@ -77,7 +71,7 @@ pub(crate) fn import(
     let mut digest = Digest::default();
     let mut count: u64 = 0;
     let mut last: Option<Vec<u8>> = None;
-    let mut chunk: Vec<Pair> = Vec::with_capacity(CHUNK);
+    let mut indexes = Indexes::default();
     while let Some((key, value)) = read_pair(&mut from)? {
         if last.as_ref().is_some_and(|last| *last >= key) {
             return Err(malformed("its keys are not in order"));
@@ -85,13 +79,9 @@ pub(crate) fn import(
         digest.add(&key, &value);
         count = count.saturating_add(1);
         last = Some(key.clone());
-        chunk.push((key, value));
-        if chunk.len() == CHUNK {
-            adopt(target, &chunk)?;
-            chunk.clear();
-        }
+        indexes.add(&key, &value).map_err(undecodable)?;
+        insert((key, value))?;
     }
-    adopt(target, &chunk)?;
     if u64::from_be_bytes(array(&mut from)?) != count {
         return Err(malformed("it does not have as many keys as it says"));
     }
@@ -99,7 +89,7 @@ pub(crate) fn import(
         return Err(SnapshotError::Checksum.into());
     }
     match from.read(&mut [0]).map_err(SnapshotError::from)? {
-        0 => Ok(()),
+        0 => indexes.finish(insert).map_err(undecodable),
         _ => Err(malformed("something follows its end")),
     }
 }
@@ -145,81 +135,6 @@ fn array<const N: usize>(from: &mut dyn Read) -> Result<[u8; N], SnapshotError> 
 
 fn malformed(what: &'static str) -> StoreError {
     SnapshotError::Malformed(what).into()
-}
-
-/// Writes pairs and the indexes derived from them to the target.
-fn adopt(target: &mut dyn RestoreTarget, chunk: &[Pair]) -> Result<(), StoreError> {
-    let mut accounts = AccountWriter::new(&*target);
-    for (key, value) in chunk {
-        match key.first() {
-            Some(&keys::CLOCK) => adopt_clock(&mut accounts, key, value)?,
-            Some(&keys::ACCOUNT) => adopt_holder(&mut accounts, key, value)?,
-            Some(&keys::SESSION) => adopt_session(&mut accounts, key, value)?,
-            _ => return Err(malformed("a key is none of the state's")),
-        }
-    }
-    accounts.accept();
-    let changes = accounts.into_changes();
-    target.write(changes)
-}
-
-fn adopt_clock(
-    accounts: &mut AccountWriter<'_>,
-    key: &[u8],
-    value: &[u8],
-) -> Result<(), StoreError> {
-    if key != keys::clock() {
-        return Err(malformed("a key is none of the state's"));
-    }
-    accounts.set_clock(decode_clock(value).map_err(undecodable)?);
-    Ok(())
-}
-
-fn adopt_holder(
-    accounts: &mut AccountWriter<'_>,
-    key: &[u8],
-    value: &[u8],
-) -> Result<(), StoreError> {
-    let holder = decode_account_record(value).map_err(undecodable)?;
-    let (id, username) = match &holder {
-        AccountRecord::Account(account) => (&account.account_id, &account.username),
-        AccountRecord::Tombstone(tombstone) => (&tombstone.account_id, &tombstone.username),
-    };
-    if key != keys::account(id) || encode_account_record(&holder) != value {
-        return Err(malformed("an account is not where it belongs, or not as it is written"));
-    }
-    if accounts.lookup().id_by_name(username)?.is_some() {
-        return Err(malformed("two accounts have one name"));
-    }
-    match holder {
-        AccountRecord::Account(account) => accounts.put_account(&account),
-        AccountRecord::Tombstone(tombstone) => {
-            accounts.put_tombstone(tombstone);
-            Ok(())
-        }
-    }
-}
-
-fn adopt_session(
-    accounts: &mut AccountWriter<'_>,
-    key: &[u8],
-    value: &[u8],
-) -> Result<(), StoreError> {
-    let session = decode_session(value).map_err(undecodable)?;
-    if key != keys::session(&session.token_hash) || encode_session(&session) != value {
-        return Err(malformed("a session is not where it belongs, or not as it is written"));
-    }
-    let lookup = accounts.lookup();
-    if lookup.account(&session.account_id)?.is_none() {
-        return Err(malformed("a session is of no account"));
-    }
-    if lookup.session_by_id(&session.account_id, &session.session_id)?.is_some() {
-        return Err(malformed("two sessions of an account have one name"));
-    }
-    if lookup.sessions_of(&session.account_id)?.len() >= MAX_STORED_SESSIONS {
-        return Err(malformed("an account has too many sessions"));
-    }
-    accounts.put_session(&session)
 }
 
 /// Attributes an undecodable record to the snapshot instead of the view.

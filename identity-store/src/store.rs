@@ -13,9 +13,10 @@ use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records
 use crate::account_writer::AccountWriter;
 use crate::apply::apply;
 use crate::error::StoreError;
-use crate::key_values::{KeyValues as _, RestoreTarget, WriteBatch};
+use crate::generation::Replacement;
+use crate::key_values::{KeyValues as _, WriteBatch};
 use crate::keys::{self, Range};
-use crate::lookup::{Clock, Lookup};
+use crate::lookup::Clock;
 use crate::reader::IdentityReader;
 use crate::snapshot;
 use crate::snapshot_view::SnapshotView;
@@ -56,7 +57,7 @@ impl IdentityStore {
         database: Arc<crate::database::memory::MemoryDatabase>,
         cluster_id: [u8; 16],
     ) -> Result<(IdentityStore, IdentityReader), StoreError> {
-        let tree = crate::view::verified(crate::tree::Tree::over(database, true)?)?;
+        let tree = crate::view::verified(crate::tree::Tree::over(database)?)?;
         Ok(IdentityStore::of(View::of(tree, None)?, cluster_id))
     }
 
@@ -90,15 +91,16 @@ impl IdentityStore {
     fn replace_state(
         &self,
         records: &Records,
-        fill: impl FnOnce(&mut dyn RestoreTarget) -> Result<(), StoreError>,
+        fill: impl FnOnce(&mut Replacement) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
-        let mut replacement = self.view.read(|tree| tree.new_replacement())?;
+        let mut replacement = Replacement::new(self.view.read(|tree| tree.new_generation())?);
         fill(&mut replacement)?;
         let mut changes = WriteBatch::new();
         put_records(&mut changes, records);
-        replacement.write(changes)?;
-        let clock = Lookup(&replacement).clock()?;
-        self.view.replace(replacement, clock)
+        for pair in changes.into_iter().filter_map(|(key, value)| Some((key, value?))) {
+            replacement.insert(pair)?;
+        }
+        self.view.replace(replacement)
     }
 }
 
@@ -142,8 +144,9 @@ impl OnDiskStateMachine for IdentityStore {
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
         let cluster_id = self.cluster_id;
-        let restored =
-            self.replace_state(records, |state| snapshot::import(state, &cluster_id, from));
+        let restored = self.replace_state(records, |state| {
+            snapshot::import(&mut |pair| state.insert(pair), &cluster_id, from)
+        });
         restored.map_err(MachineError::new)
     }
 

@@ -1,29 +1,26 @@
 //! The state in the tables of a database.
 //!
-//! The state is one tree. A replacement fills a second tree and then switches a pointer to it. A
-//! crash before the switch leaves the old state. Reads never see a mix of both.
+//! The state is one tree. A replacement or a compaction fills a new generation and then switches a
+//! pointer to it. A crash before the switch leaves the old state. Reads never see a mix of both.
 //!
 //! sled can only read the current state. For a snapshot view, the pre-images of changed keys are
 //! saved in memory and in a separate tree (see `snapshot_view.rs`).
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
-use crate::checksum::add_checksum;
+use crate::checksum::{add_checksum, verify};
+use crate::compaction::Compaction;
 use crate::database::{Database, Table, on_disk};
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair, RestoreTarget, WriteBatch};
-use crate::keys::Range;
+use crate::generation::{Generation, Replacement};
+use crate::key_values::{KeyValues, Pair, WriteBatch, pair_bytes};
+use crate::keys::{self, Range};
 use crate::pre_images::PreImages;
 
 /// Memory for the pre-images of a snapshot view, in bytes: some fifty thousand accounts.
 const PRE_IMAGE_BYTES: usize = 64 << 20;
-
-/// Key of the pointer to the current state: its generation, 8 bytes, big-endian.
-const CURRENT: &[u8] = b"current";
-
-/// Name of the tree with the pre-images that did not fit in memory. Deleted at start.
-const SPILLED: &str = "put-aside";
 
 /// First byte of a pre-image on disk: the key was absent, or had the value that follows.
 const ABSENT: u8 = 0;
@@ -32,8 +29,13 @@ const PRESENT: u8 = 1;
 /// The state on disk.
 pub(crate) struct Tree {
     db: Arc<dyn Database>,
-    state: Arc<dyn Table>,
-    generation: u64,
+    current: Arc<Generation>,
+    last_generation: AtomicU64,
+    /// Size of all keys and values.
+    live_bytes: AtomicU64,
+    /// Write-locked while the state changes.
+    commits: RwLock<()>,
+    compaction: Mutex<Option<Compaction>>,
     snapshot: Option<TreeSnapshot>,
     snapshots_opened: u64,
     /// Memory limit for pre-images, in bytes; the rest is written to disk.
@@ -46,11 +48,10 @@ pub(crate) struct Tree {
 ///   `spilled` before the state changes.
 pub(crate) struct TreeSnapshot {
     number: u64,
-    state: Arc<dyn Table>,
-    generation: u64,
     pre_images: Mutex<PreImages>,
     /// Pre-images that did not fit into `pre_images`.
     spilled: Arc<dyn Table>,
+    generation: Arc<Generation>,
 }
 
 impl Tree {
@@ -59,66 +60,76 @@ impl Tree {
     /// or [`StoreError::Damaged`] if it is damaged. May also panic, which is sled's response to
     /// some kinds of damage.
     ///
-    /// sled silently treats a file that it does not recognize as empty. A directory with files but
-    /// without a state therefore counts as damaged.
+    /// sled silently treats a file that it does not recognize as empty. A state without a checksum
+    /// therefore counts as damaged.
     pub(crate) fn open(path: &Path) -> Result<Tree, StoreError> {
-        let (db, is_new) = on_disk::open(path)?;
-        Tree::over(db, is_new)
+        Tree::over(Arc::new(on_disk::Directory(path.to_owned())))
     }
 
-    /// Opens the state in a database, or creates it if that `is_new`.
-    pub(crate) fn over(db: Arc<dyn Database>, is_new: bool) -> Result<Tree, StoreError> {
-        let generation = match db.root().get(CURRENT)? {
-            Some(bytes) => {
-                let bytes = <[u8; 8]>::try_from(bytes);
-                u64::from_be_bytes(bytes.map_err(|_| StoreError::Damaged("its pointer"))?)
-            }
-            None if is_new => {
-                point_to(&*db, 0)?;
-                0
-            }
-            None => return Err(StoreError::Damaged("it lost everything")),
-        };
-        let state = db.table(&state_name(generation))?;
-        let tree = Tree {
+    /// Opens the state in a database and verifies its checksum, or creates it.
+    pub(crate) fn over(db: Arc<dyn Database>) -> Result<Tree, StoreError> {
+        let number = db.recover()?;
+        let mut current = Generation::open(&db, number.unwrap_or(0), number.is_some())?;
+        if number.is_none() {
+            (current, _) = Replacement::new(current).finish()?;
+            current.make_current(None)?;
+        }
+        current.state().get(&keys::checksum())?.ok_or(StoreError::Damaged("it lost everything"))?;
+        current.tables.delete_scratch()?;
+        Ok(Tree {
             db,
-            state,
-            generation,
+            live_bytes: verify(current.state())?.into(),
+            current: Arc::new(current),
+            last_generation: number.unwrap_or(0).into(),
+            commits: RwLock::default(),
+            compaction: Mutex::default(),
             snapshot: None,
             snapshots_opened: 0,
             pre_image_bytes: PRE_IMAGE_BYTES,
-        };
-        tree.drop_unused()?;
-        Ok(tree)
+        })
     }
 
-    /// Commits changes atomically: after a crash, all or none of them are there.
+    /// Keeps the state from changing while the guard lives.
+    pub(crate) fn between_commits(&self) -> RwLockReadGuard<'_, ()> {
+        // A panic under the lock leaves the tree consistent, because commits are atomic.
+        self.commits.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Commits changes atomically: after a crash, all or none of them are there. For one writer.
     pub(crate) fn commit(&self, mut changes: WriteBatch) -> Result<(), StoreError> {
         let snapshot =
-            self.snapshot.as_ref().filter(|snapshot| snapshot.generation == self.generation);
-        let mut to_disk = WriteBatch::new();
-        add_checksum(self, &mut changes, |key, before| match snapshot {
-            Some(snapshot) => snapshot.save_pre_image(key, before, &mut to_disk),
-            None => Ok(()),
+            self.snapshot.as_ref().filter(|it| Arc::ptr_eq(&it.generation, &self.current));
+        let added: u64 = changes.iter().map(|(key, value)| pair_bytes(key, value.as_deref())).sum();
+        let (mut to_disk, mut live_bytes) = (WriteBatch::new(), self.live_bytes() + added);
+        add_checksum(self, &mut changes, |key, before| {
+            live_bytes = live_bytes.saturating_sub(pair_bytes(key, before));
+            snapshot.map_or(Ok(()), |snapshot| snapshot.save_pre_image(key, before, &mut to_disk))
         })?;
         if let Some(snapshot) = snapshot.filter(|_| !to_disk.is_empty()) {
             snapshot.spilled.commit(to_disk)?;
         }
-        self.state.commit(changes)
+        // Held to the end, so that no step of a compaction reads what this commit replaces.
+        let mut compaction = self.compaction();
+        if let Some(Err(error)) = compaction.as_ref().map(|it| it.mirror(changes.clone())) {
+            tracing::warn!(%error, "the compaction of the accounts is given up");
+            *compaction = None;
+        }
+        self.live_bytes.store(live_bytes, Ordering::Relaxed);
+        let _exclusive = self.commits.write().unwrap_or_else(PoisonError::into_inner);
+        self.current.state().commit(changes)
     }
 
     /// Opens a snapshot view of the current state and returns its number. Releases an earlier one.
     pub(crate) fn open_snapshot(&mut self) -> Result<u64, StoreError> {
         self.snapshot = None;
-        self.drop_unused()?;
-        let spilled = self.db.table(SPILLED)?;
+        self.current.tables.delete_scratch()?;
+        let (spilled, generation) = (self.current.tables.scratch()?, self.current());
         let is_empty = spilled.range(&Range::all(), 1)?.is_empty();
         assert!(is_empty, "nothing has changed since a moment that is now");
         let number = self.snapshots_opened;
         self.snapshots_opened = number.wrapping_add(1);
-        let (state, generation) = (self.state.clone(), self.generation);
         let pre_images = Mutex::new(PreImages::new(self.pre_image_bytes));
-        self.snapshot = Some(TreeSnapshot { number, state, generation, pre_images, spilled });
+        self.snapshot = Some(TreeSnapshot { number, pre_images, spilled, generation });
         Ok(number)
     }
 
@@ -131,72 +142,72 @@ impl Tree {
             .ok_or(StoreError::Superseded)
     }
 
-    /// Releases a snapshot view and discards its pre-images, if it is the one that is open.
-    pub(crate) fn release_snapshot(&mut self, number: u64) -> Result<(), StoreError> {
-        if self.snapshot(number).is_err() {
-            return Ok(());
-        }
-        self.snapshot = None;
-        self.drop_unused()
+    /// Releases a snapshot view and discards its pre-images, if it is the one that is open. Returns
+    /// its generation, to be dropped outside of locks.
+    pub(crate) fn release_snapshot(
+        &mut self,
+        number: u64,
+    ) -> Result<Option<Arc<Generation>>, StoreError> {
+        let Some(snapshot) = self.snapshot.take_if(|it| it.number == number) else {
+            return Ok(None);
+        };
+        snapshot.generation.tables.delete_scratch()?;
+        Ok(Some(snapshot.generation))
     }
 
-    /// Returns a closure that does the same as [`flush`](Tree::flush) without borrowing the tree.
-    pub(crate) fn flusher(&self) -> impl FnOnce() -> Result<(), StoreError> + use<> {
-        let db = self.db.clone();
-        move || db.flush()
+    pub(crate) fn current(&self) -> Arc<Generation> {
+        Arc::clone(&self.current)
+    }
+
+    /// Size of all keys and values, in bytes.
+    pub(crate) fn live_bytes(&self) -> u64 {
+        self.live_bytes.load(Ordering::Relaxed)
     }
 
     /// Flushes committed data to the operating system. It then survives the end of the process, but
     /// not a power loss.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
-        self.db.flush()
+        self.current.tables.flush()
     }
 
-    /// Creates an empty state that can replace this one. It is deleted at the next start unless
-    /// [`replace`](Tree::replace) is called.
-    pub(crate) fn new_replacement(&self) -> Result<Replacement, StoreError> {
-        let generation = self.generation.wrapping_add(1);
-        // Left over from a failed attempt.
-        self.db.delete(state_name(generation).as_bytes())?;
-        Ok(Replacement { state: self.db.table(&state_name(generation))?, generation })
+    /// Creates an empty generation.
+    pub(crate) fn new_generation(&self) -> Result<Generation, StoreError> {
+        Generation::open(
+            &self.db,
+            self.last_generation.fetch_add(1, Ordering::Relaxed).wrapping_add(1),
+            false,
+        )
     }
 
-    /// Replaces the state.
-    pub(crate) fn replace(&mut self, replacement: Replacement) -> Result<(), StoreError> {
-        self.db.flush()?;
-        point_to(&*self.db, replacement.generation)?;
-        self.state = replacement.state;
-        self.generation = replacement.generation;
-        self.drop_unused()
+    /// Replaces the state with one of that size, and ends a compaction. Returns the previous
+    /// generation, to be dropped outside of locks.
+    pub(crate) fn replace(
+        &mut self,
+        (next, live_bytes): (Generation, u64),
+    ) -> Result<Arc<Generation>, StoreError> {
+        next.make_current(Some(&self.current))?;
+        (self.live_bytes, self.compaction) = (live_bytes.into(), Mutex::default());
+        Ok(std::mem::replace(&mut self.current, Arc::new(next)))
     }
 
-    /// Number of trees: the root, the state, and those of a snapshot view.
+    /// Returns the compaction in progress. Commits wait while the guard lives.
+    pub(crate) fn compaction(&self) -> MutexGuard<'_, Option<Compaction>> {
+        self.compaction.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     #[cfg(test)]
-    pub(crate) fn tree_count(&self) -> usize {
-        self.db.names().len() + 1
-    }
-
-    fn drop_unused(&self) -> Result<(), StoreError> {
-        let mut used = vec![state_name(self.generation)];
-        if let Some(snapshot) = &self.snapshot {
-            used.extend([state_name(snapshot.generation), SPILLED.into()]);
-        }
-        for name in self.db.names() {
-            if !used.iter().any(|used| used.as_bytes() == name) {
-                self.db.delete(&name)?;
-            }
-        }
-        Ok(())
+    pub(crate) fn has_snapshot(&self) -> bool {
+        self.snapshot.is_some()
     }
 }
 
 impl KeyValues for Tree {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        self.state.get(key)
+        self.current.state().get(key)
     }
 
     fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
-        self.state.range(range, limit)
+        self.current.state().range(range, limit)
     }
 }
 
@@ -236,7 +247,7 @@ impl TreeSnapshot {
         let mut rest = range.clone();
         while found.len() < limit {
             // The state must be read before the pre-images.
-            let now = self.state.range(&rest, limit)?;
+            let now = self.generation.state().range(&rest, limit)?;
             let on_disk = self.spilled.range(&rest, limit)?;
             let in_memory = self.pre_images().range(&rest, limit);
             let last_keys = [
@@ -280,39 +291,6 @@ fn decode_pre_image(bytes: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         Some((&ABSENT, [])) => Ok(None),
         _ => Err(StoreError::Damaged("what was put aside for an image")),
     }
-}
-
-/// A state that is being filled.
-pub(crate) struct Replacement {
-    state: Arc<dyn Table>,
-    generation: u64,
-}
-
-impl KeyValues for Replacement {
-    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        self.state.get(key)
-    }
-
-    fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
-        self.state.range(range, limit)
-    }
-}
-
-impl RestoreTarget for Replacement {
-    fn write(&mut self, mut changes: WriteBatch) -> Result<(), StoreError> {
-        add_checksum(self, &mut changes, |_, _| Ok(()))?;
-        self.state.commit(changes)
-    }
-}
-
-/// Makes a generation the current state.
-fn point_to(db: &dyn Database, generation: u64) -> Result<(), StoreError> {
-    db.root().commit([(CURRENT.into(), Some(generation.to_be_bytes().into()))].into())?;
-    db.flush()
-}
-
-fn state_name(generation: u64) -> String {
-    format!("state-{generation}")
 }
 
 #[cfg(test)]

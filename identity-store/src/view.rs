@@ -8,25 +8,31 @@ use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 use raft_core_disk::FileLock;
 
 use crate::audit::audit;
-use crate::checksum::verify;
+use crate::compaction::Compaction;
 use crate::data_dir::DataDir;
 use crate::error::StoreError;
+use crate::generation::Replacement;
 use crate::key_values::WriteBatch;
 use crate::lookup::{Clock, Lookup};
-use crate::tree::{Replacement, Tree, TreeSnapshot};
+use crate::presence_feed::PresenceFeed;
+use crate::session_cache::SessionCache;
+use crate::tree::{Tree, TreeSnapshot};
 
 /// The view, open until it is closed.
 ///
 /// - A read sees the state between two commits or replacements.
 /// - The clock is never ahead of the state that a later read sees.
-/// - Lock order: `open_tree` first, then `commits`.
+/// - Lock order: `open_tree` first, then the locks of the tree.
 pub(crate) struct View {
     /// `None` for a view in memory.
     data_dir: Option<DataDir>,
     /// Write-locked to replace or close the tree, and to open or release a snapshot view.
     open_tree: RwLock<Option<OpenTree>>,
-    /// Write-locked by commits.
-    commits: RwLock<()>,
+    presence: Mutex<PresenceFeed>,
+    /// Filled only within [`View::read`], so that no commit can overtake an insertion.
+    sessions: Mutex<SessionCache>,
+    /// Held for a whole compaction.
+    compacting: Mutex<()>,
     clock: Mutex<Clock>,
     rebuilds: u64,
 }
@@ -72,7 +78,15 @@ impl View {
     pub(crate) fn of(tree: Tree, lock: Option<FileLock>) -> Result<View, StoreError> {
         let clock = Mutex::new(Lookup(&tree).clock()?);
         let open_tree = RwLock::new(Some(OpenTree { tree, _lock: lock }));
-        Ok(View { data_dir: None, open_tree, commits: RwLock::default(), clock, rebuilds: 0 })
+        Ok(View {
+            data_dir: None,
+            open_tree,
+            presence: Mutex::default(),
+            sessions: Mutex::default(),
+            compacting: Mutex::default(),
+            clock,
+            rebuilds: 0,
+        })
     }
 
     /// Runs `read` on one consistent state. Commits wait until it returns.
@@ -81,8 +95,7 @@ impl View {
         read: impl FnOnce(&Tree) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         self.with_tree(|tree| {
-            // A panic under the lock leaves the tree consistent, because commits are atomic.
-            let _between_commits = self.commits.read().unwrap_or_else(PoisonError::into_inner);
+            let _unchanged = tree.between_commits();
             read(tree)
         })
     }
@@ -104,16 +117,89 @@ impl View {
         clock: Option<Clock>,
     ) -> Result<(), StoreError> {
         self.with_tree(|tree| {
-            let _exclusive = self.commits.write().unwrap_or_else(PoisonError::into_inner);
+            // First, so that a reader of the new state finds the change in the feed.
+            self.presence().record(&changes);
+            let affected = SessionCache::affected_by(&changes);
             tree.commit(changes)?;
+            self.sessions().remove(&affected);
             self.set_clock(clock);
             Ok(())
         })
     }
 
     /// Replaces the state.
-    pub(crate) fn replace(&self, replacement: Replacement, clock: Clock) -> Result<(), StoreError> {
-        self.with_tree_mut(|tree| tree.replace(replacement), Some(clock))
+    pub(crate) fn replace(&self, replacement: Replacement) -> Result<(), StoreError> {
+        let next = replacement.finish()?;
+        let clock = Lookup(next.0.state()).clock()?;
+        // Leaves little to flush while readers wait.
+        next.0.tables.flush()?;
+        self.with_tree_mut(
+            |tree| {
+                *self.presence() = PresenceFeed::default();
+                *self.sessions() = SessionCache::default();
+                tree.replace(next)
+            },
+            Some(clock),
+        )
+        .map(drop)
+    }
+
+    /// Copies the state into new files for as long as `go_on` agrees. Returns whether they replaced
+    /// the old ones.
+    pub(crate) fn compact(&self, go_on: impl FnMut() -> bool) -> Result<bool, StoreError> {
+        let _alone = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
+        let copied = self.copy(go_on);
+        if !matches!(copied, Ok(true)) {
+            // Deleted under the lock, after which the directory may belong to another store.
+            self.with_tree(|tree| {
+                let abandoned = tree.compaction().take();
+                drop(abandoned);
+                Ok(())
+            })?;
+            return copied;
+        }
+        let previous = self.with_tree_mut(
+            |tree| {
+                let copy = tree.compaction().take().and_then(Compaction::finish);
+                Ok(copy.map(|copy| tree.replace((copy, tree.live_bytes()))))
+            },
+            None,
+        )?;
+        Ok(previous.transpose()?.is_some())
+    }
+
+    /// Returns whether the copy is complete. Its errors pass `with_tree` inside of `Ok`, because
+    /// they must not make the view suspect.
+    fn copy(&self, mut go_on: impl FnMut() -> bool) -> Result<bool, StoreError> {
+        self.with_tree(|tree| {
+            Ok(tree.new_generation().map(|copy| *tree.compaction() = Some(Compaction::new(copy))))
+        })??;
+        while go_on() {
+            match self.with_tree(|tree| Ok(tree.compaction().as_mut().map(|it| it.step(tree))))? {
+                Some(Ok(false)) => {}
+                ended => return ended.unwrap_or(Ok(false)),
+            }
+        }
+        Ok(false)
+    }
+
+    /// Starts the feed of presence anew, between two commits.
+    pub(crate) fn start_presence_feed(&self) -> Result<(), StoreError> {
+        self.with_tree_mut(
+            |_| {
+                *self.presence() = PresenceFeed::start();
+                Ok(())
+            },
+            None,
+        )
+    }
+
+    pub(crate) fn presence(&self) -> MutexGuard<'_, PresenceFeed> {
+        self.presence.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn sessions(&self) -> MutexGuard<'_, SessionCache> {
+        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Opens a snapshot view of the current state and returns its number.
@@ -125,7 +211,7 @@ impl View {
     /// another snapshot view has been opened since.
     pub(crate) fn release_snapshot(&self, number: u64) {
         match self.with_tree_mut(|tree| tree.release_snapshot(number), None) {
-            Ok(()) | Err(StoreError::Closed) => {}
+            Ok(_) | Err(StoreError::Closed) => {}
             // Harmless: the next snapshot view or the next start discards the pre-images.
             Err(error) => tracing::warn!(%error, "what was put aside for an image remains"),
         }
@@ -133,8 +219,8 @@ impl View {
 
     /// Flushes committed data to the operating system while commits continue.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
-        let flush = self.read(|tree| Ok(tree.flusher()))?;
-        self.mark_failure(flush())
+        let current = self.with_tree(|tree| Ok(tree.current()))?;
+        self.mark_failure(current.tables.flush())
     }
 
     /// Runs `read` with shared access to the tree.
@@ -180,6 +266,7 @@ impl View {
     pub(crate) fn close(&self) {
         let open_tree = self.open_tree.write().unwrap_or_else(PoisonError::into_inner).take();
         let Some(open_tree) = open_tree else { return };
+        *self.sessions() = SessionCache::default();
         if let Err(error) = self.mark_failure(open_tree.tree.flush()) {
             tracing::warn!(%error, "the view of the accounts was not flushed");
         }
@@ -207,9 +294,8 @@ fn open_verified(data_dir: &DataDir) -> Result<Tree, StoreError> {
     tree.unwrap_or_else(|panic| Err(StoreError::View(panic_message(panic.as_ref()).into())))
 }
 
-/// Returns the tree if its checksum, records and indexes are consistent.
+/// Returns the tree if its records and indexes are consistent.
 pub(crate) fn verified(tree: Tree) -> Result<Tree, StoreError> {
-    verify(&tree)?;
     audit(&tree)?;
     Ok(tree)
 }

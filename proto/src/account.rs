@@ -158,7 +158,7 @@ impl FromStr for DeviceId {
 /// - A canonical encoding of a point that is not of small order, so that no two accounts share a
 ///   signature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PublicKey(VerifyingKey);
+pub struct PublicKey([u8; 32]);
 
 impl PublicKey {
     /// Creates a key from 32 bytes. Fails with [`AccountError::PublicKey`] on a small-order or
@@ -171,27 +171,30 @@ impl PublicKey {
         if key.is_weak() || !canonical {
             return Err(AccountError::PublicKey);
         }
-        Ok(Self(key))
+        Ok(Self(*bytes))
+    }
+
+    /// Creates a key from bytes that [`PublicKey::from_slice`] has accepted before, without its
+    /// arithmetic on the curve. No statement verifies with an invalid or small-order point. Fails
+    /// unless there are 32 bytes.
+    pub fn from_stored(bytes: &[u8]) -> Result<Self, AccountError> {
+        bytes.try_into().map(Self).map_err(|_| AccountError::PublicKey)
     }
 
     /// Returns the 32 bytes.
     pub fn as_bytes(&self) -> &[u8; 32] {
-        self.0.as_bytes()
+        &self.0
     }
 
     /// Returns the id of the account that owns this key.
     pub fn account_id(&self) -> AccountId {
         AccountId::of(self)
     }
-
-    pub(crate) fn verifying_key(&self) -> &VerifyingKey {
-        &self.0
-    }
 }
 
 impl From<VerifyingKey> for PublicKey {
     fn from(key: VerifyingKey) -> Self {
-        Self(key)
+        Self(key.to_bytes())
     }
 }
 

@@ -80,6 +80,9 @@ pub struct RegisterRequest {
     pub statement: Base64,
     /// Device id, 32 hexadecimal digits.
     pub device_id: String,
+    /// Code from an operator, where registration is by invitation. Ignored elsewhere.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub invitation: Option<Secret>,
 }
 
 /// Reply to `POST /register`.
@@ -117,6 +120,9 @@ pub struct LoginRequest {
 /// Reply to `POST /login`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct LoggedIn {
+    /// Sentence for people, in the language of `Accept-Language`. Absent from older managers.
+    #[serde(default)]
+    pub text: String,
     /// Token of the session, for `Authorization: Bearer …`.
     pub token: Secret,
     /// Session id, 32 hexadecimal digits. Identifies the session in lists.
@@ -216,6 +222,9 @@ pub struct HeartbeatRequest {
 /// Reply to `POST /heartbeat`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Heartbeat {
+    /// Sentence for people, in the language of `Accept-Language`. Absent from older managers.
+    #[serde(default)]
+    pub text: String,
     /// Duration of the renewed lease, in milliseconds.
     pub lease_ms: u64,
     /// Requested interval between heartbeats, in milliseconds.
@@ -332,7 +341,7 @@ pub struct Cluster {
     pub voters: u32,
     /// REST addresses of all managers, host:port.
     pub managers: Vec<String>,
-    /// Version of the manager's program.
+    /// Version of the manager's program; empty for clients if operators have a port of their own.
     pub version: String,
     /// Id of the managers that run now. It changes when they are restored from a backup, while
     /// `cluster_id` stays.
@@ -350,11 +359,11 @@ pub struct Problem {
     /// Kind of problem, for programs: `/problems/…`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Kind of problem, for users.
+    /// Kind of problem, for users, in the language of `Accept-Language`.
     pub title: String,
     /// HTTP status, repeated.
     pub status: u16,
-    /// Description of this occurrence.
+    /// Description of this occurrence, in English.
     pub detail: String,
     /// Id of the request in the manager's log.
     pub request_id: String,

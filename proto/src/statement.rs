@@ -1,6 +1,6 @@
 //! Statements that users sign about their own accounts, and the only code that verifies them.
 
-use ed25519_dalek::{Signature, Signer, SigningKey};
+use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
 use prost::Message;
 use sha2::{Digest as _, Sha256};
 
@@ -99,8 +99,8 @@ pub fn verify<B: Message + Default>(
     }
     let signature = Signature::from_slice(&statement.signature)
         .map_err(|_| malformed("a signature has 64 bytes"))?;
-    key.verifying_key()
-        .verify_strict(&signed_bytes(statement), &signature)
+    VerifyingKey::from_bytes(key.as_bytes())
+        .and_then(|key| key.verify_strict(&signed_bytes(statement), &signature))
         .map_err(|_| StatementError::BadSignature)?;
     B::decode(statement.body.as_slice()).map_err(|_| malformed("the body does not decode"))
 }

@@ -361,6 +361,7 @@ ui-typing = typing…
 ui-qr = QR code
 ui-login = Log in
 ui-unlock = Unlock
+ui-invitation = Invitation (if you were given one)
 ui-register = Create an account
 ui-login-anew = Use a password changed elsewhere
 ui-recover = Reset a forgotten password

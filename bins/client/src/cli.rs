@@ -184,6 +184,9 @@ pub(crate) enum Command {
     Register {
         /// 2 to 32 of a-z 0-9 . _ -
         username: String,
+        /// Code from the managers' operator, where one is needed.
+        #[arg(long, value_name = "CODE")]
+        invitation: Option<String>,
     },
     /// Opens a session; in a new profile, also restores the account's key.
     Login {

@@ -6,6 +6,7 @@ pub mod enrol;
 mod messages;
 mod presence;
 mod recovery;
+mod registration;
 
 use std::net::SocketAddr;
 use std::path::Path;

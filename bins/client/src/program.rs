@@ -67,8 +67,8 @@ async fn dispatch() -> Result<u8, CommandError> {
         Command::Man => help::manual(&documented()).map_err(|e| CommandError::output(&e))?,
         Command::Schema => control::schema(),
         Command::Config(_) => describe_settings(global, &options, settings),
-        Command::Register { username } => {
-            return access::register(global, options, &username).await;
+        Command::Register { username, invitation } => {
+            return access::register(global, options, &username, invitation).await;
         }
         Command::Login { username } => {
             return access::login(global, options, username.as_deref()).await;

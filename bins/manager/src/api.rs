@@ -8,6 +8,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod addresses;
+pub(crate) mod administration;
 pub(crate) mod authentication;
 pub(crate) mod directory;
 pub(crate) mod error;
@@ -27,6 +28,7 @@ use telegraph_proto::account::Username;
 
 use crate::api::error::ApiError;
 use crate::clock::LogTimeEstimate;
+use crate::config::RegistrationPolicy;
 use crate::limiter::{AttemptKey, Limiter};
 use crate::metrics::Metrics;
 use crate::passwords::{Password, PasswordCheck, PasswordHasher};
@@ -47,8 +49,7 @@ pub(crate) struct Api {
     pub(crate) by_address: Limiter<IpAddr>,
     /// Limit on attempts from one network, with any username.
     pub(crate) by_network: Limiter<IpNet>,
-    /// Whether new users can register at this manager.
-    pub(crate) registration: bool,
+    pub(crate) registration: RegistrationPolicy,
     pub(crate) presence: PresenceHandle,
     pub(crate) metrics: Arc<Metrics>,
     /// Maximum time that an action waits for a leader and for consensus.
@@ -93,6 +94,14 @@ impl Api {
             self.by_network.give_back(&caller.network, now);
             too_many(wait)
         })
+    }
+
+    /// Fails like `count_attempt` before a password, but counts nothing.
+    fn check_attempts_left(&self, from: IpAddr) -> Result<(), ApiError> {
+        let caller = self.caller_limits.caller(from);
+        self.count_attempt(&caller).inspect_err(|_| self.metrics.logins.one("limited"))?;
+        self.refund_attempt(&caller);
+        Ok(())
     }
 
     /// Reverses `count_attempt`, for an attempt that does not count after all.

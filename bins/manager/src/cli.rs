@@ -1,11 +1,14 @@
 //! The commands of `telegraph-manager`.
 
+mod account;
 mod assembly;
 mod backup;
+mod config;
 mod dev;
 mod doctor;
 mod duration;
 mod flags;
+mod maintenance;
 mod member;
 mod members;
 mod overview;
@@ -13,15 +16,19 @@ pub(crate) mod print;
 mod query;
 mod restore;
 mod serve;
+mod setting_list;
 mod settings;
+mod settings_file;
 mod status_page;
+mod systemd;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::error::ContextKind;
-use clap::{Args, Parser, Subcommand};
+use clap::{ArgMatches, Args, CommandFactory as _, Parser, Subcommand};
+use clap_complete::Shell;
 use raft_core::error::{StartError, StopReason};
 use telegraph_manager::admin::AdminError;
 use telegraph_manager::certs::rotation::RotationStep;
@@ -107,6 +114,33 @@ enum Command {
     Recover(Box<restore::RecoverArgs>),
     /// Hand leadership over to another manager.
     Transfer(member::TransferArgs),
+    /// List, disable and delete users' accounts, and invite people.
+    #[command(subcommand)]
+    Account(account::AccountCommand),
+    /// Print the filter of a running manager's logs, or replace it until the next start.
+    LogLevel {
+        /// For example `debug` or `info,telegraph_manager=debug`; `default` is that of a manager
+        /// without --log.
+        filter: Option<String>,
+        #[command(flatten)]
+        socket: member::SocketArgs,
+    },
+    /// Copy a running manager's view of the accounts into smaller files. Managers do this by
+    /// themselves when it is worth it.
+    Compact(member::SocketArgs),
+    /// Show the settings in force, or describe all of them.
+    #[command(subcommand)]
+    Config(config::ConfigCommand),
+    /// Print completions for a shell.
+    Completions {
+        /// The shell.
+        shell: Shell,
+    },
+    /// Write a man page for each command.
+    Man {
+        /// Directory for the pages, such as /usr/local/share/man/man1. Created if missing.
+        dir: PathBuf,
+    },
 }
 
 #[derive(Debug, Subcommand)]
@@ -168,15 +202,59 @@ struct IssueArgs {
 pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
     match program.command {
         Command::Serve(args) => serve::run(*args).await,
-        Command::Certs(CertsCommand::Init { issue, if_missing }) => init(issue, if_missing),
-        Command::Certs(CertsCommand::Renew(IssueArgs { files, host })) => {
+        Command::Certs(command) => run_certs(command),
+        Command::Health { query, live } => query::health(&query, live).await,
+        Command::Status(args) => query::status(&args).await,
+        Command::Doctor { target, json } => doctor::run(*target, json).await,
+        Command::Member(command) => member::run(command).await,
+        Command::Backup(args) => backup::run(args).await,
+        Command::Restore(args) => restore::from_backup(*args).await,
+        Command::Recover(args) => restore::from_survivor(*args).await,
+        Command::Transfer(args) => member::transfer(args).await,
+        Command::Account(command) => account::run(command).await,
+        Command::LogLevel { filter, socket } => maintenance::log_level(filter, &socket).await,
+        Command::Compact(socket) => maintenance::compact(&socket).await,
+        Command::Config(command) => Ok(config::run(command, &innermost_arguments())?),
+        Command::Completions { shell } => {
+            let mut script = Vec::new();
+            clap_complete::generate(
+                shell,
+                &mut Program::command(),
+                "telegraph-manager",
+                &mut script,
+            );
+            print::line(&String::from_utf8_lossy(&script));
+            Ok(ExitCode::SUCCESS)
+        }
+        Command::Man { dir } => {
+            let written = std::fs::create_dir_all(&dir)
+                .and_then(|()| clap_mangen::generate_to(Program::command(), &dir));
+            written.with_context(|| dir.display().to_string())?;
+            Ok(ExitCode::SUCCESS)
+        }
+    }
+}
+
+/// Returns the arguments of the innermost command of this process, with their sources.
+fn innermost_arguments() -> ArgMatches {
+    let mut arguments = Program::command().get_matches();
+    while let Some((_, inner)) = arguments.remove_subcommand() {
+        arguments = inner;
+    }
+    arguments
+}
+
+fn run_certs(command: CertsCommand) -> anyhow::Result<ExitCode> {
+    match command {
+        CertsCommand::Init { issue, if_missing } => init(issue, if_missing),
+        CertsCommand::Renew(IssueArgs { files, host }) => {
             let files = files.files();
             files.renew(&host)?;
             print::line(&format!("{}  for managers, new", files.cert.display()));
             print::line(&format!("{}  for managers, new", files.key.display()));
             Ok(ExitCode::SUCCESS)
         }
-        Command::Certs(CertsCommand::Rotate(files)) => {
+        CertsCommand::Rotate(files) => {
             let files = files.files();
             let step = files.rotate()?;
             let (ca, cert, key) = (files.ca.display(), files.cert.display(), files.key.display());
@@ -200,21 +278,13 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
             });
             Ok(ExitCode::SUCCESS)
         }
-        Command::Certs(CertsCommand::Fingerprint { file, ca }) => {
+        CertsCommand::Fingerprint { file, ca } => {
             let path = file.or(ca).unwrap_or_default();
             let at = || path.display().to_string();
             let pem = std::fs::read(&path).with_context(at)?;
             print::line(&certs::fingerprint(&pem).with_context(at)?);
             Ok(ExitCode::SUCCESS)
         }
-        Command::Health { query, live } => query::health(&query, live).await,
-        Command::Status(args) => query::status(&args).await,
-        Command::Doctor { target, json } => doctor::run(*target, json).await,
-        Command::Member(command) => member::run(command).await,
-        Command::Backup(args) => backup::run(args).await,
-        Command::Restore(args) => restore::from_backup(*args).await,
-        Command::Recover(args) => restore::from_survivor(*args).await,
-        Command::Transfer(args) => member::transfer(args).await,
     }
 }
 
@@ -245,7 +315,7 @@ pub(crate) fn advice(error: &anyhow::Error) -> Option<&'static str> {
 
 /// Returns the exit code for an error.
 pub(crate) fn exit_code(error: &anyhow::Error) -> ExitCode {
-    if error.is::<settings::SettingsError>() {
+    if error.is::<settings_file::SettingsError>() {
         return ExitCode::from(2);
     }
     if error.downcast_ref::<ManagerError>().is_some_and(ManagerError::is_final) {

@@ -4,7 +4,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::ValueEnum;
 use raft_core_net::{Limits, descriptors, everywhere};
+use serde::Deserialize;
 
 use crate::limiter::LoginLimit;
 
@@ -23,6 +25,10 @@ pub struct ManagerConfig {
     /// Address for clients' HTTPS requests. With port 0, the system chooses a port. Default: port
     /// 8000 on all IPv4 and IPv6 addresses.
     pub rest_listen: SocketAddr,
+    /// Address for operators' HTTPS requests: `/metrics`, `/cluster`, `/livez` and `/readyz`, with
+    /// connections of their own. Clients are then given neither the metrics nor the version.
+    /// Default: none.
+    pub operations_listen: Option<SocketAddr>,
     /// Address for UDP discovery requests; `None` disables discovery. Default: port 5353.
     pub discovery_listen: Option<SocketAddr>,
     /// Time without a heartbeat after which a user is offline. Default: 15 s, three missed
@@ -34,6 +40,9 @@ pub struct ManagerConfig {
     pub presence_interval: Duration,
     /// Cost of bcrypt: 2^cost rounds. Default: 12, about 0.3 s of one core for each login.
     pub bcrypt_cost: u32,
+    /// Number of passwords hashed at a time, each on a core at low priority; 1 to 256. Default: 1,
+    /// three logins a second.
+    pub password_threads: usize,
     /// Time after which an unused session ends. Default: 30 days.
     pub session_lifetime: Duration,
     /// Maximum time that a request waits for a leader and for consensus. Default: 5 s, longer than
@@ -46,8 +55,8 @@ pub struct ManagerConfig {
     pub network_limit: LoginLimit,
     /// Backups that this manager makes by itself; `None` by default.
     pub backups: Option<BackupSchedule>,
-    /// Whether strangers can register an account at this manager. Default: yes.
-    pub registration: bool,
+    /// Callers who can register an account at this manager. Default: all.
+    pub registration: RegistrationPolicy,
     /// Maximum numbers of TLS connections: in total (4,096 by default, and never more than half of
     /// the files that the process may open), from one network (half) and from one address (a
     /// quarter). When a limit is reached, a new connection replaces the one that was idle for
@@ -70,21 +79,35 @@ impl Default for ManagerConfig {
         Self {
             node: raft_core::Config::default(),
             rest_listen: everywhere(8000),
+            operations_listen: None,
             discovery_listen: Some(SocketAddr::from((Ipv4Addr::UNSPECIFIED, 5353))),
             lease: Duration::from_secs(15),
             presence_interval: Duration::from_millis(250),
             bcrypt_cost: 12,
+            password_threads: 1,
             session_lifetime: Duration::from_secs(30 * 24 * 3600),
             consensus_deadline: Duration::from_secs(5),
             login_limit: LoginLimit::default(),
             network_limit: LoginLimit { burst: 30, refill: Duration::from_secs(2) },
             backups: None,
-            registration: true,
+            registration: RegistrationPolicy::Open,
             connections: Limits::of(4096),
             idle_timeout: Duration::from_secs(30),
             max_requests: 1024,
         }
     }
+}
+
+/// Callers who can register.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum RegistrationPolicy {
+    /// All callers.
+    Open,
+    /// Callers with a code from `account invite`.
+    Invite,
+    /// No caller.
+    Closed,
 }
 
 /// Backups at intervals.
@@ -125,6 +148,8 @@ impl ManagerConfig {
         let fits = interval.contains(&self.presence_interval);
         require(fits, "presence_interval", "between 10 ms and 10 s")?;
         require((4..=16).contains(&self.bcrypt_cost), "bcrypt_cost", "between 4 and 16")?;
+        let fits = (1..=256).contains(&self.password_threads);
+        require(fits, "password_threads", "between 1 and 256")?;
         let lifetime = Duration::from_secs(60)..=Duration::from_secs(366 * 24 * 3600);
         let fits = lifetime.contains(&self.session_lifetime);
         require(fits, "session_lifetime", "between a minute and a year")?;
@@ -215,13 +240,14 @@ mod tests {
     #[test]
     fn each_unworkable_field_is_named() {
         type Spoil = fn(&mut ManagerConfig);
-        let faults: [(&str, Spoil); 13] = [
+        let faults: [(&str, Spoil); 14] = [
             ("node_id", |c| c.node.node_id = 0),
             ("tls", |c| c.node.tls = None),
             ("lease", |c| c.lease = c.presence_interval),
             ("lease", |c| c.lease = Duration::from_secs(4000)),
             ("presence_interval", |c| c.presence_interval = Duration::ZERO),
             ("bcrypt_cost", |c| c.bcrypt_cost = 3),
+            ("password_threads", |c| c.password_threads = 0),
             ("session_lifetime", |c| c.session_lifetime = Duration::ZERO),
             ("consensus_deadline", |c| c.consensus_deadline = Duration::ZERO),
             ("login_limit", |c| c.login_limit.burst = 0),

@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use raft_core_metrics::histogram::STEP;
-use raft_core_metrics::{Counter, CounterFamily, Histogram, Page, SecondsGauge};
+use raft_core_metrics::{Counter, CounterFamily, Gauge, Histogram, Page, SecondsGauge};
 
 /// Request times by method, route and status. The table of routes bounds the number of rows.
 type Requests = BTreeMap<(&'static str, &'static str, u16), Histogram>;
@@ -49,6 +49,12 @@ metrics! {
         "last_backup_timestamp_seconds" "Time of this manager's newest backup, since 1970."
     presence_changes: CounterFamily = CounterFamily::new("to", &["online", "offline"]);
         "presence_changes_total" "Changes decided as leader."
+    leases: Gauge = Gauge::default();
+        "leases" "Presence leases held as leader."
+    presence_queued: Gauge = Gauge::default();
+        "presence_queued" "Users whose change of presence waits at the leader."
+    view_compactions: Counter = Counter::default();
+        "view_compactions_total" "Times the view was copied into smaller files."
 }
 
 impl Metrics {

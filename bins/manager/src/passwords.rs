@@ -1,5 +1,5 @@
-//! Password hashing with bcrypt, off the async threads. The queue is bounded and serves the waiting
-//! networks in turn.
+//! Password hashing with bcrypt, on threads of low priority. The queue is bounded and serves the
+//! waiting networks in turn.
 //!
 //! Clients derive the password that they send with Argon2id, so managers never see what the user
 //! typed. Other programs can also speak REST, however. Managers therefore treat the value they
@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use raft_core_net::Caller;
 use telegraph_proto::rest::Secret;
+use tokio::sync::oneshot;
 use zeroize::Zeroizing;
 
 use crate::fair_queue::{FairQueue, QueueCounts, QueueFull};
@@ -20,6 +21,11 @@ pub(crate) const MAX_PASSWORD_BYTES: usize = 71;
 /// Maximum number of hashes that wait, in addition to those in progress. At cost 12, a queue of 64
 /// takes about 15 seconds on one core, longer than any client waits.
 const MAX_WAITING: usize = 64;
+
+/// Niceness of hashing threads, above that of the process. Beside other work on the same core, a
+/// hash gets a tenth of the time.
+#[cfg(target_os = "linux")]
+const NICENESS: i32 = 10;
 
 /// Lowest cost of bcrypt.
 const CHEAPEST: u32 = 4;
@@ -77,8 +83,7 @@ pub(crate) enum PasswordCheck {
     RightRehashed(String),
 }
 
-/// Bounded pool for hashing and verifying passwords. It runs as many hashes at a time as the
-/// machine can spare.
+/// Bounded pool for hashing and verifying passwords.
 ///
 /// - Verification without a hash (for an unknown user) takes as long as with a hash of the
 ///   configured cost, and returns [`PasswordCheck::Wrong`].
@@ -91,11 +96,8 @@ pub(crate) struct PasswordHasher {
 }
 
 impl PasswordHasher {
-    /// Creates the pool. `cost` is bcrypt's: 2^cost rounds; 4 to 31.
-    pub(crate) fn new(cost: u32) -> Result<Self, bcrypt::BcryptError> {
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        // Leaves one core to consensus and requests, if there is more than one.
-        let running = cores.saturating_sub(1).max(1);
+    /// Creates the pool for `running` hashes at a time. `cost` is bcrypt's: 2^cost rounds; 4 to 31.
+    pub(crate) fn new(cost: u32, running: usize) -> Result<Self, bcrypt::BcryptError> {
         // No password has to match the decoy, so its hash is a cheap one that claims to be costly.
         // Otherwise every start would take as long as a login.
         let cheap = bcrypt::non_truncating_hash("nobody's password", CHEAPEST)?;
@@ -151,11 +153,17 @@ impl PasswordHasher {
         work: impl FnOnce() -> Result<T, HashError> + Send + 'static,
     ) -> Result<T, HashError> {
         let permit = self.queue.acquire(caller).await?;
-        let done = tokio::task::spawn_blocking(move || {
+        let (sender, done) = oneshot::channel();
+        // A thread of its own, because a thread of a pool could not get its priority back.
+        let hashing = std::thread::Builder::new().name("bcrypt".into()).spawn(move || {
             // Held by the thread, not by the request: a client that hangs up does not free a core.
             let _permit = permit;
-            work()
+            // Other systems have one priority for the whole process. A failure only costs latency.
+            #[cfg(target_os = "linux")]
+            let _ = rustix::process::nice(NICENESS);
+            let _ = sender.send(work());
         });
+        hashing.map_err(|_| HashError::Thread)?;
         done.await.map_err(|_| HashError::Thread)?
     }
 }
@@ -192,9 +200,18 @@ mod tests {
         assert_eq!(format!("{:?}", password("hunter2")), "Password(…)");
     }
 
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn a_hash_gives_way_to_all_other_threads() {
+        let niceness = || rustix::process::nice(0).unwrap();
+        let (passwords, before) = (PasswordHasher::new(4, 1).unwrap(), niceness());
+        let hashing = passwords.run(&any_caller(), move || Ok(niceness())).await.unwrap();
+        assert_eq!((hashing, niceness()), ((before + NICENESS).min(19), before));
+    }
+
     #[tokio::test]
     async fn the_last_of_71_bytes_counts() {
-        let passwords = PasswordHasher::new(4).unwrap();
+        let passwords = PasswordHasher::new(4, 1).unwrap();
         let long = "x".repeat(70);
         let hash = passwords.hash(password(&format!("{long}a")), &any_caller()).await.unwrap();
         let right = passwords
@@ -210,9 +227,12 @@ mod tests {
 
     #[tokio::test]
     async fn a_cheaper_hash_is_replaced_when_the_password_was_right() {
-        let cheap =
-            PasswordHasher::new(4).unwrap().hash(password("hunter2"), &any_caller()).await.unwrap();
-        let dearer = PasswordHasher::new(5).unwrap();
+        let cheap = PasswordHasher::new(4, 1)
+            .unwrap()
+            .hash(password("hunter2"), &any_caller())
+            .await
+            .unwrap();
+        let dearer = PasswordHasher::new(5, 1).unwrap();
         let verdict =
             dearer.verify(password("hunter2"), Some(&cheap), &any_caller()).await.unwrap();
         let PasswordCheck::RightRehashed(new_hash) = verdict else { panic!("{verdict:?}") };
@@ -227,7 +247,7 @@ mod tests {
 
     #[tokio::test]
     async fn nobodys_password_is_wrong_and_costs_as_much() {
-        let passwords = PasswordHasher::new(9).unwrap();
+        let passwords = PasswordHasher::new(9, 1).unwrap();
         let hash = passwords.hash(password("hunter2"), &any_caller()).await.unwrap();
         // Compares the minima of several measurements, because a busy machine only ever adds time.
         // It may then need more rounds.

@@ -9,11 +9,14 @@
 //!    `Renew` service puts them in its own inbox.
 //! 3. The leader renews the leases (`presence/leases.rs`). An offline user who sent a renewal comes
 //!    online. An online user whose lease ran out goes offline. Only these changes are proposed,
-//!    fenced to the leader's term.
+//!    up to 512 in a command and fenced to the leader's term (`presence/leader.rs`).
+//! 4. The leader reads who is online once, when its term begins. After that, the view reports each
+//!    account that changes. A renewal of an online user therefore reads no record.
 
 mod error;
 mod forward;
 pub(crate) mod handle;
 mod inbox;
+mod leader;
 mod leases;
 pub(crate) mod worker;

@@ -1,21 +1,22 @@
 //! One identity manager, with the order in which its parts start and stop.
 
 mod backups;
+mod client_threads;
 mod departure;
+pub(crate) mod error;
 mod followers;
 mod formation;
 
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use identity_store::{Command, IdentityReader, IdentityStore, StoreError};
-use raft_core::error::{BootstrapError, StartError, StopReason};
+use identity_store::{Command, IdentityReader, IdentityStore};
+use raft_core::error::{BootstrapError, StopReason};
 use raft_core::membership::Role;
 use raft_core::{Node, NodeBuilder};
-use raft_core_discovery::{DiscoveryError, Responder};
-use raft_core_net::{Admission, descriptors, listen};
+use raft_core_discovery::Responder;
+use raft_core_net::{descriptors, listen};
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
@@ -26,83 +27,29 @@ use crate::admin::service::AdminHandle;
 use crate::admin::socket;
 use crate::api::Api;
 use crate::clock::LogTimeEstimate;
+use crate::compaction::Compactor;
 use crate::config::{ConfigError, ManagerConfig};
+use crate::edge::connection::Purpose;
 use crate::edge::listener::HttpsListener;
 use crate::edge::state::{Edge, EdgeLimits};
-use crate::edge::{self, grpc, openapi};
+use crate::edge::{self, grpc, openapi, operations};
 use crate::limiter::Limiter;
 use crate::metrics::Metrics;
 use crate::passwords::PasswordHasher;
 use crate::presence::handle::PresenceHandle;
 use crate::presence::worker::PresenceWorker;
+use crate::server::client_threads::ClientThreads;
+use crate::server::error::ManagerError;
 use crate::server::followers::{renew_certificate, report_health, set_health};
 use crate::server::formation::{discovery_reply, form_cluster};
 use crate::tasks::Tasks;
-use crate::tls::{self, TlsError};
+use crate::tls;
 
 /// Maximum time for requests in progress at a shutdown: a consensus deadline and a password check.
 const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum time for the last task of a stopped manager to release the view.
 const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Silence of a request or its reader after which another one can take its slot, if all are taken.
-const EVICTABLE_AFTER: Duration = Duration::from_secs(1);
-
-/// Number of extra connection slots for health checks, which remain when all others are taken.
-const HEALTH_CHECK_CONNECTIONS: usize = 16;
-
-/// Error of a manager that did not start, or reason why it ended.
-#[derive(Debug, thiserror::Error)]
-pub enum ManagerError {
-    /// The configuration cannot work.
-    #[error("configuration: {0}")]
-    Config(#[from] ConfigError),
-    /// The credentials cannot be used.
-    #[error(transparent)]
-    Tls(#[from] TlsError),
-    /// An address is not available.
-    #[error("cannot listen at {address} for {purpose}: {source}")]
-    Bind {
-        /// Purpose of the listener.
-        purpose: &'static str,
-        /// The address.
-        address: SocketAddr,
-        /// Error from the operating system.
-        source: io::Error,
-    },
-    /// The answer to discovery requests cannot be created.
-    #[error(transparent)]
-    Discovery(#[from] DiscoveryError),
-    /// The view cannot be opened.
-    #[error("the view of the accounts: {0}")]
-    Store(#[from] StoreError),
-    /// The node did not start.
-    #[error(transparent)]
-    Start(#[from] StartError),
-    /// The manager has no place in its cluster: a member refuses it, or the members are others.
-    #[error("the cluster was not formed: {0}")]
-    ClusterNotFormed(#[source] Arc<BootstrapError>),
-    /// The node has stopped, by itself or on request.
-    #[error(transparent)]
-    Stopped(StopReason),
-    /// An internal step failed.
-    #[error("internal: {0}")]
-    Internal(String),
-}
-
-impl ManagerError {
-    /// Returns `true` if restarting the manager cannot help. A supervisor should then leave it
-    /// stopped.
-    #[must_use]
-    pub fn is_final(&self) -> bool {
-        match self {
-            ManagerError::Start(error) => error.is_final(),
-            ManagerError::Stopped(reason) => reason.is_final(),
-            _ => false,
-        }
-    }
-}
 
 /// A running identity manager.
 ///
@@ -114,11 +61,13 @@ pub struct Manager {
     edge: Edge,
     https: HttpsListener,
     rest_addr: SocketAddr,
+    operations_addr: Option<SocketAddr>,
     discovery: Arc<Mutex<Option<Responder>>>,
     discovery_addr: Option<SocketAddr>,
     health: HealthReporter,
     stop: CancellationToken,
     tasks: Tasks,
+    _client_threads: ClientThreads,
     refusal: watch::Receiver<Option<Arc<BootstrapError>>>,
 }
 
@@ -134,7 +83,15 @@ impl Manager {
         let tls = tls::server_config(config.node.tls.as_ref().ok_or(missing)?)?;
         descriptors::raise();
         // A port in use is the most common failure, so this comes before any change of data.
-        let listener = bind_rest(config.rest_listen)?;
+        let operations = config.operations_listen.map(|at| bind_https("operators", at));
+        let client_threads =
+            ClientThreads::start().map_err(|it| ManagerError::Internal(it.to_string()))?;
+        let (clients, rest_addr) = {
+            let _runtime = client_threads.handle.enter();
+            bind_https("HTTPS", config.rest_listen)?
+        };
+        let listeners =
+            Listeners { clients, rest_addr, client_threads, operations: operations.transpose()? };
         let prepared = prepare(&config).await?;
         let metrics = Arc::new(Metrics::default());
         let presence = PresenceHandle::new(config.lease, Arc::clone(&metrics));
@@ -161,7 +118,7 @@ impl Manager {
             session_lifetime: config.session_lifetime,
             log_time: LogTimeEstimate::default(),
         };
-        let manager = Self::serve(&config, api, listener, tls, health, admin).await;
+        let manager = Self::serve(&config, api, listeners, tls, health, admin).await;
         if manager.is_err() {
             node.halt().await;
         }
@@ -171,12 +128,11 @@ impl Manager {
     async fn serve(
         config: &ManagerConfig,
         api: Api,
-        listener: (TcpListener, SocketAddr),
+        Listeners { clients, rest_addr, client_threads, operations }: Listeners,
         tls: rustls::ServerConfig,
         health: HealthReporter,
         admin: AdminHandle,
     ) -> Result<Self, ManagerError> {
-        let (listener, rest_addr) = listener;
         let discovery = bind_discovery(config, rest_addr, &api.node).await?;
         let discovery_addr = discovery.as_ref().map(Responder::local_addr);
         let discovery = Arc::new(Mutex::new(discovery));
@@ -189,29 +145,17 @@ impl Manager {
             config.presence_interval,
             config.consensus_deadline,
         );
-        let limits = EdgeLimits {
-            connections: Admission::new(config.affordable_connections()),
-            requests: Admission::with_min_idle(
-                config.shares_of(config.max_requests),
-                EVICTABLE_AFTER,
-            ),
-            health_checks: Admission::new(config.shares_of(HEALTH_CHECK_CONNECTIONS)),
-            idle_timeout: config.idle_timeout,
-        };
-        let members = config.node.members.clone();
-        let document = openapi::document();
-        let edge = Edge::new(api, limits, tracker, members, &document);
-        admin.attach(edge.clone());
-        match socket::listen(&config.node.data_dir) {
-            Ok(listener) => {
-                let serving = socket::serve(listener, admin, stop.clone());
-                tasks.spawn_finite("administration", serving);
-            }
-            // Some file systems have no sockets.
-            Err(error) => tracing::warn!(%error, "commands for this manager cannot reach it"),
-        }
+        let (limits, members) = (EdgeLimits::new(config), config.node.members.clone());
+        let edge = Edge::new(api, limits, tracker, members, &openapi::document());
+        start_administration(config, &edge, admin, &tasks, &stop);
         let https = HttpsListener::new(edge.clone(), edge::router(edge.clone()), tls);
-        tasks.spawn("the door for clients", https.clone().run(listener));
+        let runtime = client_threads.handle.enter();
+        tasks.spawn("the door for clients", https.clone().run(clients, Purpose::Clients));
+        drop(runtime);
+        let operations_addr = operations.map(|(listener, address)| {
+            tasks.spawn("the door for operators", https.clone().run(listener, Purpose::Operations));
+            address
+        });
         tasks.spawn_fallible("presence", worker.run(stop.clone()));
         let reporting = report_health(edge.clone(), health.clone(), stop.clone());
         tasks.spawn_finite("the report of readiness", reporting);
@@ -228,12 +172,29 @@ impl Manager {
         tasks.spawn_finite("the formation", async { forming.await.unwrap_or_default() });
         let node_id = edge.api.node.status().node_id;
         tracing::info!(node_id, %rest_addr, raft_addr = %edge.api.node.local_addr(), "serving");
-        Ok(Self { edge, https, rest_addr, discovery, discovery_addr, health, stop, tasks, refusal })
+        Ok(Self {
+            edge,
+            https,
+            rest_addr,
+            operations_addr,
+            discovery,
+            discovery_addr,
+            health,
+            stop,
+            tasks,
+            _client_threads: client_threads,
+            refusal,
+        })
     }
 
     /// Address at which clients' HTTPS requests are accepted.
     pub fn rest_addr(&self) -> SocketAddr {
         self.rest_addr
+    }
+
+    /// Address at which operators' HTTPS requests are accepted, if they have their own.
+    pub fn operations_addr(&self) -> Option<SocketAddr> {
+        self.operations_addr
     }
 
     /// Address at which other managers' calls are accepted.
@@ -254,6 +215,16 @@ impl Manager {
     /// Reader of this manager's copy of the accounts.
     pub fn reader(&self) -> &IdentityReader {
         &self.edge.api.reader
+    }
+
+    /// Returns the page of `/metrics`; `None` if the view cannot be read.
+    pub fn metrics(&self) -> Option<String> {
+        operations::render(&self.edge).ok()
+    }
+
+    /// Waits until `/readyz` would succeed, or the manager stops.
+    pub async fn wait_until_ready(&self) {
+        operations::wait_until_ready(&self.edge).await;
     }
 
     /// Waits until the manager has ended or must be shut down, and returns the reason:
@@ -343,6 +314,32 @@ impl Manager {
     }
 }
 
+/// Starts the compaction of the view, and the socket for the owner.
+fn start_administration(
+    config: &ManagerConfig,
+    edge: &Edge,
+    admin: AdminHandle,
+    tasks: &Tasks,
+    stop: &CancellationToken,
+) {
+    let compactor = Compactor::new(
+        &config.node,
+        edge.api.reader.clone(),
+        Arc::clone(&edge.metrics),
+        stop.clone(),
+    );
+    tasks.spawn("compaction", compactor.clone().run());
+    admin.attach(edge.clone(), compactor, config.node.data_dir.clone());
+    match socket::listen(&config.node.data_dir) {
+        Ok(listener) => {
+            let serving = socket::serve(listener, admin, stop.clone());
+            tasks.spawn_finite("administration", serving);
+        }
+        // Some file systems have no sockets.
+        Err(error) => tracing::warn!(%error, "commands for this manager cannot reach it"),
+    }
+}
+
 /// Parts that are created where blocking is allowed.
 struct Prepared {
     store: IdentityStore,
@@ -351,23 +348,34 @@ struct Prepared {
 }
 
 async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerError> {
-    let (node, cost) = (config.node.clone(), config.bcrypt_cost);
+    let (node, cost, threads) = (config.node.clone(), config.bcrypt_cost, config.password_threads);
     let prepared = tokio::task::spawn_blocking(move || {
         let lineage = *NodeBuilder::from(node.clone()).prepare()?.as_bytes();
         let (store, reader) = IdentityStore::open(&node.data_dir.join("view"), lineage)?;
-        let passwords =
-            PasswordHasher::new(cost).map_err(|error| ManagerError::Internal(error.to_string()))?;
+        let passwords = PasswordHasher::new(cost, threads)
+            .map_err(|error| ManagerError::Internal(error.to_string()))?;
         Ok(Prepared { store, reader, passwords })
     });
     prepared.await.map_err(|error| ManagerError::Internal(error.to_string()))?
 }
 
-fn bind_rest(address: SocketAddr) -> Result<(TcpListener, SocketAddr), ManagerError> {
+/// Listeners for HTTPS, with their addresses.
+struct Listeners {
+    clients: TcpListener,
+    rest_addr: SocketAddr,
+    client_threads: ClientThreads,
+    operations: Option<(TcpListener, SocketAddr)>,
+}
+
+fn bind_https(
+    purpose: &'static str,
+    address: SocketAddr,
+) -> Result<(TcpListener, SocketAddr), ManagerError> {
     let bound = listen(address).and_then(TcpListener::from_std).and_then(|listener| {
         let address = listener.local_addr()?;
         Ok((listener, address))
     });
-    bound.map_err(|source| ManagerError::Bind { purpose: "HTTPS", address, source })
+    bound.map_err(|source| ManagerError::Bind { purpose, address, source })
 }
 
 async fn bind_discovery(

@@ -3,12 +3,23 @@
 //! No field ever contains a password, a token or message text. Requests are logged with their route
 //! from the table of routes, and accounts with the first digits of their id.
 
+#[cfg_attr(not(feature = "otlp"), path = "telemetry/no_otlp.rs")]
+mod otlp;
+mod repetition;
+
 use std::io::IsTerminal;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use clap::ValueEnum;
+pub use otlp::Exporter;
+pub(crate) use repetition::{AUDIT_TARGET, SUPPRESSED};
 use serde::Deserialize;
-use tracing_subscriber::EnvFilter;
-use tracing_subscriber::util::SubscriberInitExt;
+use tracing::level_filters::LevelFilter;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
+use tracing_subscriber::{EnvFilter, Layer as _, Registry, reload};
+
+use crate::telemetry::repetition::RepetitionLimit;
 
 /// Format of the logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, ValueEnum)]
@@ -29,25 +40,55 @@ pub const DEFAULT_FILTER: &str = "warn,telegraph_manager=info,raft_core=info,\
 /// and with them tokens. h2 logs only errors, because clients can trigger its warnings at will.
 const QUIET: [&str; 4] = ["h2=error", "hyper=info", "hyper_util=info", "rustls=info"];
 
+/// Filter of this process as it was given, and the means to replace it.
+type Filter = (String, reload::Handle<EnvFilter, Registry>);
+
+static FILTER: Mutex<Option<Filter>> = Mutex::new(None);
+
 /// Starts logging with a filter in the syntax of `tracing_subscriber::EnvFilter`, for example
 /// `info,telegraph_manager=debug`. Fails if the filter is malformed or logging was started before.
-pub fn start(format: LogFormat, filter: &str) -> anyhow::Result<()> {
-    let mut directives = filter.to_owned();
-    for quiet in QUIET {
-        directives = format!("{directives},{quiet}");
-    }
-    let filter = EnvFilter::try_new(directives)?;
+pub fn start(format: LogFormat, filter: &str, exporter: Option<&Exporter>) -> anyhow::Result<()> {
+    let (parsed, handle) = reload::Layer::new(parse(filter)?);
     let colours = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none();
-    let logs = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(std::io::stderr)
-        .with_ansi(colours);
-    match format {
-        LogFormat::Pretty => logs.finish().try_init()?,
+    let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(colours);
+    let lines = match format {
+        LogFormat::Pretty => lines.boxed(),
         // The list of spans already ends with the innermost one.
-        LogFormat::Json => {
-            logs.json().flatten_event(true).with_current_span(false).finish().try_init()?;
-        }
-    }
+        LogFormat::Json => lines.json().flatten_event(true).with_current_span(false).boxed(),
+    };
+    let logs = tracing_subscriber::registry().with(parsed).with(lines);
+    logs.with(exporter.map(Exporter::layer)).with(RepetitionLimit::new()).try_init()?;
+    *lock_filter() = Some((filter.to_owned(), handle));
     Ok(())
+}
+
+/// Returns the filter in force; `None` if logging was not started here.
+pub(crate) fn filter() -> Option<String> {
+    lock_filter().as_ref().map(|(text, _)| text.clone())
+}
+
+/// Replaces the filter until the process ends. `default` is [`DEFAULT_FILTER`].
+pub(crate) fn set_filter(filter: &str) -> anyhow::Result<()> {
+    let filter = if filter == "default" { DEFAULT_FILTER } else { filter };
+    let mut in_force = lock_filter();
+    let Some((text, handle)) = &mut *in_force else {
+        anyhow::bail!("the program around this manager has logs of its own");
+    };
+    // Any other word would be taken for the name of a crate, and silence all the rest.
+    let is_clear = |part: &str| part.contains('=') || part.parse::<LevelFilter>().is_ok();
+    anyhow::ensure!(
+        !filter.is_empty() && filter.split(',').all(is_clear),
+        "{filter:?} is no filter as `debug` or `info,telegraph_manager=debug`"
+    );
+    handle.reload(parse(filter)?)?;
+    filter.clone_into(text);
+    Ok(())
+}
+
+fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
+    Ok(EnvFilter::try_new(format!("{filter},{}", QUIET.join(",")))?)
+}
+
+fn lock_filter() -> MutexGuard<'static, Option<Filter>> {
+    FILTER.lock().unwrap_or_else(PoisonError::into_inner)
 }

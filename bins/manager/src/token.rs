@@ -1,4 +1,8 @@
 //! Session tokens, and their hashes. Managers store only the hashes.
+//!
+//! A token is 256 secret bits and a mark, which only managers can compute. A manager that does not
+//! know a token sees by the mark whether it may be newer than its own state, or is invented. The
+//! mark grants nothing. Tokens made while some managers were of an older version have none.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -17,17 +21,46 @@ pub(crate) type TokenHash = [u8; 32];
 #[error("the system gave no random bytes: {0}")]
 pub(crate) struct RandomnessError(#[from] getrandom::Error);
 
-/// Generates a token of 256 random bits, with its hash.
-pub(crate) fn generate() -> Result<(Secret, TokenHash), RandomnessError> {
-    let mut bytes = [0; 32];
-    getrandom::fill(&mut bytes)?;
-    Ok(from_bytes(bytes))
+/// Token as a client presented it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct PresentedToken {
+    pub(crate) hash: TokenHash,
+    mark: Option<u128>,
 }
 
-/// Returns the token with these 256 secret bits, with its hash.
-pub(crate) fn from_bytes(bytes: [u8; 32]) -> (Secret, TokenHash) {
-    let text = format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bytes));
-    (Secret(text), Sha256::digest(bytes).into())
+impl PresentedToken {
+    /// Parses a token; `None` if it is malformed.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let bytes = URL_SAFE_NO_PAD.decode(text.strip_prefix(PREFIX)?).ok()?;
+        let (secret, mark) = bytes.split_first_chunk()?;
+        let mark = match mark {
+            [] => None,
+            mark => Some(u128::from_be_bytes(mark.try_into().ok()?)),
+        };
+        Some(Self { hash: hash(secret), mark })
+    }
+
+    /// Returns `true` if a manager with this key has made the token.
+    pub(crate) fn is_marked_by(&self, key: &[u8; 32]) -> bool {
+        self.mark == Some(mark(&self.hash, key))
+    }
+}
+
+/// Returns the token with these secret bits, and with a mark if there is a key.
+pub(crate) fn encode(secret: &[u8; 32], key: Option<[u8; 32]>) -> Secret {
+    let mut bytes = secret.to_vec();
+    bytes.extend(key.into_iter().flat_map(|key| mark(&hash(secret), &key).to_be_bytes()));
+    Secret(format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bytes)))
+}
+
+/// Returns the hash of a token's secret bits.
+pub(crate) fn hash(secret: &[u8; 32]) -> TokenHash {
+    Sha256::digest(secret).into()
+}
+
+fn mark(hash: &TokenHash, key: &[u8; 32]) -> u128 {
+    let bytes = derive("mark", &[hash], key);
+    u128::from_be_bytes(std::array::from_fn(|index| bytes[index]))
 }
 
 /// Derives 256 secret bits for a purpose from a secret and what it is used for.
@@ -40,16 +73,9 @@ pub(crate) fn derive(purpose: &str, context: &[&[u8]], secret: &[u8]) -> [u8; 32
     hash.finalize().into()
 }
 
-/// Returns the hash of a token that a client sent; `None` if it is malformed.
-pub(crate) fn hash(text: &str) -> Option<TokenHash> {
-    let encoded = text.strip_prefix(PREFIX)?;
-    let bytes: [u8; 32] = URL_SAFE_NO_PAD.decode(encoded).ok()?.try_into().ok()?;
-    Some(Sha256::digest(bytes).into())
-}
-
-/// Returns 16 random bytes, for the ids of sessions and requests.
-pub(crate) fn random_id() -> Result<[u8; 16], RandomnessError> {
-    let mut bytes = [0; 16];
+/// Returns random bytes, for secrets and for the ids of sessions and requests.
+pub(crate) fn random<const N: usize>() -> Result<[u8; N], RandomnessError> {
+    let mut bytes = [0; N];
     getrandom::fill(&mut bytes)?;
     Ok(bytes)
 }
@@ -58,20 +84,27 @@ pub(crate) fn random_id() -> Result<[u8; 16], RandomnessError> {
 mod tests {
     use super::*;
 
+    const KEY: [u8; 32] = [1; 32];
+
     #[test]
-    fn a_token_is_found_again_by_its_hash() {
-        let (token, stored) = generate().unwrap();
-        assert_eq!(token.0.len(), 46);
-        assert_eq!(hash(&token.0), Some(stored));
-        assert_ne!(generate().unwrap().1, stored);
+    fn a_token_is_found_again_by_its_hash_with_or_without_a_mark() {
+        let secret = random().unwrap();
+        for (key, length) in [(None, 46), (Some(KEY), 67)] {
+            let text = encode(&secret, key).0;
+            let token = PresentedToken::parse(&text).unwrap();
+            assert_eq!((text.len(), token.hash), (length, hash(&secret)));
+            assert_eq!(token.is_marked_by(&KEY), key.is_some());
+            assert!(!token.is_marked_by(&[2; 32]));
+        }
+        assert_ne!(mark(&hash(&secret), &KEY), mark(&hash(&random().unwrap()), &KEY));
     }
 
     #[test]
     fn what_cannot_be_a_token_has_no_hash() {
-        let (token, _) = generate().unwrap();
-        let longer = format!("{}A", token.0);
-        for bad in ["", "tg_", "tg_!", &token.0[3..], &token.0[..45], &longer, "Tg_AAAA"] {
-            assert_eq!(hash(bad), None, "{bad:?}");
+        let token = encode(&[7; 32], Some(KEY));
+        let longer = format!("{}AA", token.0);
+        for bad in ["", "tg_", "tg_!", &token.0[3..], &token.0[..63], &longer, "Tg_AAAA"] {
+            assert_eq!(PresentedToken::parse(bad), None, "{bad:?}");
         }
     }
 }

@@ -116,3 +116,18 @@ pub(super) fn parse_password_hash(text: &str) -> Result<PasswordHash, ApplyError
     PasswordHash::parse(text)
         .ok_or_else(|| rejected(RejectionReason::Malformed, "the password's hash is not bcrypt's"))
 }
+
+pub(super) fn check_enabled(account: &Account) -> Result<(), ApplyError> {
+    match account.is_disabled {
+        true => Err(rejected(RejectionReason::AccountDisabled, "the account is disabled")),
+        false => Ok(()),
+    }
+}
+
+/// Checks that the lifetime of `what` is from 1 second to 400 days.
+pub(super) fn check_lifetime(lifetime_ms: u64, what: &str) -> Result<(), ApplyError> {
+    if (1_000..=400 * 24 * 60 * 60 * 1_000).contains(&lifetime_ms) {
+        return Ok(());
+    }
+    Err(rejected(RejectionReason::Malformed, &format!("{what} lives from 1 second to 400 days")))
+}

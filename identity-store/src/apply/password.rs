@@ -5,8 +5,8 @@ use telegraph_proto::statement;
 
 use crate::account_writer::AccountWriter;
 use crate::apply::checks::{
-    ApplyError, account_of_statement, advance_sequence, check_sealed_keys, live_session,
-    parse_password_hash, rejected,
+    ApplyError, account_of_statement, advance_sequence, check_enabled, check_sealed_keys,
+    live_session, parse_password_hash, rejected,
 };
 use crate::apply::context::Context;
 use crate::reply::{RejectionReason, Reply};
@@ -25,6 +25,7 @@ pub(super) fn change(
     let now_unix_ms = context.now_unix_ms;
     let password_hash = parse_password_hash(hash)?;
     let mut account = account_of_statement(accounts, statement)?;
+    check_enabled(&account)?;
     let account_id = account.account_id;
     let calling =
         token_hash.map(|it| live_session(accounts, &account_id, it, now_unix_ms)).transpose()?;

@@ -76,6 +76,7 @@ pub(super) fn register(
         presence_version: 0,
         last_seen_unix_ms: 0,
         created_unix_ms: now_unix_ms,
+        is_disabled: false,
     })?;
     Ok(Reply::Registered { account_id, repeated: false })
 }

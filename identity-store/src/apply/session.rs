@@ -1,7 +1,5 @@
 //! Sessions: login, logout, revocation and extension.
 
-use std::ops::RangeInclusive;
-
 use telegraph_proto::account::{AccountId, DeviceId};
 use telegraph_proto::identity::SignedStatement;
 
@@ -9,15 +7,13 @@ use crate::account::Account;
 use crate::account_writer::AccountWriter;
 use crate::apply::address;
 use crate::apply::checks::{
-    ApplyError, existing_account, live_session, parse_password_hash, rejected,
+    ApplyError, check_enabled, check_lifetime, existing_account, live_session, parse_password_hash,
+    rejected,
 };
 use crate::apply::context::Context;
 use crate::command::SessionSelector;
 use crate::reply::{RejectionReason, Reply};
 use crate::session::{MAX_LIVE_SESSIONS, MAX_STORED_SESSIONS, Session, SessionEnd};
-
-/// Allowed lifetime of a session, in milliseconds: 1 second to 400 days.
-const LIFETIME_MS: RangeInclusive<u64> = 1_000..=400 * 24 * 60 * 60 * 1_000;
 
 /// Fields of [`Command::CreateSession`](crate::command::Command::CreateSession).
 pub(super) struct Login {
@@ -39,8 +35,9 @@ pub(super) fn create(
     login: Login,
 ) -> Result<Reply, ApplyError> {
     let now_unix_ms = context.now_unix_ms;
-    check_lifetime(login.lifetime_ms)?;
+    check_lifetime(login.lifetime_ms, "a session")?;
     let mut account = existing_account(accounts, &login.account_id)?;
+    check_enabled(&account)?;
     if let Some(reply) = repeated_login(accounts, &login, now_unix_ms)? {
         return Ok(reply);
     }
@@ -76,13 +73,6 @@ pub(super) fn create(
         ended: None,
     })?;
     Ok(Reply::SessionCreated { expires_unix_ms, ended_sessions })
-}
-
-fn check_lifetime(lifetime_ms: u64) -> Result<(), ApplyError> {
-    if LIFETIME_MS.contains(&lifetime_ms) {
-        return Ok(());
-    }
-    Err(rejected(RejectionReason::Malformed, "a session lives from 1 second to 400 days"))
 }
 
 /// Returns the reply of an identical login that was applied before, if its session is still live.
@@ -152,7 +142,7 @@ pub(super) fn extend(
     token_hash: &[u8; 32],
     lifetime_ms: u64,
 ) -> Result<Reply, ApplyError> {
-    check_lifetime(lifetime_ms)?;
+    check_lifetime(lifetime_ms, "a session")?;
     let mut session = live_session(accounts, account_id, token_hash, context.now_unix_ms)?;
     let expires_unix_ms = context.now_unix_ms.saturating_add(lifetime_ms);
     if expires_unix_ms > session.expires_unix_ms {

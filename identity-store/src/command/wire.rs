@@ -4,11 +4,12 @@ use bytes::Bytes;
 use prost::Message as _;
 use telegraph_proto::account::{AccountId, DeviceId};
 use telegraph_proto::identity as proto;
+use telegraph_proto::identity::administer::Action;
 use telegraph_proto::identity::command::Command as Wire;
 
 use crate::account::is_device_name;
 use crate::command::{
-    Command, MAX_TRANSITIONS, MalformedCommand, PresenceTransition, SessionSelector,
+    AdminAction, Command, MAX_TRANSITIONS, MalformedCommand, PresenceTransition, SessionSelector,
 };
 
 impl Command {
@@ -29,12 +30,13 @@ impl Command {
 /// Converts a command to its wire format.
 fn to_wire(command: &Command) -> Wire {
     match command.clone() {
-        Command::Register { statement, password_hash, device_id, sealed_keys } => {
+        Command::Register { statement, password_hash, device_id, sealed_keys, invitation_hash } => {
             Wire::Register(proto::Register {
                 statement: Some(statement),
                 password_hash,
                 device_id: device_id.as_bytes().to_vec(),
                 sealed_keys: Some(sealed_keys),
+                invitation_hash: invitation_hash.map(Vec::from).unwrap_or_default(),
             })
         }
         Command::CreateSession {
@@ -63,10 +65,8 @@ fn to_wire(command: &Command) -> Wire {
             which: Some(selector_to_wire(sessions)),
         }),
         Command::ChangeAddress { statement, token_hash } => {
-            Wire::ChangeAddress(proto::ChangeAddress {
-                statement: Some(statement),
-                token_hash: token_hash.to_vec(),
-            })
+            let (statement, token_hash) = (Some(statement), token_hash.to_vec());
+            Wire::ChangeAddress(proto::ChangeAddress { statement, token_hash })
         }
         Command::ChangePresence { term, transitions } => {
             let transitions = transitions.into_iter().map(transition_to_wire).collect();
@@ -84,17 +84,30 @@ fn to_wire(command: &Command) -> Wire {
             let (statement, sealed_keys) = (Some(statement), Some(sealed_keys));
             Wire::ResetPassword(proto::ResetPassword { statement, password_hash, sealed_keys })
         }
+        Command::Administer(action) => Wire::Administer(action_to_wire(action)),
         Command::DeleteAccount { statement } => {
             Wire::DeleteAccount(proto::DeleteAccount { statement: Some(statement) })
         }
         Command::ExtendSession { account_id, token_hash, lifetime_ms } => {
-            Wire::ExtendSession(proto::ExtendSession {
-                account_id: account_id.as_bytes().to_vec(),
-                token_hash: token_hash.to_vec(),
-                lifetime_ms,
-            })
+            let (account_id, token_hash) = (account_id.as_bytes().to_vec(), token_hash.to_vec());
+            Wire::ExtendSession(proto::ExtendSession { account_id, token_hash, lifetime_ms })
         }
     }
+}
+
+fn action_to_wire(action: AdminAction) -> proto::Administer {
+    let action = match action {
+        AdminAction::Disable(id) => Action::Disable(id.as_bytes().into()),
+        AdminAction::Enable(id) => Action::Enable(id.as_bytes().into()),
+        AdminAction::EndSessions(id) => Action::EndSessions(id.as_bytes().into()),
+        AdminAction::Delete(id) => Action::Delete(id.as_bytes().into()),
+        AdminAction::Invite { code_hash, lifetime_ms } => {
+            Action::Invite(proto::Invite { code_hash: code_hash.into(), lifetime_ms })
+        }
+        AdminAction::RevokeInvitation(hash) => Action::RevokeInvitation(hash.into()),
+        AdminAction::SetTokenKey(key) => Action::SetTokenKey(key.into()),
+    };
+    proto::Administer { action: Some(action) }
 }
 
 fn selector_to_wire(selector: SessionSelector) -> proto::end_session::Which {
@@ -125,6 +138,10 @@ fn from_wire(wire: Wire) -> Result<Command, MalformedCommand> {
             password_hash: wire.password_hash,
             device_id: device(&wire.device_id)?,
             sealed_keys: sealed_keys(wire.sealed_keys)?,
+            invitation_hash: Some(wire.invitation_hash)
+                .filter(|it| !it.is_empty())
+                .map(secret)
+                .transpose()?,
         },
         Wire::CreateSession(wire) => create_session(wire)?,
         Wire::EndSession(wire) => Command::EndSession {
@@ -154,6 +171,7 @@ fn from_wire(wire: Wire) -> Result<Command, MalformedCommand> {
             password_hash: wire.password_hash,
             sealed_keys: sealed_keys(wire.sealed_keys)?,
         },
+        Wire::Administer(wire) => Command::Administer(action(wire)?),
         Wire::DeleteAccount(wire) => {
             Command::DeleteAccount { statement: statement(wire.statement)? }
         }
@@ -180,6 +198,24 @@ fn create_session(wire: proto::CreateSession) -> Result<Command, MalformedComman
         address: wire.address,
         password_hash: Some(wire.password_hash).filter(|hash| !hash.is_empty()),
     })
+}
+
+fn action(wire: proto::Administer) -> Result<AdminAction, MalformedCommand> {
+    Ok(match wire.action.ok_or(MalformedCommand("the action is missing"))? {
+        Action::Disable(id) => AdminAction::Disable(account(&id)?),
+        Action::Enable(id) => AdminAction::Enable(account(&id)?),
+        Action::EndSessions(id) => AdminAction::EndSessions(account(&id)?),
+        Action::Delete(id) => AdminAction::Delete(account(&id)?),
+        Action::Invite(proto::Invite { code_hash, lifetime_ms }) => {
+            AdminAction::Invite { code_hash: secret(code_hash)?, lifetime_ms }
+        }
+        Action::RevokeInvitation(hash) => AdminAction::RevokeInvitation(secret(hash)?),
+        Action::SetTokenKey(key) => AdminAction::SetTokenKey(secret(key)?),
+    })
+}
+
+fn secret(bytes: Vec<u8>) -> Result<[u8; 32], MalformedCommand> {
+    bytes.try_into().map_err(|_| MalformedCommand("a key or an invitation's hash has 32 bytes"))
 }
 
 fn selector(wire: Option<proto::end_session::Which>) -> Result<SessionSelector, MalformedCommand> {

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::database::{Database, Table};
+use crate::database::{Database, Table, Tables};
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair, RestoreTarget, WriteBatch};
+use crate::key_values::{KeyValues, Pair, WriteBatch};
 use crate::keys::Range;
 
 type Pairs = BTreeMap<Vec<u8>, Vec<u8>>;
@@ -13,42 +13,63 @@ type Pairs = BTreeMap<Vec<u8>, Vec<u8>>;
 /// Data of a store that outlives it, as a directory would. A clone is an independent copy.
 #[derive(Debug, Default)]
 pub struct MemoryDatabase {
-    root: Mutex<Pairs>,
-    tables: Mutex<BTreeMap<Vec<u8>, Arc<Mutex<Pairs>>>>,
+    current: Mutex<Option<u64>>,
+    generations: Mutex<BTreeMap<u64, Arc<Mutex<Pairs>>>>,
 }
 
 impl Clone for MemoryDatabase {
     fn clone(&self) -> MemoryDatabase {
         let copy = |table: &Mutex<Pairs>| Mutex::new(lock(table).clone());
-        let mut tables = lock(&self.tables).clone();
-        tables.values_mut().for_each(|table| *table = Arc::new(copy(table)));
-        MemoryDatabase { root: copy(&self.root), tables: Mutex::new(tables) }
+        let mut generations = lock(&self.generations).clone();
+        generations.values_mut().for_each(|table| *table = Arc::new(copy(table)));
+        MemoryDatabase {
+            current: Mutex::new(*lock(&self.current)),
+            generations: Mutex::new(generations),
+        }
     }
 }
 
 impl Database for MemoryDatabase {
-    fn root(&self) -> &dyn Table {
-        &self.root
+    fn recover(&self) -> Result<Option<u64>, StoreError> {
+        let current = *lock(&self.current);
+        lock(&self.generations).retain(|number, _| Some(*number) == current);
+        Ok(current)
     }
 
-    fn table(&self, name: &str) -> Result<Arc<dyn Table>, StoreError> {
-        Ok(lock(&self.tables).entry(name.into()).or_default().clone())
+    fn point_to(&self, generation: u64) -> Result<(), StoreError> {
+        *lock(&self.current) = Some(generation);
+        Ok(())
     }
 
-    fn names(&self) -> Vec<Vec<u8>> {
-        lock(&self.tables).keys().cloned().collect()
+    fn open(&self, generation: u64) -> Result<Arc<dyn Tables>, StoreError> {
+        Ok(lock(&self.generations).entry(generation).or_default().clone())
     }
 
-    fn delete(&self, name: &[u8]) -> Result<(), StoreError> {
-        if let Some(table) = lock(&self.tables).remove(name) {
-            // As on disk, a handle does not keep the data.
-            lock(&table).clear();
-        }
+    fn delete(&self, generation: u64) -> Result<(), StoreError> {
+        lock(&self.generations).remove(&generation);
+        Ok(())
+    }
+}
+
+impl Tables for Mutex<Pairs> {
+    fn state(&self) -> &dyn Table {
+        self
+    }
+
+    fn scratch(&self) -> Result<Arc<dyn Table>, StoreError> {
+        Ok(Arc::new(Self::default()))
+    }
+
+    fn delete_scratch(&self) -> Result<(), StoreError> {
         Ok(())
     }
 
     fn flush(&self) -> Result<(), StoreError> {
         Ok(())
+    }
+
+    fn disk_bytes(&self) -> u64 {
+        0
     }
 }
 
@@ -64,7 +85,13 @@ impl KeyValues for Mutex<Pairs> {
 
 impl Table for Mutex<Pairs> {
     fn commit(&self, changes: WriteBatch) -> Result<(), StoreError> {
-        lock(self).write(changes)
+        write(&mut lock(self), changes);
+        Ok(())
+    }
+
+    fn insert(&self, (key, value): Pair) -> Result<(), StoreError> {
+        lock(self).insert(key, value);
+        Ok(())
     }
 }
 
@@ -79,15 +106,12 @@ impl KeyValues for Pairs {
     }
 }
 
-impl RestoreTarget for Pairs {
-    fn write(&mut self, changes: WriteBatch) -> Result<(), StoreError> {
-        for (key, value) in changes {
-            match value {
-                Some(value) => self.insert(key, value),
-                None => self.remove(&key),
-            };
-        }
-        Ok(())
+pub(crate) fn write(pairs: &mut Pairs, changes: WriteBatch) {
+    for (key, value) in changes {
+        match value {
+            Some(value) => pairs.insert(key, value),
+            None => pairs.remove(&key),
+        };
     }
 }
 

@@ -5,13 +5,13 @@
 //! is atomic, so the engine's records always match the state. Anything that sled loses is still in
 //! the log and the snapshots.
 
-use std::fs::{File, TryLockError};
-use std::path::Path;
+use std::fs::{self, File, TryLockError};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, thread};
 
-use crate::database::{Database, Table};
+use crate::database::{Database, Table, Tables};
 use crate::error::StoreError;
 use crate::key_values::{KeyValues, Pair, WriteBatch};
 use crate::keys::Range;
@@ -27,40 +27,77 @@ const LOCK_FILE: &str = "db";
 const LOCK_ATTEMPTS: u32 = 2_500;
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(2);
 
-/// Opens or creates the database in a directory. Also returns whether the directory was empty.
-pub(crate) fn open(path: &Path) -> Result<(Arc<dyn Database>, bool), StoreError> {
-    let is_new = path.read_dir().map_err(io_error)?.next().is_none();
-    wait_for_release(path)?;
-    // No periodic flush: data lost with the process is replayed from the log, and `flush` is
-    // called before every snapshot, up to which the log may be purged.
-    let config = sled::Config::new()
-        .path(path)
-        .cache_capacity(CACHE_BYTES)
-        .flush_every_ms(None)
-        .use_compression(false);
-    Ok((Arc::new(config.open()?), is_new))
+/// Name of the file with the number of the current generation. Like the rest, it is not synced.
+const CURRENT: &str = "current";
+
+/// Name of the tree for temporary data.
+const SCRATCH: &str = "scratch";
+
+/// Directory with one sled database for each generation, because sled's files do not shrink.
+pub(crate) struct Directory(pub(crate) PathBuf);
+
+impl Database for Directory {
+    fn recover(&self) -> Result<Option<u64>, StoreError> {
+        let current: Option<u64> = match fs::read_to_string(self.0.join(CURRENT)) {
+            Ok(text) => Some(text.parse().map_err(|_| StoreError::Damaged("its pointer"))?),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            Err(error) => return Err(io_error(error)),
+        };
+        let kept = current.map(|number| self.0.join(number.to_string()));
+        for entry in self.0.read_dir().map_err(io_error)? {
+            let path = entry.map_err(io_error)?.path();
+            if !path.ends_with(CURRENT) && Some(&path) != kept.as_ref() {
+                let removed =
+                    if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+                removed.map_err(io_error)?;
+            }
+        }
+        Ok(current)
+    }
+
+    fn point_to(&self, generation: u64) -> Result<(), StoreError> {
+        let next = self.0.join("next");
+        fs::write(&next, generation.to_string()).map_err(io_error)?;
+        fs::rename(next, self.0.join(CURRENT)).map_err(io_error)
+    }
+
+    fn open(&self, generation: u64) -> Result<Arc<dyn Tables>, StoreError> {
+        let path = self.0.join(generation.to_string());
+        wait_for_release(&path)?;
+        // No periodic flush: data lost with the process is replayed from the log, and `flush` is
+        // called before every snapshot, up to which the log may be purged.
+        let config = sled::Config::new()
+            .path(path)
+            .cache_capacity(CACHE_BYTES)
+            .flush_every_ms(None)
+            .use_compression(false);
+        Ok(Arc::new(config.open()?))
+    }
+
+    fn delete(&self, generation: u64) -> Result<(), StoreError> {
+        fs::remove_dir_all(self.0.join(generation.to_string())).map_err(io_error)
+    }
 }
 
-impl Database for sled::Db {
-    fn root(&self) -> &dyn Table {
+impl Tables for sled::Db {
+    fn state(&self) -> &dyn Table {
         &**self
     }
 
-    fn table(&self, name: &str) -> Result<Arc<dyn Table>, StoreError> {
-        Ok(Arc::new(self.open_tree(name)?))
+    fn scratch(&self) -> Result<Arc<dyn Table>, StoreError> {
+        Ok(Arc::new(self.open_tree(SCRATCH)?))
     }
 
-    fn names(&self) -> Vec<Vec<u8>> {
-        let named = self.tree_names().into_iter().filter(|name| *name != self.name());
-        named.map(|name| name.to_vec()).collect()
-    }
-
-    fn delete(&self, name: &[u8]) -> Result<(), StoreError> {
-        Ok(self.drop_tree(name).map(drop)?)
+    fn delete_scratch(&self) -> Result<(), StoreError> {
+        Ok(self.drop_tree(SCRATCH).map(drop)?)
     }
 
     fn flush(&self) -> Result<(), StoreError> {
         Ok(sled::Tree::flush(self).map(drop)?)
+    }
+
+    fn disk_bytes(&self) -> u64 {
+        self.size_on_disk().unwrap_or(0)
     }
 }
 
@@ -85,6 +122,10 @@ impl Table for sled::Tree {
             }
         }
         Ok(self.apply_batch(batch)?)
+    }
+
+    fn insert(&self, (key, value): Pair) -> Result<(), StoreError> {
+        Ok(sled::Tree::insert(self, key, value).map(drop)?)
     }
 }
 

@@ -1,6 +1,10 @@
 use super::*;
+use crate::account::AccountRecord;
 use crate::audit::audit;
 use crate::digest::digest;
+use crate::keys;
+use crate::record::{decode_account_record, decode_session, encode_account_record, encode_session};
+use crate::session::MAX_STORED_SESSIONS;
 use crate::tests::fixtures::{
     CLUSTER, MemoryState, Person, apply_batch, contents, entries, sample_commands,
 };
@@ -19,7 +23,12 @@ fn image_of(state: &MemoryState) -> Vec<u8> {
 
 fn import_into_nothing(image: &[u8]) -> Result<MemoryState, StoreError> {
     let mut twin = MemoryState::new();
-    import(&mut twin, &CLUSTER, &mut &*image)?;
+    let mut insert = |(key, value)| {
+        assert!(twin.last_key_value().is_none_or(|(last, _)| *last < key), "once, and in order");
+        twin.insert(key, value);
+        Ok(())
+    };
+    import(&mut insert, &CLUSTER, &mut &*image)?;
     Ok(twin)
 }
 
@@ -59,8 +68,8 @@ fn the_image_of_nothing_is_an_image() {
 }
 
 #[test]
-fn a_state_of_more_than_one_chunk_is_brought_back() {
-    let people = (0..2 * CHUNK + 3).map(|n| Person::named(&format!("person{n}")).register());
+fn a_state_of_more_than_one_page_is_brought_back() {
+    let people = (0..515).map(|n| Person::named(&format!("person{n}")).register());
     let mut state = MemoryState::new();
     apply_batch(&mut state, &entries(&people.collect::<Vec<_>>()));
     assert_eq!(import_into_nothing(&image_of(&state)).unwrap(), contents(&state));
@@ -104,7 +113,7 @@ fn what_follows_the_end_is_refused() {
 #[test]
 fn images_of_other_clusters_and_later_formats_are_told_apart() {
     let image = image_of(&state());
-    let foreign = import(&mut MemoryState::new(), &[9; 16], &mut &*image).unwrap_err();
+    let foreign = import(&mut |_| Ok(()), &[9; 16], &mut &*image).unwrap_err();
     assert!(matches!(foreign, StoreError::Snapshot(SnapshotError::OtherCluster)));
     let mut later = image;
     later[11] = 2;

@@ -1,6 +1,8 @@
 //! The store on a real disk: durability, damaged views, and agreement between replicas.
 
+mod administration;
 mod agreement;
+mod compaction;
 mod crash;
 mod damage;
 mod machine_suite;
@@ -79,9 +81,7 @@ fn a_reader_finds_people_and_sessions_by_whatever_they_are_known() {
     assert_eq!(names(reader.online(None, 1).unwrap()), ["alice"]);
     assert_eq!(names(reader.online(Some(&alice.username()), 9).unwrap()), ["bob"]);
     assert!(reader.online(Some(&bob.username()), 9).unwrap().is_empty());
-    let mut seen = Vec::new();
-    reader.for_each_online(|account| seen.push(account.account_id)).unwrap();
-    assert_eq!(seen, [alice.id(), bob.id()]);
+    assert_eq!(reader.watch_presence().unwrap(), [alice.id(), bob.id()]);
 
     let over = reader.session(&token("a1")).unwrap().unwrap();
     assert_eq!(over.session_id, session("a1"));
@@ -220,9 +220,9 @@ fn a_command_of_a_later_version_stops_the_store_before_it_changes_anything() {
     let digest = reader.digest().unwrap();
     let plain = entry(9, 9000, Person::named("dave").register().encode());
     let mut newer = entry(10, 10_000, Person::named("erin").register().encode());
-    newer.version = 4;
+    newer.version = 5;
     let error = store.apply(&[plain, newer], &|_| Vec::new()).unwrap_err();
-    assert!(error.to_string().contains("format 4"), "{error}");
+    assert!(error.to_string().contains("format 5"), "{error}");
     assert_eq!(reader.digest().unwrap(), digest);
 }
 

@@ -17,7 +17,7 @@ use telegraph_proto::statement::{self, sealed_keys_hash};
 use crate::account_writer::AccountWriter;
 use crate::apply::apply;
 use crate::command::Command;
-use crate::key_values::{KeyValues, RestoreTarget};
+use crate::key_values::KeyValues;
 use crate::keys::{self, Range};
 use crate::reply::Reply;
 
@@ -94,6 +94,7 @@ impl Person {
 
     pub(crate) fn register(&self) -> Command {
         Command::Register {
+            invitation_hash: None,
             statement: self.sign(StatementKind::Register, 1, &self.register_body()),
             password_hash: hash(0),
             device_id: device("phone"),
@@ -154,7 +155,7 @@ pub(crate) fn apply_batch(twin: &mut MemoryState, entries: &[Entry]) -> Vec<Repl
     let replies: Vec<Reply> =
         entries.iter().map(|entry| apply(entry, &CLUSTER, &mut accounts).unwrap()).collect();
     let changes = accounts.into_changes();
-    twin.write(changes).unwrap();
+    crate::database::memory::write(twin, changes);
     replies
 }
 

@@ -7,7 +7,7 @@ use raft_core::Position;
 use telegraph_proto::identity::SignedStatement;
 
 use crate::account::{Account, AccountRecord, Device, Presence, Tombstone};
-use crate::command::{Command, PresenceTransition, SessionSelector};
+use crate::command::{AdminAction, Command, PresenceTransition, SessionSelector};
 use crate::keys;
 use crate::lookup::{Clock, Counts, encode_clock, encode_counts};
 use crate::password_hash::PasswordHash;
@@ -47,6 +47,7 @@ fn commands() -> Vec<(&'static str, Command)> {
         (
             "command register",
             Command::Register {
+                invitation_hash: None,
                 statement: statement.clone(),
                 password_hash: hash(0),
                 device_id: device("phone"),
@@ -99,6 +100,25 @@ fn commands() -> Vec<(&'static str, Command)> {
     ]
 }
 
+fn administration() -> Vec<(&'static str, Command)> {
+    let id = Person::named("alice").id();
+    let mut invited = commands().swap_remove(0).1;
+    if let Command::Register { invitation_hash, .. } = &mut invited {
+        *invitation_hash = Some([1; 32]);
+    }
+    let actions = [
+        ("command administer disable", AdminAction::Disable(id)),
+        ("command administer enable", AdminAction::Enable(id)),
+        ("command administer end-sessions", AdminAction::EndSessions(id)),
+        ("command administer delete", AdminAction::Delete(id)),
+        ("command administer invite", AdminAction::Invite { code_hash: [1; 32], lifetime_ms: 9 }),
+        ("command administer revoke", AdminAction::RevokeInvitation([1; 32])),
+        ("command administer token-key", AdminAction::SetTokenKey([2; 32])),
+    ];
+    let actions = actions.into_iter().map(|(name, action)| (name, Command::Administer(action)));
+    actions.chain([("command register invited", invited)]).collect()
+}
+
 fn reset_password() -> Command {
     Command::ResetPassword {
         statement: statement(),
@@ -129,6 +149,7 @@ fn account() -> Account {
         presence_version: 11,
         last_seen_unix_ms: 12,
         created_unix_ms: 13,
+        is_disabled: false,
     }
 }
 
@@ -150,8 +171,10 @@ fn holders() -> Vec<(&'static str, AccountRecord)> {
     let alice = Person::named("alice");
     let tombstone =
         Tombstone { account_id: alice.id(), username: alice.username(), deleted_unix_ms: 16 };
+    let disabled = Account { is_disabled: true, ..account() };
     vec![
         ("record account", AccountRecord::Account(Box::new(account()))),
+        ("record account disabled", AccountRecord::Account(Box::new(disabled))),
         ("record tombstone", AccountRecord::Tombstone(tombstone)),
     ]
 }
@@ -163,6 +186,7 @@ fn sessions() -> Vec<(&'static str, Session)> {
         ("record session revoked", a_session(Some(SessionEnd::Revoked))),
         ("record session replaced", a_session(Some(SessionEnd::ReplacedByNewerLogin))),
         ("record session password", a_session(Some(SessionEnd::PasswordChanged))),
+        ("record session operator", a_session(Some(SessionEnd::EndedByOperator))),
     ]
 }
 
@@ -184,6 +208,8 @@ fn key_layout() -> Vec<(&'static str, Vec<u8>)> {
         ("key clock", keys::clock()),
         ("key account", keys::account(&alice.id())),
         ("key session", keys::session(&token("t"))),
+        ("key invitation", keys::invitation(&[1; 32])),
+        ("key token-key", keys::token_key()),
         ("key name", keys::username(&alice.username())),
         ("key online", keys::online(&alice.username())),
         ("key owned", keys::account_session(&alice.id(), &session("s"))),
@@ -197,7 +223,8 @@ fn key_layout() -> Vec<(&'static str, Vec<u8>)> {
 fn formats_are_what_they_always_were() {
     let clock = Clock { position: Position { term: 1, index: 2 }, time_unix_ms: 3 };
     let mut forms: Vec<(&str, Vec<u8>)> = Vec::new();
-    forms.extend(commands().into_iter().map(|(name, form)| (name, form.encode().to_vec())));
+    let commands = commands().into_iter().chain(administration());
+    forms.extend(commands.map(|(name, form)| (name, form.encode().to_vec())));
     forms.extend(replies().into_iter().map(|(name, form)| (name, form.encode().to_vec())));
     forms.extend(holders().into_iter().map(|(name, form)| (name, encode_account_record(&form))));
     forms.extend(sessions().into_iter().map(|(name, form)| (name, encode_session(&form))));
@@ -217,7 +244,7 @@ fn formats_are_what_they_always_were() {
 
 #[test]
 fn formats_are_read_as_what_was_written() {
-    for (name, command) in commands() {
+    for (name, command) in commands().into_iter().chain(administration()) {
         assert!(Command::decode(&command.encode()).as_ref() == Ok(&command), "{name}");
     }
     for (name, holder) in holders() {

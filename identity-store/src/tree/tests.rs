@@ -6,6 +6,18 @@ fn change(key: &[u8], value: &[u8]) -> WriteBatch {
     BTreeMap::from([(key.to_vec(), Some(value.to_vec()))])
 }
 
+fn replacement(tree: &Tree, pairs: WriteBatch) -> (Generation, u64) {
+    let mut replacement = Replacement::new(tree.new_generation().unwrap());
+    for (key, value) in pairs {
+        replacement.insert((key, value.unwrap())).unwrap();
+    }
+    replacement.finish().unwrap()
+}
+
+fn generations(dir: &Path) -> usize {
+    dir.read_dir().unwrap().filter(|entry| entry.as_ref().unwrap().path().is_dir()).count()
+}
+
 #[test]
 fn what_was_committed_is_there_when_it_is_opened_again_at_once() {
     let dir = tempfile::tempdir().unwrap();
@@ -22,12 +34,9 @@ fn a_successor_is_seen_by_nobody_before_it_succeeds() {
     let dir = tempfile::tempdir().unwrap();
     let mut tree = Tree::open(dir.path()).unwrap();
     tree.commit(change(&[2], b"old")).unwrap();
-    let mut abandoned = tree.new_replacement().unwrap();
-    abandoned.write(change(&[3], b"abandoned")).unwrap();
-    drop(abandoned);
-    let mut replacement = tree.new_replacement().unwrap();
-    assert_eq!(replacement.get(&[3]).unwrap(), None);
-    replacement.write(change(&[2], b"new")).unwrap();
+    drop(replacement(&tree, change(&[3], b"abandoned")));
+    let replacement = replacement(&tree, change(&[2], b"new"));
+    assert_eq!(replacement.0.state().get(&[3]).unwrap(), None);
     assert_eq!(tree.get(&[2]).unwrap().unwrap(), b"old");
     tree.replace(replacement).unwrap();
     assert_eq!(tree.get(&[2]).unwrap().unwrap(), b"new");
@@ -40,13 +49,13 @@ fn a_replacement_that_was_interrupted_leaves_the_old_state_and_no_remains() {
     let dir = tempfile::tempdir().unwrap();
     let tree = Tree::open(dir.path()).unwrap();
     tree.commit(change(&[2], b"old")).unwrap();
-    tree.new_replacement().unwrap().write(change(&[2], b"new")).unwrap();
+    std::mem::forget(replacement(&tree, change(&[2], b"new")));
     tree.flush().unwrap();
-    assert_eq!(tree.tree_count(), 3);
+    assert_eq!(generations(dir.path()), 2);
     drop(tree);
     let tree = Tree::open(dir.path()).unwrap();
     assert_eq!(tree.get(&[2]).unwrap().unwrap(), b"old");
-    assert_eq!(tree.tree_count(), 2);
+    assert_eq!(generations(dir.path()), 1);
 }
 
 #[test]
@@ -54,37 +63,34 @@ fn many_replacements_do_not_pile_up() {
     let dir = tempfile::tempdir().unwrap();
     let mut tree = Tree::open(dir.path()).unwrap();
     for n in 0..30_u8 {
-        let mut replacement = tree.new_replacement().unwrap();
         let crowd = (0..500_u16).map(|k| (k.to_be_bytes().to_vec(), Some(vec![n; 100])));
-        replacement.write(crowd.collect()).unwrap();
+        let replacement = replacement(&tree, crowd.collect());
         tree.replace(replacement).unwrap();
     }
-    assert_eq!(tree.tree_count(), 2);
-    assert_eq!(tree.generation, 30);
-    // 30 generations of 50 KiB; sled frees a segment of 512 KiB once nothing in it is used.
+    assert_eq!(generations(dir.path()), 1);
     let size = bytes_below(dir.path());
-    assert!(size < 8 << 20, "{size} bytes");
+    assert!(size < 2 << 20, "{size} bytes");
 }
 
 #[test]
 fn a_write_that_was_lost_on_its_own_is_noticed() {
-    use crate::checksum::verify;
     let dir = tempfile::tempdir().unwrap();
     let tree = Tree::open(dir.path()).unwrap();
     tree.commit(change(&[2], b"first")).unwrap();
     tree.commit(change(&[3], b"second")).unwrap();
     tree.commit(change(&[2], b"third")).unwrap();
     verify(&tree).unwrap();
-    tree.state.commit(change(&[2], b"first")).unwrap();
+    tree.current.state().commit(change(&[2], b"first")).unwrap();
     assert!(matches!(verify(&tree), Err(StoreError::Damaged(_))));
-    tree.state.commit(change(&[2], b"third")).unwrap();
+    tree.current.state().commit(change(&[2], b"third")).unwrap();
     verify(&tree).unwrap();
 }
 
 #[test]
 fn a_directory_whose_contents_are_not_recognised_is_damaged_and_not_empty() {
     let dir = tempfile::tempdir().unwrap();
-    std::fs::write(dir.path().join("db"), [0xaa; 5000]).unwrap();
+    drop(Tree::open(dir.path()).unwrap());
+    std::fs::write(dir.path().join("0/db"), [0xaa; 5000]).unwrap();
     assert!(matches!(Tree::open(dir.path()), Err(StoreError::Damaged(_))));
 }
 
@@ -142,7 +148,7 @@ fn a_moment_is_held_while_the_state_moves_on() {
         on_disk += spilled;
         tree.release_snapshot(number).unwrap();
         assert!(matches!(tree.snapshot(number), Err(StoreError::Superseded)));
-        assert_eq!(tree.tree_count(), 2, "what was put aside is gone");
+        assert_eq!(tree.current.tables.scratch().unwrap().range(&Range::all(), 1).unwrap(), []);
     }
     assert!(on_disk > 100, "{on_disk} keys went to disk");
 }
@@ -170,10 +176,10 @@ fn a_moment_is_whole_though_commits_do_not_wait_for_its_reader() {
                     rest = rest.after(last);
                     found.extend(page);
                 }
-                read.store(true, std::sync::atomic::Ordering::Release);
+                read.store(true, Ordering::Release);
                 found
             });
-            while commits < 20 || !read.load(std::sync::atomic::Ordering::Acquire) {
+            while commits < 20 || !read.load(Ordering::Acquire) {
                 tree.commit(change_randomly(&mut dice, &mut state, round)).unwrap();
                 commits += 1;
             }
@@ -191,15 +197,14 @@ fn a_moment_outlives_its_state_and_nothing_outlives_it() {
     let number = tree.open_snapshot().unwrap();
     tree.commit(change(&[2], b"second")).unwrap();
     for _ in 0..3 {
-        let mut replacement = tree.new_replacement().unwrap();
-        replacement.write(change(&[3], b"other")).unwrap();
+        let replacement = replacement(&tree, change(&[3], b"other"));
         tree.replace(replacement).unwrap();
         tree.commit(change(&[2], b"third")).unwrap();
         let snapshot = tree.snapshot(number).unwrap();
         assert_eq!(snapshot.range(&Range::state(), 9).unwrap(), [(vec![2], b"first".to_vec())]);
     }
     tree.release_snapshot(number).unwrap();
-    assert_eq!(tree.tree_count(), 2);
+    assert_eq!(generations(dir.path()), 1);
 
     // A later view ends an earlier one, and a process that dies ends both.
     let (earlier, later) = (tree.open_snapshot().unwrap(), tree.open_snapshot().unwrap());
@@ -212,7 +217,7 @@ fn a_moment_outlives_its_state_and_nothing_outlives_it() {
     drop(tree);
     let tree = Tree::open(dir.path()).unwrap();
     assert_eq!(tree.get(&[2]).unwrap().unwrap(), b"fourth");
-    assert_eq!(tree.tree_count(), 2);
+    assert_eq!(generations(dir.path()), 1);
 }
 
 fn bytes_below(path: &Path) -> u64 {
@@ -220,4 +225,12 @@ fn bytes_below(path: &Path) -> u64 {
         Ok(entries) => entries.map(|entry| bytes_below(&entry.unwrap().path())).sum(),
         Err(_) => path.metadata().map_or(0, |file| file.len()),
     }
+}
+
+#[test]
+fn a_view_of_an_older_program_is_deleted() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("db"), [0xaa; 5000]).unwrap();
+    assert_eq!(Tree::open(dir.path()).unwrap().live_bytes(), 0);
+    assert!(!dir.path().join("db").exists());
 }

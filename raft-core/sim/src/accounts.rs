@@ -68,7 +68,13 @@ pub(crate) fn command(Request { id, name, key, action }: Request, cluster: [u8; 
             let body = RegisterBody { username, public_key, sealed_keys_hash, issued_unix_ms };
             let statement = sign(&key, cluster, Kind::Register, 1, &body);
             let device_id = DeviceId::new([0; 16]);
-            Command::Register { statement, password_hash, device_id, sealed_keys }
+            Command::Register {
+                invitation_hash: None,
+                statement,
+                password_hash,
+                device_id,
+                sealed_keys,
+            }
         }
         Action::Login { version, device } => Command::CreateSession {
             account_id,

@@ -73,12 +73,18 @@ impl Account {
             sealed_by_recovery_code: Base64(sealed_keys.by_recovery_code),
             statement: Base64::statement(&statement),
             device_id: hex(&DEVICE),
+            invitation: None,
         }
     }
 
     /// Returns the login request of this account.
     pub(crate) fn login(&self) -> LoginRequest {
         login(&self.name, PASSWORD)
+    }
+
+    /// Returns the body of a heartbeat.
+    pub(crate) fn heartbeat(&self) -> bytes::Bytes {
+        serde_json::json!({ "username": self.name }).to_string().into()
     }
 
     /// Registers the account and logs in, as [`Account::announce`] requires.

@@ -4,15 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peer_messaging::{AccountKey, Derived, RecoveryCode};
-use telegraph_proto::account::{PublicKey, Username};
-use telegraph_proto::identity::{RegisterBody, SealedKeys, StatementKind};
-use telegraph_proto::rest::{Base64, LoggedIn, LoginRequest, RegisterRequest, Secret};
-use telegraph_proto::statement::sealed_keys_hash;
+use telegraph_proto::account::Username;
+use telegraph_proto::rest::{Base64, LoggedIn, LoginRequest, Secret};
 use zeroize::Zeroizing;
 
-use crate::account::{Account, AccountParts, SaveError, unix_ms};
+use crate::account::{Account, AccountParts};
 use crate::client::derived_keys::{derive_keys, derive_legacy_keys, keys_for_vault};
 use crate::client::presence::disconnect;
+use crate::client::registration::registration;
 use crate::client::{Client, State};
 use crate::error::ClientError;
 use crate::managers::error::ManagerError;
@@ -45,6 +44,16 @@ impl Client {
         username: &Username,
         password: &Password,
     ) -> Result<Enrolled, ClientError> {
+        self.register_invited(username, password, None).await
+    }
+
+    /// Works like [`Client::register`], with a code from the managers' operator if there is one.
+    pub async fn register_invited(
+        &self,
+        username: &Username,
+        password: &Password,
+        invitation: Option<Secret>,
+    ) -> Result<Enrolled, ClientError> {
         password.check_new()?;
         let mut state = self.state().await;
         let unconfirmed_vault = self.unconfirmed_vault(&state, username)?;
@@ -59,7 +68,7 @@ impl Client {
         account.save()?;
         state.settings.username = Some(username.clone());
         self.save_settings(&mut state)?;
-        match self.managers().register(&registration(&account, &derived)?).await {
+        match self.managers().register(&registration(&account, &derived, invitation)?).await {
             Ok(()) => {}
             Err(
                 error @ (ManagerError::NameTaken(_)
@@ -351,31 +360,6 @@ fn own_key(
         return Err(ManagerError::Malformed("the key is not the account's".into()).into());
     }
     Ok(key)
-}
-
-fn registration(account: &Account, derived: &Derived) -> Result<RegisterRequest, SaveError> {
-    let public: PublicKey = account.key.public_key();
-    // The signed statement is public. It only contains the hash of the sealed keys, which are sent
-    // beside it.
-    let sealed_keys = SealedKeys {
-        by_password: account.sealed_by_password().0,
-        by_recovery_code: account.sealed_by_recovery_code().0,
-    };
-    let body = RegisterBody {
-        username: account.username.to_string(),
-        public_key: public.as_bytes().to_vec(),
-        sealed_keys_hash: sealed_keys_hash(&sealed_keys).into(),
-        issued_unix_ms: unix_ms(),
-    };
-    Ok(RegisterRequest {
-        username: account.username.to_string(),
-        password: Secret(derived.auth.to_string()),
-        public_key: Base64(public.as_bytes().to_vec()),
-        sealed_by_password: Base64(sealed_keys.by_password),
-        sealed_by_recovery_code: Base64(sealed_keys.by_recovery_code),
-        statement: Base64::statement(&account.sign(StatementKind::Register, &body)?),
-        device_id: account.device_id.to_string(),
-    })
 }
 
 /// Returns the name of a device for the list of sessions: printable, and not too long.

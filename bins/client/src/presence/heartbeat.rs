@@ -265,6 +265,7 @@ impl HeartbeatTask {
         self.context.managers.refresh_cluster().await?;
         self.managers_found();
         Ok(Heartbeat {
+            text: String::new(),
             lease_ms: 0,
             interval_ms: HIDDEN_INTERVAL_MS,
             watched: Vec::new(),

@@ -2,6 +2,7 @@
 
 use peer_messaging::RecoveryCode;
 use telegraph_proto::account::Username;
+use telegraph_proto::rest::Secret;
 
 use crate::archive::backup;
 use crate::cli::Global;
@@ -22,12 +23,13 @@ pub(super) async fn register(
     global: &Global,
     options: Options,
     username: &str,
+    invitation: Option<String>,
 ) -> Result<u8, CommandError> {
     let username = parse_name(username)?;
     let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
     let password =
         secrets::new(global.password_file.as_deref(), "--password-file", &t!("password"))?;
-    let enrolled = client.register(&username, &password).await?;
+    let enrolled = client.register_invited(&username, &password, invitation.map(Secret)).await?;
     let recovery_code = enrolled.recovery_code.to_string();
     let login = client.login(Some(&username), &password).await;
     let account_id = client.whoami().await.ok().and_then(|who| who.account_id);

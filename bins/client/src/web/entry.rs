@@ -37,6 +37,7 @@ pub(super) struct Form {
     username: String,
     password: Secret,
     code: Option<Secret>,
+    invitation: Option<Secret>,
     manager: Option<String>,
     fingerprint: Option<String>,
 }
@@ -75,7 +76,9 @@ async fn take_way(app: &App, form: Form) -> Outcome {
         || (form.way == Way::Login
             && client.profile().vault()?.is_some_and(|it| it.is_unconfirmed()))
     {
-        client.keep_recovery_code(&client.register(&username, &password).await?).await?;
+        let invitation = form.invitation.clone().filter(|code| !code.0.is_empty());
+        let enrolled = client.register_invited(&username, &password, invitation).await?;
+        client.keep_recovery_code(&enrolled).await?;
     } else if form.way == Way::Recover {
         let code = RecoveryCode::parse(form.code.as_ref().map_or("", |it| &it.0))?;
         recovered = Some(client.recover(Some(&username), &code, &password).await?);

@@ -9,7 +9,7 @@ use telegraph_client::options::Options;
 use telegraph_client::password::Password;
 use telegraph_client::trust::Trust;
 use telegraph_manager::certs::{Credentials, generate_authority};
-use telegraph_manager::{LoginLimit, Manager, ManagerConfig};
+use telegraph_manager::{LoginLimit, Manager, ManagerConfig, RegistrationPolicy};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::Peer;
 use tempfile::TempDir;
@@ -25,6 +25,7 @@ pub(crate) struct Site {
     credentials: Credentials,
     member: raft_core::membership::Member,
     lease: Duration,
+    pub(crate) registration: RegistrationPolicy,
     pub(crate) directory: TempDir,
 }
 
@@ -45,7 +46,8 @@ impl Site {
             service_address,
             ..raft_core::membership::Member::default()
         };
-        Self { credentials, member, lease, directory: tempfile::tempdir().unwrap() }
+        let (registration, directory) = (RegistrationPolicy::Open, tempfile::tempdir().unwrap());
+        Self { credentials, member, lease, registration, directory }
     }
 
     /// Starts the manager, again or for the first time.
@@ -64,6 +66,7 @@ impl Site {
             discovery_listen: None,
             lease: self.lease,
             presence_interval: Duration::from_millis(50),
+            registration: self.registration,
             bcrypt_cost: 4,
             login_limit: LoginLimit { burst: 200, ..LoginLimit::default() },
             network_limit: LoginLimit { burst: 200, ..LoginLimit::default() },

@@ -58,6 +58,7 @@ fn registration(name: &str, cluster: [u8; 16]) -> RegisterRequest {
         issued_unix_ms: 1,
     };
     RegisterRequest {
+        invitation: None,
         statement: Base64::statement(&sign(&key, cluster, StatementKind::Register, 1, &body)),
         username: body.username,
         public_key: Base64(body.public_key),

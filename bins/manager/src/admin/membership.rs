@@ -64,6 +64,19 @@ pub(super) async fn change_anywhere(
     }
 }
 
+/// Returns the command of a change and its subject, for the audit log.
+pub(super) fn describe(change: &Change) -> (&'static str, String) {
+    match change {
+        Change::Add(NewMember { node_id, address, service_address }) => {
+            ("member add", format!("{node_id}={address}/{service_address}"))
+        }
+        Change::Promote(given) => ("member promote", given.clone()),
+        Change::Replace(Replacement { old, new }) => ("member replace", format!("{old} {new}")),
+        Change::Remove(given) => ("member remove", given.clone()),
+        Change::Transfer(given) => ("transfer", given.clone()),
+    }
+}
+
 /// Adds the name of a member that had left already when the leader was asked again.
 fn with_name(before: &Members, mut reply: ChangeReply) -> ChangeReply {
     let member = reply.member.as_mut().filter(|member| member.name.is_empty());

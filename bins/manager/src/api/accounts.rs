@@ -7,11 +7,14 @@ use telegraph_proto::account::{AccountId, DeviceId, PublicKey, Username};
 use telegraph_proto::identity::{
     DeleteBody, PasswordBody, RegisterBody, SealedKeys, SignedStatement, StatementKind,
 };
+use telegraph_proto::rest::Secret;
 use telegraph_proto::statement;
 
+use crate::api::administration::invitation_hash;
 use crate::api::authentication::AuthenticatedUser;
 use crate::api::error::ApiError;
 use crate::api::{Api, check_jump, unexpected};
+use crate::config::RegistrationPolicy;
 use crate::passwords::Password;
 
 /// Data of a registration.
@@ -23,6 +26,7 @@ pub(crate) struct Registration {
     pub(crate) sealed_keys: SealedKeys,
     pub(crate) statement: SignedStatement,
     pub(crate) device_id: DeviceId,
+    pub(crate) invitation: Option<Secret>,
 }
 
 /// Data of a password change.
@@ -41,7 +45,7 @@ impl Api {
         request: Registration,
         from: IpAddr,
     ) -> Result<AccountId, ApiError> {
-        if !self.registration {
+        if self.registration == RegistrationPolicy::Closed {
             return Err(ApiError::Forbidden("nobody can register at this manager"));
         }
         let account_id = request.public_key.account_id();
@@ -50,20 +54,32 @@ impl Api {
         // try names without limit.
         let caller = self.caller_limits.caller(from);
         self.count_attempt(&caller).inspect_err(|_| self.metrics.registrations_limited.one())?;
-        if self.is_registered(&request.username, account_id)? {
-            return Ok(account_id);
+        let needs_invitation = self.registration == RegistrationPolicy::Invite;
+        if needs_invitation {
+            // The invitation may be a moment old, or used up by the request that this one repeats.
+            self.barrier().await?;
         }
+        let invitation = request.invitation.filter(|_| needs_invitation);
+        let invitation_hash = invitation.map(|code| invitation_hash(&code.0));
+        let is_invited = invitation_hash.map_or(Ok(false), |it| self.reader.has_invitation(&it))?;
+        match self.is_registered(&request.username, account_id) {
+            Ok(true) => return Ok(account_id),
+            // Callers without an invitation do not learn which names are taken.
+            _ if needs_invitation && !is_invited => return Err(ApiError::InvitationNeeded),
+            is_registered => is_registered?,
+        };
         let password_hash = self.passwords.hash(request.password, &caller).await?;
         let command = Command::Register {
             statement: request.statement,
             password_hash,
             device_id: request.device_id,
             sealed_keys: request.sealed_keys,
+            invitation_hash,
         };
         match self.propose(&command).await? {
             Reply::Registered { account_id, repeated } => {
                 self.metrics.registrations.one();
-                tracing::info!(account = account_id.short(), repeated, "registered");
+                tracing::debug!(account = account_id.short(), repeated, "registered");
                 Ok(account_id)
             }
             other => Err(unexpected(&other)),
@@ -104,9 +120,7 @@ impl Api {
 
     /// Returns the caller's own account, including all acknowledged changes.
     pub(crate) async fn own_account(&self, user: &AuthenticatedUser) -> Result<Account, ApiError> {
-        self.barrier().await?;
-        let user = self.recheck(user)?;
-        Ok(user.account)
+        Ok(self.recheck(user).await?.1)
     }
 
     /// Changes the password, and ends all other sessions of the account. Repeating a change whose
@@ -117,9 +131,7 @@ impl Api {
         request: PasswordChange,
         from: IpAddr,
     ) -> Result<(), ApiError> {
-        self.barrier().await?;
-        let user = self.recheck(user)?;
-        let account = &user.account;
+        let account = &self.own_account(user).await?;
         let body =
             self.verify_password_change(account, &request.statement, &request.sealed_keys)?;
         // Keys are sealed anew for each change, so those of the account show which was the last.
@@ -148,7 +160,7 @@ impl Api {
         let command = Command::ChangePassword { statement, password_hash, token_hash, sealed_keys };
         match self.propose_expecting_done(&command).await {
             // The first request was done meanwhile.
-            Err(ApiError::StaleSequence) if is_done(&self.own_account(&user).await?) => Ok(()),
+            Err(ApiError::StaleSequence) if is_done(&self.own_account(user).await?) => Ok(()),
             changed => changed,
         }
     }
@@ -181,7 +193,7 @@ impl Api {
         statement: SignedStatement,
         from: IpAddr,
     ) -> Result<(), ApiError> {
-        let account_id = AccountId::from_slice(&statement.account_id)?;
+        let account_id = AccountId::from_slice(&statement.account_id).ok();
         let deleted = match user {
             Ok(user) => self.delete_account_now(&user, password, statement, from).await,
             Err(error) => Err(error),
@@ -194,7 +206,8 @@ impl Api {
             ) => {
                 // Limited, because callers without a session learn which accounts were deleted.
                 self.count_attempt(&self.caller_limits.caller(from))?;
-                if self.reader.is_deleted(&account_id)? { Ok(()) } else { Err(error) }
+                let is_deleted = account_id.map_or(Ok(false), |id| self.reader.is_deleted(&id))?;
+                if is_deleted { Ok(()) } else { Err(error) }
             }
             deleted => deleted,
         }
@@ -207,9 +220,7 @@ impl Api {
         statement: SignedStatement,
         from: IpAddr,
     ) -> Result<(), ApiError> {
-        self.barrier().await?;
-        let user = self.recheck(user)?;
-        let account = &user.account;
+        let account = &self.own_account(user).await?;
         let body: DeleteBody = statement::verify(
             &statement,
             self.node.lineage_id().as_bytes(),
@@ -224,7 +235,7 @@ impl Api {
         }
         self.check_password(&account.username, password, Some(account), from).await?;
         self.propose_expecting_done(&Command::DeleteAccount { statement }).await?;
-        tracing::info!(account = account.account_id.short(), "account deleted");
+        tracing::debug!(account = account.account_id.short(), "account deleted");
         Ok(())
     }
 }

@@ -26,16 +26,15 @@ impl Api {
         username: &Username,
         request: SignedAddress,
     ) -> Result<(), ApiError> {
-        if user.account.username != *username {
+        if user.owner.username != *username {
             return Err(ApiError::Forbidden("an address is announced by its owner alone"));
         }
-        self.barrier().await?;
-        let user = self.recheck(user)?;
-        self.verify_address(&user.account, user.device_id, &request)?;
+        let (session, account) = self.recheck(user).await?;
+        self.verify_address(&account, session.device_id, &request)?;
         let statement = request.statement;
         let token_hash = user.token_hash;
         self.propose_expecting_done(&Command::ChangeAddress { statement, token_hash }).await?;
-        self.presence.renew(user.account.account_id);
+        self.presence.renew(account.account_id);
         Ok(())
     }
 

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use identity_store::{Account, Session, SessionEnd};
-use telegraph_proto::account::DeviceId;
+use identity_store::{Account, Session, SessionEnd, SessionOwner};
 
 use crate::api::Api;
 use crate::api::error::ApiError;
 use crate::clock;
-use crate::token::TokenHash;
+use crate::token::{PresentedToken, TokenHash};
 
 /// Maximum time that a request waits until log time shows whether its session has expired.
 const LOG_TIME_TIMEOUT: Duration = Duration::from_secs(5);
@@ -17,56 +16,67 @@ const LOG_TIME_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone)]
 pub(crate) struct AuthenticatedUser {
     pub(crate) token_hash: TokenHash,
-    pub(crate) session_id: [u8; 16],
-    pub(crate) device_id: DeviceId,
-    /// Time at which the session expires, in log time.
-    pub(crate) expires_unix_ms: u64,
-    pub(crate) account: Account,
+    pub(crate) owner: SessionOwner,
 }
 
 impl Api {
-    /// Returns the caller with this token, as far as this manager knows. An unknown token may be
-    /// newer than this manager's state, so the state is updated once before the token is refused.
+    /// Returns the caller with this token, as far as this manager knows. An unknown token that a
+    /// manager has made may be newer than this manager's state, which is then updated once. Any
+    /// other is refused without asking another manager.
     pub(crate) async fn authenticate(
         &self,
-        token_hash: Option<TokenHash>,
+        token: Option<PresentedToken>,
     ) -> Result<AuthenticatedUser, ApiError> {
-        let token_hash = token_hash.ok_or(ApiError::Unauthenticated)?;
-        if let Some(session) = self.reader.session(&token_hash)? {
-            self.update_log_time_for(&session).await;
-            return self.session_owner(token_hash, &session);
+        let token = token.ok_or(ApiError::Unauthenticated)?;
+        let token_hash = token.hash;
+        if let Some(owner) = self.reader.session_owner(&token_hash)?
+            && self.current_log_time_unix_ms() < owner.expires_unix_ms
+        {
+            return Ok(AuthenticatedUser { token_hash, owner });
         }
-        self.barrier().await?;
-        match self.reader.session(&token_hash)? {
-            Some(session) => self.session_owner(token_hash, &session),
-            None => Err(ApiError::UnknownSession),
-        }
+        let session = match self.reader.session(&token_hash)? {
+            Some(session) => {
+                // Boxed because it is large and rare, and every request contains this future.
+                Box::pin(self.update_log_time_for(&session)).await;
+                session
+            }
+            None if self.reader.token_key()?.is_some_and(|key| !token.is_marked_by(&key)) => {
+                return Err(ApiError::UnknownSession);
+            }
+            None => {
+                Box::pin(self.barrier()).await?;
+                self.reader.session(&token_hash)?.ok_or(ApiError::UnknownSession)?
+            }
+        };
+        let owner = SessionOwner::of(&session, &self.account_of(&session)?);
+        Ok(AuthenticatedUser { token_hash, owner })
     }
 
-    /// Checks a caller again in the current state, where the session may have ended. Requires a
-    /// preceding barrier.
-    pub(super) fn recheck(&self, user: &AuthenticatedUser) -> Result<AuthenticatedUser, ApiError> {
-        let session = self.reader.session(&user.token_hash)?;
-        self.session_owner(user.token_hash, &session.ok_or(ApiError::UnknownSession)?)
-    }
-
-    fn session_owner(
+    /// Returns the caller's session and account, including all acknowledged changes. Fails if the
+    /// session has ended by one of them.
+    pub(super) async fn recheck(
         &self,
-        token_hash: TokenHash,
-        session: &Session,
-    ) -> Result<AuthenticatedUser, ApiError> {
-        let ended = |why: &str| ApiError::SessionEnded(why.to_owned());
+        user: &AuthenticatedUser,
+    ) -> Result<(Session, Account), ApiError> {
+        self.barrier().await?;
+        let session = self.reader.session(&user.token_hash)?.ok_or(ApiError::UnknownSession)?;
+        let account = self.account_of(&session)?;
+        Ok((session, account))
+    }
+
+    /// Returns the account of a session, which must be live.
+    fn account_of(&self, session: &Session) -> Result<Account, ApiError> {
         let account = self.reader.account(&session.account_id)?;
-        let account = account.ok_or_else(|| ended("the account was deleted"))?;
+        let deleted = || ApiError::SessionEnded("the account was deleted".into());
+        let account = account.ok_or_else(deleted)?;
         if let Some(end) = session.ended {
             return Err(ApiError::SessionEnded(describe_end(end, &account)));
         }
-        let Session { session_id, device_id, expires_unix_ms, .. } = *session;
         if !session.is_live(self.reader.log_time_unix_ms()) {
-            let when = clock::rfc3339(expires_unix_ms);
+            let when = clock::rfc3339(session.expires_unix_ms);
             return Err(ApiError::SessionEnded(format!("it expired at {when}")));
         }
-        Ok(AuthenticatedUser { token_hash, session_id, device_id, expires_unix_ms, account })
+        Ok(account)
     }
 
     /// Returns `true` if a session is live by log time, but would have expired if log time were up
@@ -91,6 +101,7 @@ fn describe_end(end: SessionEnd, account: &Account) -> String {
     match end {
         SessionEnd::LoggedOut => "you logged out".into(),
         SessionEnd::Revoked => "it was revoked from another session".into(),
+        SessionEnd::EndedByOperator => "an operator ended it".into(),
         SessionEnd::PasswordChanged => "the password was changed".into(),
         SessionEnd::ReplacedByNewerLogin => {
             let mut devices = account.devices.iter();

@@ -39,8 +39,7 @@ impl Api {
     /// Ends the caller's lease, so that the user is offline at once.
     pub(crate) async fn leave(&self, user: &AuthenticatedUser) -> Result<(), ApiError> {
         // The presence version must reflect the caller's earlier requests.
-        self.barrier().await?;
-        let account = self.recheck(user)?.account;
+        let (_, account) = self.recheck(user).await?;
         self.presence.leave(account.account_id, account.presence_version);
         Ok(())
     }
@@ -52,10 +51,10 @@ impl Api {
         username: &Username,
         watch: &BTreeSet<Username>,
     ) -> Result<Vec<Account>, ApiError> {
-        if user.account.username != *username {
+        if user.owner.username != *username {
             return Err(ApiError::Forbidden("a lease is renewed by its owner alone"));
         }
-        self.presence.renew(user.account.account_id);
+        self.presence.renew(user.owner.account_id);
         let found = watch.iter().filter_map(|name| self.reader.account_by_name(name).transpose());
         Ok(found.collect::<Result<_, _>>()?)
     }

@@ -34,6 +34,12 @@ pub(crate) enum ApiError {
     /// The resource belongs to another user, or registration is closed.
     #[error("{0}")]
     Forbidden(&'static str),
+    /// An operator has disabled the account.
+    #[error("an operator has disabled this account")]
+    AccountDisabled,
+    /// Registration is by invitation, and the request has no valid one.
+    #[error("registration is by invitation, and this one is missing, used, revoked or expired")]
+    InvitationNeeded,
     /// No user has this name or account id.
     #[error("nobody has that name here")]
     UnknownUser,
@@ -169,6 +175,8 @@ impl From<Rejection> for ApiError {
             RejectionReason::BadStatement => Self::BadStatement(rejection.detail),
             RejectionReason::TooManySessions => Self::TooManySessions,
             RejectionReason::Malformed => Self::Malformed(rejection.detail),
+            RejectionReason::AccountDisabled => Self::AccountDisabled,
+            RejectionReason::UnknownInvitation => Self::InvitationNeeded,
             RejectionReason::StaleTerm => Self::NoLeader,
         }
     }

@@ -34,7 +34,8 @@ impl Api {
         self.count_attempt(&self.caller_limits.caller(from))?;
         self.barrier().await?;
         let account = self.reader.account_by_name(username)?;
-        account.filter(|it| admits(it, proof)).ok_or(ApiError::WrongCredentials)
+        let account = account.filter(|it| admits(it, proof)).ok_or(ApiError::WrongCredentials)?;
+        if account.is_disabled { Err(ApiError::AccountDisabled) } else { Ok(account) }
     }
 
     /// Replaces password and recovery code, and ends all sessions. Repeating a recovery whose
@@ -67,7 +68,7 @@ impl Api {
             Command::ResetPassword { statement, password_hash, sealed_keys: sealed_keys.clone() };
         match self.propose_expecting_done(&command).await {
             Err(ApiError::StaleCredential) if current().await?.sealed_keys == sealed_keys => Ok(()),
-            done => done.inspect(|()| tracing::info!(account = id.short(), "account recovered")),
+            done => done.inspect(|()| tracing::debug!(account = id.short(), "account recovered")),
         }
     }
 }

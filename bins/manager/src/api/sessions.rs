@@ -4,8 +4,8 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use identity_store::{Account, Command, Reply, Session, SessionSelector};
-use telegraph_proto::account::{DeviceId, Username};
+use identity_store::{Account, AdminAction, Command, Reply, Session, SessionSelector};
+use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::rest::Secret;
 
 use crate::api::addresses::SignedAddress;
@@ -13,7 +13,7 @@ use crate::api::authentication::AuthenticatedUser;
 use crate::api::error::ApiError;
 use crate::api::{Api, unexpected};
 use crate::passwords::Password;
-use crate::token::{self, RandomnessError, TokenHash};
+use crate::token::{self, RandomnessError};
 
 /// Time limit for extending the session during a heartbeat: a quarter of the time that clients wait
 /// for the response.
@@ -50,18 +50,29 @@ pub(crate) struct NewSession {
 impl Api {
     /// Creates a session.
     pub(crate) async fn login(&self, request: Login) -> Result<NewSession, ApiError> {
+        // A caller who has to wait costs no round among the managers.
+        self.check_attempts_left(request.from)?;
         self.barrier().await?;
         let account = self.reader.account_by_name(&request.username)?;
         let new_hash = self
             .check_password(&request.username, request.password, account.as_ref(), request.from)
             .await?;
         let account = account.ok_or(ApiError::WrongCredentials)?;
+        if account.is_disabled {
+            return Err(ApiError::AccountDisabled);
+        }
         let (account_id, is_reachable) = (account.account_id, request.device.address.is_some());
-        let mut session = self.open_session(account, request.device, new_hash).await?;
+        let (new, expires_unix_ms) = self.open_session(account, request.device, new_hash).await?;
         self.metrics.logins.one("right");
         // The response must include the new sequence number, if there was an address statement.
         self.barrier().await.map_err(|_| ApiError::OutcomeUnknown)?;
-        session.account = self.look_up_id(&account_id)?;
+        let session = NewSession {
+            // Read only now. If there is still no key, every manager that gets one has the session.
+            token: token::encode(&new.secret, self.reader.token_key()?),
+            session_id: new.session_id,
+            expires_unix_ms,
+            account: self.look_up_id(&account_id)?,
+        };
         match is_reachable {
             true => self.presence.renew(account_id),
             // A login alone does not mean that the user can be reached.
@@ -70,32 +81,43 @@ impl Api {
         Ok(session)
     }
 
-    /// Creates a session for a user whose password is right, or returns that of an earlier login
-    /// with the same key.
+    /// Sets the key that marks tokens, unless there is one or some managers are too old for it.
+    async fn ensure_token_key(&self) -> Result<(), ApiError> {
+        if self.reader.token_key()?.is_some() {
+            return Ok(());
+        }
+        let command = Command::Administer(AdminAction::SetTokenKey(token::random()?));
+        match self.propose_expecting_done(&command).await {
+            Err(ApiError::Updating) => Ok(()),
+            done => done,
+        }
+    }
+
+    /// Creates a session for a user whose password is right, or finds that of an earlier login with
+    /// the same key. Returns its token and its expiry.
     async fn open_session(
         &self,
         account: Account,
         device: LoginDevice,
         new_hash: Option<String>,
-    ) -> Result<NewSession, ApiError> {
+    ) -> Result<(NewToken, u64), ApiError> {
         let mut new = new_token(&account, device.id, device.key.as_deref())?;
-        if let Some(earlier) = self.reader.session(&new.hash)? {
+        if let Some(earlier) = self.reader.session(&token::hash(&new.secret))? {
             if earlier.is_live(self.reader.log_time_unix_ms()) {
-                let (token, session_id) = (new.token, new.session_id);
-                let expires_unix_ms = earlier.expires_unix_ms;
-                return Ok(NewSession { token, session_id, expires_unix_ms, account });
+                return Ok((new, earlier.expires_unix_ms));
             }
             new = new_token(&account, device.id, None)?;
         }
         if let Some(address) = &device.address {
             self.verify_address(&account, device.id, address)?;
         }
+        self.ensure_token_key().await?;
         // The lifetime of the session begins at the current log time.
         self.refresh_log_time().await?;
         let command = Command::CreateSession {
             account_id: account.account_id,
             credential_version: account.credential_version,
-            token_hash: new.hash,
+            token_hash: token::hash(&new.secret),
             session_id: new.session_id,
             device_id: device.id,
             device_name: device.name,
@@ -114,21 +136,20 @@ impl Api {
         let Reply::SessionCreated { expires_unix_ms, ended_sessions } = reply else {
             return Err(unexpected(&reply));
         };
-        tracing::info!(account = account.account_id.short(), ended_sessions, "logged in");
-        let NewToken { token, session_id, .. } = new;
-        Ok(NewSession { token, session_id, expires_unix_ms, account })
+        tracing::debug!(account = account.account_id.short(), ended_sessions, "logged in");
+        Ok((new, expires_unix_ms))
     }
 
     /// Extends the caller's session once half of its lifetime has passed, so that a session in use
     /// does not expire. This writes to the log once per half lifetime. After a failure, the next
     /// heartbeat tries again.
     pub(crate) async fn extend_session(&self, user: &AuthenticatedUser) {
-        let left_ms = user.expires_unix_ms.saturating_sub(self.current_log_time_unix_ms());
+        let left_ms = user.owner.expires_unix_ms.saturating_sub(self.current_log_time_unix_ms());
         if left_ms >= self.lifetime_ms() / 2 || self.node.status().leader.is_none() {
             return;
         }
         let command = Command::ExtendSession {
-            account_id: user.account.account_id,
+            account_id: user.owner.account_id,
             token_hash: user.token_hash,
             lifetime_ms: self.lifetime_ms(),
         };
@@ -136,7 +157,7 @@ impl Api {
             self.refresh_log_time().await?;
             self.propose_expecting_done(&command).await
         };
-        match tokio::time::timeout(EXTEND_TIMEOUT, extended).await {
+        match tokio::time::timeout(EXTEND_TIMEOUT, Box::pin(extended)).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!(%error, "a session is not extended yet"),
             Err(_) => tracing::debug!("a session is not extended in time"),
@@ -151,7 +172,7 @@ impl Api {
     pub(crate) async fn logout(&self, user: &AuthenticatedUser) -> Result<(), ApiError> {
         let sessions = SessionSelector::Token(user.token_hash);
         self.end_sessions(user, sessions).await?;
-        tracing::info!(account = user.account.account_id.short(), "logged out");
+        tracing::debug!(account = user.owner.account_id.short(), "logged out");
         Ok(())
     }
 
@@ -160,10 +181,14 @@ impl Api {
         &self,
         user: &AuthenticatedUser,
     ) -> Result<Vec<Session>, ApiError> {
-        self.barrier().await?;
-        let user = self.recheck(user)?;
+        self.recheck(user).await?;
+        self.live_sessions(&user.owner.account_id)
+    }
+
+    /// Returns the live sessions of an account, oldest first.
+    pub(crate) fn live_sessions(&self, account: &AccountId) -> Result<Vec<Session>, ApiError> {
         let log_time = self.reader.log_time_unix_ms();
-        let mut sessions = self.reader.sessions_of(&user.account.account_id)?;
+        let mut sessions = self.reader.sessions_of(account)?;
         sessions.retain(|session| session.is_live(log_time));
         sessions.sort_by_key(|session| (session.created_unix_ms, session.session_id));
         Ok(sessions)
@@ -184,20 +209,18 @@ impl Api {
 
     /// Ends all sessions of the caller except the current one.
     pub(crate) async fn revoke_others(&self, user: &AuthenticatedUser) -> Result<(), ApiError> {
-        self.barrier().await?;
-        let user = self.recheck(user)?;
-        self.end_sessions(&user, SessionSelector::AllExcept(user.session_id)).await
+        let (session, _) = self.recheck(user).await?;
+        self.end_sessions(user, SessionSelector::AllExcept(session.session_id)).await
     }
 
     /// Ends the oldest live session of an account, to make room for a newer one.
     async fn end_oldest(&self, account: &Account) -> Result<(), ApiError> {
         self.barrier().await?;
-        let (account_id, log_time) = (account.account_id, self.reader.log_time_unix_ms());
-        let sessions = self.reader.sessions_of(&account_id)?;
-        let live = sessions.iter().filter(|session| session.is_live(log_time));
-        let oldest = live.min_by_key(|session| (session.created_unix_ms, session.session_id));
-        // There is room already, because another login was faster.
-        let Some(oldest) = oldest else { return Ok(()) };
+        let account_id = account.account_id;
+        // Without one there is room already, because another login was faster.
+        let Some(oldest) = self.live_sessions(&account_id)?.into_iter().next() else {
+            return Ok(());
+        };
         let sessions = SessionSelector::Id(oldest.session_id);
         self.propose_expecting_done(&Command::EndSession { account_id, sessions }).await
     }
@@ -207,15 +230,14 @@ impl Api {
         user: &AuthenticatedUser,
         sessions: SessionSelector,
     ) -> Result<(), ApiError> {
-        let account_id = user.account.account_id;
+        let account_id = user.owner.account_id;
         self.propose_expecting_done(&Command::EndSession { account_id, sessions }).await
     }
 }
 
 /// Token of a new session, and the session's id.
 struct NewToken {
-    token: Secret,
-    hash: TokenHash,
+    secret: [u8; 32],
     session_id: [u8; 16],
 }
 
@@ -227,14 +249,12 @@ fn new_token(
     key: Option<&str>,
 ) -> Result<NewToken, RandomnessError> {
     let Some(key) = key else {
-        let (token, hash) = token::generate()?;
-        return Ok(NewToken { token, hash, session_id: token::random_id()? });
+        return Ok(NewToken { secret: token::random()?, session_id: token::random()? });
     };
     let secret = account.password_hash.as_str().as_bytes();
     let context: [&[u8]; 3] = [account.account_id.as_bytes(), device_id.as_bytes(), key.as_bytes()];
     let derive = |purpose| token::derive(purpose, &context, secret);
-    let (token, hash) = token::from_bytes(derive("token"));
     let mut session_id = [0; 16];
     session_id.iter_mut().zip(derive("session id")).for_each(|(to, from)| *to = from);
-    Ok(NewToken { token, hash, session_id })
+    Ok(NewToken { secret: derive("token"), session_id })
 }

@@ -11,7 +11,8 @@ use telegraph_manager::{ConfigError, Manager};
 use crate::cli::flags::DiscoveryListen;
 use crate::cli::members::MemberFlag;
 use crate::cli::print;
-use crate::cli::settings::{Settings, SettingsError};
+use crate::cli::settings::Settings;
+use crate::cli::settings_file::SettingsError;
 
 /// Directory of a development manager. Deleted with this value, unless the user chose it.
 #[derive(Debug)]

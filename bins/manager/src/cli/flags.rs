@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-use clap::ValueEnum;
 use raft_core::membership::ClusterId;
 use raft_core_net::{OwnNetwork, OwnNetworkError};
 use serde::Deserialize;
@@ -38,16 +37,6 @@ impl FromStr for ClusterFlag {
     fn from_str(text: &str) -> Result<Self, String> {
         text.parse().map(Self).map_err(|error| format!("{text:?} is no cluster id: {error}"))
     }
-}
-
-/// Whether strangers can register.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, ValueEnum)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Registration {
-    /// Strangers can register.
-    Open,
-    /// Registration is disabled.
-    Closed,
 }
 
 /// Network, and how its callers count.

@@ -11,6 +11,11 @@ pub(crate) fn line(text: &str) {
     let _ = writeln!(io::stdout().lock(), "{text}");
 }
 
+/// Prints a result for scripts or for people.
+pub(crate) fn result(as_json: bool, json: &serde_json::Value, text: &str) {
+    if as_json { line(&json.to_string()) } else { line(text) }
+}
+
 /// Prints rows in columns.
 pub(crate) fn table(rows: &[Vec<String>]) {
     let width =

@@ -13,12 +13,14 @@ use raft_core::offline::log::verify_log;
 use raft_core::offline::recover::recover;
 use raft_core::offline::restore::{Restore, Restored, restore};
 use rustix::process::geteuid;
+use telegraph_manager::admin::Act;
 use telegraph_manager::{ManagerConfig, unix_ms};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::cli::print;
-use crate::cli::settings::{Settings, SettingsError};
+use crate::cli::settings::Settings;
+use crate::cli::settings_file::SettingsError;
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
@@ -55,8 +57,7 @@ pub(crate) struct TargetArgs {
 impl TargetArgs {
     /// Returns the configuration with which `serve` would start the manager.
     pub(crate) fn configure(self) -> Result<ManagerConfig, SettingsError> {
-        let file = self.config.as_deref().map(Settings::read).transpose()?;
-        self.settings.or(file.unwrap_or_default()).configure()
+        self.settings.with_file(self.config.as_deref())?.configure()
     }
 
     fn read(self) -> Result<Restore, SettingsError> {
@@ -101,7 +102,7 @@ pub(crate) async fn from_backup(args: RestoreArgs) -> anyhow::Result<ExitCode> {
     let is_alone = wanted.members.len() == 1;
     let restored = tokio::task::spawn_blocking(move || {
         let restored = restore(&file, &wanted)?;
-        give_to_owner(&wanted.data_dir)?;
+        finish(&wanted.data_dir, "restore", file.display().to_string())?;
         anyhow::Ok(restored)
     });
     let restored = restored.await??;
@@ -161,7 +162,7 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
     let is_alone = wanted.members.len() == 1;
     let recovered = tokio::task::spawn_blocking(move || {
         let recovered = recover(&wanted)?;
-        give_to_owner(&wanted.data_dir)?;
+        finish(&wanted.data_dir, "recover", String::new())?;
         anyhow::Ok(recovered)
     });
     let recovered = recovered.await??;
@@ -174,6 +175,15 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
 
 /// Maximum time to wait for another manager.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Records the act that has made a data directory, and leaves that to its owner.
+fn finish(data_dir: &Path, act: &'static str, subject: String) -> anyhow::Result<()> {
+    let act = Act::new(act, subject, Some(geteuid().as_raw()), Some(std::process::id()));
+    if let Err(error) = act.record(data_dir, "done") {
+        print::warning(&format!("this is missing from audit.log: {error}"));
+    }
+    give_to_owner(data_dir)
+}
 
 /// Gives everything that root has written in a directory to its owner, because the manager may run
 /// as that user. What other users write is theirs already.

@@ -7,14 +7,17 @@ use std::time::Duration;
 
 use clap::Args;
 use raft_core::{Event, Node};
-use telegraph_manager::{Manager, telemetry, troubleshooting};
+use telegraph_manager::telemetry::Exporter;
+use telegraph_manager::{ConfigError, Manager, telemetry, troubleshooting};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 
 use crate::cli::dev::Development;
 use crate::cli::duration::DurationFlag;
-use crate::cli::settings::Settings;
+use crate::cli::settings::{Settings, host_name};
+use crate::cli::settings_file::SettingsError;
+use crate::cli::systemd;
 
 /// Time for which the others are waited for at the end, unless another one is given. A container's
 /// default grace period is 10 seconds.
@@ -69,12 +72,31 @@ async fn advise(node: &Node, listed: &[u64]) -> Infallible {
     }
 }
 
+/// Starts the logs, and returns the connection to a collector if one is named.
+fn start_telemetry(settings: &Settings) -> Result<Option<Exporter>, SettingsError> {
+    let wrong = |field, error: anyhow::Error| ConfigError { field, why: error.to_string() };
+    let name = settings.name.clone().or(settings.node_id.map(|id| id.to_string()));
+    let connect = |endpoint| Exporter::new(endpoint, name.unwrap_or_else(host_name));
+    let exporter = settings.otlp_endpoint.as_deref().map(connect).transpose();
+    let exporter = exporter.map_err(|error| wrong("otlp-endpoint", error))?;
+    let filter = settings.log.as_deref().unwrap_or(telemetry::DEFAULT_FILTER);
+    let started =
+        telemetry::start(settings.log_format.unwrap_or_default(), filter, exporter.as_ref());
+    started.map_err(|error| wrong("log", error))?;
+    Ok(exporter)
+}
+
+async fn export_metrics(exporter: Option<&Exporter>, manager: &Manager) -> Infallible {
+    match exporter {
+        Some(exporter) => exporter.export_metrics(|| manager.metrics()).await,
+        None => std::future::pending().await,
+    }
+}
+
 /// Runs a manager until SIGTERM, SIGINT or its own failure.
 pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
-    let file = args.config.as_deref().map(Settings::read).transpose()?;
-    let settings = args.settings.or(file.unwrap_or_default());
-    let filter = settings.log.clone().unwrap_or_else(|| telemetry::DEFAULT_FILTER.into());
-    telemetry::start(settings.log_format.unwrap_or_default(), &filter)?;
+    let settings = args.settings.with_file(args.config.as_deref())?;
+    let exporter = start_telemetry(&settings)?;
     // From here on, a signal requests an orderly stop, even while the manager starts.
     let (mut terminate, mut interrupt) =
         (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
@@ -95,6 +117,8 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
     }
     let failed = tokio::select! {
         never = advise(manager.node(), &listed) => match never {},
+        never = systemd::report_readiness(&manager) => match never {},
+        never = export_metrics(exporter.as_ref(), &manager) => match never {},
         never = async { loop {
             hangup.recv().await;
             // Without this, the signal would end the process.
@@ -104,6 +128,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
         _ = terminate.recv() => None,
         _ = interrupt.recv() => None,
     };
+    systemd::report_stop();
     if failed.is_none() {
         tokio::select! {
             _ = timeout(stop_wait, manager.wait_until_expendable()) => {}
@@ -116,6 +141,9 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
     let stopped = manager.shutdown().await;
     drop(manager);
     drop(development);
+    if let Some(exporter) = exporter {
+        exporter.finish().await;
+    }
     match failed {
         Some(reason) => Err(anyhow::Error::new(reason)),
         None => Ok(stopped.map(|()| ExitCode::SUCCESS)?),

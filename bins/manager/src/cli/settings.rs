@@ -9,43 +9,16 @@ use clap::Args;
 use raft_core_net::{Limits, everywhere};
 use rustix::system::uname;
 use serde::Deserialize;
-use telegraph_manager::certs::{CertificateError, Files};
+use telegraph_manager::certs::Files;
 use telegraph_manager::telemetry::LogFormat;
-use telegraph_manager::{BackupSchedule, ConfigError, ManagerConfig};
+use telegraph_manager::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy};
 
 use crate::cli::assembly::{HostFlag, RAFT_PORT, ScanFlag, Sources, assembly};
 use crate::cli::duration::DurationFlag;
-use crate::cli::flags::{ClusterFlag, DiscoveryListen, OwnNetworkFlag, Registration};
+use crate::cli::flags::{ClusterFlag, DiscoveryListen, OwnNetworkFlag};
 use crate::cli::members::MemberFlag;
-
-/// Error of settings that cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum SettingsError {
-    #[error("missing: {}. {EXAMPLE}", .0.join(", "))]
-    Missing(Vec<&'static str>),
-    #[error(
-        "--node-id and --member belong to a fixed list of managers; --name, --bootstrap-expect, \
-         --advertise and --discovery-… to one that finds the others by itself: give only those of \
-         one kind"
-    )]
-    ListAndSearch,
-    #[error("--backup-every and --backup-keep need --backup-dir: there would be no backups")]
-    NoBackupDirectory,
-    #[error("{}: {source}", path.display())]
-    Read { path: PathBuf, source: std::io::Error },
-    #[error("{}: {source}", path.display())]
-    Toml { path: PathBuf, source: Box<toml::de::Error> },
-    #[error(transparent)]
-    Credentials(#[from] CertificateError),
-    #[error(transparent)]
-    Config(#[from] ConfigError),
-}
-
-/// Example that is printed when required settings are missing.
-const EXAMPLE: &str = "One of three managers, for example: `telegraph-manager serve --name \
-    manager-1 --bootstrap-expect 3 --discovery-dns managers.example --data-dir data --ca ca.pem \
-    --cert manager.pem --key manager.key`, with the files of `telegraph-manager certs init --dir \
-    .`; to try things, `serve --dev` needs nothing";
+use crate::cli::setting_list::{nearest_to_unknown, settings_of};
+use crate::cli::settings_file::{SettingsError, read_toml};
 
 /// All settings. Each has the same name as a flag, in the environment and in the file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args, Deserialize)]
@@ -118,6 +91,10 @@ pub(crate) struct Settings {
     /// in the list].
     #[arg(long, env = "TELEGRAPH_REST_LISTEN", value_name = "IP:PORT")]
     pub(crate) rest_listen: Option<SocketAddr>,
+    /// Address for operators' HTTPS requests: /metrics, /cluster, /livez and /readyz. The clients'
+    /// port then has no /metrics.
+    #[arg(long, env = "TELEGRAPH_OPERATIONS_LISTEN", value_name = "IP:PORT")]
+    pub(crate) operations_listen: Option<SocketAddr>,
     /// Address for UDP discovery, or `off` [default: 0.0.0.0:5353].
     #[arg(long, env = "TELEGRAPH_DISCOVERY_LISTEN", value_name = "IP:PORT")]
     pub(crate) discovery_listen: Option<DiscoveryListen>,
@@ -139,6 +116,9 @@ pub(crate) struct Settings {
     /// Cost of bcrypt, 2^COST rounds [default: 12].
     #[arg(long, env = "TELEGRAPH_BCRYPT_COST", value_name = "COST")]
     pub(crate) bcrypt_cost: Option<u32>,
+    /// Number of passwords that are hashed at a time, each on a core at low priority [default: 1].
+    #[arg(long, env = "TELEGRAPH_PASSWORD_THREADS", value_name = "NUMBER")]
+    pub(crate) password_threads: Option<usize>,
     /// Number of log entries after which a snapshot is written and the log before it is deleted
     /// [default: 50000].
     #[arg(long, env = "TELEGRAPH_SNAPSHOT_AFTER", value_name = "ENTRIES")]
@@ -170,9 +150,9 @@ pub(crate) struct Settings {
     /// one is allowed every two seconds [default: 30].
     #[arg(long, env = "TELEGRAPH_ATTEMPTS_PER_NETWORK", value_name = "NUMBER")]
     pub(crate) attempts_per_network: Option<u32>,
-    /// Whether strangers can register an account at this manager [default: open].
-    #[arg(long, env = "TELEGRAPH_REGISTRATION", value_name = "WHETHER")]
-    pub(crate) registration: Option<Registration>,
+    /// Callers who can register at this manager. Give all managers the same [default: open].
+    #[arg(long, env = "TELEGRAPH_REGISTRATION", value_name = "WHO")]
+    pub(crate) registration: Option<RegistrationPolicy>,
     /// Directory for backups, which this manager makes by itself.
     #[arg(long, env = "TELEGRAPH_BACKUP_DIR", value_name = "DIR")]
     pub(crate) backup_dir: Option<PathBuf>,
@@ -189,15 +169,23 @@ pub(crate) struct Settings {
     /// Telegraph, warn for other libraries].
     #[arg(long, env = "TELEGRAPH_LOG", value_name = "FILTER")]
     pub(crate) log: Option<String>,
+    /// OpenTelemetry collector for traces and metrics, by gRPC: http://HOST:4317. Needs a build
+    /// with the feature `otlp`.
+    #[arg(long, env = "TELEGRAPH_OTLP_ENDPOINT", value_name = "URL")]
+    pub(crate) otlp_endpoint: Option<String>,
 }
 
 impl Settings {
-    /// Reads a TOML file. An unknown key is an error.
-    pub(crate) fn read(path: &Path) -> Result<Self, SettingsError> {
-        let text = std::fs::read_to_string(path)
-            .map_err(|source| SettingsError::Read { path: path.into(), source })?;
-        toml::from_str(&text)
-            .map_err(|source| SettingsError::Toml { path: path.into(), source: Box::new(source) })
+    /// Returns these settings, with missing ones taken from a TOML file. Unknown keys are errors.
+    pub(crate) fn with_file(self, path: Option<&Path>) -> Result<Self, SettingsError> {
+        let Some(path) = path else { return Ok(self) };
+        let known = settings_of::<Self>();
+        for (key, _) in read_toml::<toml::Table>(path)? {
+            if let Some(nearest) = nearest_to_unknown(&known, &key).map(str::to_owned) {
+                return Err(SettingsError::UnknownKey { path: path.into(), key, nearest });
+            }
+        }
+        Ok(self.or(read_toml(path)?))
     }
 
     /// Returns these settings, with missing ones taken from `other`.
@@ -243,6 +231,9 @@ impl Settings {
             backup_keep: self.backup_keep.or(other.backup_keep),
             log_format: self.log_format.or(other.log_format),
             log: self.log.or(other.log),
+            otlp_endpoint: self.otlp_endpoint.or(other.otlp_endpoint),
+            operations_listen: self.operations_listen.or(other.operations_listen),
+            password_threads: self.password_threads.or(other.password_threads),
         }
     }
 
@@ -274,8 +265,10 @@ impl Settings {
         set(&mut config.lease, self.lease.map(|DurationFlag(time)| time));
         set(&mut config.session_lifetime, self.session_lifetime.map(|DurationFlag(time)| time));
         set(&mut config.bcrypt_cost, self.bcrypt_cost);
+        set(&mut config.password_threads, self.password_threads);
+        config.operations_listen = self.operations_listen;
         set(&mut config.network_limit.burst, self.attempts_per_network);
-        set(&mut config.registration, self.registration.map(|given| given == Registration::Open));
+        set(&mut config.registration, self.registration);
         set(&mut config.node.snapshot_after_entries, self.snapshot_after);
         config.node.keep_entries = config.node.keep_entries.min(config.node.snapshot_after_entries);
         config.backups = self.backup_dir.clone().map(|directory| BackupSchedule {
@@ -304,7 +297,6 @@ impl Settings {
         if self.rest_listen.is_some_and(|address| address.port() == 0) {
             return wrong("rest_listen", "needs a port that others can be told");
         }
-        let host_name = || uname().nodename().to_string_lossy().into_owned();
         let name = self.name.unwrap_or_else(host_name);
         let host = self.advertise.unwrap_or_else(|| HostFlag::named(&name));
         config.node.listen = self.raft_listen.unwrap_or_else(|| everywhere(RAFT_PORT));
@@ -372,6 +364,11 @@ impl Settings {
     }
 }
 
+/// Returns the name of this machine or container.
+pub(crate) fn host_name() -> String {
+    uname().nodename().to_string_lossy().into_owned()
+}
+
 fn set<T>(field: &mut T, to: Option<T>) {
     if let Some(value) = to {
         *field = value;
@@ -386,7 +383,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("manager.toml");
         std::fs::write(&path, text).unwrap();
-        Settings::read(&path)
+        Settings::default().with_file(Some(&path))
     }
 
     #[test]
@@ -405,8 +402,52 @@ mod tests {
     }
 
     #[test]
-    fn unknown_keys_and_wrong_values_are_errors() {
-        for text in ["node = 1", "lease = 20", "discovery-listen = \"on\"", "members = [\"a\"]"] {
+    fn an_unknown_key_names_the_nearest_known_one() {
+        for (key, nearest) in [
+            ("nodeid", "node-id"),
+            ("DATA_DIR", "data-dir"),
+            ("member", "members"),
+            ("leese", "lease"),
+            ("max-conections", "max-connections"),
+        ] {
+            let error = from_toml(&format!("{key} = 1")).unwrap_err().to_string();
+            assert!(
+                error.ends_with(&format!("`{key}`; the nearest known one is `{nearest}`")),
+                "{error}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_defaults_in_the_help_are_the_defaults() {
+        let directory = tempfile::tempdir().unwrap();
+        let files = Files::of(directory.path());
+        files.initialise(&[]).unwrap();
+        let required = Settings {
+            bootstrap_expect: Some(1),
+            name: Some("a".into()),
+            data_dir: Some("data".into()),
+            backup_dir: Some("backups".into()),
+            ca: Some(files.ca),
+            cert: Some(files.cert),
+            key: Some(files.key),
+            ..Settings::default()
+        };
+        let configured = |more| format!("{:?}", required.clone().or(more).configure().unwrap());
+        let mut compared = 0;
+        for setting in settings_of::<Settings>() {
+            let Some(value) = setting.default.filter(|text| !text.contains(' ')) else { continue };
+            let quote = if value.parse::<u64>().is_ok() { "" } else { "\"" };
+            let given = from_toml(&format!("{} = {quote}{value}{quote}", setting.key)).unwrap();
+            assert_eq!(configured(given), configured(Settings::default()), "{}", setting.key);
+            compared += 1;
+        }
+        assert!(compared > 10, "{compared}");
+    }
+
+    #[test]
+    fn wrong_values_are_errors() {
+        for text in ["lease", "lease = 20", "discovery-listen = \"on\"", "members = [\"a\"]"] {
             assert!(matches!(from_toml(text), Err(SettingsError::Toml { .. })), "{text}");
         }
     }

@@ -13,10 +13,20 @@ use tokio::time::Instant;
 pub(crate) struct Connection {
     /// Address of the caller; IPv4-mapped addresses are converted to IPv4.
     pub(crate) from: SocketAddr,
-    /// Whether the connection has a slot reserved for health checks, because no other was free.
-    pub(crate) is_health_only: bool,
+    pub(crate) purpose: Purpose,
     slot: Arc<Slot>,
     usage: Mutex<Usage>,
+}
+
+/// Requests that a connection may make.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// All requests of the clients' port.
+    Clients,
+    /// Health checks at the clients' port, where no other slot was free.
+    HealthChecks,
+    /// Requests of the operators' port.
+    Operations,
 }
 
 /// Activity of a connection. Received bytes alone do not count, because a client that requests
@@ -48,11 +58,11 @@ impl Usage {
 }
 
 impl Connection {
-    pub(crate) fn new(from: SocketAddr, slot: Arc<Slot>, is_health_only: bool) -> Arc<Self> {
+    pub(crate) fn new(from: SocketAddr, slot: Arc<Slot>, purpose: Purpose) -> Arc<Self> {
         let (processing, last_active) = (0, Instant::now());
         let usage =
             Mutex::new(Usage { processing, last_active, unsent: BTreeMap::new(), chunk_count: 0 });
-        Arc::new(Self { from, is_health_only, slot, usage })
+        Arc::new(Self { from, purpose, slot, usage })
     }
 
     /// Records that a chunk of a response waits to be sent, until the guard is dropped.
@@ -170,7 +180,7 @@ mod tests {
     fn connection() -> Arc<Connection> {
         let from: SocketAddr = "192.0.2.1:1".parse().unwrap();
         let slot = Admission::new(Limits::of(1)).admit(from.ip()).unwrap();
-        Connection::new(from, Arc::new(slot), false)
+        Connection::new(from, Arc::new(slot), Purpose::Clients)
     }
 
     #[tokio::test(start_paused = true)]

@@ -28,6 +28,7 @@ pub(super) fn registration(request: rest::RegisterRequest) -> Result<Registratio
         sealed_keys: sealed_keys(request.sealed_by_password, request.sealed_by_recovery_code),
         statement: statement("statement", &request.statement)?,
         device_id: parse("device_id", &request.device_id)?,
+        invitation: request.invitation,
     })
 }
 
@@ -177,8 +178,13 @@ pub(super) fn own_account(account: &Account, reader: &IdentityReader) -> rest::O
 }
 
 /// Returns the response to a login.
-pub(super) fn logged_in(new_session: NewSession, reader: &IdentityReader) -> rest::LoggedIn {
+pub(super) fn logged_in(
+    text: &str,
+    new_session: NewSession,
+    reader: &IdentityReader,
+) -> rest::LoggedIn {
     rest::LoggedIn {
+        text: text.into(),
         account: own_account(&new_session.account, reader),
         token: new_session.token,
         session_id: hex::encode(new_session.session_id),
@@ -194,6 +200,6 @@ pub(super) fn session(session: &Session, user: &AuthenticatedUser) -> rest::Sess
         device_name: session.device_name.clone(),
         created_unix_ms: session.created_unix_ms,
         expires_unix_ms: session.expires_unix_ms,
-        current: session.session_id == user.session_id,
+        current: session.token_hash == user.token_hash,
     }
 }

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 
 use crate::edge::connection::ActiveRequest;
 use crate::edge::problem::{Failure, ProblemKind};
-use crate::token::{self, TokenHash};
+use crate::token::PresentedToken;
 
 /// Maximum size of a body, in bytes. The largest possible registration takes less than a quarter of
 /// it.
@@ -92,9 +92,9 @@ fn json_failure(error: &serde_json::Error) -> Failure {
     Failure::new(ProblemKind::Malformed, detail)
 }
 
-/// Hash of the session token in a request; `None` if there is no valid token.
+/// Session token in a request; `None` if there is no valid token.
 #[derive(Debug)]
-pub(crate) struct BearerToken(pub(crate) Option<TokenHash>);
+pub(crate) struct BearerToken(pub(crate) Option<PresentedToken>);
 
 impl<S: Send + Sync> FromRequestParts<S> for BearerToken {
     type Rejection = Failure;
@@ -106,7 +106,7 @@ impl<S: Send + Sync> FromRequestParts<S> for BearerToken {
             let (scheme, token) = authorization.split_once(' ')?;
             scheme.eq_ignore_ascii_case("bearer").then_some(token)
         });
-        Ok(Self(token.and_then(token::hash)))
+        Ok(Self(token.and_then(PresentedToken::parse)))
     }
 }
 

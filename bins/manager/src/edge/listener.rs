@@ -25,7 +25,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tower::Service;
 
-use crate::edge::connection::Connection;
+use crate::edge::connection::{Connection, Purpose};
 use crate::edge::state::Edge;
 
 /// Time limit for a TLS handshake: enough for its three flights over a bad connection.
@@ -91,11 +91,13 @@ impl HttpsListener {
         self.abort.cancel();
     }
 
-    /// Accepts connections until the listener is closed.
-    pub(crate) async fn run(self, listener: TcpListener) {
+    /// Accepts connections for a purpose until the listener is closed.
+    pub(crate) async fn run(self, listener: TcpListener, purpose: Purpose) {
         let accept = || accept_with(|| listener.accept());
         while let Some((stream, from)) = self.closing.run_until_cancelled(accept()).await {
-            let Some((connection, stream)) = self.admit(stream, canonical(from)) else { continue };
+            let Some((connection, stream)) = self.admit(stream, canonical(from), purpose) else {
+                continue;
+            };
             let (server, abort) = (self.clone(), self.abort.clone());
             self.edge.tracker.spawn(async move {
                 abort.run_until_cancelled(server.serve(connection, stream)).await;
@@ -108,15 +110,18 @@ impl HttpsListener {
         &self,
         stream: TcpStream,
         from: SocketAddr,
+        purpose: Purpose,
     ) -> Option<(Arc<Connection>, Admitted<TcpStream>)> {
-        let (slot, is_health_only) = match self.edge.limits.connections.admit(from.ip()) {
-            Ok(slot) => (slot, false),
-            Err(_) => (self.edge.limits.health_checks.admit(from.ip()).ok()?, true),
+        let (limits, ip) = (&self.edge.limits, from.ip());
+        let (slot, purpose) = match purpose {
+            Purpose::Operations => (limits.operations.as_ref()?.admit(ip).ok()?, purpose),
+            _ if let Ok(slot) = limits.connections.admit(ip) => (slot, purpose),
+            _ => (limits.health_checks.admit(ip).ok()?, Purpose::HealthChecks),
         };
         let slot = Arc::new(slot);
         // Responses are small, and clients wait for them. The connection also works if this fails.
         let _ = stream.set_nodelay(true);
-        let connection = Connection::new(from, Arc::clone(&slot), is_health_only);
+        let connection = Connection::new(from, Arc::clone(&slot), purpose);
         Some((connection, Admitted::new(stream, slot)))
     }
 
@@ -134,9 +139,9 @@ impl HttpsListener {
             request.extensions_mut().insert(Arc::clone(&shared));
             router.clone().call(request)
         });
-        let idle_timeout = match connection.is_health_only {
-            true => HEALTH_CHECK_IDLE_TIMEOUT,
-            false => self.edge.limits.idle_timeout,
+        let idle_timeout = match connection.purpose {
+            Purpose::HealthChecks => HEALTH_CHECK_IDLE_TIMEOUT,
+            Purpose::Clients | Purpose::Operations => self.edge.limits.idle_timeout,
         };
         let mut serving = pin!(self.http.serve_connection(TokioIo::new(stream), service));
         tokio::select! {

@@ -6,13 +6,15 @@ use std::time::Instant;
 
 use axum::Extension;
 use axum::extract::{MatchedPath, Request, State};
-use axum::http::{HeaderValue, Method};
+use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use raft_core_net::Full;
 use tracing::Instrument;
+use tracing::field::Empty;
 
-use crate::edge::connection::{ActiveRequest, Connection};
+use crate::edge::connection::{ActiveRequest, Connection, Purpose};
+use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::response_body::track_response;
 use crate::edge::routes;
@@ -33,9 +35,9 @@ pub(super) async fn process_request(
 ) -> Response {
     // Held until the response is ready, because a shutdown waits for it.
     let _in_progress = edge.tracker.token();
-    let id = request_id(&request);
+    let (id, language) = (request_id(&request), Language::of(request.headers()));
     let (method, route) = route_labels(&request);
-    let span = tracing::info_span!("request", request_id = %id, method, route);
+    let span = tracing::info_span!("request", request_id = %id, method, route, status = Empty);
     let started = Instant::now();
     let (response, active_request) = match admit_request(&edge, &connection, &request) {
         Ok(active_request) => {
@@ -47,14 +49,16 @@ pub(super) async fn process_request(
         }
         Err(failure) => (failure.into_response(), Arc::new(ActiveRequest::unlimited(&connection))),
     };
-    let mut response = describe_failure(response, &id);
+    let mut response = describe_failure(response, &id, language);
     let (status, elapsed) = (response.status(), started.elapsed());
     edge.metrics.request(method, route, status.as_u16(), elapsed);
-    span.in_scope(|| {
-        let ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
-        tracing::debug!(status = status.as_u16(), ms, "answered");
-    });
-    if let Ok(id) = HeaderValue::from_str(&id) {
+    span.record("status", status.as_u16());
+    let ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
+    tracing::debug!(parent: &span, ms, "answered");
+    response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept-language"));
+    if let Ok(mut id) = HeaderValue::from_str(&id) {
+        // Keeps it out of HPACK's table, where it would only displace the headers that repeat.
+        id.set_sensitive(true);
         response.headers_mut().insert(REQUEST_ID, id);
     }
     track_response(response, active_request)
@@ -73,6 +77,17 @@ fn admit_request(
         let detail = format!("path and query have at most {MAX_URI_BYTES} bytes");
         return Err(Failure::new(ProblemKind::TooLarge, detail));
     }
+    let is_for_operators = routes::is_operational(uri.path()) || uri.path() == "/cluster";
+    match connection.purpose {
+        Purpose::Operations if is_for_operators => return Ok(ActiveRequest::unlimited(connection)),
+        Purpose::Operations => {
+            return Err(Failure::new(ProblemKind::NotFound, "this port is for operators"));
+        }
+        _ if uri.path() == "/metrics" && edge.limits.operations.is_some() => {
+            return Err(Failure::new(ProblemKind::NotFound, "metrics have a port of their own"));
+        }
+        _ => {}
+    }
     // Health checks and metrics are answered even under overload. Their responses are small, or
     // share the same bytes.
     if routes::is_operational(uri.path()) {
@@ -82,7 +97,7 @@ fn admit_request(
         let detail = "this manager is about to stop: ask another one";
         return Err(Failure::new(ProblemKind::NoLeader, detail));
     }
-    if connection.is_health_only {
+    if connection.purpose == Purpose::HealthChecks {
         let detail = "too many connections: this one is answered how the manager is, nothing else";
         return Err(Failure::new(ProblemKind::Overloaded, detail));
     }
@@ -110,10 +125,10 @@ async fn run_handler(
 }
 
 /// Converts a failure to its final form. Returns any other response unchanged.
-fn describe_failure(mut response: Response, id: &str) -> Response {
+fn describe_failure(mut response: Response, id: &str, language: Language) -> Response {
     let Some(failure) = response.extensions_mut().remove::<Failure>() else { return response };
     tracing::debug!(kind = failure.kind.slug(), request_id = id, "refused");
-    let mut described = failure.describe(id);
+    let mut described = failure.describe(id, language);
     // Keeps the router's list of allowed methods.
     for (name, value) in response.headers() {
         if !described.headers().contains_key(name) && name.as_str() == "allow" {
@@ -133,7 +148,7 @@ fn request_id(request: &Request) -> String {
     match given.filter(is_valid) {
         Some(id) => id.to_owned(),
         // The id only distinguishes requests in a log, so a constant is enough without randomness.
-        None => crate::token::random_id().map_or_else(|_| "unnamed".into(), hex::encode),
+        None => crate::token::random::<16>().map_or_else(|_| "unnamed".into(), hex::encode),
     }
 }
 

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::edge::problem::ProblemKind;
+use crate::edge::reply_schema;
 use crate::edge::route::{Access, Route};
 use crate::edge::routes::routes;
 use crate::edge::schema::ValueFormat;
@@ -18,6 +19,7 @@ pub(crate) fn document() -> Value {
             schemas.insert(schema.name.into(), schema.document());
         }
     }
+    schemas.extend(reply_schema::schemas().map(|(name, schema)| (name.into(), schema)));
     schemas.insert("Problem".into(), problem());
     json!({
         "openapi": "3.1.0",
@@ -25,7 +27,8 @@ pub(crate) fn document() -> Value {
             "title": "Telegraph identity manager",
             "version": env!("CARGO_PKG_VERSION"),
             "description": "Accounts, keys, addresses and presence. Managers never see messages. \
-                            Successes are {\"message\": …, \"status\": 200}.",
+                            Successes are {\"message\": …, \"status\": 200}. Sentences and the \
+                            titles of problems are English or Spanish, by Accept-Language.",
         },
         "paths": paths,
         "components": {
@@ -87,7 +90,11 @@ fn parameters(route: &Route) -> Vec<Value> {
 /// Returns one response per status. Problems with the same status share it, and differ in `type`.
 fn responses(route: &Route) -> Value {
     let mut responses = Map::new();
-    responses.insert("200".into(), json!({ "description": route.reply }));
+    let mut content = reply_schema::content(route.reply);
+    if route.query.iter().any(|(name, _)| *name == "verbose") {
+        content["text/plain"] = reply_schema::content("text")["text/plain"].take();
+    }
+    responses.insert("200".into(), json!({ "description": route.reply, "content": content }));
     // Sent before there is a request id, which a problem would contain.
     let head = "The request's head is larger than 16 KiB; without a body.";
     responses.insert("431".into(), json!({ "description": head }));

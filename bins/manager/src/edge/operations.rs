@@ -1,8 +1,9 @@
 //! Operational routes: liveness, readiness, metrics, cluster information and the OpenAPI document.
 
-use std::sync::PoisonError;
+use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
+use axum::Extension;
 use axum::extract::{RawQuery, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -12,11 +13,14 @@ use raft_core_metrics::Page;
 use telegraph_proto::rest;
 use tokio::time::{sleep, timeout};
 
+use crate::api::error::ApiError;
 use crate::certs;
+use crate::edge::connection::{Connection, Purpose};
+use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::rest::{HandlerResult, success};
 use crate::edge::state::Edge;
-use crate::troubleshooting;
+use crate::{telemetry, troubleshooting};
 
 /// Pause between two looks at the state of a manager that is not ready.
 const READY_PAUSE: Duration = Duration::from_millis(50);
@@ -28,18 +32,23 @@ pub(crate) struct Check {
     pub(crate) detail: String,
 }
 
-pub(super) async fn livez() -> HandlerResult<&'static str> {
-    success("alive")
+pub(super) async fn livez(language: Language) -> HandlerResult<&'static str> {
+    success(language.choose("alive", "vivo"))
 }
 
-pub(super) async fn readyz(State(edge): State<Edge>, RawQuery(query): RawQuery) -> Response {
+pub(super) async fn readyz(
+    State(edge): State<Edge>,
+    language: Language,
+    RawQuery(query): RawQuery,
+) -> Response {
     let query = query.unwrap_or_default();
     let has = |name| query.split('&').any(|part| part.split('=').next() == Some(name));
     // Beyond the places, a request is answered at once.
     if has("sync")
         && let Ok(_place) = edge.readiness_places.try_acquire()
     {
-        wait_until_ready(&edge).await;
+        // After the time limit, the answer says what is missing.
+        let _ = timeout(edge.api.deadline, wait_until_ready(&edge)).await;
     }
     let checks = checks(&edge);
     let lines: Vec<String> = checks
@@ -54,19 +63,15 @@ pub(super) async fn readyz(State(edge): State<Edge>, RawQuery(query): RawQuery) 
     }
     match has("verbose") {
         true => text("text/plain; charset=utf-8", lines.join("\n") + "\n"),
-        false => success("ready").into_response(),
+        false => success(language.choose("ready", "listo")).into_response(),
     }
 }
 
-/// Waits until this manager is ready or stops, or as long as a request waits for consensus.
-async fn wait_until_ready(edge: &Edge) {
-    let waiting = async {
-        while !is_ready(edge) && !edge.is_stopping() {
-            sleep(READY_PAUSE).await;
-        }
-    };
-    // After the time limit, the answer says what is missing.
-    let _ = timeout(edge.api.deadline, waiting).await;
+/// Waits until this manager is ready or stops.
+pub(crate) async fn wait_until_ready(edge: &Edge) {
+    while !is_ready(edge) && !edge.is_stopping() {
+        sleep(READY_PAUSE).await;
+    }
 }
 
 /// Returns the conditions under which this manager is ready, and whether they are met.
@@ -115,7 +120,12 @@ pub(crate) fn is_ready(edge: &Edge) -> bool {
     checks(edge).iter().all(|check| check.is_met)
 }
 
-pub(super) async fn cluster(State(edge): State<Edge>) -> HandlerResult<rest::Cluster> {
+pub(super) async fn cluster(
+    State(edge): State<Edge>,
+    Extension(connection): Extension<Arc<Connection>>,
+) -> HandlerResult<rest::Cluster> {
+    let shows_version =
+        edge.limits.operations.is_none() || connection.purpose == Purpose::Operations;
     let status = edge.api.node.status();
     let formed = !status.voters.is_empty();
     let members = if formed { &status.voters } else { &edge.members };
@@ -132,7 +142,7 @@ pub(super) async fn cluster(State(edge): State<Edge>) -> HandlerResult<rest::Clu
         leader: status.leader.filter(|_| edge.api.node.reaches_leader()).unwrap_or(0),
         voters: u32::try_from(members.len()).unwrap_or(u32::MAX),
         managers: members.iter().map(|member| member.service_address.clone()).collect(),
-        version: env!("CARGO_PKG_VERSION").into(),
+        version: if shows_version { env!("CARGO_PKG_VERSION") } else { "" }.into(),
         instance_id: edge.api.node.cluster_id().to_string(),
         authorities: edge.api.node.watch_tls().borrow().as_ref().map_or_else(String::new, |tls| {
             certs::certificates_in(&String::from_utf8_lossy(&tls.ca_pem))
@@ -153,16 +163,17 @@ pub(super) async fn metrics(State(edge): State<Edge>) -> Result<Response, Failur
     Ok(shared_body("text/plain; version=0.0.4; charset=utf-8", text))
 }
 
-fn render(edge: &Edge) -> Result<String, Failure> {
+/// Returns all metrics in the text format of Prometheus.
+pub(crate) fn render(edge: &Edge) -> Result<String, ApiError> {
     let api = &edge.api;
     let mut page = Page::new("telegraph_");
     let name = format!("name=\"{}\"", api.node.own_member().name);
     page.gauge("manager_info", &name, "1, with the name of the manager.", 1);
     edge.metrics.expose(&mut page);
-    let counts = api.reader.counts().map_err(crate::api::error::ApiError::from)?;
+    let (counts, size) = (api.reader.counts()?, api.reader.size()?);
     let limits = &edge.limits;
     let (connections, requests) = (limits.connections.counts(), limits.requests.counts());
-    let hashes = api.passwords.counts();
+    let (hashes, suppressed) = (api.passwords.counts(), telemetry::SUPPRESSED.get());
     for (name, help, value) in [
         ("accounts", "Accounts.", counts.accounts),
         ("accounts_online", "Accounts with a live lease.", counts.online),
@@ -172,7 +183,8 @@ fn render(edge: &Edge) -> Result<String, Failure> {
             "Times the view was set aside and rebuilt, since the start.",
             api.reader.rebuilds(),
         ),
-        ("leases", "Presence leases held as leader.", api.presence.lease_count() as u64),
+        ("view_disk_bytes", "Size of the view's files.", size.disk_bytes),
+        ("view_live_bytes", "Size of the data in the view.", size.live_bytes),
         ("connections", "Clients' connections.", connections.taken as u64),
         ("requests", "Requests whose answers have not left yet.", requests.taken as u64),
         (
@@ -206,6 +218,7 @@ fn render(edge: &Edge) -> Result<String, Failure> {
         ),
         ("requests_shed_total", "Requests refused as too many.", requests.refused),
         ("passwords_shed_total", "Password hashes refused as too many.", hashes.refused),
+        ("log_lines_suppressed_total", "Repeated lines left out of the log.", suppressed),
     ] {
         page.counter(name, "", help, value);
     }

@@ -6,9 +6,13 @@ use axum::response::{IntoResponse, Response};
 use telegraph_proto::rest::Problem;
 
 use crate::api::error::ApiError;
+use crate::edge::language::Language;
 
 macro_rules! kinds {
-    ($($(#[doc = $doc:literal])+ $name:ident $slug:literal $status:ident $title:literal;)+) => {
+    ($(
+        $(#[doc = $doc:literal])+
+        $name:ident $slug:literal $status:ident $english:literal $spanish:literal;
+    )+) => {
         /// Kind of a failure: the last part of a problem's `type`, `/problems/<kind>`.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum ProblemKind {
@@ -30,8 +34,8 @@ macro_rules! kinds {
             }
 
             /// Returns the description for users.
-            pub fn title(self) -> &'static str {
-                match self { $(ProblemKind::$name => $title,)+ }
+            fn title(self, language: Language) -> &'static str {
+                match self { $(ProblemKind::$name => language.choose($english, $spanish),)+ }
             }
         }
     };
@@ -39,55 +43,86 @@ macro_rules! kinds {
 
 kinds! {
     /// Part of the request is malformed.
-    Malformed "malformed" BAD_REQUEST "The request is malformed";
+    Malformed "malformed" BAD_REQUEST
+        "The request is malformed" "La solicitud está mal formada";
     /// The body or the URI is too large.
-    TooLarge "too-large" PAYLOAD_TOO_LARGE "The request is too large";
+    TooLarge "too-large" PAYLOAD_TOO_LARGE
+        "The request is too large" "La solicitud es demasiado grande";
     /// The request did not arrive in time.
-    Timeout "timeout" REQUEST_TIMEOUT "The request took too long";
+    Timeout "timeout" REQUEST_TIMEOUT
+        "The request took too long" "La solicitud tardó demasiado";
     /// The session token is missing or unknown.
-    Unauthenticated "unauthenticated" UNAUTHORIZED "A session is needed";
+    Unauthenticated "unauthenticated" UNAUTHORIZED
+        "A session is needed" "Hace falta una sesión";
     /// The password is wrong or the user is unknown. The response does not reveal which.
-    WrongCredentials "wrong-credentials" UNAUTHORIZED "Wrong username or password";
+    WrongCredentials "wrong-credentials" UNAUTHORIZED
+        "Wrong username or password" "Usuario o contraseña incorrectos";
     /// The session has ended; the detail gives the reason.
-    SessionEnded "session-ended" UNAUTHORIZED "The session has ended";
+    SessionEnded "session-ended" UNAUTHORIZED
+        "The session has ended" "La sesión ha terminado";
     /// The resource belongs to another user, or registration is closed.
-    Forbidden "forbidden" FORBIDDEN "Not allowed";
+    Forbidden "forbidden" FORBIDDEN
+        "Not allowed" "No está permitido";
+    /// An operator has disabled the account.
+    AccountDisabled "account-disabled" FORBIDDEN
+        "The account is disabled" "La cuenta está desactivada";
+    /// Registration is by invitation, and the request has no valid one.
+    InvitationNeeded "invitation-needed" FORBIDDEN
+        "A valid invitation is needed" "Hace falta una invitación válida";
     /// No user has this name or account id.
-    UnknownUser "unknown-user" NOT_FOUND "Unknown user";
+    UnknownUser "unknown-user" NOT_FOUND
+        "Unknown user" "Usuario desconocido";
     /// Another user has this name.
-    UsernameTaken "username-taken" CONFLICT "The username is taken";
+    UsernameTaken "username-taken" CONFLICT
+        "The username is taken" "El nombre de usuario ya está en uso";
     /// The name belonged to a deleted account.
-    UsernameRetired "username-retired" CONFLICT "The username is retired";
+    UsernameRetired "username-retired" CONFLICT
+        "The username is retired" "El nombre de usuario está retirado";
     /// The key belongs to another account.
-    KeyInUse "key-in-use" CONFLICT "The key is in use";
+    KeyInUse "key-in-use" CONFLICT
+        "The key is in use" "La clave ya está en uso";
     /// The signed statement is invalid, or does not match the request.
-    BadStatement "bad-statement" BAD_REQUEST "The signed statement is not believed";
+    BadStatement "bad-statement" BAD_REQUEST
+        "The signed statement is not believed" "La declaración firmada no es válida";
     /// The sequence number of the statement is not above the last one.
-    StaleSequence "stale-sequence" CONFLICT "The statement is not the newest";
+    StaleSequence "stale-sequence" CONFLICT
+        "The statement is not the newest" "La declaración no es la más reciente";
     /// The password was changed meanwhile.
-    StaleCredential "stale-credential" CONFLICT "The password was changed meanwhile";
+    StaleCredential "stale-credential" CONFLICT
+        "The password was changed meanwhile" "La contraseña cambió entretanto";
     /// The account has the maximum number of sessions.
-    TooManySessions "too-many-sessions" CONFLICT "Too many sessions";
+    TooManySessions "too-many-sessions" CONFLICT
+        "Too many sessions" "Demasiadas sesiones";
     /// The caller made too many attempts.
-    TooManyRequests "too-many-requests" TOO_MANY_REQUESTS "Too many attempts";
+    TooManyRequests "too-many-requests" TOO_MANY_REQUESTS
+        "Too many attempts" "Demasiados intentos";
     /// There is no leader; nothing was done.
-    NoLeader "no-leader" SERVICE_UNAVAILABLE "No leader";
+    NoLeader "no-leader" SERVICE_UNAVAILABLE
+        "No leader" "No hay líder";
     /// The request may have been carried out, or may still be.
-    OutcomeUnknown "outcome-unknown" SERVICE_UNAVAILABLE "The outcome is unknown";
+    OutcomeUnknown "outcome-unknown" SERVICE_UNAVAILABLE
+        "The outcome is unknown" "Se desconoce el resultado";
     /// The manager is overloaded; nothing was done.
-    Overloaded "overloaded" SERVICE_UNAVAILABLE "Overloaded";
+    Overloaded "overloaded" SERVICE_UNAVAILABLE
+        "Overloaded" "Sobrecarga";
     /// The managers' disks are nearly full; nothing was done.
-    LowDisk "low-disk" INSUFFICIENT_STORAGE "Too little room on disk";
+    LowDisk "low-disk" INSUFFICIENT_STORAGE
+        "Too little room on disk" "Queda poco espacio en disco";
     /// Some managers do not support this request yet; nothing was done.
-    Updating "updating" SERVICE_UNAVAILABLE "The managers are being updated";
+    Updating "updating" SERVICE_UNAVAILABLE
+        "The managers are being updated" "Los gestores se están actualizando";
     /// The route does not exist, or the caller has no such resource.
-    NotFound "not-found" NOT_FOUND "Not found";
+    NotFound "not-found" NOT_FOUND
+        "Not found" "No encontrado";
     /// The route does not take this method.
-    MethodNotAllowed "method-not-allowed" METHOD_NOT_ALLOWED "Method not allowed";
+    MethodNotAllowed "method-not-allowed" METHOD_NOT_ALLOWED
+        "Method not allowed" "Método no permitido";
     /// The body is not declared as uncompressed JSON in UTF-8.
-    UnsupportedMediaType "unsupported-media-type" UNSUPPORTED_MEDIA_TYPE "JSON is needed";
+    UnsupportedMediaType "unsupported-media-type" UNSUPPORTED_MEDIA_TYPE
+        "JSON is needed" "Hace falta JSON";
     /// Internal error of the manager.
-    Internal "internal" INTERNAL_SERVER_ERROR "Internal error";
+    Internal "internal" INTERNAL_SERVER_ERROR
+        "Internal error" "Error interno";
 }
 
 /// Failure of a request. The middleware of the edge converts it to a [`Problem`], because it
@@ -114,11 +149,11 @@ impl Failure {
     }
 
     /// Creates the response that is sent.
-    pub(crate) fn describe(self, request_id: &str) -> Response {
+    pub(crate) fn describe(self, request_id: &str, language: Language) -> Response {
         let status = self.kind.status();
         let problem = Problem {
             kind: format!("/problems/{}", self.kind.slug()),
-            title: self.kind.title().into(),
+            title: self.kind.title(language).into(),
             status: status.as_u16(),
             detail: self.detail,
             request_id: request_id.into(),
@@ -155,6 +190,8 @@ impl From<ApiError> for Failure {
             ApiError::Unauthenticated | ApiError::UnknownSession => ProblemKind::Unauthenticated,
             ApiError::SessionEnded(_) => ProblemKind::SessionEnded,
             ApiError::Forbidden(_) => ProblemKind::Forbidden,
+            ApiError::AccountDisabled => ProblemKind::AccountDisabled,
+            ApiError::InvitationNeeded => ProblemKind::InvitationNeeded,
             ApiError::UnknownUser => ProblemKind::UnknownUser,
             ApiError::UsernameTaken => ProblemKind::UsernameTaken,
             ApiError::UsernameRetired => ProblemKind::UsernameRetired,
@@ -199,7 +236,7 @@ mod tests {
         let wait = Duration::from_millis(2_100);
         let failure = Failure::from(ApiError::TooManyAttempts { wait });
         assert_eq!(failure.retry_after, Some(3));
-        let response = failure.describe("r1");
+        let response = failure.describe("r1", Language::English);
         assert_eq!(response.headers()[header::RETRY_AFTER], "3");
         assert_eq!(response.headers()[header::CONTENT_TYPE], "application/problem+json");
     }

@@ -15,6 +15,7 @@ use crate::api::authentication::AuthenticatedUser;
 use crate::api::directory::MAX_USERS;
 use crate::edge::convert;
 use crate::edge::extract::{BearerToken, JsonBody, Key, PathParams, QueryParams, parse};
+use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::state::Edge;
 
@@ -52,20 +53,23 @@ pub(super) async fn register(
 
 pub(super) async fn login(
     State(edge): State<Edge>,
+    language: Language,
     ConnectInfo(from): RemoteAddress,
     Key(key): Key,
     JsonBody(request): JsonBody<rest::LoginRequest>,
 ) -> HandlerResult<rest::LoggedIn> {
     let new_session = edge.api.login(convert::login(request, from.ip(), key)?).await?;
-    success(convert::logged_in(new_session, &edge.api.reader))
+    let text = language.choose("logged in", "Login exitoso");
+    success(convert::logged_in(text, new_session, &edge.api.reader))
 }
 
 pub(super) async fn logout(
     State(edge): State<Edge>,
+    language: Language,
     Authenticated(user): Authenticated,
 ) -> HandlerResult<&'static str> {
     edge.api.logout(&user).await?;
-    success("logged out")
+    success(language.choose("logged out", "sesión cerrada"))
 }
 
 pub(super) async fn user(
@@ -112,6 +116,7 @@ pub(super) async fn peers(
 
 pub(super) async fn heartbeat(
     State(edge): State<Edge>,
+    language: Language,
     Authenticated(user): Authenticated,
     JsonBody(request): JsonBody<rest::HeartbeatRequest>,
 ) -> HandlerResult<rest::Heartbeat> {
@@ -129,26 +134,29 @@ pub(super) async fn heartbeat(
     edge.api.extend_session(&user).await;
     let lease_ms = u64::try_from(edge.api.presence.lease().as_millis()).unwrap_or(u64::MAX);
     success(rest::Heartbeat {
+        text: language.choose("heartbeat received", "heartbeat recibido").into(),
         lease_ms,
         // The lease outlasts two lost heartbeats, if the client repeats them early.
         interval_ms: (lease_ms / 3).max(1),
         watched: found.iter().map(|a| convert::peer(a, &edge.api.reader)).collect(),
-        address_sequence: Some(user.account.address.map_or(0, |statement| statement.sequence)),
+        address_sequence: Some(user.owner.address_sequence),
     })
 }
 
 pub(super) async fn leave(
     State(edge): State<Edge>,
+    language: Language,
     Authenticated(user): Authenticated,
 ) -> HandlerResult<&'static str> {
     edge.api.leave(&user).await?;
     // A hidden client repeats this instead of heartbeats.
     edge.api.extend_session(&user).await;
-    success("gone")
+    success(language.choose("gone", "desconectado"))
 }
 
 pub(super) async fn reconnect(
     State(edge): State<Edge>,
+    language: Language,
     Authenticated(user): Authenticated,
     PathParams((ip, username)): PathParams<(String, String)>,
     JsonBody(request): JsonBody<rest::ReconnectRequest>,
@@ -156,7 +164,7 @@ pub(super) async fn reconnect(
     let username = parse("username", &username)?;
     let address = convert::address(&ip, request.port, &request.address_statement)?;
     edge.api.reconnect(&user, &username, address).await?;
-    success("address announced")
+    success(language.choose("address announced", "IP actualizada exitosamente"))
 }
 
 pub(super) async fn account(
@@ -169,13 +177,14 @@ pub(super) async fn account(
 
 pub(super) async fn change_password(
     State(edge): State<Edge>,
+    language: Language,
     ConnectInfo(from): RemoteAddress,
     Authenticated(user): Authenticated,
     JsonBody(request): JsonBody<rest::PasswordRequest>,
 ) -> HandlerResult<&'static str> {
     let change = convert::password_change(request)?;
     edge.api.change_password(&user, change, from.ip()).await?;
-    success("password changed")
+    success(language.choose("password changed", "contraseña cambiada"))
 }
 
 pub(super) async fn recovery_key(
@@ -194,24 +203,33 @@ pub(super) async fn recovery_key(
 
 pub(super) async fn recover(
     State(edge): State<Edge>,
+    language: Language,
     ConnectInfo(from): RemoteAddress,
     JsonBody(request): JsonBody<rest::RecoveryRequest>,
 ) -> HandlerResult<&'static str> {
     edge.api.recover(convert::recovery(request)?, from.ip()).await?;
-    success("account recovered")
+    success(language.choose("account recovered", "cuenta recuperada"))
 }
 
 pub(super) async fn delete_account(
     State(edge): State<Edge>,
+    language: Language,
     ConnectInfo(from): RemoteAddress,
     BearerToken(token): BearerToken,
-    JsonBody(request): JsonBody<rest::DeleteRequest>,
+    body: Result<JsonBody<rest::DeleteRequest>, Failure>,
 ) -> HandlerResult<&'static str> {
     let user = edge.api.authenticate(token).await;
-    let password = convert::password("password", request.password)?;
-    let statement = convert::statement("statement", &request.statement)?;
+    let parsed = body.and_then(|JsonBody(request)| {
+        let password = convert::password("password", request.password)?;
+        Ok((password, convert::statement("statement", &request.statement)?))
+    });
+    let (password, statement) = match parsed {
+        Ok(parsed) => parsed,
+        // As at all routes, a missing session comes before a malformed body.
+        Err(failure) => return Err(user.err().map_or(failure, Failure::from)),
+    };
     edge.api.delete_account(user, password, statement, from.ip()).await?;
-    success("account deleted")
+    success(language.choose("account deleted", "cuenta eliminada"))
 }
 
 pub(super) async fn sessions(
@@ -224,17 +242,19 @@ pub(super) async fn sessions(
 
 pub(super) async fn revoke(
     State(edge): State<Edge>,
+    language: Language,
     Authenticated(user): Authenticated,
     PathParams(session_id): PathParams<String>,
 ) -> HandlerResult<&'static str> {
     edge.api.revoke(&user, convert::session_id(&session_id)?).await?;
-    success("session ended")
+    success(language.choose("session ended", "sesión terminada"))
 }
 
 pub(super) async fn revoke_others(
     State(edge): State<Edge>,
+    language: Language,
     Authenticated(user): Authenticated,
 ) -> HandlerResult<&'static str> {
     edge.api.revoke_others(&user).await?;
-    success("the other sessions ended")
+    success(language.choose("the other sessions ended", "las demás sesiones terminaron"))
 }

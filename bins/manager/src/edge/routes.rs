@@ -4,9 +4,9 @@
 use axum::routing::{delete, get, post, put};
 
 use crate::edge::problem::ProblemKind::{
-    BadStatement, Forbidden, KeyInUse, Malformed, NoLeader, NotFound, OutcomeUnknown,
-    StaleCredential, StaleSequence, TooManyRequests, TooManySessions, UnknownUser, UsernameRetired,
-    UsernameTaken, WrongCredentials,
+    AccountDisabled, BadStatement, Forbidden, InvitationNeeded, KeyInUse, Malformed, NoLeader,
+    NotFound, OutcomeUnknown, StaleCredential, StaleSequence, TooManyRequests, TooManySessions,
+    UnknownUser, UsernameRetired, UsernameTaken, WrongCredentials,
 };
 use crate::edge::route::Access::{Open, Session};
 use crate::edge::route::Route;
@@ -35,6 +35,7 @@ const ROUTES: &[Route] = &[
         reply: "Registered",
         specific_problems: &[
             Forbidden,
+            InvitationNeeded,
             TooManyRequests,
             BadStatement,
             UsernameTaken,
@@ -58,6 +59,7 @@ const ROUTES: &[Route] = &[
             WrongCredentials,
             TooManyRequests,
             TooManySessions,
+            AccountDisabled,
             BadStatement,
             StaleSequence,
             StaleCredential,
@@ -202,7 +204,7 @@ const ROUTES: &[Route] = &[
         request: Some(&schema::RECOVERY_KEY),
         query: &[],
         reply: "RecoveryKey",
-        specific_problems: &[WrongCredentials, TooManyRequests, NoLeader],
+        specific_problems: &[WrongCredentials, AccountDisabled, TooManyRequests, NoLeader],
         handler: || post(rest::recovery_key),
     },
     Route {
@@ -216,6 +218,7 @@ const ROUTES: &[Route] = &[
         specific_problems: &[
             WrongCredentials,
             TooManyRequests,
+            AccountDisabled,
             BadStatement,
             StaleCredential,
             NoLeader,
@@ -285,7 +288,7 @@ const ROUTES: &[Route] = &[
         summary: "The leader answers this manager and its log is applied here; ?verbose tells each \
                   check, a line each, as text; ?sync waits for it up to five seconds.",
         request: None,
-        query: &[("verbose", ValueFormat::Flag), ("sync", ValueFormat::Flag)],
+        query: &[("verbose", ValueFormat::Text), ("sync", ValueFormat::Text)],
         reply: "sentence",
         specific_problems: &[NoLeader],
         handler: || get(operations::readyz),
@@ -294,11 +297,12 @@ const ROUTES: &[Route] = &[
         method: "GET",
         path: "/metrics",
         access: Open,
-        summary: "Counters and gauges in Prometheus' text format.",
+        summary: "Counters and gauges in Prometheus' text format. Not found here if operators have \
+                  a port of their own.",
         request: None,
         query: &[],
         reply: "text",
-        specific_problems: &[],
+        specific_problems: &[NotFound],
         handler: || get(operations::metrics),
     },
     Route {

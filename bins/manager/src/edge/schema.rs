@@ -42,7 +42,7 @@ pub(super) enum ValueFormat {
     Ip,
     Port,
     Limit,
-    Flag,
+    Text,
 }
 
 impl Schema {
@@ -55,6 +55,11 @@ impl Schema {
             .iter()
             .map(|field| {
                 let mut format = field.format.document();
+                if !field.required
+                    && !matches!(field.format, ValueFormat::Names | ValueFormat::DeviceName)
+                {
+                    format = or_null(format);
+                }
                 format["description"] = field.description.into();
                 (field.name.to_owned(), format)
             })
@@ -68,8 +73,8 @@ impl Schema {
     }
 }
 
-/// Pattern of usernames in lower case, as they are stored.
-const NAME: &str = "^[a-z0-9][a-z0-9._-]{0,30}[a-z0-9]$";
+/// Pattern of usernames. They are stored and returned in lower case.
+const NAME: &str = "^[A-Za-z0-9][A-Za-z0-9._-]{0,30}[A-Za-z0-9]$";
 
 /// Pattern of accepted Base64: padded, with all unused bits set to zero.
 const BASE64: &str = "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=|\
@@ -90,7 +95,9 @@ impl ValueFormat {
             })
         };
         match self {
-            ValueFormat::Name => text(NAME),
+            ValueFormat::Name => {
+                json!({ "type": "string", "pattern": NAME, "examples": ["alice"] })
+            }
             ValueFormat::Names => {
                 json!({ "type": "array", "items": text(NAME), "maxItems": MAX_USERS })
             }
@@ -119,9 +126,14 @@ impl ValueFormat {
             }),
             ValueFormat::Port => json!({ "type": "integer", "minimum": 1, "maximum": 65535 }),
             ValueFormat::Limit => json!({ "type": "integer", "minimum": 1, "maximum": MAX_USERS }),
-            ValueFormat::Flag => json!({ "type": "string" }),
+            ValueFormat::Text => json!({ "type": "string" }),
         }
     }
+}
+
+/// Returns a schema that also allows `null`.
+pub(super) fn or_null(schema: Value) -> Value {
+    json!({ "anyOf": [schema, { "type": "null" }] })
 }
 
 const fn required(name: &'static str, format: ValueFormat, description: &'static str) -> Field {
@@ -160,6 +172,7 @@ pub(super) const REGISTER: Schema = Schema {
             "A REGISTER statement over name, key, sealed keys' hash.",
         ),
         DEVICE,
+        optional("invitation", ValueFormat::Text, "Code, where registration is by invitation."),
     ],
 };
 
@@ -312,7 +325,7 @@ mod tests {
     #[test]
     fn the_patterns_accept_what_is_accepted() {
         let name = regex::Regex::new(NAME).unwrap();
-        for text in texts("a9._-$") {
+        for text in texts("aZ9._-$") {
             assert_eq!(name.is_match(&text), Username::parse(&text).is_ok(), "{text:?}");
         }
         for (length, fits) in [(32, true), (33, false)] {

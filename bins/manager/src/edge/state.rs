@@ -12,10 +12,20 @@ use tokio::sync::Semaphore;
 use tokio_util::task::TaskTracker;
 
 use crate::api::Api;
+use crate::config::ManagerConfig;
 use crate::metrics::Metrics;
 
 /// Maximum number of requests that wait until the manager is ready.
 const READINESS_PLACES: usize = 16;
+
+/// Silence of a request or its reader after which another one can take its slot, if all are taken.
+const EVICTABLE_AFTER: Duration = Duration::from_secs(1);
+
+/// Number of extra connection slots for health checks, which remain when all others are taken.
+const HEALTH_CHECK_CONNECTIONS: usize = 16;
+
+/// Number of connection slots at the operators' port.
+const OPERATIONS_CONNECTIONS: usize = 64;
 
 /// Connection and request slots, shared out among callers.
 #[derive(Debug)]
@@ -26,8 +36,24 @@ pub(crate) struct EdgeLimits {
     pub(crate) requests: Admission,
     /// Slots of a few more connections, for health checks when `connections` is full.
     pub(crate) health_checks: Admission,
+    /// Slots of the connections to the operators' port, if there is one.
+    pub(crate) operations: Option<Admission>,
     /// Time after which an idle connection is closed.
     pub(crate) idle_timeout: Duration,
+}
+
+impl EdgeLimits {
+    pub(crate) fn new(config: &ManagerConfig) -> Self {
+        let slots = |total| Admission::new(config.shares_of(total));
+        let requests = config.shares_of(config.max_requests);
+        Self {
+            connections: Admission::new(config.affordable_connections()),
+            requests: Admission::with_min_idle(requests, EVICTABLE_AFTER),
+            health_checks: slots(HEALTH_CHECK_CONNECTIONS),
+            operations: config.operations_listen.map(|_| slots(OPERATIONS_CONNECTIONS)),
+            idle_timeout: config.idle_timeout,
+        }
+    }
 }
 
 /// Handle of the state shared by all requests; cheap to clone.

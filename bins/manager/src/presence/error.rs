@@ -16,8 +16,8 @@ pub(super) enum PresenceError {
     Propose(#[from] raft_core::error::ProposeError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("the look through everybody online failed")]
-    Scan(#[from] tokio::task::JoinError),
+    #[error("the thread that decides about presence failed")]
+    Thread(#[from] tokio::task::JoinError),
     #[error(transparent)]
     Forward(#[from] forward::ForwardError),
 }

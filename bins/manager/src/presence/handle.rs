@@ -1,6 +1,5 @@
 //! Entry point of a manager for renewals and logouts.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -29,9 +28,6 @@ pub(super) struct Shared {
     /// Set once the node runs. The service that receives other managers' renewals is registered
     /// before.
     node: OnceLock<Node>,
-    /// Number of leases that this manager holds as leader, as last reported by the worker; 0 if it
-    /// does not lead.
-    pub(super) lease_count: AtomicUsize,
 }
 
 /// Result of a batch of renewals from another manager.
@@ -47,8 +43,8 @@ pub(crate) enum BatchOutcome {
 
 impl PresenceHandle {
     pub(crate) fn new(lease: Duration, metrics: Arc<Metrics>) -> Self {
-        let (inbox, node, lease_count) = (Inbox::default(), OnceLock::new(), AtomicUsize::new(0));
-        Self { shared: Arc::new(Shared { inbox, lease, metrics, node, lease_count }) }
+        let (inbox, node) = (Inbox::default(), OnceLock::new());
+        Self { shared: Arc::new(Shared { inbox, lease, metrics, node }) }
     }
 
     /// Sets this manager's node. Called once, when the node runs.
@@ -65,11 +61,6 @@ impl PresenceHandle {
     /// Time that a user can be silent before going offline.
     pub(crate) fn lease(&self) -> Duration {
         self.shared.lease
-    }
-
-    /// Number of leases that this manager holds as leader; 0 if it does not lead.
-    pub(crate) fn lease_count(&self) -> usize {
-        self.shared.lease_count.load(Ordering::Relaxed)
     }
 
     /// Records a client's renewal, received just now.

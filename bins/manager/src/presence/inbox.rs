@@ -6,9 +6,9 @@ use std::sync::{Mutex, PoisonError};
 use telegraph_proto::account::AccountId;
 use tokio::time::Instant;
 
-/// Maximum number of accounts with a waiting update. They take about 5 MB, and are more than a
-/// manager receives within one interval.
-pub(super) const CAPACITY: usize = 65_536;
+/// Maximum number of accounts with a waiting update. They take 30 MB, and are the renewals of a
+/// million users in seven seconds: longer than an election, or than a command may take.
+pub(super) const CAPACITY: usize = 229_376;
 
 /// Renewal or logout of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,111 +1,177 @@
 //! The leader's record of each user's last renewal. No clock, no I/O: callers pass the times.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
 use telegraph_proto::account::AccountId;
 use tokio::time::Instant;
 
-/// Leases of all users who are online.
+/// Leases of all users who are online or about to be, and the queue of those whose presence has to
+/// change. A lease takes at most 130 bytes.
 ///
-/// - Every online user has a lease from the first check on. A user loses it only after a full lease
-///   in which they could have renewed it. A new leader begins without any leases, and thereby
-///   grants all online users a full one.
-/// - A user who came online again gets a full lease from the check that notices it. The rest of an
-///   earlier lease does not count.
+/// - Every online user has a lease, and goes offline only after a full one without a renewal, or by
+///   leaving.
+/// - A change of an online account, such as a login, grants a full lease.
 /// - A renewal never shortens a lease.
-/// - Users who are not online keep no lease beyond its end. The number of online users therefore
-///   bounds the memory.
+/// - Users who are not online keep no lease beyond the check after its end.
 /// - A user who has left comes back only with a renewal that was received later.
+/// - A user is in the queue once. The change is decided when it is taken, so that a renewal counts
+///   however long the queue is.
 #[derive(Debug)]
 pub(super) struct Leases {
-    duration: Duration,
+    began: Instant,
+    /// Duration of a lease, in microseconds.
+    duration: i64,
     by_account: HashMap<AccountId, Lease>,
-    /// Accounts that left within the last lease, with the time.
-    departed: HashMap<AccountId, Instant>,
+    /// Accounts that left within the last lease: the time, and the presence version that ended.
+    departed: HashMap<AccountId, (Moment, u64)>,
+    queue: VecDeque<AccountId>,
 }
+
+/// Microseconds since the leases began, in half the space of an `Instant`; negative before that.
+type Moment = i64;
+
+const NEVER: Moment = Moment::MIN;
 
 #[derive(Debug, Clone, Copy)]
 struct Lease {
-    since: Instant,
-    /// False if the lease was only granted, and no renewal has been received.
-    is_renewed: bool,
-    /// Presence version at the last check; `None` before the first check.
-    presence_version: Option<u64>,
+    end: Moment,
+    /// [`NEVER`] if this leader received none.
+    last_renewal: Moment,
+    /// Presence in the replicated state.
+    is_online: bool,
+    is_queued: bool,
 }
 
-/// User whose lease ran out.
+/// Reason for a change of presence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ExpiredLease {
-    pub(super) account: AccountId,
-    /// Presence version on which this decision is based.
-    pub(super) presence_version: u64,
-    /// Time of the last renewal; `None` if this leader received none.
-    pub(super) last_renewal: Option<Instant>,
+pub(super) enum Due {
+    /// An offline user renewed at this time.
+    Renewed(Instant),
+    /// An online user left at this time, ending this presence version.
+    Left(Instant, u64),
+    /// The lease ran out; with the last renewal, if this leader received one.
+    Expired(Option<Instant>),
 }
 
 impl Leases {
-    pub(super) fn new(duration: Duration) -> Self {
-        Self { duration, by_account: HashMap::new(), departed: HashMap::new() }
+    /// Grants a full lease to all users who are online.
+    pub(super) fn new(duration: Duration, online: Vec<AccountId>, now: Instant) -> Self {
+        let duration = microseconds(duration);
+        let granted = Lease { is_online: true, ..Lease::until(duration) };
+        let by_account = online.into_iter().map(|account| (account, granted)).collect();
+        Self { began: now, duration, by_account, departed: HashMap::new(), queue: VecDeque::new() }
     }
 
-    /// Renews a lease from `at`, the time of a renewal. Returns false and changes nothing if that
-    /// was a whole lease ago, or before the user left.
-    pub(super) fn renew(&mut self, account: AccountId, at: Instant, now: Instant) -> bool {
-        let is_overtaken = self.departed.get(&account).is_some_and(|departed| at <= *departed);
-        if is_overtaken || now.saturating_duration_since(at) >= self.duration {
-            return false;
+    /// Records that an account has changed in the replicated state.
+    pub(super) fn observe(&mut self, account: AccountId, is_online: bool, now: Instant) {
+        let now = self.moment(now);
+        if is_online {
+            let lease = self.by_account.entry(account).or_insert(Lease::until(now));
+            (lease.end, lease.is_online) = (now + self.duration, true);
+        } else if self.by_account.get(&account).is_some_and(|lease| lease.is_online) {
+            self.by_account.remove(&account);
         }
-        let first = Lease { since: at, is_renewed: true, presence_version: None };
-        let lease = self.by_account.entry(account).or_insert(first);
-        let before = lease.since;
-        lease.since = before.max(at);
-        lease.is_renewed = true;
-        assert!(lease.since >= before, "a renewal never shortens a lease");
-        true
     }
 
-    /// Ends the lease of a user who left at `at`. Returns false if a later renewal shows that the
-    /// user came back.
-    pub(super) fn leave(&mut self, account: AccountId, at: Instant) -> bool {
-        if self.by_account.get(&account).is_some_and(|lease| lease.is_renewed && lease.since > at) {
-            return false;
+    /// Renews a lease from `at`, the time of a renewal. Changes nothing if that was before the user
+    /// left.
+    pub(super) fn renew(&mut self, account: AccountId, at: Instant) {
+        let at = self.moment(at);
+        if self.departed.get(&account).is_some_and(|(departed, _)| at <= *departed) {
+            return;
         }
-        self.by_account.remove(&account);
-        self.departed.insert(account, at);
-        true
+        let lease = self.by_account.entry(account).or_insert(Lease::until(at));
+        lease.end = lease.end.max(at + self.duration);
+        lease.last_renewal = lease.last_renewal.max(at);
+        if !lease.is_online {
+            lease.enqueue(account, &mut self.queue);
+        }
     }
 
-    /// Checks all online users, who are passed with their presence versions. Grants a lease to
-    /// users without one. Returns the users whose lease ran out, and removes their leases.
-    pub(super) fn check(
-        &mut self,
-        online: impl IntoIterator<Item = (AccountId, u64)>,
-        now: Instant,
-    ) -> Vec<ExpiredLease> {
-        let mut expired = Vec::new();
-        for (account, presence_version) in online {
-            let version = Some(presence_version);
-            let granted = Lease { since: now, is_renewed: false, presence_version: version };
-            let lease = self.by_account.entry(account).or_insert(granted);
-            if lease.presence_version.is_some_and(|before| before != presence_version) {
-                *lease = granted;
+    /// Records that a user left at `at`, ending a presence version.
+    pub(super) fn leave(&mut self, account: AccountId, at: Instant, presence_version: u64) {
+        let at = self.moment(at);
+        let departure = self.departed.entry(account).or_insert((at, presence_version));
+        *departure = (at, presence_version).max(*departure);
+        if let Some(lease) = self.by_account.get_mut(&account) {
+            lease.enqueue(account, &mut self.queue);
+        }
+    }
+
+    /// Queues the online users whose lease ran out, and forgets the offline ones. Reads all leases.
+    pub(super) fn check(&mut self, now: Instant) {
+        let now = self.moment(now);
+        self.by_account.retain(|account, lease| {
+            if lease.is_online && lease.end <= now {
+                lease.enqueue(*account, &mut self.queue);
             }
-            lease.presence_version = version;
-            if now.saturating_duration_since(lease.since) >= self.duration {
-                let last_renewal = lease.is_renewed.then_some(lease.since);
-                expired.push(ExpiredLease { account, presence_version, last_renewal });
+            lease.is_online || now < lease.end
+        });
+        self.departed.retain(|_, (at, _)| now < *at + self.duration);
+        self.by_account.shrink_to(2 * self.by_account.len());
+        self.departed.shrink_to(2 * self.departed.len());
+        self.queue.shrink_to(2 * self.queue.len());
+    }
+
+    /// Takes the next user whose presence has to change. If the change is not made, the next
+    /// renewal or check queues the user again.
+    pub(super) fn next_due(&mut self, now: Instant) -> Option<(AccountId, Due)> {
+        let (now, began) = (self.moment(now), self.began);
+        loop {
+            let account = self.queue.pop_front()?;
+            let Some(lease) = self.by_account.get_mut(&account) else { continue };
+            lease.is_queued = false;
+            let departure = self.departed.get(&account);
+            let departure = departure.filter(|(at, _)| lease.last_renewal <= *at);
+            let last_renewal = Some(lease.last_renewal).filter(|at| *at != NEVER);
+            let last_renewal = last_renewal.map(|at| instant(began, at));
+            let due = match (lease.is_online, now < lease.end, departure) {
+                (true, false, _) => Some(Due::Expired(last_renewal)),
+                (true, true, Some((at, version))) => Some(Due::Left(instant(began, *at), *version)),
+                (false, true, None) => last_renewal.map(Due::Renewed),
+                _ => None,
+            };
+            if let Some(due) = due {
+                return Some((account, due));
             }
         }
-        let is_recent = |at| now.saturating_duration_since(at) < self.duration;
-        self.by_account.retain(|_, lease| is_recent(lease.since));
-        self.departed.retain(|_, at| is_recent(*at));
-        expired
     }
 
     /// Number of current leases.
     pub(super) fn len(&self) -> usize {
         self.by_account.len()
+    }
+
+    /// Number of users in the queue.
+    pub(super) fn queued(&self) -> usize {
+        self.queue.len()
+    }
+
+    fn moment(&self, at: Instant) -> Moment {
+        microseconds(at.saturating_duration_since(self.began))
+            - microseconds(self.began.saturating_duration_since(at))
+    }
+}
+
+fn instant(began: Instant, at: Moment) -> Instant {
+    let distance = Duration::from_micros(at.unsigned_abs());
+    if at < 0 { began - distance } else { began + distance }
+}
+
+fn microseconds(time: Duration) -> i64 {
+    time.as_micros().try_into().unwrap_or(i64::MAX)
+}
+
+impl Lease {
+    fn until(end: Moment) -> Self {
+        Self { end, last_renewal: NEVER, is_online: false, is_queued: false }
+    }
+
+    fn enqueue(&mut self, account: AccountId, queue: &mut VecDeque<AccountId>) {
+        if !std::mem::replace(&mut self.is_queued, true) {
+            queue.push_back(account);
+        }
     }
 }
 
@@ -115,84 +181,88 @@ mod tests {
 
     const LEASE: Duration = Duration::from_secs(15);
 
-    fn account(number: u8) -> AccountId {
-        AccountId::from_slice(&[number; 32]).unwrap()
+    fn alice() -> AccountId {
+        AccountId::from_slice(&[1; 32]).unwrap()
     }
 
-    fn after(started: Instant, seconds: u64) -> Instant {
-        started + Duration::from_secs(seconds)
+    /// Returns leases in which these users are online, and the time some seconds after their start.
+    fn start(online: &[AccountId]) -> (Leases, impl Fn(u64) -> Instant + use<>) {
+        let started = Instant::now();
+        let at = move |seconds| started + Duration::from_secs(seconds);
+        (Leases::new(LEASE, online.into(), started), at)
+    }
+
+    fn due(leases: &mut Leases, now: Instant) -> Vec<Due> {
+        leases.check(now);
+        std::iter::from_fn(|| leases.next_due(now)).map(|(_, due)| due).collect()
     }
 
     #[test]
     fn who_was_online_before_this_leader_has_a_full_lease() {
-        let (started, online) = (Instant::now(), [(account(1), 7)]);
-        let mut leases = Leases::new(LEASE);
-        assert_eq!(leases.check(online, started), []);
-        assert_eq!(leases.check(online, after(started, 14)), []);
-        let expired = leases.check(online, after(started, 15));
-        let expected =
-            ExpiredLease { account: account(1), presence_version: 7, last_renewal: None };
-        assert_eq!(expired, [expected]);
+        let (mut leases, at) = start(&[alice()]);
+        assert_eq!(due(&mut leases, at(14)), []);
+        assert_eq!(due(&mut leases, at(15)), [Due::Expired(None)]);
+        assert_eq!(due(&mut leases, at(16)), [Due::Expired(None)], "until the change is made");
+        leases.observe(alice(), false, at(16));
+        assert_eq!((due(&mut leases, at(17)), leases.len()), (vec![], 0));
     }
 
     #[test]
     fn a_renewal_moves_the_end_and_never_back() {
-        let (started, online) = (Instant::now(), [(account(1), 1)]);
-        let mut leases = Leases::new(LEASE);
-        assert!(leases.renew(account(1), after(started, 10), after(started, 10)));
+        let (mut leases, at) = start(&[alice()]);
+        leases.renew(alice(), at(10));
         // A batch that arrived late.
-        assert!(leases.renew(account(1), after(started, 2), after(started, 11)));
-        assert_eq!(leases.check(online, after(started, 24)), []);
-        let expired = leases.check(online, after(started, 25));
-        assert_eq!(expired[0].last_renewal, Some(after(started, 10)));
+        leases.renew(alice(), at(2));
+        assert_eq!(due(&mut leases, at(24)), []);
+        assert_eq!(due(&mut leases, at(25)), [Due::Expired(Some(at(10)))]);
     }
 
     #[test]
-    fn who_came_anew_is_not_judged_by_an_earlier_lease() {
-        let started = Instant::now();
-        let mut leases = Leases::new(LEASE);
-        leases.renew(account(1), started, started);
-        assert_eq!(leases.check([(account(1), 1)], after(started, 1)), []);
-        // The user logged out and in again. The renewal of the new login has not arrived yet.
-        assert_eq!(leases.check([], after(started, 14)), []);
-        assert_eq!(leases.check([(account(1), 3)], after(started, 15)), []);
-        assert_eq!(leases.check([(account(1), 3)], after(started, 29)), []);
-        assert_eq!(leases.check([(account(1), 3)], after(started, 30)).len(), 1);
+    fn who_logged_in_again_is_not_judged_by_an_earlier_lease() {
+        let (mut leases, at) = start(&[alice()]);
+        leases.observe(alice(), true, at(14));
+        assert_eq!(due(&mut leases, at(28)), []);
+        assert_eq!(due(&mut leases, at(29)), [Due::Expired(None)]);
     }
 
     #[test]
-    fn a_renewal_of_a_lease_ago_revives_nobody() {
-        let started = Instant::now();
-        let mut leases = Leases::new(LEASE);
-        assert!(!leases.renew(account(1), started, after(started, 15)));
-        assert_eq!(leases.len(), 0);
+    fn a_renewal_counts_while_the_expiry_waits_in_the_queue() {
+        let (mut leases, at) = start(&[alice()]);
+        leases.check(at(15));
+        leases.renew(alice(), at(16));
+        assert_eq!((leases.queued(), leases.next_due(at(17))), (1, None));
+    }
+
+    #[test]
+    fn renewals_of_an_offline_user_are_one_change_and_old_ones_are_none() {
+        let (mut leases, at) = start(&[]);
+        (1..=3).for_each(|second| leases.renew(alice(), at(second)));
+        assert_eq!(due(&mut leases, at(3)), [Due::Renewed(at(3))]);
+        leases.renew(alice(), at(4));
+        assert_eq!((due(&mut leases, at(19)), leases.len()), (vec![], 0));
     }
 
     #[test]
     fn who_left_is_brought_back_only_by_what_was_heard_later() {
-        let started = Instant::now();
-        let mut leases = Leases::new(LEASE);
-        leases.renew(account(1), after(started, 2), after(started, 2));
-        assert!(!leases.leave(account(1), after(started, 1)), "came back since");
-        assert!(leases.leave(account(1), after(started, 3)));
-        assert_eq!(leases.len(), 0);
+        let (mut leases, at) = start(&[alice()]);
+        leases.renew(alice(), at(2));
+        leases.leave(alice(), at(1), 7);
+        assert_eq!(due(&mut leases, at(2)), [], "came back since");
+        leases.leave(alice(), at(3), 7);
+        assert_eq!(due(&mut leases, at(3)), [Due::Left(at(3), 7)]);
+        leases.observe(alice(), false, at(3));
         // Forwarded late by another manager.
-        assert!(!leases.renew(account(1), after(started, 2), after(started, 4)));
-        assert!(leases.renew(account(1), after(started, 5), after(started, 5)));
-        leases.check([], after(started, 18));
+        leases.renew(alice(), at(2));
+        assert_eq!(due(&mut leases, at(4)), []);
+        leases.renew(alice(), at(5));
+        assert_eq!(due(&mut leases, at(5)), [Due::Renewed(at(5))]);
+        leases.check(at(18));
         assert!(leases.departed.is_empty(), "it is remembered for a lease");
     }
 
     #[test]
-    fn the_silent_are_told_once_and_the_offline_forgotten() {
-        let started = Instant::now();
-        let mut leases = Leases::new(LEASE);
-        leases.renew(account(1), started, started);
-        leases.renew(account(2), started, started);
-        let expired = leases.check([(account(1), 1)], after(started, 15));
-        assert_eq!(expired.len(), 1);
-        assert_eq!(leases.len(), 0, "neither the silent nor who is not online keeps a lease");
-        // If the change was not applied and the user is still online, they get a full lease.
-        assert_eq!(leases.check([(account(1), 1)], after(started, 16)), []);
+    fn a_lease_is_as_small_as_documented() {
+        // A table is at least 7/16 full, and has one more byte for each place.
+        assert!((size_of::<(AccountId, Lease)>() + 1) * 16 / 7 <= 130);
     }
 }

@@ -1,6 +1,7 @@
 //! Tests of the program, as an operator runs it.
 #![allow(clippy::unwrap_used, reason = "what a test cannot go on without")]
 
+mod administering;
 mod assembling;
 mod fleet;
 mod operating;
@@ -157,7 +158,7 @@ fn wrong_settings_are_named_and_exit_with_2() {
         (vec!["serve", "--member", "1=a"], "ID=HOST:PORT/HOST:PORT"),
         (vec!["serve", "--discovery-host", "a:b"], "\"b\" is not a port"),
         (vec!["serve", "--discovery-scan", "10.0.0"], "10.0.0.0/24"),
-        (vec!["serve", "--config", file], "unknown field `nodeid`"),
+        (vec!["serve", "--config", file], "the nearest known one is `node-id`"),
         (vec!["serve", "--config", "/nonexistent"], "/nonexistent"),
         (vec!["serve", "--backup-keep", "9"], "need --backup-dir"),
         (vec!["serve", "--lease", "15"], "not a time"),

@@ -128,6 +128,13 @@ fn admin_messages(method: &str, good: &RenewRequest) -> Vec<(&'static str, Vec<u
         }
         // Members ask only for what members need of each other.
         "/telegraph.admin.v1.AdminService/DescribeCluster"
+        | "/telegraph.admin.v1.AdminService/ListAccounts"
+        | "/telegraph.admin.v1.AdminService/DescribeAccount"
+        | "/telegraph.admin.v1.AdminService/ChangeAccount"
+        | "/telegraph.admin.v1.AdminService/Invite"
+        | "/telegraph.admin.v1.AdminService/RevokeInvitation"
+        | "/telegraph.admin.v1.AdminService/SetLogFilter"
+        | "/telegraph.admin.v1.AdminService/Compact"
         | "/telegraph.admin.v1.AdminService/TakeSnapshot" => vec![
             ("not for managers", Vec::new(), PERMISSION_DENIED),
             ("garbage", vec![0xff; 50], INTERNAL),

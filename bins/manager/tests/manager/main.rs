@@ -1,14 +1,17 @@
 //! Real managers, asked over real HTTPS and gRPC.
 #![allow(clippy::unwrap_used, reason = "what a test cannot go on without")]
 
+mod administration;
 mod backup_restore;
 mod cases;
 mod certificate;
 mod cluster;
+mod credentials;
 mod faults;
 mod grpc;
 mod harness;
 mod log_time;
+mod observed;
 mod presence;
 mod repeated;
 mod resource_limits;

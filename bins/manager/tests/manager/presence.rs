@@ -2,12 +2,7 @@
 
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use identity_store::Command;
-use sha2::{Digest as _, Sha256};
 use telegraph_manager::ManagerConfig;
-use telegraph_proto::account::{AccountId, DeviceId};
 
 use crate::harness::{TestEnvironment, TestManager, leader, wait_until};
 use crate::user::TestUser;
@@ -92,21 +87,7 @@ async fn a_session_that_expires_while_nothing_is_written_is_over_and_says_so() {
     let (_environment, server) = alone(LONG).await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     alice.register(&server).await;
-    // Like a session created by a manager, but shorter than the minimum that can be configured.
-    let bytes = [7; 32];
-    let token = format!("tg_{}", URL_SAFE_NO_PAD.encode(bytes));
-    let login = Command::CreateSession {
-        account_id: alice.account_id().parse::<AccountId>().unwrap(),
-        credential_version: 1,
-        token_hash: Sha256::digest(bytes).into(),
-        session_id: [1; 16],
-        device_id: DeviceId::new(alice.device),
-        device_name: String::new(),
-        lifetime_ms: 1000,
-        address: None,
-        password_hash: None,
-    };
-    server.manager.node().propose(login.encode(), LONG).await.unwrap();
+    let token = alice.login_for_a_second(&server).await;
     let mut detail = String::new();
     wait_until("it is over", async || {
         let response = server.send_request("GET", "/account", Some(&token), None).await;
@@ -130,6 +111,37 @@ async fn a_session_that_gave_way_says_to_which_device() {
     let refused = server.send_request("GET", "/account", Some(&first), None).await;
     let detail = refused.body["detail"].as_str().unwrap();
     assert!(detail.contains("newer login on another device, a test"), "{detail}");
+    server.manager.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_neither_skip_nor_repeat_those_who_stay_while_others_come_and_go() {
+    let (_environment, server) = alone(LONG).await;
+    let mut users = Vec::new();
+    for number in 0..12 {
+        let user = TestUser::new(&format!("user-{number:02}"), server.manager.node().cluster_id());
+        let token = user.register_and_connect(&server).await;
+        users.push((user, token));
+    }
+    let (mut listed, mut path) = (Vec::new(), "/peers?limit=2".to_owned());
+    for turn in 0.. {
+        let page = server.send_request("GET", &path, Some(&users[0].1), None).await;
+        let names = page.message()["peers"].as_array().unwrap().iter();
+        listed.extend(names.map(|peer| peer["username"].as_str().unwrap().to_owned()));
+        let Some(next) = page.message()["next"].as_str() else { break };
+        path = format!("/peers?limit=2&after={next}");
+        // Every other user leaves or returns, before the cursor, at it and behind it.
+        for (user, token) in users.iter().skip(1).step_by(2) {
+            if turn % 2 == 0 {
+                server.send_request("DELETE", "/heartbeat", Some(token), None).await;
+                wait_until("one has left", async || !server.shows_online(&user.username)).await;
+            } else {
+                user.come_online(&server, token).await;
+            }
+        }
+    }
+    assert!(listed.is_sorted_by(|one, next| one < next), "{listed:?}");
+    assert!(users.iter().step_by(2).all(|(user, _)| listed.contains(&user.username)), "{listed:?}");
     server.manager.shutdown().await.unwrap();
 }
 

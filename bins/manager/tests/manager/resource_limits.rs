@@ -230,7 +230,10 @@ async fn neither_names_nor_passwords_are_tried_at_speed_and_others_do_not_notice
 async fn nobody_registers_where_registration_is_closed() {
     let environment = TestEnvironment::new(1, LONG);
     let server = environment
-        .start_with(ManagerConfig { registration: false, ..environment.config(1) })
+        .start_with(ManagerConfig {
+            registration: telegraph_manager::RegistrationPolicy::Closed,
+            ..environment.config(1)
+        })
         .await;
     server.wait_until_ready().await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());

@@ -2,11 +2,15 @@
 
 use std::cell::Cell;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ed25519_dalek::{Signer as _, SigningKey};
+use identity_store::Command;
 use prost::Message;
 use raft_core::membership::ClusterId;
 use serde_json::{Value, json};
-use telegraph_proto::account::PublicKey;
+use sha2::{Digest as _, Sha256};
+use telegraph_proto::account::{AccountId, DeviceId, PublicKey};
 use telegraph_proto::identity::{
     AddressBody, DeleteBody, PasswordBody, RegisterBody, SealedKeys, SignedStatement, StatementKind,
 };
@@ -14,7 +18,7 @@ use telegraph_proto::rest::Base64;
 use telegraph_proto::statement::{self, sealed_keys_hash};
 use telegraph_proto::verifier::with_verifier;
 
-use crate::harness::{TestManager, wait_until};
+use crate::harness::{STEP_TIMEOUT, TestManager, wait_until};
 
 pub(crate) struct TestUser {
     pub(crate) username: String,
@@ -69,6 +73,25 @@ impl TestUser {
     pub(crate) async fn login(&self, server: &TestManager) -> String {
         let response = server.send_request("POST", "/login", None, Some(self.login_body())).await;
         response.message()["token"].as_str().unwrap().to_owned()
+    }
+
+    /// Returns the token of a session that is shorter than the minimum that can be configured.
+    pub(crate) async fn login_for_a_second(&self, server: &TestManager) -> String {
+        let bytes = [7; 32];
+        let token = format!("tg_{}", URL_SAFE_NO_PAD.encode(bytes));
+        let login = Command::CreateSession {
+            account_id: self.account_id().parse::<AccountId>().unwrap(),
+            credential_version: 1,
+            token_hash: Sha256::digest(bytes).into(),
+            session_id: [1; 16],
+            device_id: DeviceId::new(self.device),
+            device_name: String::new(),
+            lifetime_ms: 1000,
+            address: None,
+            password_hash: None,
+        };
+        server.manager.node().propose(login.encode(), STEP_TIMEOUT).await.unwrap();
+        token
     }
 
     pub(crate) fn account_id(&self) -> String {

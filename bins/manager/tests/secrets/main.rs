@@ -102,6 +102,6 @@ async fn files_and_logs_hold_no_password_and_no_token() {
         assert!(!contains(&logs, secret.as_bytes()), "{secret} was logged");
         let Some(encoded) = secret.strip_prefix("tg_") else { continue };
         let bytes = URL_SAFE_NO_PAD.decode(encoded).unwrap();
-        assert!(!in_files(&directory, &bytes), "a token's bytes rest in a file");
+        assert!(!in_files(&directory, &bytes[..32]), "a token's bytes rest in a file");
     }
 }

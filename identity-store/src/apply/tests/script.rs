@@ -164,7 +164,8 @@ impl Stage {
     }
 
     fn online(&self) -> String {
-        let names = crate::key_values::KeyValues::range(&self.twin, &Range::online_after(None), 99);
+        let names =
+            crate::key_values::KeyValues::range(&self.twin, &Range::of(crate::keys::ONLINE), 99);
         let all = Lookup(&self.twin).indexed_accounts(names.unwrap()).unwrap();
         all.iter().map(|account| format!("{}\n", account.username)).collect()
     }
@@ -222,7 +223,13 @@ fn command(verb: &str, plain: &[&str], options: &Options<'_>) -> Command {
             let (sealed_keys_hash, sealed_keys) = options.sealed_keys(7);
             let statement = register_statement(&who, sealed_keys_hash, options);
             let device_id = device("phone");
-            Command::Register { statement, password_hash: hash("a"), device_id, sealed_keys }
+            Command::Register {
+                invitation_hash: None,
+                statement,
+                password_hash: hash("a"),
+                device_id,
+                sealed_keys,
+            }
         }
         "login" => login(&who, plain[1], plain[2], options),
         "logout" => end(&who, SessionSelector::Token(token(plain[1]))),

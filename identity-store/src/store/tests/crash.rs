@@ -10,7 +10,7 @@ use crate::store::tests::{image_of, open};
 use crate::tests::fixtures::{Person, TestRng, entry};
 
 /// Copies the files as the operating system has them, which is what a killed process leaves.
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();

@@ -30,7 +30,7 @@ fn spoil(path: &Path, dice: &mut TestRng, flips: usize, aimed: bool) {
 
 #[test]
 fn a_view_overwritten_with_garbage_is_set_aside_for_an_empty_one() {
-    for file in ["view/db", "view/conf"] {
+    for file in ["view/0/db", "view/0/conf", "view/current"] {
         let (dir, store, _reader) = inhabited();
         drop(store);
         let length = fs::metadata(dir.path().join(file)).unwrap().len() as usize;
@@ -74,7 +74,7 @@ fn flipped_bits_leave_an_older_state_or_none_and_never_a_false_one() {
         // A few anywhere, which are usually harmless, or many that hardly ever are.
         let aimed = seed % 2 == 0;
         let flips = if aimed { 100 } else { 1 + dice.below(8) };
-        spoil(&dir.path().join("view/db"), &mut dice, flips, aimed);
+        spoil(&dir.path().join("view/0/db"), &mut dice, flips, aimed);
         let (store, reader) = open(dir.path());
         let found = (store.records().unwrap(), reader.digest().unwrap());
         match reader.rebuilds() {
@@ -152,7 +152,7 @@ fn no_more_than_two_views_are_kept_aside() {
     let (dir, store, _reader) = inhabited();
     drop(store);
     for _ in 0..4 {
-        fs::write(dir.path().join("view/db"), [0xaa; 5000]).unwrap();
+        fs::write(dir.path().join("view/0/db"), [0xaa; 5000]).unwrap();
         assert_eq!(open(dir.path()).1.rebuilds(), 1);
     }
     assert_eq!(aside(dir.path()), ["view.corrupt-3", "view.corrupt-4"]);

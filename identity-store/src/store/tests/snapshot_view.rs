@@ -169,12 +169,12 @@ fn an_image_goes_on_over_a_restore_and_a_reset() {
 #[test]
 fn an_image_that_is_given_up_leaves_nothing_behind() {
     let mut town = Town::founded(4);
-    let before = town.store.view.read(|tree| Ok(tree.tree_count())).unwrap();
+
     let image = town.store.snapshot().unwrap();
     town.moves_on();
-    assert_eq!(town.store.view.read(|tree| Ok(tree.tree_count())).unwrap(), before + 1);
+    assert!(town.store.view.read(|tree| Ok(tree.has_snapshot())).unwrap());
     drop(image);
-    assert_eq!(town.store.view.read(|tree| Ok(tree.tree_count())).unwrap(), before);
+    assert!(!town.store.view.read(|tree| Ok(tree.has_snapshot())).unwrap());
     // The same for a snapshot that fails half way.
     struct Full(usize);
     impl Write for Full {
@@ -188,7 +188,7 @@ fn an_image_that_is_given_up_leaves_nothing_behind() {
     }
     let image = town.store.snapshot().unwrap();
     assert!(image(&mut Full(3)).is_err());
-    assert_eq!(town.store.view.read(|tree| Ok(tree.tree_count())).unwrap(), before);
+    assert!(!town.store.view.read(|tree| Ok(tree.has_snapshot())).unwrap());
     assert!(image_of(&mut town.store) == town.image_of_the_twin());
 }
 
@@ -205,6 +205,6 @@ fn an_image_ends_with_its_store_and_does_not_keep_its_directory() {
     let (mut store, reader) = open(dir.path());
     assert_eq!(reader.rebuilds(), 0);
     assert_eq!(reader.digest().unwrap(), crate::digest::digest(&twin).unwrap());
-    assert_eq!(store.view.read(|tree| Ok(tree.tree_count())).unwrap(), 2);
+    assert!(!store.view.read(|tree| Ok(tree.has_snapshot())).unwrap());
     image_of(&mut store);
 }

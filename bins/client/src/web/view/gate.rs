@@ -56,6 +56,10 @@ pub(super) fn form(stage: &Stage, options: &Options, way: Option<Way>) -> Markup
                 _ => (field(&t!("password"), "password", "current-password")),
             }
             @if owner.is_none() { (managers(options)) }
+            @if way == Way::Register { label {
+                (t!("ui-invitation"))
+                input name="invitation" autocomplete="off" autocapitalize="none" spellcheck="false";
+            } }
             @if way == Way::Login { small { (t!("ui-login-note")) } }
             (submit(&title))
         }

@@ -1,0 +1,99 @@
+//! Audit log: the file `audit.log` in the data directory, with one JSON object per line.
+//!
+//! An act is written and synced before it begins, and again with its outcome. An act that cannot be
+//! written is refused. The file is opened for each line, so that it can be rotated by renaming.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+use raft_core_disk::{Disk as _, RealDisk};
+use serde::Serialize;
+use tokio::task::spawn_blocking;
+use tonic::{Code, Status};
+
+use crate::clock;
+use crate::telemetry::AUDIT_TARGET;
+use crate::token;
+
+/// An administrative act, and the process that asked for it.
+#[derive(Debug, Clone, Serialize)]
+pub struct Act {
+    /// Joins the two lines of an act.
+    id: String,
+    act: &'static str,
+    subject: String,
+    reason: String,
+    uid: Option<u32>,
+    /// User who logged in, which `sudo` does not change.
+    login_uid: Option<u32>,
+}
+
+#[derive(Serialize)]
+struct Line<'a> {
+    time: String,
+    #[serde(flatten)]
+    act: &'a Act,
+    outcome: &'a str,
+}
+
+impl Act {
+    /// Describes an act of the process `pid`, which runs as the user `uid`.
+    pub fn new(act: &'static str, subject: String, uid: Option<u32>, pid: Option<u32>) -> Self {
+        let login = pid.and_then(|pid| fs::read_to_string(format!("/proc/{pid}/loginuid")).ok());
+        let login_uid = login.and_then(|text| text.parse().ok()).filter(|uid| *uid != u32::MAX);
+        let id = token::random::<8>().map(hex::encode).unwrap_or_default();
+        Self { id, act, subject, reason: String::new(), uid, login_uid }
+    }
+
+    /// Adds the operator's reason.
+    pub(super) fn because(self, reason: &str) -> Self {
+        Self { reason: reason.to_owned(), ..self }
+    }
+
+    /// Appends a line to the audit log of a data directory, durably. Blocks, and fails on I/O
+    /// errors.
+    pub fn record(&self, data_dir: &Path, outcome: &str) -> io::Result<()> {
+        let line = Line { time: clock::rfc3339(clock::unix_ms()), act: self, outcome };
+        let mut options = File::options();
+        options.create(true).read(true).append(true).mode(0o600);
+        let mut file = options.open(data_dir.join("audit.log"))?;
+        // A full disk or a crash may have left half a line, which must not swallow this one.
+        let mut last = [b'\n'];
+        file.read_at(&mut last, file.metadata()?.len().saturating_sub(1))?;
+        let start = if last == [b'\n'] { "" } else { "\n" };
+        file.write_all(format!("{start}{}\n", serde_json::to_string(&line)?).as_bytes())?;
+        file.sync_data()?;
+        RealDisk.sync_dir(data_dir)
+    }
+
+    /// Carries the act out between its two lines.
+    pub(super) async fn run<T>(
+        self,
+        data_dir: &Path,
+        work: impl Future<Output = Result<T, Status>>,
+    ) -> Result<T, Status> {
+        self.clone().write(data_dir.into(), "begun".into()).await.map_err(|error| {
+            Status::failed_precondition(format!("nothing was done: audit.log: {error}"))
+        })?;
+        let done = work.await;
+        let outcome = match &done {
+            Ok(_) => "done".into(),
+            Err(status) if status.code() == Code::Unknown => {
+                format!("unknown: {}", status.message())
+            }
+            Err(status) => format!("failed: {}", status.message()),
+        };
+        let Self { act, subject, reason, uid, login_uid: login, .. } = &self;
+        tracing::info!(target: AUDIT_TARGET, act, subject, reason, uid, login, outcome, "audit");
+        if let Err(error) = self.write(data_dir.into(), outcome).await {
+            tracing::error!(%error, "the outcome of an act is missing from audit.log");
+        }
+        done
+    }
+
+    async fn write(self, data_dir: PathBuf, outcome: String) -> io::Result<()> {
+        spawn_blocking(move || self.record(&data_dir, &outcome)).await?
+    }
+}

@@ -1,0 +1,74 @@
+//! Actions of operators on accounts and invitations. Reads include all acknowledged changes.
+
+use std::time::Duration;
+
+use identity_store::{Account, AdminAction, Command};
+use sha2::{Digest as _, Sha256};
+use telegraph_proto::account::Username;
+use tokio::time::{Instant, sleep};
+
+use crate::api::Api;
+use crate::api::error::ApiError;
+
+/// Number of names on a page of accounts. Commits wait while it is read.
+const PAGE: usize = 256;
+
+/// Pause before an act is proposed again that not all managers were known to read.
+const VERSION_PAUSE: Duration = Duration::from_millis(100);
+
+impl Api {
+    /// Carries out a decision of an operator. Managers that have just started need a moment to
+    /// record that they can read it.
+    pub(crate) async fn administer(&self, action: AdminAction) -> Result<(), ApiError> {
+        let (command, end) = (Command::Administer(action), Instant::now() + self.deadline);
+        loop {
+            match self.propose_expecting_done(&command).await {
+                Err(ApiError::Updating) if Instant::now() < end => sleep(VERSION_PAUSE).await,
+                done => return done,
+            }
+        }
+    }
+
+    /// Returns a page of the accounts by name, and the name after which the next page begins.
+    pub(crate) async fn accounts(
+        &self,
+        after: Option<&Username>,
+    ) -> Result<(Vec<Account>, Option<Username>), ApiError> {
+        self.barrier().await?;
+        let page = self.reader.usernames(after, PAGE)?;
+        let next = page.last().filter(|_| page.len() == PAGE).map(|(name, _)| name.clone());
+        Ok((page.into_iter().filter_map(|(_, account)| account).collect(), next))
+    }
+
+    /// Returns the account with a username or an account id. No name is as long as an id.
+    pub(crate) async fn find_account(&self, name_or_id: &str) -> Result<Account, ApiError> {
+        self.barrier().await?;
+        match name_or_id.parse() {
+            Ok(account_id) => self.look_up_id(&account_id),
+            Err(_) => self.look_up(&name_or_id.parse()?),
+        }
+    }
+
+    /// Creates an invitation with a code that cannot be guessed.
+    pub(crate) async fn invite(&self, code: &str, lifetime_ms: u64) -> Result<(), ApiError> {
+        // The lifetime begins at the current log time.
+        self.refresh_log_time().await?;
+        let code_hash = invitation_hash(code);
+        self.administer(AdminAction::Invite { code_hash, lifetime_ms }).await
+    }
+
+    /// Revokes an open invitation.
+    pub(crate) async fn revoke_invitation(&self, code: &str) -> Result<(), ApiError> {
+        match self.administer(AdminAction::RevokeInvitation(invitation_hash(code))).await {
+            Err(ApiError::InvitationNeeded) => {
+                Err(ApiError::NotFound("no such invitation is open"))
+            }
+            done => done,
+        }
+    }
+}
+
+/// Returns the hash under which an invitation is stored, however its code was typed.
+pub(crate) fn invitation_hash(code: &str) -> [u8; 32] {
+    Sha256::digest(code.trim().to_ascii_lowercase()).into()
+}

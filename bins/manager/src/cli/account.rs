@@ -1,0 +1,183 @@
+//! `account`: users' accounts and invitations, through the socket of a running manager.
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use telegraph_manager::admin;
+use telegraph_proto::admin::change_account_request::Action;
+use telegraph_proto::admin::{
+    Account, ChangeAccountRequest, DescribeAccountRequest, Invitation, InviteRequest,
+    ListAccountsRequest,
+};
+
+use crate::cli::duration::DurationFlag;
+use crate::cli::member::SocketArgs;
+use crate::cli::print;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AccountCommand {
+    /// List all accounts by name. With --json, one object per line.
+    List(SocketArgs),
+    /// Show an account with its live sessions.
+    Show {
+        /// Username or account id.
+        account: String,
+        #[command(flatten)]
+        socket: SocketArgs,
+    },
+    /// End the sessions of an account, and refuse its logins and recoveries.
+    Disable(ActArgs),
+    /// Allow the logins of a disabled account again.
+    Enable(ActArgs),
+    /// End all sessions of an account. Its owner can log in again.
+    EndSessions(ActArgs),
+    /// Delete an account forever. Its name is never given out again.
+    Delete {
+        #[command(flatten)]
+        act: ActArgs,
+        /// Confirm that this cannot be undone.
+        #[arg(long, required = true)]
+        yes: bool,
+    },
+    /// Print a code that allows one registration at managers with `--registration invite`.
+    Invite {
+        /// Time for which the code is valid, from 1s to 400d.
+        #[arg(long, value_name = "TIME", default_value = "7d")]
+        valid_for: DurationFlag,
+        /// Text for the audit log, for example the name of the invited person.
+        #[arg(long, value_name = "TEXT")]
+        reason: Option<String>,
+        #[command(flatten)]
+        socket: SocketArgs,
+    },
+    /// Make an unused invitation invalid.
+    RevokeInvitation {
+        /// The code that `account invite` printed.
+        code: String,
+        #[command(flatten)]
+        socket: SocketArgs,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ActArgs {
+    /// Username or account id.
+    account: String,
+    /// Text for the audit log.
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+    #[command(flatten)]
+    socket: SocketArgs,
+}
+
+/// Runs a command of `account`.
+pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
+    match command {
+        AccountCommand::List(socket) => list(&socket).await?,
+        AccountCommand::Show { account, socket } => show(account, &socket).await?,
+        AccountCommand::Disable(act) => change(act, Action::Disable, "is disabled").await?,
+        AccountCommand::Enable(act) => change(act, Action::Enable, "is enabled").await?,
+        AccountCommand::EndSessions(act) => {
+            change(act, Action::EndSessions, "has no session any more").await?;
+        }
+        AccountCommand::Delete { act, .. } => change(act, Action::Delete, "is deleted").await?,
+        AccountCommand::Invite { valid_for: DurationFlag(time), reason, socket } => {
+            let lifetime_ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+            let request = InviteRequest { lifetime_ms, reason: reason.unwrap_or_default() };
+            let invited = admin::connect(&socket.data_dir).await?.invite(request).await;
+            let code = invited.map_err(print::status)?.into_inner().code;
+            print::result(socket.json, &json!({ "code": code }), &code);
+        }
+        AccountCommand::RevokeInvitation { code, socket } => {
+            let mut manager = admin::connect(&socket.data_dir).await?;
+            manager.revoke_invitation(Invitation { code }).await.map_err(print::status)?;
+            print::result(socket.json, &json!({ "done": true }), "the invitation is revoked");
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn change(act: ActArgs, action: Action, done: &str) -> anyhow::Result<()> {
+    let ActArgs { account, reason, socket } = act;
+    let text = format!("{account} {done}");
+    let request =
+        ChangeAccountRequest { account, action: action.into(), reason: reason.unwrap_or_default() };
+    let mut manager = admin::connect(&socket.data_dir).await?;
+    manager.change_account(request).await.map_err(print::status)?;
+    print::result(socket.json, &json!({ "done": true }), &text);
+    Ok(())
+}
+
+/// Prints page by page, so that a million accounts need no more memory than a hundred.
+async fn list(socket: &SocketArgs) -> anyhow::Result<()> {
+    let row = |name: &str, state: &str, created: &str, seen: &str| {
+        format!("{name:32}  {state:8}  {created:24}  {seen}")
+    };
+    let mut manager = admin::connect(&socket.data_dir).await?;
+    let mut after = String::new();
+    loop {
+        let is_first = after.is_empty();
+        let page = manager.list_accounts(ListAccountsRequest { after }).await;
+        let page = page.map_err(print::status)?.into_inner();
+        if is_first && !socket.json {
+            print::line(&row("USERNAME", "STATE", "CREATED", "LAST SEEN"));
+        }
+        for it in &page.accounts {
+            let text = row(&it.username, state(it), &it.created, last_seen(it).unwrap_or("never"));
+            print::result(socket.json, &as_json(it), &text);
+        }
+        after = page.next;
+        if after.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+async fn show(account: String, socket: &SocketArgs) -> anyhow::Result<()> {
+    let mut manager = admin::connect(&socket.data_dir).await?;
+    let account = manager.describe_account(DescribeAccountRequest { account }).await;
+    let account = account.map_err(print::status)?.into_inner();
+    let mut lines = vec![
+        format!("username   {}", account.username),
+        format!("id         {}", account.account_id),
+        format!("state      {}", state(&account)),
+        format!("created    {}", account.created),
+        format!("last seen  {}", last_seen(&account).unwrap_or("never")),
+    ];
+    let mut sessions = Vec::new();
+    for it in &account.sessions {
+        // Quoted and escaped, because the user has chosen the name.
+        let (id, device) = (&it.session_id, &it.device_name);
+        lines.push(format!("session    {id}, {} to {}, {device:?}", it.created, it.expires));
+        sessions.push(json!({
+            "session_id": id, "device_name": device, "created": it.created, "expires": it.expires,
+        }));
+    }
+    let mut all = as_json(&account);
+    all["sessions"] = sessions.into();
+    print::result(socket.json, &all, &lines.join("\n"));
+    Ok(())
+}
+
+fn state(account: &Account) -> &'static str {
+    match (account.is_disabled, account.is_online) {
+        (true, _) => "disabled",
+        (false, true) => "online",
+        (false, false) => "offline",
+    }
+}
+
+fn last_seen(account: &Account) -> Option<&str> {
+    Some(account.last_seen.as_str()).filter(|time| !time.is_empty())
+}
+
+fn as_json(account: &Account) -> Value {
+    json!({
+        "username": account.username,
+        "account_id": account.account_id,
+        "state": state(account),
+        "created": account.created,
+        "last_seen": last_seen(account),
+    })
+}

@@ -1,0 +1,46 @@
+//! The file of settings, and the errors of settings from any source.
+
+use std::path::{Path, PathBuf};
+
+use serde::de::DeserializeOwned;
+use telegraph_manager::ConfigError;
+use telegraph_manager::certs::CertificateError;
+
+/// Error of settings that cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SettingsError {
+    #[error("missing: {}. {EXAMPLE}", .0.join(", "))]
+    Missing(Vec<&'static str>),
+    #[error(
+        "--node-id and --member belong to a fixed list of managers; --name, --bootstrap-expect, \
+         --advertise and --discovery-… to one that finds the others by itself: give only those of \
+         one kind"
+    )]
+    ListAndSearch,
+    #[error("--backup-every and --backup-keep need --backup-dir: there would be no backups")]
+    NoBackupDirectory,
+    #[error("{}: {source}", path.display())]
+    Read { path: PathBuf, source: std::io::Error },
+    #[error("{}: {source}", path.display())]
+    Toml { path: PathBuf, source: Box<toml::de::Error> },
+    #[error("{}: unknown key `{key}`; the nearest known one is `{nearest}`", path.display())]
+    UnknownKey { path: PathBuf, key: String, nearest: String },
+    #[error(transparent)]
+    Credentials(#[from] CertificateError),
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+}
+
+/// Example that is printed when required settings are missing.
+const EXAMPLE: &str = "One of three managers, for example: `telegraph-manager serve --name \
+    manager-1 --bootstrap-expect 3 --discovery-dns managers.example --data-dir data --ca ca.pem \
+    --cert manager.pem --key manager.key`, with the files of `telegraph-manager certs init --dir \
+    .`; to try things, `serve --dev` needs nothing";
+
+/// Reads a TOML file. An error names the line.
+pub(crate) fn read_toml<T: DeserializeOwned>(path: &Path) -> Result<T, SettingsError> {
+    let text = std::fs::read_to_string(path)
+        .map_err(|source| SettingsError::Read { path: path.into(), source })?;
+    toml::from_str(&text)
+        .map_err(|source| SettingsError::Toml { path: path.into(), source: Box::new(source) })
+}

@@ -1,0 +1,31 @@
+//! Threads that serve clients, apart from those of consensus.
+//!
+//! Requests read the view, which may wait for the disk, and strangers decide how many there are. On
+//! shared threads, heartbeats between managers would queue behind them until a leader is deposed.
+
+use std::io;
+
+use tokio::runtime::{Builder, Handle, Runtime};
+
+/// Runtime with a thread for each core. Dropping it ends its tasks, without waiting for them.
+#[derive(Debug)]
+pub(super) struct ClientThreads {
+    pub(super) handle: Handle,
+    runtime: Option<Runtime>,
+}
+
+impl ClientThreads {
+    pub(super) fn start() -> io::Result<Self> {
+        let runtime = Builder::new_multi_thread().thread_name("clients").enable_all().build()?;
+        Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
+    }
+}
+
+impl Drop for ClientThreads {
+    fn drop(&mut self) {
+        // An ordinary drop blocks, and panics in an async task.
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! Stands for `otlp.rs` in a build without the feature `otlp`.
+
+use std::convert::Infallible;
+
+use tracing_subscriber::layer::Identity;
+
+/// Connection to a collector, which this build cannot have.
+#[derive(Debug)]
+pub enum Exporter {}
+
+impl Exporter {
+    /// Fails, and names the feature.
+    pub fn new(_endpoint: &str, _instance: String) -> anyhow::Result<Self> {
+        anyhow::bail!("this program was built without it: build with `--features otlp`")
+    }
+
+    pub(super) fn layer(&self) -> Identity {
+        match *self {}
+    }
+
+    /// Cannot be called.
+    pub async fn export_metrics(&self, _page: impl Fn() -> Option<String>) -> Infallible {
+        match *self {}
+    }
+
+    /// Cannot be called.
+    pub async fn finish(self) {}
+}

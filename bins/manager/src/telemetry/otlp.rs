@@ -1,0 +1,229 @@
+//! Export of traces and metrics to an OpenTelemetry collector, by gRPC without TLS.
+//!
+//! A collector that is slow or away costs no request anything: spans that do not fit into a queue
+//! of 2,048 are dropped. The metrics are those of the page for Prometheus, under the same names.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use opentelemetry::trace::TracerProvider as _;
+use opentelemetry_otlp::{SpanExporter, WithTonicConfig as _};
+use opentelemetry_proto::tonic::collector::metrics::v1::{
+    ExportMetricsServiceRequest, metrics_service_client,
+};
+use opentelemetry_proto::tonic::common::v1::{AnyValue, KeyValue, any_value};
+use opentelemetry_proto::tonic::metrics::v1::metric::Data;
+use opentelemetry_proto::tonic::metrics::v1::number_data_point::Value;
+use opentelemetry_proto::tonic::metrics::v1::{
+    AggregationTemporality, Gauge, Histogram, HistogramDataPoint, Metric, NumberDataPoint,
+    ResourceMetrics, ScopeMetrics, Sum,
+};
+use opentelemetry_proto::tonic::resource::v1::Resource;
+use opentelemetry_sdk::trace::SdkTracerProvider;
+use tonic::transport::{Channel, Endpoint};
+use tracing::Subscriber;
+use tracing_subscriber::Layer;
+use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::registry::LookupSpan;
+
+use crate::clock;
+
+/// Time between two exports of the metrics.
+const INTERVAL: Duration = Duration::from_secs(15);
+
+/// Time limit of an export.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+const SERVICE: &str = "telegraph-manager";
+
+/// Connection to a collector.
+#[derive(Debug)]
+pub struct Exporter {
+    channel: Channel,
+    traces: SdkTracerProvider,
+    attributes: [(&'static str, String); 3],
+}
+
+impl Exporter {
+    /// Prepares the export to `http://HOST:PORT`, for the manager named `instance`. Fails only if
+    /// the address is malformed.
+    pub fn new(endpoint: &str, instance: String) -> anyhow::Result<Self> {
+        anyhow::ensure!(endpoint.starts_with("http://"), "{endpoint:?} is not http://HOST:PORT");
+        let endpoint = Endpoint::from_shared(endpoint.to_owned())?;
+        let channel = endpoint.timeout(TIMEOUT).connect_timeout(TIMEOUT).connect_lazy();
+        let attributes = [
+            ("service.name", SERVICE.to_owned()),
+            ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
+            ("service.instance.id", instance),
+        ];
+        let own = attributes.clone().map(|(key, value)| opentelemetry::KeyValue::new(key, value));
+        let spans = SpanExporter::builder().with_tonic().with_channel(channel.clone()).build()?;
+        let traces = SdkTracerProvider::builder()
+            .with_resource(opentelemetry_sdk::Resource::builder().with_attributes(own).build())
+            .with_batch_exporter(spans);
+        Ok(Self { channel, traces: traces.build(), attributes })
+    }
+
+    /// Returns the layer that exports the span of each request, with its events. Other spans last
+    /// as long as the process, and would only collect events.
+    pub(super) fn layer<S: Subscriber + for<'a> LookupSpan<'a>>(&self) -> impl Layer<S> + use<S> {
+        let layer = tracing_opentelemetry::layer().with_tracer(self.traces.tracer(SERVICE));
+        layer.with_filter(filter_fn(|origin| origin.is_event() || origin.name() == "request"))
+    }
+
+    /// Exports the metrics of `page` at once, and then every 15 seconds.
+    pub async fn export_metrics(&self, page: impl Fn() -> Option<String>) -> Infallible {
+        let (mut ticks, started) = (tokio::time::interval(INTERVAL), unix_ns());
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut is_failing = false;
+        loop {
+            ticks.tick().await;
+            let metrics = convert(&page().unwrap_or_default(), (started, unix_ns()));
+            let attributes = self.attributes.iter().map(|(key, it)| attribute(key, it)).collect();
+            let resource_metrics = vec![ResourceMetrics {
+                resource: Some(Resource { attributes, ..Resource::default() }),
+                scope_metrics: vec![ScopeMetrics { metrics, ..ScopeMetrics::default() }],
+                ..ResourceMetrics::default()
+            }];
+            let mut collector =
+                metrics_service_client::MetricsServiceClient::new(self.channel.clone());
+            let sent = collector.export(ExportMetricsServiceRequest { resource_metrics }).await;
+            match (&sent, std::mem::replace(&mut is_failing, sent.is_err())) {
+                (Err(status), false) => {
+                    tracing::warn!(error = status.message(), "the collector takes no metrics");
+                }
+                (Ok(_), true) => tracing::info!("the collector takes metrics again"),
+                _ => {}
+            }
+        }
+    }
+
+    /// Sends the spans that still wait, for at most five seconds.
+    pub async fn finish(self) {
+        let _ = tokio::task::spawn_blocking(move || self.traces.shutdown()).await;
+    }
+}
+
+/// Converts a page of `raft_core_metrics`, whose labels contain neither commas nor quotes. `times`
+/// are the start of the counts and the present, in nanoseconds since 1970.
+fn convert(page: &str, times: (u64, u64)) -> Vec<Metric> {
+    let aggregation_temporality = AggregationTemporality::Cumulative.into();
+    let family = |text: &str| {
+        let mut lines = text.lines();
+        let (name, help) = lines.next()?.split_once(' ')?;
+        let kind = lines.next()?.rsplit(' ').next()?;
+        let samples = lines.filter_map(|line| Sample::parse(line.strip_prefix(name)?));
+        let data = match kind {
+            "histogram" => Data::Histogram(Histogram {
+                data_points: distributions(samples, times),
+                aggregation_temporality,
+            }),
+            "counter" => Data::Sum(Sum {
+                data_points: samples.map(|sample| sample.number(times)).collect(),
+                aggregation_temporality,
+                is_monotonic: true,
+            }),
+            _ => Data::Gauge(Gauge { data_points: samples.map(|it| it.number(times)).collect() }),
+        };
+        let (name, description) = (name.into(), help.into());
+        Some(Metric { name, description, data: Some(data), ..Metric::default() })
+    };
+    page.split("# HELP ").filter_map(family).collect()
+}
+
+/// Line of the page after the name of its metric.
+struct Sample<'a> {
+    suffix: &'a str,
+    labels: BTreeMap<&'a str, &'a str>,
+    value: f64,
+}
+
+impl<'a> Sample<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        let (series, value) = line.rsplit_once(' ')?;
+        let (suffix, labels) = series.split_once('{').unwrap_or((series, ""));
+        let labels = labels.strip_suffix("\"}").unwrap_or_default().split("\",");
+        let labels = labels.filter_map(|label| label.split_once("=\"")).collect();
+        Some(Self { suffix, labels, value: value.parse().ok()? })
+    }
+
+    fn attributes(&self) -> Vec<KeyValue> {
+        self.labels.iter().map(|(key, value)| attribute(key, value)).collect()
+    }
+
+    fn number(&self, (start_time_unix_nano, time_unix_nano): (u64, u64)) -> NumberDataPoint {
+        NumberDataPoint {
+            attributes: self.attributes(),
+            start_time_unix_nano,
+            time_unix_nano,
+            value: Some(Value::AsDouble(self.value)),
+            ..NumberDataPoint::default()
+        }
+    }
+}
+
+/// Converts cumulative buckets, which end with `_sum` and `_count`, to counts for each bucket.
+fn distributions<'a>(
+    samples: impl Iterator<Item = Sample<'a>>,
+    times: (u64, u64),
+) -> Vec<HistogramDataPoint> {
+    let (mut all, mut point) = (Vec::new(), HistogramDataPoint::default());
+    for sample in samples {
+        match sample.suffix {
+            "_bucket" => {
+                let bound = sample.labels.get("le").and_then(|text| text.parse::<f64>().ok());
+                point.explicit_bounds.extend(bound.filter(|bound| bound.is_finite()));
+                point.bucket_counts.push((sample.value as u64).saturating_sub(point.count));
+                point.count = sample.value as u64;
+            }
+            "_sum" => point.sum = Some(sample.value),
+            _ => {
+                (point.start_time_unix_nano, point.time_unix_nano) = times;
+                point.attributes = sample.attributes();
+                all.push(std::mem::take(&mut point));
+            }
+        }
+    }
+    all
+}
+
+fn attribute(key: &str, value: &str) -> KeyValue {
+    let value = Some(AnyValue { value: Some(any_value::Value::StringValue(value.into())) });
+    KeyValue { key: key.into(), value, ..KeyValue::default() }
+}
+
+fn unix_ns() -> u64 {
+    clock::unix_ms().saturating_mul(1_000_000)
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core_metrics::Page;
+
+    use super::*;
+    use crate::metrics::Metrics;
+
+    #[test]
+    fn every_metric_of_a_page_keeps_its_name_its_labels_and_its_counts() {
+        let (metrics, mut page) = (Metrics::default(), Page::new("t_"));
+        metrics.logins.add("wrong", 3);
+        for ms in [1, 30, 30, 100_000] {
+            metrics.request("GET", "/users/{username}", 200, Duration::from_millis(ms));
+        }
+        metrics.expose(&mut page);
+        let page = page.finish();
+        let converted = convert(&page, (1, 2));
+        assert_eq!(converted.len(), page.matches("# TYPE").count());
+        let data = |name| converted.iter().find(|it| it.name == name).unwrap().data.clone();
+        let Some(Data::Sum(logins)) = data("t_logins_total") else { panic!() };
+        assert_eq!(logins.data_points[1].attributes, [attribute("outcome", "wrong")]);
+        assert_eq!(logins.data_points[1].value, Some(Value::AsDouble(3.0)));
+        let Some(Data::Histogram(requests)) = data("t_http_request_seconds") else { panic!() };
+        let [point] = requests.data_points.as_slice() else { panic!() };
+        assert_eq!(point.attributes[1], attribute("route", "/users/{username}"));
+        assert_eq!(point.bucket_counts.len(), point.explicit_bounds.len() + 1);
+        let filled: Vec<u64> = point.bucket_counts.iter().copied().filter(|it| *it > 0).collect();
+        assert_eq!((filled, point.count), (vec![1, 2, 1], 4));
+    }
+}

@@ -1,0 +1,85 @@
+//! One copy of the state. A restore or a compaction fills the next one.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use crate::checksum::Checksum;
+use crate::database::{Database, Table, Tables};
+use crate::error::StoreError;
+use crate::key_values::{Pair, pair_bytes};
+
+/// Tables that are deleted on drop unless they are current, which may take seconds.
+pub(crate) struct Generation {
+    /// Closed before `files` deletes them.
+    pub(crate) tables: Arc<dyn Tables>,
+    files: Files,
+}
+
+struct Files {
+    database: Arc<dyn Database>,
+    number: u64,
+    is_current: AtomicBool,
+}
+
+impl Generation {
+    /// Opens the current generation, or creates one with a new number.
+    pub(crate) fn open(
+        database: &Arc<dyn Database>,
+        number: u64,
+        is_current: bool,
+    ) -> Result<Generation, StoreError> {
+        let files = Files { database: Arc::clone(database), number, is_current: is_current.into() };
+        Ok(Generation { tables: database.open(number)?, files })
+    }
+
+    pub(crate) fn state(&self) -> &dyn Table {
+        self.tables.state()
+    }
+
+    /// Makes this generation the current one, in the place of `previous`.
+    pub(crate) fn make_current(&self, previous: Option<&Generation>) -> Result<(), StoreError> {
+        self.tables.flush()?;
+        self.files.database.point_to(self.files.number)?;
+        self.files.is_current.store(true, Ordering::Relaxed);
+        if let Some(previous) = previous {
+            previous.files.is_current.store(false, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Files {
+    fn drop(&mut self) {
+        if !*self.is_current.get_mut()
+            && let Err(error) = self.database.delete(self.number)
+        {
+            tracing::warn!(%error, "an unused copy of the accounts remains until the next start");
+        }
+    }
+}
+
+/// A generation that is being filled, and has no readers yet.
+pub(crate) struct Replacement {
+    generation: Generation,
+    checksum: Checksum,
+    live_bytes: u64,
+}
+
+impl Replacement {
+    pub(crate) fn new(generation: Generation) -> Replacement {
+        Replacement { generation, checksum: Checksum::default(), live_bytes: 0 }
+    }
+
+    /// Adds a pair. Each key must come only once.
+    pub(crate) fn insert(&mut self, (key, value): Pair) -> Result<(), StoreError> {
+        self.checksum.add(&key, &value);
+        self.live_bytes += pair_bytes(&key, Some(&value));
+        self.generation.state().insert((key, value))
+    }
+
+    /// Returns the complete generation, and the size of its keys and values in bytes.
+    pub(crate) fn finish(self) -> Result<(Generation, u64), StoreError> {
+        self.generation.state().insert(self.checksum.to_pair())?;
+        Ok((self.generation, self.live_bytes))
+    }
+}

@@ -1,0 +1,117 @@
+//! Checks the records of a whole state and derives their indexes, in one pass and without a
+//! look-up: random reads of a large tree take ten times as long as reading it in order.
+
+use telegraph_proto::account::{AccountId, DeviceId, Username};
+
+use crate::account::AccountRecord;
+use crate::error::StoreError;
+use crate::key_values::Pair;
+use crate::keys;
+use crate::lookup::{Counts, decode_clock, encode_counts};
+use crate::record::{decode_account_record, decode_session};
+use crate::session::MAX_STORED_SESSIONS;
+
+/// Indexes of the records so far. Takes some 130 bytes for an account, and 90 for a session.
+/// Methods fail with [`StoreError::Damaged`] if no sequence of commands leads to these records.
+#[derive(Default)]
+pub(crate) struct Indexes {
+    now_unix_ms: u64,
+    /// Accounts that are not deleted, in order, with their active devices.
+    accounts: Vec<(AccountId, Option<DeviceId>)>,
+    /// All names, and whether their owners are online.
+    names: Vec<(Username, AccountId, bool)>,
+    sessions: Vec<SessionKeys>,
+}
+
+struct SessionKeys {
+    account_id: AccountId,
+    session_id: [u8; 16],
+    token_hash: [u8; 32],
+    expires_unix_ms: u64,
+}
+
+impl Indexes {
+    /// Adds the next pair of the state. They must come in the order of their keys.
+    pub(crate) fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        match key {
+            [keys::CLOCK] => decode_clock(value).map(|clock| self.now_unix_ms = clock.time_unix_ms),
+            [keys::ACCOUNT, id @ ..] => self.add_account(id, value),
+            [keys::SESSION, token_hash @ ..] => self.add_session(token_hash, value),
+            [keys::INVITATION, hash @ ..] => {
+                ensure(hash.len() == 32 && value.len() == 8, "an invitation")
+            }
+            [keys::TOKEN_KEY] => ensure(value.len() == 32, "the key of tokens"),
+            _ => Err(StoreError::Damaged("a key is none of the state's")),
+        }
+    }
+
+    /// Passes all derived pairs to `emit`, in the order of their keys.
+    pub(crate) fn finish(
+        self,
+        emit: &mut dyn FnMut(Pair) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let Indexes { accounts, mut names, mut sessions, .. } = self;
+        let mut counts =
+            Counts { accounts: accounts.len() as u64, online: 0, sessions: sessions.len() as u64 };
+
+        names.sort_unstable();
+        ensure(names.is_sorted_by(|one, next| one.0 < next.0), "two accounts have one name")?;
+        for (name, id, _) in &names {
+            emit((keys::username(name), id.as_bytes().into()))?;
+        }
+        for (name, id, _) in names.iter().filter(|(.., is_online)| *is_online) {
+            counts.online += 1;
+            emit((keys::online(name), id.as_bytes().into()))?;
+        }
+
+        sessions.sort_unstable_by_key(|it| (it.account_id, it.session_id));
+        for owned in sessions.chunk_by(|one, next| one.account_id == next.account_id) {
+            ensure(owned.len() <= MAX_STORED_SESSIONS, "an account has too many sessions")?;
+            let are_distinct = owned.is_sorted_by(|one, next| one.session_id < next.session_id);
+            ensure(are_distinct, "two sessions of an account have one name")?;
+        }
+        for it in &sessions {
+            emit((keys::account_session(&it.account_id, &it.session_id), it.token_hash.into()))?;
+        }
+        sessions.sort_unstable_by_key(|it| (it.expires_unix_ms, it.token_hash));
+        for it in &sessions {
+            emit((keys::expiry(it.expires_unix_ms, &it.token_hash), Vec::new()))?;
+        }
+        // The counts are first written with the first account.
+        if names.is_empty() { Ok(()) } else { emit((keys::counts(), encode_counts(counts))) }
+    }
+
+    fn add_account(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        let (is_online, name, id) = match decode_account_record(value)? {
+            AccountRecord::Account(account) => {
+                self.accounts.push((account.account_id, account.active_device_id));
+                (account.is_online(), account.username, account.account_id)
+            }
+            AccountRecord::Tombstone(deleted) => (false, deleted.username, deleted.account_id),
+        };
+        self.names.push((name, id, is_online));
+        ensure(key == id.as_bytes(), "an account is not where it belongs")
+    }
+
+    fn add_session(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        let session = decode_session(value)?;
+        ensure(key == session.token_hash, "a session is not where it belongs")?;
+        let owner = self.accounts.binary_search_by(|(id, _)| id.cmp(&session.account_id));
+        let owner = owner.map_err(|_| StoreError::Damaged("a session is of no account"))?;
+        self.sessions.push(SessionKeys {
+            account_id: session.account_id,
+            session_id: session.session_id,
+            token_hash: session.token_hash,
+            expires_unix_ms: session.expires_unix_ms,
+        });
+        let is_active = self.accounts[owner].1 == Some(session.device_id);
+        ensure(
+            is_active || !session.is_live(self.now_unix_ms),
+            "a live session of an inactive device",
+        )
+    }
+}
+
+fn ensure(holds: bool, what: &'static str) -> Result<(), StoreError> {
+    if holds { Ok(()) } else { Err(StoreError::Damaged(what)) }
+}
