@@ -2,7 +2,9 @@
 
 mod connections;
 mod descriptors;
+mod floods;
 mod peer_port;
+mod presence;
 mod raft_port;
 mod registrations;
 mod stranger_flood;
@@ -23,6 +25,8 @@ pub(crate) async fn run(attack: Attack, setup: &Setup, table: &mut Table) -> any
         Attack::StrangerFlood => stranger_flood::run(setup, table).await,
         Attack::WrongLogins => wrong_logins::run(setup, table).await,
         Attack::Connections => connections::run(setup, table).await,
+        Attack::Floods => floods::run(setup, table).await,
+        Attack::Presence => presence::run(setup, table).await,
         Attack::Registrations => registrations::run(setup, table).await,
     }
 }

@@ -4,12 +4,13 @@
 //! # The life of an attack
 //!
 //! 1. `options.rs` selects the attacks, their duration and the programs to attack.
-//! 2. Each attack (`attacks/`) runs on three separate managers (`system.rs`) and, if necessary,
+//! 2. Each attack (`attacks/`) runs on its own managers (`system.rs`) and, if necessary,
 //!    with users (`person.rs`), all of them real processes. An honest client repeats the same
 //!    operation before, during and after the attack, and `seen.rs` records the durations.
 //! 3. Strangers have their own addresses (`https.rs`). The numbers of their connections
 //!    (`silence.rs`), requests (`requests.rs`, `unread.rs`) and messages (`strangers.rs`) are
 //!    limited here, independent of the limits of the attacked side.
+//!    `crowd.rs` has a million honest users.
 //! 4. `table.rs` prints the results and the missed targets.
 //!
 //! When this program ends, even after a failure or a signal, it kills all processes that it started
@@ -17,6 +18,7 @@
 
 mod account;
 mod attacks;
+mod crowd;
 mod hashing;
 mod https;
 mod options;
@@ -48,7 +50,12 @@ fn main() -> anyhow::Result<ExitCode> {
     };
     std::fs::create_dir_all(&directory).with_context(|| directory.display().to_string())?;
     let directory = directory.canonicalize()?;
-    let setup = Setup { programs: options.programs()?, directory, window: options.window() };
+    let setup = Setup {
+        programs: options.programs()?,
+        directory,
+        window: options.window(),
+        users: options.users,
+    };
     // Strangers need thousands of connections.
     raft_core_net::descriptors::raise();
     let runtime = tokio::runtime::Runtime::new()?;

@@ -12,7 +12,7 @@ use clap::{Parser, ValueEnum};
 #[derive(Clone, Debug, Parser)]
 #[command(name = "abuse")]
 pub(crate) struct Options {
-    /// Attacks to run, in this order [default: all].
+    /// Attacks to run, in this order [default: all but `presence`].
     #[arg(value_enum)]
     attacks: Vec<Attack>,
     /// Directory of `telegraph-manager` and `telegraph`, which may be of any version [default: that
@@ -26,6 +26,10 @@ pub(crate) struct Options {
     /// be quoted.
     #[arg(long, conflicts_with = "seconds")]
     quick: bool,
+    /// Number of users of `presence`.
+    #[arg(long, default_value_t = 1_000_000)]
+    #[arg(value_parser = clap::value_parser!(u64).range(10_000..=1_900_000))]
+    pub(crate) users: u64,
     /// Directory for data during the run [default: in the build directory].
     #[arg(long, value_name = "DIR")]
     pub(crate) data: Option<PathBuf>,
@@ -50,11 +54,17 @@ pub(crate) enum Attack {
     Connections,
     /// Name probes and registrations by one address.
     Registrations,
+    /// All floods of requests and connections at once, at five managers.
+    Floods,
+    /// A million users online at five managers, with these floods. Takes 20 GB of disk.
+    Presence,
 }
 
 impl Options {
     pub(crate) fn attacks(&self) -> &[Attack] {
-        if self.attacks.is_empty() { Attack::value_variants() } else { &self.attacks }
+        let all = Attack::value_variants();
+        let usual = all.strip_suffix(&[Attack::Presence]).unwrap_or(all);
+        if self.attacks.is_empty() { usual } else { &self.attacks }
     }
 
     pub(crate) fn window(&self) -> Duration {
@@ -70,7 +80,9 @@ impl Options {
                 this.parent().context("this program lies in a folder")?.to_owned()
             }
         };
-        for program in ["telegraph-manager", "telegraph"] {
+        let has_users =
+            self.attacks().iter().any(|it| ![Attack::Floods, Attack::Presence].contains(it));
+        for program in ["telegraph-manager"].into_iter().chain(has_users.then_some("telegraph")) {
             let path = programs.join(program);
             anyhow::ensure!(path.is_file(), "{} is missing: build it", path.display());
         }
@@ -88,7 +100,7 @@ mod tests {
         Options::command().debug_assert();
         let parse = |arguments: &[&str]| Options::try_parse_from(arguments).unwrap();
         let all = parse(&["abuse", "--quick"]);
-        assert_eq!((all.attacks().len(), all.window().as_secs()), (8, 10));
+        assert_eq!((all.attacks().len(), all.window().as_secs()), (9, 10));
         let one = parse(&["abuse", "peer-port", "--seconds", "90"]);
         assert_eq!((one.attacks(), one.window().as_secs()), (&[Attack::PeerPort][..], 90));
     }

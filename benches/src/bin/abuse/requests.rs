@@ -26,10 +26,28 @@ type ConnectionSlot = Arc<Mutex<Option<Connection>>>;
 /// the given number of connections. `conflicts` counts the replies that reveal that the requested
 /// name exists.
 pub(crate) async fn stream(
-    (caller, to): (Caller, SocketAddr),
+    way: (Caller, SocketAddr),
     path: &'static str,
-    (connections, per_second): (usize, u32),
+    shape: (usize, u32),
     body: impl Fn(u64) -> Bytes,
+    conflicts: Arc<AtomicU64>,
+) {
+    let post = move |number| Post { path, token: None, body: body(number) };
+    stream_of(way, shape, post, conflicts).await;
+}
+
+/// A request of a stream.
+pub(crate) struct Post {
+    pub(crate) path: &'static str,
+    pub(crate) token: Option<String>,
+    pub(crate) body: Bytes,
+}
+
+/// Works like [`stream`], for requests that may have a token.
+pub(crate) async fn stream_of(
+    (caller, to): (Caller, SocketAddr),
+    (connections, per_second): (usize, u32),
+    post: impl Fn(u64) -> Post,
     conflicts: Arc<AtomicU64>,
 ) {
     let places: Vec<ConnectionSlot> = (0..connections).map(|_| ConnectionSlot::default()).collect();
@@ -43,10 +61,10 @@ pub(crate) async fn stream(
         }
         let (caller, place, conflicts) =
             (caller.clone(), Arc::clone(place), Arc::clone(&conflicts));
-        let body = body(number);
+        let Post { path, token, body } = post(number);
         waiting.spawn(timeout(TIMEOUT, async move {
             let connection = connection(&caller, to, &place).await?;
-            let (status, _) = connection.send(Method::POST, path, None, body).await?;
+            let (status, _) = connection.send(Method::POST, path, token.as_deref(), body).await?;
             if status == StatusCode::CONFLICT {
                 conflicts.fetch_add(1, Relaxed);
             }

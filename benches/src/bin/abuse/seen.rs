@@ -61,9 +61,21 @@ impl Seen {
 
     /// Returns the median duration of the successful attempts; `None` if there are none.
     pub(crate) fn median(&self) -> Option<Duration> {
+        self.quantile(0.5)
+    }
+
+    /// Returns the duration that this part of the successful attempts did not exceed.
+    pub(crate) fn quantile(&self, part: f64) -> Option<Duration> {
         let mut done: Vec<Duration> = self.took.iter().flatten().copied().collect();
         done.sort();
-        done.get(done.len().saturating_sub(1) / 2).copied()
+        done.get(((done.len() as f64 * part).ceil() as usize).saturating_sub(1)).copied()
+    }
+
+    /// Describes many short attempts.
+    pub(crate) fn percentiles(&self) -> String {
+        let [p50, p99] = [0.5, 0.99].map(|part| self.quantile(part).unwrap_or_default());
+        let failed = self.took.iter().filter(|took| took.is_none()).count();
+        format!("p50 {p50:.1?}, p99 {p99:.1?}, {failed} of {} failed", self.took.len())
     }
 
     /// Returns the target that every attempt succeeds within `limit` or, on a busy machine,

@@ -1,4 +1,4 @@
-//! Three managers as real processes, each with its own directories and ports.
+//! Managers as real processes, each with its own directories and ports.
 
 use std::ffi::OsString;
 use std::fs;
@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use bytes::Bytes;
+use http::Method;
 use telegraph_benches::{Process, Usage};
 use telegraph_proto::rest::Cluster;
 use tempfile::TempDir;
@@ -15,11 +17,12 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::account::{Account, parse_cluster_id};
 use crate::https::{Caller, HONEST};
 
-/// Number of managers in a cluster.
+/// Number of managers in a cluster, unless an attack needs five.
 pub(crate) const MANAGERS: usize = 3;
 
-/// Maximum time until all managers are up and report the same leader.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(120);
+/// Maximum time until all managers are up and report the same leader. They may have to install a
+/// million accounts first.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(900);
 /// Timeout of a status request to a manager.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(20);
@@ -37,6 +40,8 @@ pub(crate) struct Setup {
     pub(crate) directory: PathBuf,
     /// Duration of an attack.
     pub(crate) window: Duration,
+    /// Number of users of the presence bench.
+    pub(crate) users: u64,
 }
 
 /// Addresses of a manager.
@@ -63,26 +68,41 @@ impl System {
         flags: &[&str],
         descriptors: Option<u32>,
     ) -> anyhow::Result<System> {
+        System::launch(setup, MANAGERS, flags, descriptors, None).await
+    }
+
+    /// Works like [`System::start`] for `count` managers, which may be restored from a `backup`.
+    pub(crate) async fn launch(
+        setup: &Setup,
+        count: usize,
+        flags: &[&str],
+        descriptors: Option<u32>,
+        backup: Option<&Path>,
+    ) -> anyhow::Result<System> {
         let files = tempfile::Builder::new().prefix("abuse-").tempdir_in(&setup.directory)?;
         let manager = setup.programs.join("telegraph-manager");
         let certificates = files.path().join("certs");
         let arguments =
             ["certs".into(), "init".into(), "--dir".into(), certificates.clone().into_os_string()];
         run(&manager, &arguments, &files.path().join("certs.log")).await?;
-        let addresses = free_addresses()?;
+        let addresses = free_addresses(count)?;
         let mut managers = Vec::new();
-        for index in 0..MANAGERS {
-            let mut arguments = serve(index, &addresses, files.path());
+        for index in 0..count {
+            let mut arguments = settings(index, &addresses, files.path());
+            if let Some(backup) = backup {
+                let restore = [&["restore".into(), backup.into()], &arguments[..]].concat();
+                run(&manager, &restore, &files.path().join("restore.log")).await?;
+            }
+            arguments.insert(0, "serve".into());
             arguments.extend(flags.iter().map(OsString::from));
             let log = files.path().join(format!("manager-{}.log", index + 1));
-            let mut process = match descriptors {
+            managers.push(match descriptors {
                 None => Process::new(manager.clone(), arguments, log),
                 Some(limit) => limited(limit, &manager, arguments, log),
-            };
-            process.start()?;
-            managers.push(process);
+            });
         }
-        let caller = Caller::new(HONEST, &fs::read(certificates.join("ca.pem"))?)?;
+        managers.iter_mut().try_for_each(Process::start)?;
+        let caller = Caller::new(HONEST, &fs::read(certificates.join("ca.pem"))?, None)?;
         let mut system = System { addresses, caller, managers, files };
         system.settle().await?;
         Ok(system)
@@ -92,7 +112,7 @@ impl System {
     ///
     /// # Errors
     ///
-    /// If a manager has ended by itself, or after two minutes.
+    /// If a manager has ended by itself, or after a quarter of an hour.
     pub(crate) async fn settle(&mut self) -> anyhow::Result<usize> {
         let deadline = Instant::now() + SETTLE_TIMEOUT;
         loop {
@@ -111,7 +131,7 @@ impl System {
 
     async fn agreed(&self) -> Option<usize> {
         let mut leaders = Vec::new();
-        for index in 0..MANAGERS {
+        for index in 0..self.addresses.len() {
             let ready = self.caller.visit(self.addresses[index].rest, "/readyz");
             timeout(ANSWER_TIMEOUT, ready).await.ok()?.ok()?;
             leaders.push(self.cluster(index).await.ok()?.leader);
@@ -124,7 +144,7 @@ impl System {
     /// Waits without a timeout until a manager reports itself as leader. Returns its index.
     pub(crate) async fn leader(&self) -> usize {
         loop {
-            for index in 0..MANAGERS {
+            for index in 0..self.addresses.len() {
                 let said = self.cluster(index).await;
                 if said.is_ok_and(|cluster| cluster.leader == cluster.node_id) {
                     return index;
@@ -141,6 +161,44 @@ impl System {
             connection.get("/cluster").await
         };
         timeout(ANSWER_TIMEOUT, ask).await?
+    }
+
+    /// Returns a manager's page of metrics.
+    pub(crate) async fn metrics(&self, index: usize) -> anyhow::Result<String> {
+        let connection = self.caller.connect(self.addresses[index].rest).await?;
+        let (_, page) = connection.send(Method::GET, "/metrics", None, Bytes::new()).await?;
+        Ok(String::from_utf8_lossy(&page).into_owned())
+    }
+
+    /// Returns the value of a series, named with its labels, at a manager.
+    pub(crate) async fn metric(&self, index: usize, series: &str) -> anyhow::Result<f64> {
+        let page = self.metrics(index).await?;
+        let value = page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+        Ok(value.with_context(|| format!("{series} is no metric"))?.parse()?)
+    }
+
+    /// Returns the highest term. Every election ends with a new one, even if the same manager wins.
+    pub(crate) async fn term(&self) -> anyhow::Result<u64> {
+        let mut highest = 0;
+        for index in 0..self.addresses.len() {
+            highest = highest.max(self.metric(index, "raft_term").await? as u64);
+        }
+        Ok(highest)
+    }
+
+    /// Returns a caller that managers take for one of them.
+    pub(crate) fn caller_with_certificate(&self) -> anyhow::Result<Caller> {
+        let read = |name| fs::read(self.directory().join("certs").join(name));
+        Caller::new(HONEST, &read("ca.pem")?, Some([&read("manager.pem")?, &read("manager.key")?]))
+    }
+
+    pub(crate) fn data_dir(&self, index: usize) -> PathBuf {
+        self.directory().join(format!("manager-{}", index + 1))
+    }
+
+    /// Returns the processor time of a manager so far, in seconds.
+    pub(crate) fn cpu_s(&self, index: usize) -> anyhow::Result<f64> {
+        Ok(Usage::of(&[self.process(index)?])?.cpu_s)
     }
 
     /// Registers a new user and logs in.
@@ -204,8 +262,8 @@ pub(crate) async fn run(
     Ok(said)
 }
 
-fn serve(index: usize, all: &[Address], directory: &Path) -> Vec<OsString> {
-    let mut arguments: Vec<OsString> = vec!["serve".into()];
+fn settings(index: usize, all: &[Address], directory: &Path) -> Vec<OsString> {
+    let mut arguments: Vec<OsString> = Vec::new();
     let mut flag = |name: &str, value: OsString| arguments.extend([name.into(), value]);
     flag("--node-id", (index + 1).to_string().into());
     flag("--data-dir", directory.join(format!("manager-{}", index + 1)).into());
@@ -230,7 +288,7 @@ fn limited(limit: u32, program: &Path, arguments: Vec<OsString>, log: PathBuf) -
     Process::new("sh".into(), all, log)
 }
 
-fn free_addresses() -> anyhow::Result<Vec<Address>> {
+fn free_addresses(count: usize) -> anyhow::Result<Vec<Address>> {
     // The sockets stay open until all ports are known, so that no port is chosen twice.
     let mut held = Vec::new();
     // Two instances of this program that run at the same time start their search at different
@@ -244,5 +302,5 @@ fn free_addresses() -> anyhow::Result<Vec<Address>> {
         held.push(listener);
         anyhow::Ok(address)
     };
-    (0..MANAGERS).map(|_| Ok(Address { raft: free()?, rest: free()? })).collect()
+    (0..count).map(|_| Ok(Address { raft: free()?, rest: free()? })).collect()
 }

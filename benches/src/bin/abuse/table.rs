@@ -15,6 +15,19 @@ pub(crate) struct Row {
     pub(crate) aim: Option<Aim>,
 }
 
+impl Row {
+    /// Creates a row with one figure, that of the attack itself.
+    pub(crate) fn figure(
+        attack: &'static str,
+        what: &str,
+        figure: impl ToString,
+        aim: Option<Aim>,
+    ) -> Row {
+        let (before, after) = (String::new(), String::new());
+        Row { attack, what: what.into(), before, during: figure.to_string(), after, aim }
+    }
+}
+
 /// Target during the attack, and whether it was met.
 #[derive(Clone, Debug)]
 pub(crate) struct Aim {

@@ -3,16 +3,13 @@
 
 use std::time::Duration;
 
-use anyhow::Context as _;
-use bytes::Bytes;
-use http::Method;
 use telegraph_benches::forget_peak;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::https::stranger;
 use crate::seen::Seen;
-use crate::system::{MANAGERS, Setup, System};
+use crate::system::{Setup, System};
 use crate::table::{Aim, Row, Table, megabytes};
 use crate::unread;
 
@@ -35,7 +32,7 @@ pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> 
     let probe = async || system.caller.visit(to, "/livez").await;
     let probes_before = Seen::times(TIMES, TIMEOUT, probe).await;
     let (memory_before, _) = system.memory(leader)?;
-    let term = term(&system, leader).await?;
+    let term = system.term().await?;
     forget_peak(&[system.process(leader)?])?;
 
     let mut load = JoinSet::new();
@@ -48,7 +45,7 @@ pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> 
     let probes_after = Seen::times(TIMES, TIMEOUT, probe).await;
     sleep(PAUSE).await;
     let (memory_after, _) = system.memory(leader)?;
-    let elections = self::term(&system, (leader + 1) % MANAGERS).await? - term;
+    let elections = system.term().await? - term;
     let is_kept = most <= memory_before + MEMORY_AIM;
     table.add(Row {
         attack: "unread-answers",
@@ -75,15 +72,4 @@ pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> 
         aim: probes.aim(PROBE_AIM, &probes_before),
     });
     Ok(())
-}
-
-/// Returns the current term of a manager. Every election ends with a new term, even if the same
-/// manager wins.
-async fn term(system: &System, index: usize) -> anyhow::Result<u64> {
-    let connection = system.caller.connect(system.addresses[index].rest).await?;
-    let (_, body) = connection.send(Method::GET, "/readyz?verbose", None, Bytes::new()).await?;
-    let text = String::from_utf8_lossy(&body);
-    let (_, behind) = text.split_once(" in term ").with_context(|| text.to_string())?;
-    let digits = behind.split(|c: char| !c.is_ascii_digit()).next().unwrap_or_default();
-    Ok(digits.parse()?)
 }

@@ -1,0 +1,129 @@
+//! All floods at once, at each of five managers, while an honest client writes.
+
+use std::fmt::Write as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use crate::account::{Account, login};
+use crate::https::stranger;
+use crate::requests::{self, Post};
+use crate::seen::Seen;
+use crate::system::{Setup, System};
+use crate::table::{Aim, Row, Table, megabytes};
+use crate::{silence, unread};
+
+/// Number of managers.
+pub(super) const FIVE: usize = 5;
+/// Target of the 99th percentile of a write, unless twice that without floods is more.
+const WRITE_AIM: Duration = Duration::from_millis(20);
+const PAUSE: Duration = Duration::from_millis(20);
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> {
+    let mut system = System::launch(setup, FIVE, &[], None, None).await?;
+    replay("floods", &mut system, setup.window, table).await
+}
+
+/// Floods the managers for `window`, and adds the rows of `attack`.
+pub(super) async fn replay(
+    attack: &'static str,
+    system: &mut System,
+    window: Duration,
+    table: &mut Table,
+) -> anyhow::Result<()> {
+    let leader = system.settle().await?;
+    let (carol, term) = (system.enrol("carol").await?, system.term().await?);
+    let owned = [system.enrol("mallory").await?, system.enrol("trudy").await?];
+    let follower = system.addresses[(leader + 1) % FIVE].rest;
+    let connection = system.caller.connect(follower).await?;
+    let writes = async |time: Duration| {
+        let write = async || carol.announce(&connection).await;
+        Seen::until(Instant::now() + time, PAUSE, TIMEOUT, write).await
+    };
+    let (before, memory_before) = (writes(window / 3).await, system.memory(leader)?.0);
+
+    let mut load = JoinSet::new();
+    for index in 0..FIVE {
+        flood(system, index, &owned, &mut load).await?;
+    }
+    let (during, memory) = (writes(window).await, system.memory(leader)?.0);
+    let answers = answers(system, leader).await?;
+    load.shutdown().await;
+    let after = writes(window / 3).await;
+
+    let limit = WRITE_AIM.max(2 * before.quantile(0.99).unwrap_or_default());
+    let is_met = during.all_within(TIMEOUT) && during.quantile(0.99) <= Some(limit);
+    table.add(Row {
+        attack,
+        what: "a write through a follower, under all floods".into(),
+        before: before.percentiles(),
+        during: during.percentiles(),
+        after: after.percentiles(),
+        aim: Aim::new("p99 at most 20 ms, or twice as before", is_met),
+    });
+    let row = Row::figure(attack, "memory of the leader", megabytes(memory), None);
+    table.add(Row { before: megabytes(memory_before), ..row });
+    table.add(Row::figure(attack, "answers of the leader", answers, None));
+    let terms = system.term().await? - term;
+    table.add(Row::figure(attack, "terms that began", terms, Aim::new("0", terms == 0)));
+    Ok(())
+}
+
+/// Starts all floods at one manager, each kind from an address of its own.
+async fn flood(
+    system: &System,
+    index: usize,
+    [logs_in, beats]: &[Account; 2],
+    load: &mut JoinSet<()>,
+) -> anyhow::Result<()> {
+    let (to, cluster_id) = (system.addresses[index].rest, system.cluster_id().await?);
+    let post = |path, token: Option<&str>, body: Box<dyn Fn(u64) -> Bytes + Send>| {
+        let token = token.map(str::to_owned);
+        move |number| Post { path, token: token.clone(), body: body(number) }
+    };
+    let (right, heartbeat) = (json(&logs_in.login()), beats.heartbeat());
+    let wrong = |number| json(&login(&format!("nobody-{number}"), "a guess"));
+    let new = move |number| {
+        json(&Account::new(format!("new-{index}-{number}"), cluster_id).registration())
+    };
+    let invented = format!("tg_{}", "A".repeat(43));
+    let floods = [
+        (40, post("/login", None, Box::new(wrong))),
+        (20, post("/login", None, Box::new(move |_| right.clone()))),
+        (20, post("/register", None, Box::new(new))),
+        (200, post("/logout", Some(&invented), Box::new(|_| Bytes::new()))),
+        (200, post("/heartbeat", Some(beats.token()), Box::new(move |_| heartbeat.clone()))),
+    ];
+    for (number, (per_second, post)) in (0..).zip(floods) {
+        let from = (system.caller.at(stranger(number)), to);
+        // Strangers do not share a clock: the streams begin at different times.
+        let start = sleep(Duration::from_millis(10 * index as u64 + 2 * number));
+        let stream = requests::stream_of(from, (8, per_second), post, Arc::default());
+        load.spawn(start.then(|()| stream));
+    }
+    load.spawn(silence::stream(to, 50));
+    let callers = (0..40).map(|number| system.caller.at(stranger(5 + number % 3))).collect();
+    load.spawn(unread::hold(callers, to, "/openapi.json", 32));
+    Ok(())
+}
+
+/// Returns the numbers of a manager's answers to the flooded routes, by status.
+async fn answers(system: &System, index: usize) -> anyhow::Result<String> {
+    let (page, mut text) = (system.metrics(index).await?, String::new());
+    for route in ["/login", "/register", "/logout"] {
+        let series = format!("_count{{method=\"POST\",route=\"{route}\",status=\"");
+        let counts = page.lines().filter_map(|line| line.split_once(&series)?.1.split_once("\"} "));
+        let counts: Vec<_> = counts.map(|(status, count)| format!("{count} × {status}")).collect();
+        write!(text, "`{route}` {}. ", counts.join(", "))?;
+    }
+    Ok(text)
+}
+
+fn json(body: &impl serde::Serialize) -> Bytes {
+    serde_json::to_vec(body).unwrap_or_default().into()
+}

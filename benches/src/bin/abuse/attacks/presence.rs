@@ -1,0 +1,177 @@
+//! A million users online at five managers, who are flooded, and lose and regain a tenth of them.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use telegraph_benches::{Population, forget_peak};
+use telegraph_proto::rest::Peers;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use crate::attacks::floods::{self, FIVE};
+use crate::crowd::{self, Batches, INTERVAL, SENDERS};
+use crate::seen::seconds;
+use crate::system::{Setup, System};
+use crate::table::{Aim, Row, Table, megabytes};
+
+const NAME: &str = "presence";
+const FLAGS: [&str; 2] = ["--lease", "90s"];
+/// Time within which a tenth of the users leave, and in which they return.
+const STORM: Duration = Duration::from_secs(10);
+/// Maximum time for the managers to record a storm.
+const STORM_TIMEOUT: Duration = Duration::from_secs(120);
+
+struct Run<'a> {
+    system: System,
+    leader: usize,
+    users: u64,
+    batches: Batches,
+    table: &'a mut Table,
+}
+
+pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> {
+    let users = setup.users;
+    let backup = crowd::backup(&setup.directory, users).await?;
+    let accounts = (0..users).map(|user| *Population::account_id(user).as_bytes()).collect();
+    let began = Instant::now();
+    let mut system = System::launch(setup, FIVE, &FLAGS, None, Some(&backup)).await?;
+    let leader = system.settle().await?;
+    let (batches, term) =
+        (Batches::connect(&system, leader, accounts).await?, system.term().await?);
+    let mut renewing = JoinSet::new();
+    renewing.spawn(batches.clone().renew());
+
+    let mut run = Run { system, leader, users, batches, table };
+    let [snapshot, view] = [backup, run.system.data_dir(leader).join("view")].map(|it| size(&it));
+    let (took, snapshot, view) = (seconds(began.elapsed()), megabytes(snapshot), megabytes(view));
+    let loaded = format!("{took}; each has a snapshot of {snapshot} and a view of {view}");
+    run.add(&format!("{users} users restored at all five"), loaded, None);
+    run.hold().await?;
+    run.heartbeats().await?;
+    run.list().await?;
+    floods::replay(NAME, &mut run.system, setup.window, run.table).await?;
+    // Besides the crowd, up to three accounts of the floods are online.
+    let lost = users.saturating_sub(run.metric("telegraph_accounts_online").await? as u64);
+    run.add("users who lost their lease so far", lost, Aim::new("0", lost == 0));
+    run.storms().await?;
+    let terms = run.system.term().await? - term;
+    run.add("terms that began in all that time", terms, Aim::new("0", terms == 0));
+    Ok(())
+}
+
+impl Run<'_> {
+    /// Measures the leader while all renewals arrive in batches.
+    async fn hold(&mut self) -> anyhow::Result<()> {
+        sleep(INTERVAL / 3).await;
+        let (cpu, entries) = (self.system.cpu_s(self.leader)?, self.entries().await?);
+        let (renewals, began) = (self.batches.accepted.load(Relaxed), Instant::now());
+        sleep(INTERVAL).await;
+        let time = began.elapsed().as_secs_f64();
+        let cores = (self.system.cpu_s(self.leader)? - cpu) / time;
+        let rate = (self.batches.accepted.load(Relaxed) - renewals) as f64 / time;
+        let is_met = cores < 0.5 && rate * INTERVAL.as_secs_f64() > 0.99 * self.users as f64;
+        let what = "the leader's processor, with renewals in batches";
+        self.add(what, format!("{cores:.2} cores at {rate:.0}/s"), Aim::new("below 0.5", is_met));
+        let entries = (self.entries().await? - entries) / time;
+        self.add(
+            "log entries a second",
+            format!("{entries:.1}"),
+            Aim::new("below 5", entries < 5.0),
+        );
+        let [leader, follower] = [self.leader, self.follower()].map(|it| self.system.memory(it));
+        let (leader, follower) = (leader?.0, follower?.0);
+        let each = leader.saturating_sub(follower) / self.users;
+        let memory = format!("{each} B ({} against {})", megabytes(leader), megabytes(follower));
+        let what = "the leader's memory for a user, beyond a follower's";
+        self.add(what, memory, Aim::new("at most 300 B", each <= 300));
+        Ok(())
+    }
+
+    /// Measures all managers while three tenths of the users send heartbeats, and all batches go
+    /// on.
+    async fn heartbeats(&mut self) -> anyhow::Result<()> {
+        let users = self.users * 3 / 10;
+        let cpu =
+            |system: &System| (0..FIVE).map(|it| system.cpu_s(it)).sum::<anyhow::Result<f64>>();
+        for (what, connections, is_aim) in [
+            ("the first of each user", SENDERS, false),
+            ("a later one, over 1,000 connections", SENDERS, true),
+            ("a later one, over 5 connections, as from a gateway", FIVE, true),
+        ] {
+            let connections = crowd::connections(&self.system, connections).await?;
+            let (before, began) = (cpu(&self.system)?, Instant::now());
+            let count = crowd::heartbeats(&connections, users).await;
+            let each = (cpu(&self.system)? - before) / count as f64 * 1e6;
+            let rate = count as f64 / began.elapsed().as_secs_f64();
+            let figure = format!("{each:.0} µs at {rate:.0}/s, {} failed", users - count);
+            let aim = Aim::new("at most 60 µs", each <= 60.0 && count == users).filter(|_| is_aim);
+            self.add(&format!("all five processors for a heartbeat: {what}"), figure, aim);
+        }
+        Ok(())
+    }
+
+    /// Reads a tenth of the users from `/peers`.
+    async fn list(&mut self) -> anyhow::Result<()> {
+        let index = self.follower();
+        let connection = self.system.caller.connect(self.system.addresses[index].rest).await?;
+        forget_peak(&[self.system.process(index)?])?;
+        let (before, began) = (self.system.memory(index)?.0, Instant::now());
+        let (mut path, mut listed) = ("/peers".to_owned(), 0);
+        while listed < self.users / 10 {
+            let page: Peers = connection.get_as(&Population::token(0), &path).await?;
+            listed += page.peers.len() as u64;
+            path = format!("/peers?after={}", page.next.unwrap_or_default());
+        }
+        let more = self.system.memory(index)?.1.saturating_sub(before);
+        let figure = format!("{}, {} more memory", seconds(began.elapsed()), megabytes(more));
+        self.add(&format!("{listed} users read from `/peers`"), figure, None);
+        Ok(())
+    }
+
+    /// Lets the last tenth of the users leave, and then return.
+    async fn storms(&mut self) -> anyhow::Result<()> {
+        let users = self.users - self.users / 10..self.users;
+        let count = (users.end - users.start) as f64;
+        self.batches.silent.lock().into_iter().for_each(|mut silent| *silent = users.clone());
+        for (what, ended_version, to) in [("leave", 1, "offline"), ("return", 0, "online")] {
+            let changes = format!("telegraph_presence_changes_total{{to=\"{to}\"}}");
+            let (before, entries) = (self.metric(&changes).await?, self.entries().await?);
+            let began = Instant::now();
+            self.batches.send(users.clone(), STORM, ended_version, || 0..0).await;
+            while self.metric(&changes).await? - before < count && began.elapsed() < STORM_TIMEOUT {
+                sleep(Duration::from_millis(250)).await;
+            }
+            let changed = self.metric(&changes).await? - before;
+            let (took, entries) = (seconds(began.elapsed()), self.entries().await? - entries);
+            let is_met = changed >= count && entries <= count / 100.0;
+            let aim = Aim::new("all, at least 100 in an entry", is_met);
+            let figure = format!("{changed} recorded after {took}, in {entries} entries");
+            self.add(&format!("{count} users {what} within 10 s"), figure, aim);
+        }
+        Ok(())
+    }
+
+    fn follower(&self) -> usize {
+        (self.leader + 1) % FIVE
+    }
+
+    async fn entries(&self) -> anyhow::Result<f64> {
+        self.metric("raft_commit_index").await
+    }
+
+    async fn metric(&self, series: &str) -> anyhow::Result<f64> {
+        self.system.metric(self.leader, series).await
+    }
+
+    fn add(&mut self, what: &str, figure: impl ToString, aim: Option<Aim>) {
+        self.table.add(Row::figure(NAME, what, figure, aim));
+    }
+}
+
+/// Returns the size of a file, or of all files in a directory, in bytes.
+fn size(path: &std::path::Path) -> u64 {
+    match path.read_dir() {
+        Ok(entries) => entries.flatten().map(|entry| size(&entry.path())).sum(),
+        Err(_) => path.metadata().map_or(0, |file| file.len()),
+    }
+}
