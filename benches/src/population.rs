@@ -14,7 +14,9 @@ use raft_core::Position;
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
 use sha2::{Digest as _, Sha256};
 use telegraph_proto::account::{AccountId, DeviceId, PublicKey};
-use telegraph_proto::identity::{RegisterBody, SealedKeys, StatementKind};
+use telegraph_proto::identity::{
+    AddressBody, RegisterBody, SealedKeys, SignedStatement, StatementKind,
+};
 use telegraph_proto::statement::{sealed_keys_hash, sign};
 
 /// Number of accounts registered in one write, so that the fixed cost of a write is negligible.
@@ -81,6 +83,14 @@ impl Population {
             password_hash: None,
         };
         command.encode()
+    }
+
+    /// Returns a user's first statement after the registration, which names an address.
+    #[must_use]
+    pub fn address(&self, person: u64, address: &str) -> SignedStatement {
+        let (addresses, device_id) = (vec![address.into()], device().as_bytes().into());
+        let body = AddressBody { addresses, device_id, issued_unix_ms: 1 };
+        sign(&key(person), self.cluster_id, StatementKind::Address, 2, &body)
     }
 
     /// Returns the account id of a user.

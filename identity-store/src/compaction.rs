@@ -23,14 +23,17 @@ impl Compaction {
         Compaction { copy, rest: Some(Range::all()) }
     }
 
-    /// Copies the next pairs. Returns `true` when none are left. After an error, the copy is
-    /// useless.
-    pub(crate) fn step(&mut self, state: &dyn KeyValues) -> Result<bool, StoreError> {
-        let Some(rest) = &self.rest else { return Ok(true) };
+    /// Copies the next pairs. Returns `true` when none are left. The outer error is that of the
+    /// state. After the inner one, the copy is useless.
+    pub(crate) fn step(
+        &mut self,
+        state: &dyn KeyValues,
+    ) -> Result<Result<bool, StoreError>, StoreError> {
+        let Some(rest) = &self.rest else { return Ok(Ok(true)) };
         let page = state.range(rest, STEP)?;
         self.rest = page.last().map(|(last, _)| rest.after(last));
-        page.into_iter().try_for_each(|pair| self.copy.state().insert(pair))?;
-        Ok(self.rest.is_none())
+        let copied = page.into_iter().try_for_each(|pair| self.copy.state().insert(pair));
+        Ok(copied.map(|()| self.rest.is_none()))
     }
 
     /// Makes the changes of a commit in the copy. After an error, the copy is useless.

@@ -8,7 +8,7 @@ use crate::error::StoreError;
 use crate::key_values::Pair;
 use crate::keys;
 use crate::lookup::{Counts, decode_clock, encode_counts};
-use crate::record::{decode_account_record, decode_session};
+use crate::record::{decode_account_record, decode_session, encode_account_record, encode_session};
 use crate::session::MAX_STORED_SESSIONS;
 
 /// Indexes of the records so far. Takes some 130 bytes for an account, and 90 for a session.
@@ -82,9 +82,13 @@ impl Indexes {
     }
 
     fn add_account(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
-        let (is_online, name, id) = match decode_account_record(value)? {
+        let record = decode_account_record(value)?;
+        // A field that this program does not know would be lost with the next change.
+        ensure(encode_account_record(&record) == value, "an account has an unknown form")?;
+        let (is_online, name, id) = match record {
             AccountRecord::Account(account) => {
-                self.accounts.push((account.account_id, account.active_device_id));
+                let active = account.active_device_id.filter(|_| !account.is_disabled);
+                self.accounts.push((account.account_id, active));
                 (account.is_online(), account.username, account.account_id)
             }
             AccountRecord::Tombstone(deleted) => (false, deleted.username, deleted.account_id),
@@ -95,6 +99,7 @@ impl Indexes {
 
     fn add_session(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
         let session = decode_session(value)?;
+        ensure(encode_session(&session) == value, "a session has an unknown form")?;
         ensure(key == session.token_hash, "a session is not where it belongs")?;
         let owner = self.accounts.binary_search_by(|(id, _)| id.cmp(&session.account_id));
         let owner = owner.map_err(|_| StoreError::Damaged("a session is of no account"))?;

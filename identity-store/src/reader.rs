@@ -185,7 +185,7 @@ impl IdentityReader {
     /// Copies the view into new files and deletes the old ones, while reads and commits continue.
     /// The state stays the same, also after an error or a crash. Blocks until the end, and calls
     /// `go_on` every few milliseconds. Returns `false` if that, a restore or a failed write to the
-    /// copy has ended it early.
+    /// copy has ended it early. sled panics if the disk fails while it closes a copy.
     pub fn compact(&self, go_on: impl FnMut() -> bool) -> Result<bool, StoreError> {
         self.view.compact(go_on)
     }

@@ -10,7 +10,7 @@ use crate::key_values::WriteBatch;
 use crate::keys::{self, Range};
 use crate::session::Session;
 
-/// Maximum number of sessions: some 190 MB. The cache begins anew with more.
+/// Maximum number of sessions: some 190 MB. Further ones are read each time.
 const CAPACITY: usize = 900_000;
 
 /// A session that has not ended, and the part of its account that most requests need.
@@ -53,8 +53,7 @@ impl SessionCache {
 
     pub(crate) fn insert(&mut self, token_hash: [u8; 32], owner: SessionOwner) {
         if self.owners.len() >= CAPACITY {
-            self.owners.clear();
-            self.token_hashes.clear();
+            return;
         }
         if let Some(other) = self.token_hashes.insert(*owner.account_id.as_bytes(), token_hash) {
             self.owners.remove(&other);

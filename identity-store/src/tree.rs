@@ -96,7 +96,12 @@ impl Tree {
     }
 
     /// Commits changes atomically: after a crash, all or none of them are there. For one writer.
-    pub(crate) fn commit(&self, mut changes: WriteBatch) -> Result<(), StoreError> {
+    /// Calls `committed` before a reader can see them.
+    pub(crate) fn commit_and(
+        &self,
+        mut changes: WriteBatch,
+        committed: impl FnOnce(),
+    ) -> Result<(), StoreError> {
         let snapshot =
             self.snapshot.as_ref().filter(|it| Arc::ptr_eq(&it.generation, &self.current));
         let added: u64 = changes.iter().map(|(key, value)| pair_bytes(key, value.as_deref())).sum();
@@ -116,7 +121,12 @@ impl Tree {
         }
         self.live_bytes.store(live_bytes, Ordering::Relaxed);
         let _exclusive = self.commits.write().unwrap_or_else(PoisonError::into_inner);
-        self.current.state().commit(changes)
+        self.current.state().commit(changes).map(|()| committed())
+    }
+
+    #[cfg(test)]
+    pub(crate) fn commit(&self, changes: WriteBatch) -> Result<(), StoreError> {
+        self.commit_and(changes, || {})
     }
 
     /// Opens a snapshot view of the current state and returns its number. Releases an earlier one.
@@ -179,15 +189,16 @@ impl Tree {
         )
     }
 
-    /// Replaces the state with one of that size, and ends a compaction. Returns the previous
-    /// generation, to be dropped outside of locks.
+    /// Replaces the state with one of that size, and ends a compaction. Returns that and the
+    /// previous generation, to be dropped outside of locks.
     pub(crate) fn replace(
         &mut self,
         (next, live_bytes): (Generation, u64),
-    ) -> Result<Arc<Generation>, StoreError> {
+    ) -> Result<(Option<Compaction>, Arc<Generation>), StoreError> {
         next.make_current(Some(&self.current))?;
-        (self.live_bytes, self.compaction) = (live_bytes.into(), Mutex::default());
-        Ok(std::mem::replace(&mut self.current, Arc::new(next)))
+        self.live_bytes = live_bytes.into();
+        let abandoned = self.compaction().take();
+        Ok((abandoned, std::mem::replace(&mut self.current, Arc::new(next))))
     }
 
     /// Returns the compaction in progress. Commits wait while the guard lives.

@@ -22,7 +22,7 @@ use crate::tree::{Tree, TreeSnapshot};
 ///
 /// - A read sees the state between two commits or replacements.
 /// - The clock is never ahead of the state that a later read sees.
-/// - Lock order: `open_tree` first, then the locks of the tree.
+/// - Lock order: `compacting`, `open_tree`, the tree's compaction, its commits, all others.
 pub(crate) struct View {
     /// `None` for a view in memory.
     data_dir: Option<DataDir>,
@@ -120,10 +120,10 @@ impl View {
             // First, so that a reader of the new state finds the change in the feed.
             self.presence().record(&changes);
             let affected = SessionCache::affected_by(&changes);
-            tree.commit(changes)?;
-            self.sessions().remove(&affected);
-            self.set_clock(clock);
-            Ok(())
+            tree.commit_and(changes, || {
+                self.sessions().remove(&affected);
+                self.set_clock(clock);
+            })
         })
     }
 
@@ -175,7 +175,9 @@ impl View {
             Ok(tree.new_generation().map(|copy| *tree.compaction() = Some(Compaction::new(copy))))
         })??;
         while go_on() {
-            match self.with_tree(|tree| Ok(tree.compaction().as_mut().map(|it| it.step(tree))))? {
+            match self
+                .with_tree(|tree| tree.compaction().as_mut().map(|it| it.step(tree)).transpose())?
+            {
                 Some(Ok(false)) => {}
                 ended => return ended.unwrap_or(Ok(false)),
             }
@@ -267,6 +269,8 @@ impl View {
         let open_tree = self.open_tree.write().unwrap_or_else(PoisonError::into_inner).take();
         let Some(open_tree) = open_tree else { return };
         *self.sessions() = SessionCache::default();
+        // A compaction ends at its next step, and may still be deleting files in the directory.
+        drop(self.compacting.lock());
         if let Err(error) = self.mark_failure(open_tree.tree.flush()) {
             tracing::warn!(%error, "the view of the accounts was not flushed");
         }

@@ -156,7 +156,7 @@ impl FromStr for DeviceId {
 /// Ed25519 public key of an account.
 ///
 /// - A canonical encoding of a point that is not of small order, so that no two accounts share a
-///   signature.
+///   signature. [`PublicKey::from_stored`] relies on an earlier check of that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PublicKey([u8; 32]);
 

@@ -87,24 +87,26 @@ impl Compactor {
         if space.free_bytes < needed {
             return Err(CompactionError::NoSpace { needed, free: space.free_bytes });
         }
-        let Self { reader, stop, .. } = self.clone();
+        let Self { reader, metrics, stop, .. } = self.clone();
         let (began, mut step_began) = (Instant::now(), None::<Instant>);
+        // Goes on to its end, and reports it, even if the operator does not wait.
         let copying = spawn_blocking(move || {
-            reader.compact(|| {
+            let is_compacted = reader.compact(|| {
                 // Leaves at least half of the time to commits, which wait for each step.
                 std::thread::sleep(step_began.map_or(Duration::ZERO, |at| at.elapsed()));
                 step_began = Some(Instant::now());
                 !stop.is_cancelled()
-            })
+            })?;
+            if !is_compacted {
+                return Err(CompactionError::Interrupted);
+            }
+            metrics.view_compactions.one();
+            let (before_bytes, after_bytes) = (before.disk_bytes, reader.size()?.disk_bytes);
+            let seconds = began.elapsed().as_secs();
+            tracing::info!(before_bytes, after_bytes, seconds, "the view was compacted");
+            Ok((before_bytes, after_bytes))
         });
-        if !copying.await?? {
-            return Err(CompactionError::Interrupted);
-        }
-        self.metrics.view_compactions.one();
-        let (before_bytes, after_bytes) = (before.disk_bytes, self.reader.size()?.disk_bytes);
-        let seconds = began.elapsed().as_secs();
-        tracing::info!(before_bytes, after_bytes, seconds, "the view was compacted");
-        Ok((before_bytes, after_bytes))
+        copying.await?
     }
 }
 

@@ -80,12 +80,16 @@ pub(crate) fn set_filter(filter: &str) -> anyhow::Result<()> {
         !filter.is_empty() && filter.split(',').all(is_clear),
         "{filter:?} is no filter as `debug` or `info,telegraph_manager=debug`"
     );
-    handle.reload(parse(filter)?)?;
-    filter.clone_into(text);
+    // Without a level for the rest, its errors would be lost.
+    let rest = if filter.split(',').all(|part| part.contains('=')) { "warn," } else { "" };
+    let filter = format!("{rest}{filter}");
+    handle.reload(parse(&filter)?)?;
+    *text = filter;
     Ok(())
 }
 
-fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
+/// Parses a filter, and adds the directives that keep secrets out. Fails if it is malformed.
+pub fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
     Ok(EnvFilter::try_new(format!("{filter},{}", QUIET.join(",")))?)
 }
 

@@ -1,8 +1,9 @@
 //! Session tokens, and their hashes. Managers store only the hashes.
 //!
-//! A token is 256 secret bits and a mark, which only managers can compute. A manager that does not
-//! know a token sees by the mark whether it may be newer than its own state, or is invented. The
-//! mark grants nothing. Tokens made while some managers were of an older version have none.
+//! A token is 256 secret bits, the log time of its login, and a mark over both that only managers
+//! can compute. A manager that does not know a token sees by these whether it may be newer than its
+//! own state. They grant nothing. Tokens made while some managers were of an older version have
+//! only the secret.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -25,31 +26,39 @@ pub(crate) struct RandomnessError(#[from] getrandom::Error);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PresentedToken {
     pub(crate) hash: TokenHash,
-    mark: Option<u128>,
+    /// Log time of the login in milliseconds since 1970, and the mark.
+    marked: Option<(u64, [u8; 8])>,
 }
 
 impl PresentedToken {
     /// Parses a token; `None` if it is malformed.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let bytes = URL_SAFE_NO_PAD.decode(text.strip_prefix(PREFIX)?).ok()?;
-        let (secret, mark) = bytes.split_first_chunk()?;
-        let mark = match mark {
-            [] => None,
-            mark => Some(u128::from_be_bytes(mark.try_into().ok()?)),
+        let (secret, rest) = bytes.split_first_chunk()?;
+        let marked = match rest.as_chunks() {
+            ([], []) => None,
+            ([time, mark], []) => Some((u64::from_be_bytes(*time), *mark)),
+            _ => return None,
         };
-        Some(Self { hash: hash(secret), mark })
+        Some(Self { hash: hash(secret), marked })
     }
 
-    /// Returns `true` if a manager with this key has made the token.
-    pub(crate) fn is_marked_by(&self, key: &[u8; 32]) -> bool {
-        self.mark == Some(mark(&self.hash, key))
+    /// Returns `true` if a manager with this key has made the token, not before that log time.
+    pub(crate) fn is_made_since(&self, key: &[u8; 32], log_time_unix_ms: u64) -> bool {
+        self.marked.is_some_and(|(time, presented)| {
+            time >= log_time_unix_ms
+                && u64::from_be_bytes(presented) == u64::from_be_bytes(mark(&self.hash, time, key))
+        })
     }
 }
 
-/// Returns the token with these secret bits, and with a mark if there is a key.
-pub(crate) fn encode(secret: &[u8; 32], key: Option<[u8; 32]>) -> Secret {
+/// Returns the token with these secret bits; with the time of its login, if there is a key.
+pub(crate) fn encode(secret: &[u8; 32], created_unix_ms: u64, key: Option<[u8; 32]>) -> Secret {
     let mut bytes = secret.to_vec();
-    bytes.extend(key.into_iter().flat_map(|key| mark(&hash(secret), &key).to_be_bytes()));
+    if let Some(key) = key {
+        bytes.extend(created_unix_ms.to_be_bytes());
+        bytes.extend(mark(&hash(secret), created_unix_ms, &key));
+    }
     Secret(format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bytes)))
 }
 
@@ -58,9 +67,9 @@ pub(crate) fn hash(secret: &[u8; 32]) -> TokenHash {
     Sha256::digest(secret).into()
 }
 
-fn mark(hash: &TokenHash, key: &[u8; 32]) -> u128 {
-    let bytes = derive("mark", &[hash], key);
-    u128::from_be_bytes(std::array::from_fn(|index| bytes[index]))
+fn mark(hash: &TokenHash, created_unix_ms: u64, key: &[u8; 32]) -> [u8; 8] {
+    let bytes = derive("mark", &[hash, &created_unix_ms.to_be_bytes()], key);
+    std::array::from_fn(|index| bytes[index])
 }
 
 /// Derives 256 secret bits for a purpose from a secret and what it is used for.
@@ -90,18 +99,19 @@ mod tests {
     fn a_token_is_found_again_by_its_hash_with_or_without_a_mark() {
         let secret = random().unwrap();
         for (key, length) in [(None, 46), (Some(KEY), 67)] {
-            let text = encode(&secret, key).0;
+            let text = encode(&secret, 5, key).0;
             let token = PresentedToken::parse(&text).unwrap();
             assert_eq!((text.len(), token.hash), (length, hash(&secret)));
-            assert_eq!(token.is_marked_by(&KEY), key.is_some());
-            assert!(!token.is_marked_by(&[2; 32]));
+            assert_eq!(token.is_made_since(&KEY, 5), key.is_some());
+            assert!(!token.is_made_since(&[2; 32], 5) && !token.is_made_since(&KEY, 6));
         }
-        assert_ne!(mark(&hash(&secret), &KEY), mark(&hash(&random().unwrap()), &KEY));
+        assert_ne!(mark(&[1; 32], 5, &KEY), mark(&[2; 32], 5, &KEY));
+        assert_ne!(mark(&[1; 32], 5, &KEY), mark(&[1; 32], 6, &KEY));
     }
 
     #[test]
     fn what_cannot_be_a_token_has_no_hash() {
-        let token = encode(&[7; 32], Some(KEY));
+        let token = encode(&[7; 32], 5, Some(KEY));
         let longer = format!("{}AA", token.0);
         for bad in ["", "tg_", "tg_!", &token.0[3..], &token.0[..63], &longer, "Tg_AAAA"] {
             assert_eq!(PresentedToken::parse(bad), None, "{bad:?}");

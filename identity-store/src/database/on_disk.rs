@@ -30,6 +30,9 @@ const LOCK_RETRY_DELAY: Duration = Duration::from_millis(2);
 /// Name of the file with the number of the current generation. Like the rest, it is not synced.
 const CURRENT: &str = "current";
 
+/// Name of that file while it is written.
+const NEXT: &str = "next";
+
 /// Name of the tree for temporary data.
 const SCRATCH: &str = "scratch";
 
@@ -44,8 +47,17 @@ impl Database for Directory {
             Err(error) => return Err(io_error(error)),
         };
         let kept = current.map(|number| self.0.join(number.to_string()));
-        for entry in self.0.read_dir().map_err(io_error)? {
-            let path = entry.map_err(io_error)?.path();
+        let paths = self.0.read_dir().and_then(|all| all.map(|it| Ok(it?.path())).collect());
+        let paths: Vec<PathBuf> = paths.map_err(io_error)?;
+        // Only an interrupted first start leaves files without a pointer to them.
+        let is_sound = match &kept {
+            Some(kept) => paths.contains(kept),
+            None => paths.iter().all(|path| path.ends_with("0") || path.ends_with(NEXT)),
+        };
+        if !is_sound {
+            return Err(StoreError::Damaged("its pointer, unless it is of an older program"));
+        }
+        for path in paths {
             if !path.ends_with(CURRENT) && Some(&path) != kept.as_ref() {
                 let removed =
                     if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
@@ -56,7 +68,7 @@ impl Database for Directory {
     }
 
     fn point_to(&self, generation: u64) -> Result<(), StoreError> {
-        let next = self.0.join("next");
+        let next = self.0.join(NEXT);
         fs::write(&next, generation.to_string()).map_err(io_error)?;
         fs::rename(next, self.0.join(CURRENT)).map_err(io_error)
     }

@@ -228,9 +228,9 @@ fn bytes_below(path: &Path) -> u64 {
 }
 
 #[test]
-fn a_view_of_an_older_program_is_deleted() {
+fn a_view_of_an_older_program_is_left_to_be_set_aside() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("db"), [0xaa; 5000]).unwrap();
-    assert_eq!(Tree::open(dir.path()).unwrap().live_bytes(), 0);
-    assert!(!dir.path().join("db").exists());
+    assert!(matches!(Tree::open(dir.path()), Err(StoreError::Damaged(_))));
+    assert!(dir.path().join("db").exists());
 }

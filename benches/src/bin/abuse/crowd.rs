@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use anyhow::anyhow;
+use bytes::Bytes;
 use http::Method;
 use hyper_util::rt::TokioIo;
 use identity_store::IdentityStore;
@@ -19,6 +20,7 @@ use raft_core::{Config, NodeBuilder};
 use telegraph_benches::{Cluster, Plan, Population};
 use telegraph_proto::identity::manager_service_client::ManagerServiceClient;
 use telegraph_proto::identity::{RenewRequest, Renewal};
+use telegraph_proto::rest::{Base64, ReconnectRequest};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tonic::transport::{Channel, Endpoint};
@@ -32,10 +34,10 @@ pub(crate) const INTERVAL: Duration = Duration::from_secs(30);
 const BATCH_PAUSE: Duration = Duration::from_micros(62_500);
 /// Age at which a backup is made anew, well before managers would extend its sessions.
 const BACKUP_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3600);
-/// Maximum number of heartbeats that wait for their answers.
+/// Maximum number of requests that wait for their answers.
 pub(crate) const SENDERS: usize = 1000;
-/// Time between two heartbeats.
-const HEARTBEAT_PAUSE: Duration = Duration::from_micros(100);
+/// Time between two requests.
+const REQUEST_PAUSE: Duration = Duration::from_micros(100);
 
 /// Returns a backup in which `users` users are logged in and online. It is kept for the next run.
 pub(crate) async fn backup(directory: &Path, users: u64) -> anyhow::Result<PathBuf> {
@@ -59,7 +61,7 @@ pub(crate) async fn backup(directory: &Path, users: u64) -> anyhow::Result<PathB
     let cluster = Box::pin(Cluster::start_with(directory, plan, start)).await;
     let cluster = cluster.map_err(|error| anyhow!("{error}"))?;
     // Refused by the store, but a snapshot needs an entry to contain.
-    cluster.leader().propose(bytes::Bytes::new(), INTERVAL).await?;
+    cluster.leader().propose(Bytes::new(), INTERVAL).await?;
     cluster.leader().take_snapshot().await?;
     let term = cluster.leader().status().term;
     backup_newest_snapshot(&data_dir.take(), term, &file, &mut |_, _| {})?;
@@ -143,7 +145,7 @@ impl Batches {
     }
 }
 
-/// Opens connections for heartbeats, evenly to all managers. `count` is a multiple of their number.
+/// Opens connections evenly to all managers. `count` is a multiple of their number.
 pub(crate) async fn connections(system: &System, count: usize) -> anyhow::Result<Vec<Connection>> {
     let mut connections = Vec::new();
     for address in system.addresses.iter().cycle().take(count) {
@@ -152,18 +154,40 @@ pub(crate) async fn connections(system: &System, count: usize) -> anyhow::Result
     Ok(connections)
 }
 
-/// Sends a heartbeat for each of the first `users` users, 10,000 a second unless the answers take
+/// Method, path and body of a request.
+pub(crate) type Request = (Method, String, Bytes);
+
+/// Returns a user's heartbeat.
+pub(crate) fn heartbeat(user: u64) -> Request {
+    (Method::POST, "/heartbeat".into(), format!("{{\"username\":\"person-{user}\"}}").into())
+}
+
+/// Returns a user's first announcement of an address, which a client sends when it starts.
+pub(crate) fn announcement(population: Population, user: u64) -> Request {
+    let address_statement = Base64::statement(&population.address(user, "192.0.2.1:7000"));
+    let body = serde_json::to_vec(&ReconnectRequest { port: 7000, address_statement });
+    (
+        Method::PUT,
+        format!("/users/reconnect/192.0.2.1/person-{user}"),
+        body.unwrap_or_default().into(),
+    )
+}
+
+/// Sends a request for each of the first `users` users, 10,000 a second unless the answers take
 /// longer. A user always asks the same manager. Returns the number of successful ones.
-pub(crate) async fn heartbeats(connections: &[Connection], users: u64) -> u64 {
+pub(crate) async fn ask(
+    connections: &[Connection],
+    users: u64,
+    request: impl Fn(u64) -> Request + Copy + Send + 'static,
+) -> u64 {
     let (began, mut load) = (Instant::now(), JoinSet::new());
     for (first, connection) in (0..).zip(connections.iter().cycle().take(SENDERS).cloned()) {
         load.spawn(async move {
             let mut answered = 0;
             for user in (first..users).step_by(SENDERS) {
-                sleep_until(began + HEARTBEAT_PAUSE.mul_f64(user as f64)).await;
-                let body = format!("{{\"username\":\"person-{user}\"}}").into();
-                let token = Population::token(user);
-                let reply = connection.send(Method::POST, "/heartbeat", Some(&token), body).await;
+                sleep_until(began + REQUEST_PAUSE.mul_f64(user as f64)).await;
+                let ((method, path, body), token) = (request(user), Population::token(user));
+                let reply = connection.send(method, &path, Some(&token), body).await;
                 answered += u64::from(reply.is_ok_and(|(status, _)| status.is_success()));
             }
             answered

@@ -112,6 +112,12 @@ fn managers(error: &ManagerError) -> Phrase {
         ManagerError::SessionEnded(_) => phrase!("error-session-ended"),
         ManagerError::StaleSequence(_) | ManagerError::StaleCredential(_) => phrase!("error-stale"),
         ManagerError::TooMany { after, .. } => phrase!("error-too-many", seconds = after.as_secs()),
+        ManagerError::Refused { kind, .. } if kind == "invitation-needed" => {
+            phrase!("error-invitation-needed")
+        }
+        ManagerError::Refused { kind, .. } if kind == "account-disabled" => {
+            phrase!("error-account-disabled")
+        }
         ManagerError::Forbidden(detail) | ManagerError::Refused { detail, .. } => {
             phrase!("error-refused", detail)
         }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use raft_core_disk::{Disk as _, RealDisk};
 use serde::Serialize;
+use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 use tonic::{Code, Status};
 
@@ -77,6 +78,7 @@ impl Act {
         self.clone().write(data_dir.into(), "begun".into()).await.map_err(|error| {
             Status::failed_precondition(format!("nothing was done: audit.log: {error}"))
         })?;
+        let mut unfinished = Unfinished(Some((self, data_dir.into())));
         let done = work.await;
         let outcome = match &done {
             Ok(_) => "done".into(),
@@ -85,15 +87,57 @@ impl Act {
             }
             Err(status) => format!("failed: {}", status.message()),
         };
-        let Self { act, subject, reason, uid, login_uid: login, .. } = &self;
-        tracing::info!(target: AUDIT_TARGET, act, subject, reason, uid, login, outcome, "audit");
-        if let Err(error) = self.write(data_dir.into(), outcome).await {
-            tracing::error!(%error, "the outcome of an act is missing from audit.log");
+        if let Some((act, data_dir)) = unfinished.0.take() {
+            act.finish(data_dir, outcome).await;
         }
         done
     }
 
+    async fn finish(self, data_dir: PathBuf, outcome: String) {
+        let Self { act, subject, reason, uid, login_uid: login, .. } = &self;
+        tracing::info!(target: AUDIT_TARGET, act, subject, reason, uid, login, outcome, "audit");
+        if let Err(error) = self.write(data_dir, outcome).await {
+            tracing::error!(%error, "the outcome of an act is missing from audit.log");
+        }
+    }
+
     async fn write(self, data_dir: PathBuf, outcome: String) -> io::Result<()> {
         spawn_blocking(move || self.record(&data_dir, &outcome)).await?
+    }
+}
+
+/// Guard that records the end of an act whose request is dropped.
+struct Unfinished(Option<(Act, PathBuf)>);
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        if let (Some((act, data_dir)), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
+            runtime.spawn(act.finish(data_dir, "unknown: the caller left".into()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_interrupted_act_says_so_and_half_a_line_swallows_no_other() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("audit.log");
+        fs::write(&file, "{\"half").unwrap();
+        let (begun, has_begun) = tokio::sync::oneshot::channel();
+        let work = async {
+            begun.send(()).unwrap();
+            std::future::pending::<Result<(), Status>>().await
+        };
+        tokio::select! {
+            _ = Act::new("compact", String::new(), None, None).run(directory.path(), work) => {}
+            _ = has_begun => {}
+        }
+        while !fs::read_to_string(&file).unwrap().contains("unknown: the caller left") {
+            tokio::task::yield_now().await;
+        }
+        assert_eq!(fs::read_to_string(&file).unwrap().lines().count(), 3);
     }
 }

@@ -20,9 +20,9 @@ pub(crate) struct AuthenticatedUser {
 }
 
 impl Api {
-    /// Returns the caller with this token, as far as this manager knows. An unknown token that a
-    /// manager has made may be newer than this manager's state, which is then updated once. Any
-    /// other is refused without asking another manager.
+    /// Returns the caller with this token, as far as this manager knows. An unknown token may be
+    /// newer than this manager's state, which is then updated once. One that is invented or older
+    /// is refused without asking another manager.
     pub(crate) async fn authenticate(
         &self,
         token: Option<PresentedToken>,
@@ -34,13 +34,15 @@ impl Api {
         {
             return Ok(AuthenticatedUser { token_hash, owner });
         }
+        // Read first, so that the state in which the session is missing is at least as new.
+        let (key, log_time) = (self.reader.token_key()?, self.reader.log_time_unix_ms());
         let session = match self.reader.session(&token_hash)? {
             Some(session) => {
                 // Boxed because it is large and rare, and every request contains this future.
                 Box::pin(self.update_log_time_for(&session)).await;
                 session
             }
-            None if self.reader.token_key()?.is_some_and(|key| !token.is_marked_by(&key)) => {
+            None if key.is_some_and(|key| !token.is_made_since(&key, log_time)) => {
                 return Err(ApiError::UnknownSession);
             }
             None => {

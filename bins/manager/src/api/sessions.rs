@@ -66,9 +66,11 @@ impl Api {
         self.metrics.logins.one("right");
         // The response must include the new sequence number, if there was an address statement.
         self.barrier().await.map_err(|_| ApiError::OutcomeUnknown)?;
+        let stored = self.reader.session(&token::hash(&new.secret))?;
+        let created_unix_ms = stored.map_or(0, |session| session.created_unix_ms);
         let session = NewSession {
             // Read only now. If there is still no key, every manager that gets one has the session.
-            token: token::encode(&new.secret, self.reader.token_key()?),
+            token: token::encode(&new.secret, created_unix_ms, self.reader.token_key()?),
             session_id: new.session_id,
             expires_unix_ms,
             account: self.look_up_id(&account_id)?,

@@ -7,10 +7,10 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Subcommand};
 use serde_json::{Map, json};
 
-use crate::cli::print;
 use crate::cli::setting_list::{Setting, settings_of};
 use crate::cli::settings::Settings;
 use crate::cli::settings_file::{SettingsError, read_toml};
+use crate::cli::{print, serve};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
@@ -67,6 +67,7 @@ fn print_settings(args: PrintArgs, given: &ArgMatches) -> Result<(), SettingsErr
         true => print::line(&json!(all).to_string()),
         false => print::table(&rows),
     }
+    serve::prepare_telemetry(&settings)?;
     settings.configure().map(drop)
 }
 

@@ -72,18 +72,18 @@ async fn advise(node: &Node, listed: &[u64]) -> Infallible {
     }
 }
 
-/// Starts the logs, and returns the connection to a collector if one is named.
-fn start_telemetry(settings: &Settings) -> Result<Option<Exporter>, SettingsError> {
+/// Checks the settings of logs and traces. Returns the filter, and the connection to a collector if
+/// one is named.
+pub(crate) fn prepare_telemetry(
+    settings: &Settings,
+) -> Result<(&str, Option<Exporter>), SettingsError> {
     let wrong = |field, error: anyhow::Error| ConfigError { field, why: error.to_string() };
+    let filter = settings.log.as_deref().unwrap_or(telemetry::DEFAULT_FILTER);
+    telemetry::parse(filter).map_err(|error| wrong("log", error))?;
     let name = settings.name.clone().or(settings.node_id.map(|id| id.to_string()));
     let connect = |endpoint| Exporter::new(endpoint, name.unwrap_or_else(host_name));
     let exporter = settings.otlp_endpoint.as_deref().map(connect).transpose();
-    let exporter = exporter.map_err(|error| wrong("otlp-endpoint", error))?;
-    let filter = settings.log.as_deref().unwrap_or(telemetry::DEFAULT_FILTER);
-    let started =
-        telemetry::start(settings.log_format.unwrap_or_default(), filter, exporter.as_ref());
-    started.map_err(|error| wrong("log", error))?;
-    Ok(exporter)
+    Ok((filter, exporter.map_err(|error| wrong("otlp-endpoint", error))?))
 }
 
 async fn export_metrics(exporter: Option<&Exporter>, manager: &Manager) -> Infallible {
@@ -96,7 +96,8 @@ async fn export_metrics(exporter: Option<&Exporter>, manager: &Manager) -> Infal
 /// Runs a manager until SIGTERM, SIGINT or its own failure.
 pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
     let settings = args.settings.with_file(args.config.as_deref())?;
-    let exporter = start_telemetry(&settings)?;
+    let (filter, exporter) = prepare_telemetry(&settings)?;
+    telemetry::start(settings.log_format.unwrap_or_default(), filter, exporter.as_ref())?;
     // From here on, a signal requests an orderly stop, even while the manager starts.
     let (mut terminate, mut interrupt) =
         (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);

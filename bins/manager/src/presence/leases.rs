@@ -115,7 +115,7 @@ impl Leases {
     }
 
     /// Takes the next user whose presence has to change. If the change is not made, the next
-    /// renewal or check queues the user again.
+    /// renewal, or the end of the lease, queues the user again.
     pub(super) fn next_due(&mut self, now: Instant) -> Option<(AccountId, Due)> {
         let (now, began) = (self.moment(now), self.began);
         loop {

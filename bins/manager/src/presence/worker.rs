@@ -83,7 +83,10 @@ impl PresenceWorker {
         let status = self.node.status();
         match status.role {
             Role::Leader => self.run_as_leader(status.term).await,
-            Role::Stopped => Ok(()),
+            Role::Stopped => {
+                self.leader = None;
+                Ok(())
+            }
             _ => {
                 self.leader = None;
                 self.forward_updates(status.leader).await

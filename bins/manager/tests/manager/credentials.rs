@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use identity_store::{AdminAction, Command};
 use serde_json::json;
-use telegraph_manager::{Access, ManagerConfig, Route, routes};
+use telegraph_manager::{Access, ManagerConfig, Route, routes, unix_ms};
 
 use crate::cases::{TestUsers, good_body, path_of};
 use crate::harness::{TestEnvironment, TestManager, leader, wait_until};
@@ -12,6 +12,9 @@ use crate::user::TestUser;
 
 /// Lease that outlasts a test, so that presence does not change by itself.
 const LONG: Duration = Duration::from_secs(3600);
+
+/// Name of the credential that any command may delete, which makes it an unknown one.
+const EXPIRED: &str = "expired";
 
 /// Name of a credential, its token, and the kind of its refusal.
 type Refused = (&'static str, Option<String>, &'static str);
@@ -53,11 +56,12 @@ async fn invalid_credentials(server: &TestManager, users: &TestUsers) -> Vec<Ref
         let kind = if name == "deleted" { "unauthenticated" } else { "session-ended" };
         all.push((name, Some(token), kind));
     }
-    let expired = users.alice.login_for_a_second(server).await;
-    wait_until("it has expired", async || used(&expired).await.status == 401).await;
-    // The first refusal may still have found the session, which a later command deletes.
-    users.bob.login(server).await;
-    all.push(("expired", Some(expired), "unauthenticated"));
+    let user = TestUser::new("expired", cluster);
+    user.register(server).await;
+    let (expired, end) = (user.login_for_a_second(server).await, unix_ms() + 1000);
+    used(&expired).await;
+    wait_until("its second is over", async || unix_ms() > end).await;
+    all.push((EXPIRED, Some(expired), "session-ended"));
     all
 }
 
@@ -85,6 +89,8 @@ async fn try_all_credentials(route: &Route) {
     let body = good_body(route, &users);
     let send = async |name: &str, token: Option<&str>, expected: &str| {
         let response = server.send_request(route.method, &path, token, body.clone()).await;
+        let is_deleted = name == EXPIRED && response.kind() == "unauthenticated";
+        let expected = if is_deleted && !expected.is_empty() { response.kind() } else { expected };
         let what = format!("{} {path}, {name}: {response:?}", route.method);
         assert_eq!(
             (response.kind(), response.status == 200),
@@ -121,19 +127,30 @@ async fn each_route_serves_the_owner_of_a_live_session_and_no_other_credential()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_invented_token_is_refused_without_the_other_managers() {
+async fn an_unknown_token_is_refused_without_the_other_managers() {
     let environment = TestEnvironment::new(3, LONG);
     let mut all = environment.start_all().await;
     let first = &all[leader(&all).await];
     let alice = TestUser::new("alice", first.manager.node().cluster_id());
     alice.register(first).await;
     // The first login sets the key, once all managers are known to support it.
-    let mut old = String::new();
     wait_until("tokens are marked", async || {
-        old = alice.login(first).await;
+        alice.login(first).await;
         first.manager.reader().token_key().unwrap().is_some()
     })
     .await;
+    let gone = TestUser::new("gone", first.manager.node().cluster_id());
+    gone.register(first).await;
+    let forgotten = gone.login(first).await;
+    let logged_in = unix_ms();
+    wait_until("time has passed", async || {
+        alice.login(first).await;
+        first.manager.reader().log_time_unix_ms() > logged_in
+    })
+    .await;
+    let delete = Some(gone.delete_body(&gone.delete_statement()));
+    first.send_request("DELETE", "/account", Some(&forgotten), delete).await.message();
+    let old = alice.login(first).await;
     let alone = all.remove(0);
     assert_eq!(alone.send_request("GET", "/account", Some(&old), None).await.status, 200);
     alone.manager.shutdown().await.unwrap();
@@ -152,6 +169,7 @@ async fn an_invented_token_is_refused_without_the_other_managers() {
     let [unmarked, marked] = [43, 64].map(|length| format!("tg_{}", "A".repeat(length)));
     assert_eq!(beat(&unmarked).await.kind(), "unauthenticated");
     assert_eq!(beat(&marked).await.kind(), "unauthenticated");
+    assert_eq!(beat(&forgotten).await.kind(), "unauthenticated");
     assert_eq!(beat(&new).await.kind(), "no-leader", "a real one may be newer than this manager");
     alone.manager.halt().await;
 }

@@ -72,3 +72,28 @@ fn a_compaction_that_is_stopped_fails_or_meets_a_restore_leaves_nothing() {
     assert!(!reader.compact(|| steps.next() != Some(1) || store.reset().is_ok()).unwrap());
     assert_eq!(reader.counts().unwrap().accounts, 0);
 }
+
+#[test]
+fn commits_of_another_thread_are_kept_and_closing_ends_a_compaction() {
+    let dir = tempfile::tempdir().unwrap();
+    let ((mut store, reader), mut twin) = (open(dir.path()), MemoryState::new());
+    let (sender, compacted) = std::sync::mpsc::channel();
+    let compacting = std::thread::spawn(move || {
+        while reader.compact(|| true).is_ok() {
+            sender.send(()).unwrap();
+        }
+    });
+    let (mut index, mut compactions) = (0, 0);
+    while index < 300 || compactions < 3 {
+        index += 1;
+        let registration = [entry(index, 1000 * index, person(index).register().encode())];
+        store.apply(&registration, &|_| Vec::new()).unwrap();
+        apply_batch(&mut twin, &registration);
+        compactions += compacted.try_iter().count();
+    }
+    drop(store);
+    let (store, reader) = open(dir.path());
+    compacting.join().unwrap();
+    assert_eq!(reader.rebuilds(), 0);
+    assert_eq!(store.view.read(|tree| Ok(contents(tree))).unwrap(), contents(&twin));
+}

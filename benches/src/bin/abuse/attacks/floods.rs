@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
+use serde::de::IgnoredAny;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -21,6 +22,8 @@ use crate::{silence, unread};
 pub(super) const FIVE: usize = 5;
 /// Target of the 99th percentile of a write, unless twice that without floods is more.
 const WRITE_AIM: Duration = Duration::from_millis(20);
+/// Time for which the client waits for a login.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(8);
 const PAUSE: Duration = Duration::from_millis(20);
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -39,6 +42,7 @@ pub(super) async fn replay(
     let leader = system.settle().await?;
     let (carol, term) = (system.enrol("carol").await?, system.term().await?);
     let owned = [system.enrol("mallory").await?, system.enrol("trudy").await?];
+    let dave = system.enrol("dave").await?;
     let follower = system.addresses[(leader + 1) % FIVE].rest;
     let connection = system.caller.connect(follower).await?;
     let writes = async |time: Duration| {
@@ -51,7 +55,10 @@ pub(super) async fn replay(
     for index in 0..FIVE {
         flood(system, index, &owned, &mut load).await?;
     }
-    let (during, memory) = (writes(window).await, system.memory(leader)?.0);
+    let log_in = async || connection.post::<IgnoredAny>("/login", &dave.login()).await.map(drop);
+    let logins = Seen::until(Instant::now() + window, window / 10, LOGIN_TIMEOUT, log_in);
+    let (during, logins) = tokio::join!(writes(window), logins);
+    let memory = system.memory(leader)?.0;
     let answers = answers(system, leader).await?;
     load.shutdown().await;
     let after = writes(window / 3).await;
@@ -66,6 +73,8 @@ pub(super) async fn replay(
         after: after.percentiles(),
         aim: Aim::new("p99 at most 20 ms, or twice as before", is_met),
     });
+    let aim = Aim::new("none fails", logins.all_within(LOGIN_TIMEOUT));
+    table.add(Row::figure(attack, "a right login from another address", logins, aim));
     let row = Row::figure(attack, "memory of the leader", megabytes(memory), None);
     table.add(Row { before: megabytes(memory_before), ..row });
     table.add(Row::figure(attack, "answers of the leader", answers, None));
@@ -115,11 +124,14 @@ async fn flood(
 /// Returns the numbers of a manager's answers to the flooded routes, by status.
 async fn answers(system: &System, index: usize) -> anyhow::Result<String> {
     let (page, mut text) = (system.metrics(index).await?, String::new());
-    for route in ["/login", "/register", "/logout"] {
+    for route in ["/login", "/register", "/logout", "/heartbeat"] {
         let series = format!("_count{{method=\"POST\",route=\"{route}\",status=\"");
         let counts = page.lines().filter_map(|line| line.split_once(&series)?.1.split_once("\"} "));
         let counts: Vec<_> = counts.map(|(status, count)| format!("{count} × {status}")).collect();
         write!(text, "`{route}` {}. ", counts.join(", "))?;
+    }
+    for held in ["connections", "requests"] {
+        write!(text, "{} {held}. ", system.metric(index, &format!("telegraph_{held}")).await?)?;
     }
     Ok(text)
 }

@@ -21,6 +21,9 @@ const STORM: Duration = Duration::from_secs(10);
 /// Maximum time for the managers to record a storm.
 const STORM_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// Number of accounts of the floods, whose leases end at some time during the storms.
+const FLOODERS: f64 = 4.0;
+
 struct Run<'a> {
     system: System,
     leader: usize,
@@ -48,12 +51,17 @@ pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> 
     run.add(&format!("{users} users restored at all five"), loaded, None);
     run.hold().await?;
     run.heartbeats().await?;
+    run.memory("after these heartbeats")?;
     run.list().await?;
+    let mut lost = 0.0;
+    for index in 0..FIVE {
+        lost +=
+            run.system.metric(index, "telegraph_presence_changes_total{to=\"offline\"}").await?;
+    }
+    run.add("users who lost their lease so far", lost, Aim::new("0", lost == 0.0));
     floods::replay(NAME, &mut run.system, setup.window, run.table).await?;
-    // Besides the crowd, up to three accounts of the floods are online.
-    let lost = users.saturating_sub(run.metric("telegraph_accounts_online").await? as u64);
-    run.add("users who lost their lease so far", lost, Aim::new("0", lost == 0));
     run.storms().await?;
+    run.restarts().await?;
     let terms = run.system.term().await? - term;
     run.add("terms that began in all that time", terms, Aim::new("0", terms == 0));
     Ok(())
@@ -78,12 +86,17 @@ impl Run<'_> {
             format!("{entries:.1}"),
             Aim::new("below 5", entries < 5.0),
         );
+        self.memory("with batches alone")
+    }
+
+    /// Compares the leader with a follower, which has the same view and sessions but no leases.
+    fn memory(&mut self, when: &str) -> anyhow::Result<()> {
         let [leader, follower] = [self.leader, self.follower()].map(|it| self.system.memory(it));
         let (leader, follower) = (leader?.0, follower?.0);
-        let each = leader.saturating_sub(follower) / self.users;
-        let memory = format!("{each} B ({} against {})", megabytes(leader), megabytes(follower));
-        let what = "the leader's memory for a user, beyond a follower's";
-        self.add(what, memory, Aim::new("at most 300 B", each <= 300));
+        let each = (leader as f64 - follower as f64) / self.users as f64;
+        let memory = format!("{each:.0} B ({} against {})", megabytes(leader), megabytes(follower));
+        let what = format!("the leader's memory for a user beyond a follower's, {when}");
+        self.add(&what, memory, Aim::new("at most 300 B", each <= 300.0));
         Ok(())
     }
 
@@ -100,7 +113,7 @@ impl Run<'_> {
         ] {
             let connections = crowd::connections(&self.system, connections).await?;
             let (before, began) = (cpu(&self.system)?, Instant::now());
-            let count = crowd::heartbeats(&connections, users).await;
+            let count = crowd::ask(&connections, users, crowd::heartbeat).await;
             let each = (cpu(&self.system)? - before) / count as f64 * 1e6;
             let rate = count as f64 / began.elapsed().as_secs_f64();
             let figure = format!("{each:.0} µs at {rate:.0}/s, {} failed", users - count);
@@ -124,7 +137,8 @@ impl Run<'_> {
         }
         let more = self.system.memory(index)?.1.saturating_sub(before);
         let figure = format!("{}, {} more memory", seconds(began.elapsed()), megabytes(more));
-        self.add(&format!("{listed} users read from `/peers`"), figure, None);
+        let aim = Aim::new("at most sled's cache of 64 MiB", more <= 64 << 20);
+        self.add(&format!("{listed} users read from `/peers`"), figure, aim);
         Ok(())
     }
 
@@ -133,21 +147,42 @@ impl Run<'_> {
         let users = self.users - self.users / 10..self.users;
         let count = (users.end - users.start) as f64;
         self.batches.silent.lock().into_iter().for_each(|mut silent| *silent = users.clone());
-        for (what, ended_version, to) in [("leave", 1, "offline"), ("return", 0, "online")] {
-            let changes = format!("telegraph_presence_changes_total{{to=\"{to}\"}}");
-            let (before, entries) = (self.metric(&changes).await?, self.entries().await?);
+        for (what, ended_version) in [("leave", 1), ("renew again", 0)] {
+            let online = async || self.metric("telegraph_accounts_online").await;
+            let (before, entries) = (online().await?, self.entries().await?);
+            let changed = async || anyhow::Ok((online().await? - before).abs());
             let began = Instant::now();
             self.batches.send(users.clone(), STORM, ended_version, || 0..0).await;
-            while self.metric(&changes).await? - before < count && began.elapsed() < STORM_TIMEOUT {
+            while changed().await? < count - FLOODERS && began.elapsed() < STORM_TIMEOUT {
                 sleep(Duration::from_millis(250)).await;
             }
-            let changed = self.metric(&changes).await? - before;
+            let changed = changed().await?;
             let (took, entries) = (seconds(began.elapsed()), self.entries().await? - entries);
-            let is_met = changed >= count && entries <= count / 100.0;
+            let is_met = changed >= count - FLOODERS && entries <= count / 100.0;
             let aim = Aim::new("all, at least 100 in an entry", is_met);
             let figure = format!("{changed} recorded after {took}, in {entries} entries");
             self.add(&format!("{count} users {what} within 10 s"), figure, aim);
         }
+        self.batches.silent.lock().into_iter().for_each(|mut silent| *silent = 0..0);
+        Ok(())
+    }
+
+    /// Lets a tenth of the users announce an address. Each is an entry, but they share syncs.
+    async fn restarts(&mut self) -> anyhow::Result<()> {
+        let (users, population) =
+            (self.users / 10, Population::of(self.system.cluster_id().await?));
+        let connections = crowd::connections(&self.system, SENDERS).await?;
+        let syncs = async || self.metric("raft_wal_sync_seconds_count").await;
+        let (before, began) = (syncs().await?, Instant::now());
+        let count =
+            crowd::ask(&connections, users, move |it| crowd::announcement(population, it)).await;
+        let (took, syncs) = (seconds(began.elapsed()), syncs().await? - before);
+        let figure = format!("{count} recorded after {took}, in {syncs} syncs of the leader");
+        self.add(
+            &format!("{users} users restart and announce an address"),
+            figure,
+            Aim::new("all", count == users),
+        );
         Ok(())
     }
 
