@@ -23,9 +23,9 @@ pub(crate) const MAX_PASSWORD_BYTES: usize = 71;
 const MAX_WAITING: usize = 64;
 
 /// Niceness of hashing threads, above that of the process. Beside other work on the same core, a
-/// hash gets a tenth of the time.
+/// hash gets a quarter of the time. With less, honest logins time out during a flood.
 #[cfg(target_os = "linux")]
-const NICENESS: i32 = 10;
+const NICENESS: i32 = 5;
 
 /// Lowest cost of bcrypt.
 const CHEAPEST: u32 = 4;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use serde::de::IgnoredAny;
+use telegraph_benches::Population;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -100,7 +101,7 @@ async fn flood(
     let new = move |number| {
         json(&Account::new(format!("new-{index}-{number}"), cluster_id).registration())
     };
-    let invented = format!("tg_{}", "A".repeat(43));
+    let invented = Population::token(u64::MAX);
     let floods = [
         (40, post("/login", None, Box::new(wrong))),
         (20, post("/login", None, Box::new(move |_| right.clone()))),
