@@ -16,9 +16,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::metrics::Metrics;
 
-/// Size of the files, as a multiple of the live data, from which a compaction is worth it. New
-/// files take less than half of that.
+/// Size of the files, as a multiple of the live data, from which a compaction is worth it.
 const WORTHWHILE_FACTOR: u64 = 4;
+
+/// Size of new files as a multiple of the live data, rounded up.
+const NEW_FACTOR: u64 = 3;
 
 /// Size of the files beyond that, in bytes, so that a small view is left alone.
 const IGNORED_BYTES: u64 = 32 << 20;
@@ -83,7 +85,7 @@ impl Compactor {
         let (before, space) = (self.reader.size()?, RealDisk.space(&self.node.data_dir)?);
         let share = space.total_bytes / 100 * u64::from(self.node.low_disk_percent);
         let reserve = self.node.low_disk_bytes.min(share);
-        let needed = before.live_bytes * WORTHWHILE_FACTOR / 2 + reserve;
+        let needed = before.live_bytes * NEW_FACTOR + reserve;
         if space.free_bytes < needed {
             return Err(CompactionError::NoSpace { needed, free: space.free_bytes });
         }
