@@ -20,7 +20,8 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use raft_core::testing::{Environment, LogStore, Record};
+use raft_core::Config;
+use raft_core::testing::{Environment, LogPosition, LogStore, Record};
 use raft_log::api::raft_log_writer::RaftLogWriter as _;
 use raft_log::{RaftLog, Types, chunked_wal};
 use telegraph_benches::{Bound, Summary};
@@ -29,6 +30,8 @@ use telegraph_benches::{Bound, Summary};
 const PAYLOAD_BYTES: usize = 256;
 /// Maximum size of a log segment, in bytes.
 const SEGMENT_BYTES: u64 = 16 << 20;
+/// Number of entries between two purges: a quarter of a segment.
+const PURGE_ENTRIES: u64 = 14_000;
 /// Number of slices of each kind; only one without cargo's `--bench`, as in a trial run.
 const SLICES: usize = 40;
 /// Folder in the build directory. It is on a real disk, while the system's temporary folder may be
@@ -46,8 +49,14 @@ const CASES: [(usize, usize, usize); 8] = [
     (16, 64, 512),
 ];
 /// Names of the methods, in the order in which they take turns.
-const NAMES: [&str; 5] =
-    ["bare, growing", "bare, zeroed", "log", "raft-log, no wait", "raft-log, 20 us"];
+const NAMES: [&str; 6] = [
+    "bare, growing",
+    "bare, zeroed",
+    "log, new files",
+    "log, recycling",
+    "raft-log, no wait",
+    "raft-log, 20 us",
+];
 
 /// A method to make batches durable.
 trait Way {
@@ -128,13 +137,26 @@ fn wait(done: Option<Receiver<io::Result<()>>>) -> io::Result<()> {
 struct Ours {
     log: Arc<dyn LogStore>,
     payload: Bytes,
+    /// Whether the log is purged as it grows, as on a node that writes snapshots.
+    purges: bool,
 }
 
 impl Ours {
     fn open(path: &Path) -> io::Result<Ours> {
         let logs = Environment::default().logs;
-        let log = logs.open(path, SEGMENT_BYTES).map_err(io::Error::other)?.log;
-        Ok(Ours { log, payload: Bytes::from(vec![0x5a; PAYLOAD_BYTES]) })
+        let config = Config { segment_bytes: SEGMENT_BYTES, ..Config::default() };
+        let log = logs.open(path, &config).map_err(io::Error::other)?.log;
+        Ok(Ours { log, payload: Bytes::from(vec![0x5a; PAYLOAD_BYTES]), purges: false })
+    }
+
+    /// Opens a log and writes until it has reached a recycled file, if the disk has space for one.
+    fn recycling(path: &Path, batch: usize, depth: usize) -> io::Result<Kept<Ours>> {
+        let queue = Ours { purges: true, ..Ours::open(path)? };
+        let mut log = Kept { queue, batch: 64, depth: 1, next: 1 };
+        while log.queue.log.stats().recycled_segments == 0 && log.next < 20 * PURGE_ENTRIES {
+            log.write(1)?;
+        }
+        Ok(Kept { batch, depth, ..log })
     }
 
     /// Returns the number of bytes written for a batch of `entries` entries, including the overhead
@@ -161,6 +183,9 @@ impl Queue for Ours {
         let record = |index| Record { index, term: 1, payload: self.payload.clone() };
         let records = (first..first + batch).map(record).collect();
         self.log.append(records, Box::new(move |result| drop(done.send(result))));
+        if self.purges && first / PURGE_ENTRIES < (first + batch) / PURGE_ENTRIES {
+            self.log.purge(LogPosition { index: first, term: 1 }, Box::new(drop));
+        }
         Ok(())
     }
 }
@@ -224,26 +249,28 @@ fn main() -> Result<(), Box<dyn Error>> {
         let writes = batches / depth * (slices + 1);
         let mut zeroed = Bare::new(&path("zeroed"), bytes, depth, writes)?;
         let mut log = Kept { queue: Ours::open(&path("log"))?, batch, depth, next: 1 };
+        let mut recycling = Ours::recycling(&path("recycling"), batch, depth)?;
         let queue = theirs(&path("no-wait"), Duration::ZERO)?;
         let mut at_once = Kept { queue, batch, depth, next: 1 };
         let queue = theirs(&path("wait"), Duration::from_micros(20))?;
         let mut waiting = Kept { queue, batch, depth, next: 1 };
-        let ways: [&mut dyn Way; 5] =
-            [&mut growing, &mut zeroed, &mut log, &mut at_once, &mut waiting];
+        let ways: [&mut dyn Way; 6] =
+            [&mut growing, &mut zeroed, &mut log, &mut recycling, &mut at_once, &mut waiting];
         let timings = measure(ways, batches, slices)?;
         report(&mut summary, (batch, depth), &timings);
         log.queue.log.close()?;
+        recycling.queue.log.close()?;
     }
     Ok(summary.finish()?)
 }
 
 /// Returns the microseconds per batch for each slice of each method, in ascending order.
 fn measure(
-    mut ways: [&mut dyn Way; 5],
+    mut ways: [&mut dyn Way; 6],
     batches: usize,
     slices: usize,
-) -> io::Result<[Vec<f64>; 5]> {
-    let mut timings = [const { Vec::new() }; 5];
+) -> io::Result<[Vec<f64>; 6]> {
+    let mut timings = [const { Vec::new() }; 6];
     for slice in 0..=slices {
         for (way, timings) in ways.iter_mut().zip(&mut timings) {
             let started = Instant::now();
@@ -260,7 +287,7 @@ fn measure(
     Ok(timings)
 }
 
-fn report(summary: &mut Summary, (batch, depth): (usize, usize), timings: &[Vec<f64>; 5]) {
+fn report(summary: &mut Summary, (batch, depth): (usize, usize), timings: &[Vec<f64>; 6]) {
     let at = |timings: &[f64], part: usize| {
         timings.get(timings.len() * part / 4).copied().unwrap_or(0.0)
     };
@@ -269,8 +296,8 @@ fn report(summary: &mut Summary, (batch, depth): (usize, usize), timings: &[Vec<
         let [low, median, high] = [1, 2, 3].map(|part| at(timings, part));
         println!("  {name:18} {low:8.1} {median:8.1} {high:8.1}");
     }
-    let [growing, zeroed, ours, at_once, waiting] = [0, 1, 2, 3, 4].map(|way| at(&timings[way], 2));
-    println!("  log / bare {:.2}, / zeroed {:.2}", growing / ours, zeroed / ours);
+    let [growing, zeroed, new, ours, at_once, waiting] = timings.each_ref().map(|way| at(way, 2));
+    println!("  log with new files / bare {:.2}, / zeroed {:.2}", growing / new, zeroed / new);
     let rate = |micros: f64| batch as f64 * 1e6 / micros;
     let case = format!("{batch} entries a batch, {depth} under way");
     let raft_log = ("raft-log, the better wait", at_once.min(waiting));
@@ -278,6 +305,6 @@ fn report(summary: &mut Summary, (batch, depth): (usize, usize), timings: &[Vec<
         let a_batch = Duration::from_secs_f64(micros / 1e6);
         summary.rate(&format!("{name}: {case}"), rate(micros), a_batch, Some(rate(zeroed)));
     }
-    let bound = Bound::AtLeast(if batch * depth == 1 { 0.9 } else { 0.8 });
-    summary.target(&format!("{case}, against a bare loop"), growing / ours, bound);
+    summary.target(&format!("{case}, of growing"), growing / ours, Bound::AtLeast(1.0));
+    summary.target(&format!("{case}, of zeroed"), zeroed / ours, Bound::AtLeast(0.9));
 }

@@ -95,8 +95,12 @@ pub struct LogStats {
     pub sync: Option<Distribution>,
     /// Number of segment files on disk.
     pub segments: u64,
-    /// Size of all segment files in bytes, excluding zeros written ahead in the newest one.
+    /// Size of all segment files in bytes, excluding the unused end of the newest one.
     pub disk_bytes: u64,
+    /// Size of the files of purged segments that are kept to be used again, in bytes.
+    pub spare_bytes: u64,
+    /// Number of segments that were created in such a file.
+    pub recycled_segments: u64,
     /// Size of the cache of the log's tail, in bytes.
     pub cache_bytes: u64,
     /// Number of bytes submitted but not yet durable.
@@ -172,6 +176,9 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
 
     /// Returns the error that failed the store, if any.
     fn failed(&self) -> Option<Arc<io::Error>>;
+
+    /// Frees disk space that is held only for speed, shortly after the call.
+    fn release_space(&self) {}
 
     /// Returns counters and sizes, for metrics.
     fn stats(&self) -> LogStats;

@@ -46,7 +46,7 @@ pub enum RawLogItem<'a> {
     Group {
         /// Number of the group.
         number: u64,
-        /// `opening`, `changes` or `seal`.
+        /// `opening`, `changes`, `seal` or `end mark`.
         kind: &'static str,
         /// Length in bytes, header included.
         bytes: u64,
@@ -199,6 +199,7 @@ fn show_group(
         GroupKind::Opening => "opening",
         GroupKind::Changes => "changes",
         GroupKind::Seal => "seal",
+        GroupKind::EndMark => "end mark",
     };
     visit(path, offset, RawLogItem::Group { number, kind, bytes: header.total_bytes(), records });
     for (offset, frame) in frames {

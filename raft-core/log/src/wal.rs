@@ -19,7 +19,8 @@
 //!
 //! A log is a directory with the segments `NNNNNNNNNNNNNNNN.wal`, named by their number in 16
 //! hexadecimal digits, ascending without a gap, and `wal.lock`, which is locked while the log is
-//! open. Other files are ignored. All numbers are little-endian; all checksums are CRC32C
+//! open. Files of purged segments wait as `*.spare` to be used again (`spares.rs`). Other files are
+//! ignored. All numbers are little-endian; all checksums are CRC32C
 //! (Castagnoli). The byte layout of each part is in the file named:
 //!
 //! ```text
@@ -28,10 +29,10 @@
 //! record  = header (32 bytes, record.rs), payload
 //! ```
 //!
-//! Bytes are only ever appended. Durable bytes never change until the whole file is removed. Zeros
-//! may follow the last group of the newest segment: they are written ahead (`writer.rs`) so
-//! that a sync need not make a new length durable. They are cut off before the next segment is
-//! created, when the log is closed, and when it is opened after a crash.
+//! Bytes are only ever appended. Durable bytes never change until the segment is purged. So that a
+//! sync need not make a new length durable, the newest file is longer than its content: zeros are
+//! written ahead (`writer.rs`), or the file is **recycled**. The rest is cut off before the next
+//! segment is created, when the log is closed, and when it is opened after a crash.
 //!
 //! - A **record** is one change: an entry, a vote, a committed pointer, a truncation or a purge.
 //!   Applying the records in order gives the state of the log.
@@ -45,6 +46,7 @@
 //! - The **seal** is an empty group that ends a segment. It is written once the next segment and
 //!   its name are durable, and before the next segment takes its first change. So a sealed segment
 //!   without a successor is damage, and so is a successor with changes after an unsealed segment.
+//! - The **end mark** follows the last group of a recycled segment, and proves that it is durable.
 //! - The **head** holds the nonces of this segment and of the previous one, and the length of the
 //!   previous one. A segment that was shortened, or replaced by another copy, does not match its
 //!   successor.
@@ -68,9 +70,10 @@
 //!
 //! Some damage looks like a crash when only the log directory is examined: the newest file cut
 //! short, or zeroed from a group's header to its end; a change in the last group, if that group
-//! holds zeros where a sector, the group's part of one, or its end may be missing (`tail.rs`);
-//! all files gone, which [`Recovery::created`] reports. A node that knows from elsewhere that it
-//! had more entries (its applied state is ahead of the log) must not continue.
+//! holds zeros where a sector, the group's part of one, or its end may be missing, or if the
+//! segment is recycled and a crash took its end mark (`tail.rs`); all files gone, which
+//! [`Recovery::created`] reports. A node that knows from elsewhere that it had more entries (its
+//! applied state is ahead of the log) must not continue.
 //!
 //! # Errors while running
 //!
@@ -78,17 +81,6 @@
 //! that error, and reads fail. The log opens again after a restart if the disk works: recovery
 //! needs no free space. The content of the failed group may or may not be there then; it was not
 //! acknowledged.
-//!
-//! # Performance
-//!
-//! `benches/benches/wal.rs` alternates between this log and a bare loop of `write` and `fdatasync`
-//! of the same bytes, and waits for each batch. On two idle cores and an ext4 disk, in three runs,
-//! the log had these shares of the throughput of a loop on a growing file, by batch size in entries
-//! of 256 B: 1 entry 1.27 to 1.30, 16 entries 1.70 to 1.73, 64 entries 1.35 to 1.52, 256 entries
-//! 0.88 to 0.97, 1,024 entries 0.81 to 0.83. That loop is slow where its new length waits for the
-//! file system's journal. Against a loop over a file full of zeros, which never waits for the
-//! journal, the log ran at 0.51 to 0.86: each batch has to wake a thread twice, and large batches
-//! grow the file as in the first loop.
 //!
 //! # What is promised, and the tests in `wal/tests/` that show it
 //!
@@ -133,7 +125,13 @@
 //!   `a_flipped_bit_before_zeros_is_refused_and_one_among_them_harms_nothing`,
 //!   `a_group_torn_before_zeros_is_cut_and_told`,
 //!   `zeros_in_any_segment_but_the_newest_are_refused`.
-//! - A purge frees disk space: `a_purge_of_nine_tenths_leaves_at_most_a_fifth_of_the_disk`,
+//! - The old content of a recycled file never counts, and hides no damage:
+//!   `every_crash_state_of_every_two_changes_around_a_recycled_file_is_recovered`,
+//!   `whole_old_records_in_a_torn_group_do_not_count`,
+//!   `a_flipped_bit_in_a_recycled_segment_is_refused_even_in_its_last_group`.
+//! - A purge frees disk space, except for the spare files:
+//!   `spare_files_are_bounded_and_go_when_space_is_short_or_the_log_ends`,
+//!   `a_purge_of_nine_tenths_leaves_at_most_a_fifth_of_the_disk`,
 //!   `disk_space_comes_back_after_a_purge_while_entries_are_read`.
 
 mod cache;
@@ -150,6 +148,7 @@ pub(crate) mod recovery;
 pub(crate) mod scan;
 pub(crate) mod segment;
 mod shared;
+mod spares;
 mod state;
 mod tail;
 mod writer;
@@ -173,6 +172,7 @@ use crate::wal::error::WalError;
 use crate::wal::reader::Reader;
 use crate::wal::recovery::{Recovered, Recovery, recover};
 use crate::wal::shared::Shared;
+use crate::wal::spares::Spares;
 use crate::wal::state::WalState;
 use crate::wal::writer::Writer;
 
@@ -284,30 +284,22 @@ fn prepare(
         let bytes = report.zeros;
         tracing::info!(dir = %dir.display(), bytes, "cut zeros off a log that was not closed");
     }
-    let WalConfig {
-        segment_bytes,
-        backlog_max_bytes,
-        preallocate_bytes,
-        preallocate_group_max_bytes,
-        ..
-    } = config;
     let carried = rebuilt.carried.clone();
     let reader = Reader::new(Arc::clone(&disk), dir.to_owned());
-    let state = WalState::new(config, rebuilt.index, rebuilt.carried);
-    let shared = Arc::new(Shared::new(state, backlog_max_bytes, reader));
+    let state = WalState::new(config.clone(), rebuilt.index, rebuilt.carried);
+    let shared = Arc::new(Shared::new(state, config.backlog_max_bytes, reader));
     let writer = Writer {
         shared: Arc::clone(&shared),
         disk,
         dir: dir.to_owned(),
-        segment_bytes,
-        preallocate_bytes,
-        preallocate_group_max_bytes,
+        config,
         active,
         active_start_bytes,
         next_group,
         carried,
         usual_group_bytes: 0,
-        spare: Vec::new(),
+        next_buffer: Vec::new(),
+        spares: Spares::default(),
         _lock: lock,
     };
     Ok((writer, shared, report))
@@ -370,6 +362,12 @@ impl LogStore for Wal {
 
     fn failed(&self) -> Option<Arc<io::Error>> {
         self.shared.lock().failed.clone()
+    }
+
+    fn release_space(&self) {
+        if self.shared.lock().stats.spare_bytes > 0 {
+            self.shared.submit(Box::new(drop), WalState::release_spares);
+        }
     }
 
     fn stats(&self) -> LogStats {

@@ -84,8 +84,7 @@ impl NodeStorage {
         disk_at_start::check(config, disk, &observer);
         let path = directory.log_path();
         directory.check_log(environment.logs.exists(&path))?;
-        let OpenedLog { log, created, cut_bytes } =
-            environment.logs.open(&path, config.segment_bytes)?;
+        let OpenedLog { log, created, cut_bytes } = environment.logs.open(&path, config)?;
         if cut_bytes > 0 {
             observer.metrics.tail_cut_bytes.set(cut_bytes);
             observer.events.emit(Event::LogTailCut { bytes: cut_bytes });

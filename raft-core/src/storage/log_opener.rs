@@ -12,7 +12,7 @@ use std::sync::Arc;
 use raft_core_disk::Disk;
 use raft_core_log::{LogStore, Recovery, Wal, WalConfig, WalError};
 
-use crate::config::ConfigError;
+use crate::config::{Config, ConfigError};
 use crate::error::StartError;
 
 /// Opens the log of a node.
@@ -20,9 +20,9 @@ pub trait LogOpener: fmt::Debug + Send + Sync + 'static {
     /// Returns whether a log exists at `path`, even if it is empty or damaged. Blocks.
     fn exists(&self, path: &Path) -> bool;
 
-    /// Opens the log at `path`, creating it if missing, with files of `segment_bytes`. Blocks.
+    /// Opens the log at `path`, creating it if missing, for a node with `config`. Blocks.
     /// Fails if another owner has the log open, if it is damaged, or if a disk operation fails.
-    fn open(&self, path: &Path, segment_bytes: u64) -> Result<OpenedLog, StartError>;
+    fn open(&self, path: &Path, config: &Config) -> Result<OpenedLog, StartError>;
 }
 
 /// An open log.
@@ -59,8 +59,8 @@ impl LogOpener for WalOpener {
         self.disk.is_dir(path)
     }
 
-    fn open(&self, path: &Path, segment_bytes: u64) -> Result<OpenedLog, StartError> {
-        open_wal(Wal::open, path, &self.disk, segment_bytes).map(|(_, opened)| opened)
+    fn open(&self, path: &Path, config: &Config) -> Result<OpenedLog, StartError> {
+        open_wal(Wal::open, path, &self.disk, config).map(|(_, opened)| opened)
     }
 }
 
@@ -71,9 +71,15 @@ pub(crate) fn open_wal(
     open: OpenWal,
     path: &Path,
     disk: &Arc<dyn Disk>,
-    segment_bytes: u64,
+    config: &Config,
 ) -> Result<(Arc<Wal>, OpenedLog), StartError> {
-    let settings = WalConfig { segment_bytes, ..WalConfig::default() };
+    let (defaults, low_disk_bytes) = (WalConfig::default(), config.low_disk_bytes);
+    let settings = WalConfig {
+        segment_bytes: config.segment_bytes,
+        spare_segments: config.spare_segments,
+        spare_min_free_bytes: defaults.spare_min_free_bytes.max(low_disk_bytes.saturating_mul(2)),
+        ..defaults
+    };
     let (wal, recovery) =
         open(path, Arc::clone(disk), settings).map_err(|error| of_log(path, error))?;
     let wal = Arc::new(wal);

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raft_core_log::MemoryLog;
 
+use crate::config::Config;
 use crate::error::StartError;
 use crate::storage::log_opener::{LogOpener, OpenedLog};
 
@@ -27,7 +28,7 @@ impl LogOpener for MemoryLogs {
         self.lock().contains_key(path)
     }
 
-    fn open(&self, path: &Path, _segment_bytes: u64) -> Result<OpenedLog, StartError> {
+    fn open(&self, path: &Path, _: &Config) -> Result<OpenedLog, StartError> {
         let mut logs = self.lock();
         let created = !logs.contains_key(path);
         let log = logs.entry(path.to_owned()).or_default().reopen();

@@ -9,6 +9,7 @@ use raft_core_log::Wal;
 use tokio::sync::{oneshot, watch};
 use tokio::time::sleep;
 
+use crate::config::Config;
 use crate::error::StartError;
 use crate::runtime::random::RandomSource;
 use crate::storage::log_opener::{LogOpener, OpenedLog, open_wal};
@@ -69,8 +70,8 @@ impl LogOpener for SteppedWals {
         self.disk.is_dir(path)
     }
 
-    fn open(&self, path: &Path, segment_bytes: u64) -> Result<OpenedLog, StartError> {
-        let (wal, opened) = open_wal(Wal::open_stepped, path, &self.disk, segment_bytes)?;
+    fn open(&self, path: &Path, config: &Config) -> Result<OpenedLog, StartError> {
+        let (wal, opened) = open_wal(Wal::open_stepped, path, &self.disk, config)?;
         let (random, write_time) = (Arc::clone(&self.random), Arc::clone(&self.write_time));
         tokio::spawn(write(Arc::downgrade(&wal), random, write_time));
         Ok(opened)

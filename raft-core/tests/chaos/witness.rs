@@ -218,8 +218,8 @@ impl LogOpener for WatchedLogs {
         self.logs.exists(path)
     }
 
-    fn open(&self, path: &Path, segment_bytes: u64) -> Result<OpenedLog, StartError> {
-        let opened = self.logs.open(path, segment_bytes)?;
+    fn open(&self, path: &Path, config: &raft_core::Config) -> Result<OpenedLog, StartError> {
+        let opened = self.logs.open(path, config)?;
         if self.bug == Some(LogBug::RefusedTornTail) && opened.cut_bytes > 0 {
             return Err(StartError::Damaged("the log ends amid a write".into()));
         }

@@ -119,7 +119,7 @@ pub(crate) struct Settings {
     /// Number of passwords that are hashed at a time, each on a core at low priority [default: 1].
     #[arg(long, env = "TELEGRAPH_PASSWORD_THREADS", value_name = "NUMBER")]
     pub(crate) password_threads: Option<usize>,
-    /// Number of log entries after which a snapshot is written and the log before it is deleted
+    /// Number of log entries after which a snapshot is written and the log before it is purged
     /// [default: 50000].
     #[arg(long, env = "TELEGRAPH_SNAPSHOT_AFTER", value_name = "ENTRIES")]
     pub(crate) snapshot_after: Option<u64>,

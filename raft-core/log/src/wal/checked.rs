@@ -8,7 +8,7 @@ use crate::wal::error::WalError;
 use crate::wal::group::GROUP_HEADER_BYTES;
 use crate::wal::scan::{Rebuilt, Scanned, scan};
 use crate::wal::segment::{self, BadHead, HEAD_BYTES, Head, START_MAX_BYTES};
-use crate::wal::tail::{TailVerdict, has_unwritten_part, judge, written_bytes};
+use crate::wal::tail::{TailVerdict, has_unwritten_part, header_at, judge, written_bytes};
 
 /// Remains of an interrupted write; cut off when the log is opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub(crate) struct CheckedLog {
     pub(crate) rebuilt: Rebuilt,
     /// The newest segment that counts; `None` when there is no log yet.
     pub(crate) last: Option<Loaded>,
-    /// The newest segment that counts; `None` if there is no log yet.
+    /// A segment whose creation was interrupted.
     pub(crate) unfinished: Option<PathBuf>,
     /// The remains of a write that was interrupted.
     pub(crate) torn_tail: Option<TornTail>,
@@ -76,19 +76,30 @@ pub(crate) fn examine(disk: &dyn Disk, dir: &Path) -> Result<CheckedLog, WalErro
     check_end(dir, &last, unfinished.as_deref())?;
     check_oldest(dir, &rebuilt)?;
     let found = &last.found;
-    let behind = (found.bytes - found.end) as u64;
-    // Zeros alone were written ahead for the next group.
-    let torn = written_bytes(&last.bytes) > found.end;
-    let torn_tail = torn.then(|| TornTail {
+    let (torn_bytes, zeros) = remains(&last);
+    let torn_tail = torn_bytes.map(|bytes| TornTail {
         file: found.path.clone(),
         offset: found.end as u64,
-        bytes: behind,
+        bytes,
     });
-    let zeros = if torn { 0 } else { behind };
     if let Some(segment) = rebuilt.index.segments.back_mut() {
         segment.bytes = found.end as u64;
     }
     Ok(CheckedLog { rebuilt, last: Some(last), unfinished, torn_tail, zeros })
+}
+
+/// Returns what follows the last whole group: the length of a torn write, and the number of zeros
+/// that were written ahead. In a recycled file, a torn write shows only if its header was written.
+fn remains(Loaded { bytes, found }: &Loaded) -> (Option<u64>, u64) {
+    let behind = (found.bytes - found.end) as u64;
+    if found.head.is_recycled {
+        let header = header_at(bytes, found.end, &found.expected(), found.head.nonce);
+        (header.filter(|_| !found.marked).map(|header| header.total_bytes().min(behind)), 0)
+    } else if written_bytes(bytes) > found.end {
+        (Some(behind), 0)
+    } else {
+        (None, behind)
+    }
 }
 
 /// Returns the numbers of all segments, ascending; fails if there is a gap.
@@ -162,7 +173,9 @@ fn is_unfinished(
     let opened = own.as_ref().is_some_and(|own| own.opened);
     let written = own.as_ref().is_some_and(|own| own.change_groups > 0 || own.sealed);
     let longer = own.as_ref().filter(|own| own.opened).is_some_and(|own| own.bytes > own.end);
-    if written || longer || bytes.len() > START_MAX_BYTES {
+    // A recycled file has a durable start before it has its name, and old content after the start.
+    let is_recycled = opened && head.is_some_and(|head| head.is_recycled);
+    if written || (!is_recycled && (longer || bytes.len() > START_MAX_BYTES)) {
         let (offset, why) = before.found.stop.unwrap_or((before.found.end, "the seal is missing"));
         return Err(before.found.corrupt(offset, why));
     }
@@ -191,7 +204,7 @@ fn check_successor_of_unsealed(before: &Loaded, head: &Head) -> Result<(), WalEr
     if found.bytes - found.end > GROUP_HEADER_BYTES {
         return Err(found.corrupt(found.end, "more than a seal stands at the end"));
     }
-    match judge(&before.bytes, found.end, &found.expected(), found.head.nonce) {
+    match judge(&before.bytes, found.end, &found.expected(), &found.head) {
         TailVerdict::Damaged(why) => Err(found.corrupt(found.end, why)),
         TailVerdict::Torn => Ok(()),
     }
@@ -223,9 +236,11 @@ fn check_end(dir: &Path, last: &Loaded, unfinished: Option<&Path>) -> Result<(),
         let why = format!("{} is sealed, so a successor exists", found.path.display());
         return Err(WalError::MissingSegment { file, why });
     }
-    if let (Some(_), None) = (found.stop, unfinished)
+    // An end mark may have come back in place of the group that overwrote it.
+    if (found.stop.is_some() || found.marked)
+        && unfinished.is_none()
         && let TailVerdict::Damaged(why) =
-            judge(&last.bytes, found.end, &found.expected(), found.head.nonce)
+            judge(&last.bytes, found.end, &found.expected(), &found.head)
     {
         return Err(found.corrupt(found.end, why));
     }

@@ -2,7 +2,7 @@
 
 use crate::wal::error::WalError;
 
-/// Settings of the write-ahead log, all in bytes.
+/// Settings of the write-ahead log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WalConfig {
     /// Size at which a new segment is started (16 MiB; 4 KiB to 1 GiB). Smaller segments free space
@@ -25,6 +25,14 @@ pub struct WalConfig {
     /// Usual group size above which no zeros are written ahead (6 KiB). They would last for only a
     /// few groups, and cost more disk time than they save.
     pub preallocate_group_max_bytes: usize,
+    /// Maximum number of purged segments whose files are kept and written again (8; 0 for none).
+    /// Recycled segments have format version 2.
+    pub spare_segments: usize,
+    /// Free disk space below which a purge keeps no file, and removes those kept before (2 GiB).
+    pub spare_min_free_bytes: u64,
+    /// Unit of the system's page cache (4 KiB; 1 byte to 64 KiB). Writes into a recycled segment
+    /// end at a multiple of it: before a partial write, the system would read the old content.
+    pub page_bytes: u64,
 }
 
 impl Default for WalConfig {
@@ -36,6 +44,9 @@ impl Default for WalConfig {
             backlog_max_bytes: 64 << 20,
             preallocate_bytes: 256 << 10,
             preallocate_group_max_bytes: 6 << 10,
+            spare_segments: 8,
+            spare_min_free_bytes: 2 << 30,
+            page_bytes: 4 << 10,
         }
     }
 }
@@ -59,6 +70,9 @@ impl WalConfig {
         if self.preallocate_bytes > 16 << 20 {
             return refuse("preallocate_bytes must be at most 16 MiB");
         }
+        if !(1..=64 << 10).contains(&self.page_bytes) {
+            return refuse("page_bytes must be between 1 and 64 KiB");
+        }
         Ok(())
     }
 }
@@ -77,6 +91,7 @@ mod tests {
             WalConfig { backlog_max_bytes: 1, ..WalConfig::default() },
             WalConfig { backlog_max_bytes: usize::MAX, ..WalConfig::default() },
             WalConfig { preallocate_bytes: 1 << 30, ..WalConfig::default() },
+            WalConfig { page_bytes: 0, ..WalConfig::default() },
         ] {
             assert!(matches!(bad.validate(), Err(WalError::Config(_))), "{bad:?}");
         }

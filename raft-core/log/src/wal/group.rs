@@ -8,8 +8,9 @@
 //! 16  u64  number of the group, counted through all segments
 //! 24  u64  number of the segment
 //! 32  u64  offset of this header in the segment
-//! 40  u32  kind: 1 opening, 2 changes, 3 seal
-//! 44  u32  bitwise complement of the body length
+//! 40  u32  kind: 1 opening, 2 changes, 3 seal, 4 end mark
+//! 44  u32  in a new file: bitwise complement of the body length;
+//!          in a recycled one: CRC32C of the checksums of the records, one behind the other
 //! 48       body: records, one behind the other
 //! ```
 //!
@@ -17,6 +18,7 @@
 //! before (segment, offset) are durable. That distinguishes damage from a torn tail.
 
 use crate::wal::little_endian::{u32_at, u64_at};
+use crate::wal::record;
 
 /// Length of the header before the body, in bytes.
 pub(crate) const GROUP_HEADER_BYTES: usize = 48;
@@ -34,6 +36,9 @@ pub(crate) enum GroupKind {
     /// The last group of a segment, without records. It states that the next segment exists and is
     /// durable.
     Seal,
+    /// A header alone, after the last group of a recycled segment. It states that this group is
+    /// durable. It is not synced, and the next group takes its place and its number.
+    EndMark,
 }
 
 impl GroupKind {
@@ -42,11 +47,12 @@ impl GroupKind {
             GroupKind::Opening => 1,
             GroupKind::Changes => 2,
             GroupKind::Seal => 3,
+            GroupKind::EndMark => 4,
         }
     }
 
     fn from_code(code: u32) -> Option<GroupKind> {
-        [GroupKind::Opening, GroupKind::Changes, GroupKind::Seal]
+        [GroupKind::Opening, GroupKind::Changes, GroupKind::Seal, GroupKind::EndMark]
             .into_iter()
             .find(|kind| kind.code() == code)
     }
@@ -62,6 +68,8 @@ pub(crate) struct GroupHeader {
     pub(crate) offset: u64,
     pub(crate) body_bytes: u32,
     pub(crate) records: u32,
+    /// See [`body_check`].
+    pub(crate) body_check: u32,
 }
 
 impl GroupHeader {
@@ -75,7 +83,7 @@ impl GroupHeader {
         bytes[24..32].copy_from_slice(&self.segment.to_le_bytes());
         bytes[32..40].copy_from_slice(&self.offset.to_le_bytes());
         bytes[40..44].copy_from_slice(&self.kind.code().to_le_bytes());
-        bytes[44..48].copy_from_slice(&(!self.body_bytes).to_le_bytes());
+        bytes[44..48].copy_from_slice(&self.body_check.to_le_bytes());
         let check = checksum(&bytes, nonce);
         bytes[0..4].copy_from_slice(&check.to_le_bytes());
         bytes
@@ -87,23 +95,31 @@ impl GroupHeader {
         if u32_at(bytes, 4)? != MAGIC || u32_at(bytes, 0)? != checksum(bytes, nonce) {
             return None;
         }
-        let body_bytes = u32_at(bytes, 8)?;
-        if u32_at(bytes, 44)? != !body_bytes {
-            return None;
-        }
         Some(GroupHeader {
             kind: GroupKind::from_code(u32_at(bytes, 40)?)?,
             number: u64_at(bytes, 16)?,
             segment: u64_at(bytes, 24)?,
             offset: u64_at(bytes, 32)?,
-            body_bytes,
+            body_bytes: u32_at(bytes, 8)?,
             records: u32_at(bytes, 12)?,
+            body_check: u32_at(bytes, 44)?,
         })
     }
 
     /// Length of header and body, in bytes.
     pub(crate) fn total_bytes(&self) -> u64 {
         GROUP_HEADER_BYTES as u64 + u64::from(self.body_bytes)
+    }
+}
+
+/// Returns the value that ties a body to its header, and thereby to the segment.
+///
+/// Where a write into a recycled file was torn, records of the file's earlier use remain. They can
+/// be whole, and begin exactly where new ones should, so their own checksums prove nothing.
+pub(crate) fn body_check(body: &[u8], is_recycled: bool) -> u32 {
+    match is_recycled {
+        true => crc32c::crc32c(record::checksums(body).collect::<Vec<_>>().as_flattened()),
+        false => !(body.len() as u32),
     }
 }
 
@@ -122,6 +138,7 @@ mod tests {
         offset: 1000,
         body_bytes: 77,
         records: 2,
+        body_check: !77,
     };
 
     #[test]

@@ -45,14 +45,13 @@ pub(crate) fn read(
         match shared.reader.read(&extent, &mut found) {
             Ok(()) if found.next < wanted => break,
             Ok(()) => {}
-            // The segment may have been removed since. That is no error if it was purged.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let purged = shared.lock().index.purged;
-                if purged.is_none_or(|purged| purged.index < extent.first) {
+            // The segment may have been purged since, and its file removed or written again.
+            Err(error) => {
+                let oldest = shared.lock().index.segments.front().map(|oldest| oldest.number);
+                if oldest <= Some(extent.segment) {
                     return Err(error);
                 }
             }
-            Err(error) => return Err(error),
         }
     }
     Ok(found.records)

@@ -103,6 +103,15 @@ pub(crate) fn claimed_bytes(bytes: &[u8]) -> Result<usize, &'static str> {
         .ok_or("a record is longer than this machine can address")
 }
 
+/// Iterates over the checksums of consecutive records, without verifying them.
+pub(crate) fn checksums(mut records: &[u8]) -> impl Iterator<Item = [u8; 4]> {
+    std::iter::from_fn(move || {
+        let checksum = *records.first_chunk()?;
+        records = records.get(claimed_bytes(records).ok()?..)?;
+        Some(checksum)
+    })
+}
+
 /// Decodes the record at the start of `bytes`.
 ///
 /// # Errors

@@ -6,10 +6,13 @@
 //!
 //! 1. A segment whose creation was interrupted is removed. Its predecessor has no seal yet, so
 //!    nothing in it was acknowledged.
-//! 2. A torn tail is cut off, and so are zeros that were written ahead.
+//!    Spare files are removed as well.
+//! 2. A torn tail is cut off, and so are zeros that were written ahead, and the old content of a
+//!    recycled file.
 //! 3. The last group is written again, byte for byte, and synced. After `kill -9` it may exist only
 //!    in the page cache. After a failed sync the cache may hold it as clean although it never
 //!    reached the disk (ATC'20). Everything before it is durable, as the group's header states.
+//! 4. A recycled segment gets its end mark.
 
 use std::path::{Path, PathBuf};
 
@@ -17,10 +20,11 @@ use raft_core_disk::{Disk, read_full};
 
 use crate::wal::checked::{CheckedLog, Loaded, TornTail, examine};
 use crate::wal::error::WalError;
-use crate::wal::group::{GROUP_HEADER_BYTES, GroupHeader};
+use crate::wal::group::{GROUP_HEADER_BYTES, GroupHeader, GroupKind};
 use crate::wal::index::{Run, SegmentRun};
 use crate::wal::scan::Rebuilt;
 use crate::wal::segment::{self, Carried, HEAD_BYTES, Head, Segment};
+use crate::wal::spares;
 
 /// Report about the log that was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -91,6 +95,7 @@ fn mend(
     if let Some(path) = unfinished {
         disk.remove(path).map_err(|source| io("remove", path, source))?;
     }
+    spares::remove_leftovers(disk, dir).map_err(|source| io("clean", dir, source))?;
     let (path, number) = (&found.path, found.head.number);
     if found.last_group_start == 0
         && let Some(before) = number.checked_sub(1)
@@ -98,16 +103,24 @@ fn mend(
         sync_again(disk, &segment::path(dir, before))?;
     }
     let file = disk.open_writable(path).map_err(|source| io("open", path, source))?;
-    if found.bytes > found.end {
-        file.cut(found.end as u64).map_err(|source| io("cut", path, source))?;
+    // The end mark overwrites bytes that exist, so that it needs no free space.
+    let is_marked = found.head.is_recycled && found.bytes >= found.end + GROUP_HEADER_BYTES;
+    let kept = found.end + if is_marked { GROUP_HEADER_BYTES } else { 0 };
+    if found.bytes > kept {
+        file.cut(kept as u64).map_err(|source| io("cut", path, source))?;
     }
     let again = bytes.get(found.last_group_start..found.end).unwrap_or(&[]);
     file.write_at(again, found.last_group_start as u64)
         .map_err(|source| io("write", path, source))?;
     file.sync_data().map_err(|source| io("sync", path, source))?;
     disk.sync_dir(dir).map_err(|source| io("sync", dir, source))?;
-    let bytes = found.end as u64;
-    Ok(Segment { number, nonce: found.head.nonce, file, bytes, file_bytes: bytes })
+    let mut active =
+        Segment { head: found.head, file, bytes: found.end as u64, file_bytes: kept as u64 };
+    if is_marked {
+        let marked = active.write_empty(GroupKind::EndMark, found.next_group);
+        marked.map_err(|source| io("write", path, source))?;
+    }
+    Ok(active)
 }
 
 /// Writes the seal of the previous segment again, if that segment still exists. The seal was the
@@ -143,8 +156,9 @@ fn create_first(disk: &dyn Disk, dir: &Path, torn: Option<PathBuf>) -> Result<Re
         previous_bytes: 0,
         first_group: 1,
         last_index: None,
+        is_recycled: false,
     };
-    let active = segment::create(disk, dir, &head, &Carried::default())
+    let active = segment::create(disk, dir, (head, &Carried::default()), None)
         .map_err(|source| io("create", &segment::path(dir, 1), source))?;
     let mut rebuilt = Rebuilt::default();
     let (number, bytes, run) = (1, active.bytes, Run::default());

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::log_store::LogPosition;
 use crate::wal::error::WalError;
-use crate::wal::group::{GROUP_HEADER_BYTES, GroupHeader, GroupKind};
+use crate::wal::group::{GROUP_HEADER_BYTES, GroupHeader, GroupKind, body_check};
 use crate::wal::index::{LogIndex, Run, SegmentRun};
 use crate::wal::record::{self, Frame, Kind};
 use crate::wal::segment::{Carried, HEAD_BYTES, Head, Purge};
@@ -35,6 +35,8 @@ pub(crate) struct Scanned {
     /// Number of valid groups between the opening group and the seal.
     pub(crate) change_groups: u64,
     pub(crate) sealed: bool,
+    /// Whether an end mark follows the last valid group.
+    pub(crate) marked: bool,
     /// Number of the group after the last valid one, seal included.
     pub(crate) next_group: u64,
     /// Offset and reason if reading stopped before the end of the file.
@@ -44,14 +46,7 @@ pub(crate) struct Scanned {
 impl Scanned {
     /// Returns the header that the next group must have.
     pub(crate) fn expected(&self) -> GroupHeader {
-        GroupHeader {
-            kind: GroupKind::Changes,
-            number: self.next_group,
-            segment: self.head.number,
-            offset: self.end as u64,
-            body_bytes: 0,
-            records: 0,
-        }
+        self.head.group(GroupKind::Changes, (self.next_group, self.end as u64), (&[], 0))
     }
 
     /// Returns the error for damage in this segment.
@@ -98,6 +93,7 @@ pub(crate) fn scan_with(
         opened: false,
         change_groups: 0,
         sealed: false,
+        marked: false,
         next_group: head.first_group,
         stop: None,
     };
@@ -125,8 +121,11 @@ pub(crate) fn scan_with(
         };
         let start = at;
         at += GROUP_HEADER_BYTES + header.body_bytes as usize;
-        found.next_group = next_group;
         match header.kind {
+            GroupKind::EndMark => {
+                found.marked = true;
+                break;
+            }
             GroupKind::Seal => found.sealed = true,
             GroupKind::Opening => (found.opened, found.end) = (true, at),
             GroupKind::Changes => {
@@ -134,6 +133,7 @@ pub(crate) fn scan_with(
                 (found.last_group_start, found.end) = (start, at);
             }
         }
+        found.next_group = next_group;
     }
     if let Some(segment) = rebuilt.index.segments.back_mut() {
         segment.run.shrink();
@@ -169,6 +169,10 @@ fn read_group<'a>(
     }
     if frames.len() as u64 != u64::from(header.records) {
         return Err("a group has another number of records than it says");
+    }
+    let body = group.get(GROUP_HEADER_BYTES..).unwrap_or(&[]);
+    if header.body_check != body_check(body, found.head.is_recycled) {
+        return Err("a group has other records than it says");
     }
     Ok(header)
 }

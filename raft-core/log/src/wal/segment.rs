@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  0  8 B  magic "TGWALSEG"
-//!  8  u32  format version, 1
+//!  8  u32  format version: 1 in a new file, 2 in a recycled one
 //! 12  u32  length of this fixed part, 76
 //! 16  u64  number of the segment, from 1
 //! 24  u64  nonce of the segment
@@ -25,7 +25,7 @@ use bytes::Bytes;
 use raft_core_disk::{Disk, DiskFile};
 
 use crate::log_store::{LogPosition, POINTER_MAX_BYTES};
-use crate::wal::group::{GROUP_HEADER_BYTES, GroupHeader, GroupKind};
+use crate::wal::group::{GROUP_HEADER_BYTES, GroupHeader, GroupKind, body_check};
 use crate::wal::little_endian::{u32_at, u64_at};
 use crate::wal::record::{Frame, Kind, RECORD_HEADER_BYTES};
 
@@ -40,8 +40,11 @@ pub(crate) const START_MAX_BYTES: usize = HEAD_BYTES
     + 2 * POINTER_MAX_BYTES
     + size_of::<u64>();
 
-/// Format version that this program writes and reads.
-const FORMAT_VERSION: u32 = 1;
+/// Format version of a segment in a new file.
+const NEW_VERSION: u32 = 1;
+
+/// Format version of a segment in a file that another segment has used before.
+const RECYCLED_VERSION: u32 = 2;
 
 const MAGIC: &[u8; 8] = b"TGWALSEG";
 const SUFFIX: &str = ".wal";
@@ -68,6 +71,8 @@ pub(crate) struct Head {
     pub(crate) first_group: u64,
     /// Last entry before this segment. Only for people and tools that look at a single file.
     pub(crate) last_index: Option<u64>,
+    /// Whether the content of an earlier segment may follow that of this one.
+    pub(crate) is_recycled: bool,
 }
 
 /// Reason why bytes are not a valid head.
@@ -84,7 +89,8 @@ impl Head {
     pub(crate) fn encode(&self) -> [u8; HEAD_BYTES] {
         let mut bytes = [0_u8; HEAD_BYTES];
         bytes[0..8].copy_from_slice(MAGIC);
-        bytes[8..12].copy_from_slice(&FORMAT_VERSION.to_le_bytes());
+        let version = if self.is_recycled { RECYCLED_VERSION } else { NEW_VERSION };
+        bytes[8..12].copy_from_slice(&version.to_le_bytes());
         bytes[12..16].copy_from_slice(&(HEAD_BYTES as u32).to_le_bytes());
         bytes[16..24].copy_from_slice(&self.number.to_le_bytes());
         bytes[24..32].copy_from_slice(&self.nonce.to_le_bytes());
@@ -104,11 +110,11 @@ impl Head {
         if !covered.starts_with(MAGIC) || u32_at(bytes, 72) != Some(crc32c::crc32c(covered)) {
             return Err(BadHead::Unreadable);
         }
-        match u32_at(bytes, 8) {
-            Some(FORMAT_VERSION) => {}
-            Some(version) => return Err(BadHead::Version(version)),
-            None => return Err(BadHead::Unreadable),
-        }
+        let is_recycled = match u32_at(bytes, 8).ok_or(BadHead::Unreadable)? {
+            NEW_VERSION => false,
+            RECYCLED_VERSION => true,
+            version => return Err(BadHead::Version(version)),
+        };
         Ok(Head {
             number: number_at(16)?,
             nonce: number_at(24)?,
@@ -116,7 +122,20 @@ impl Head {
             previous_bytes: number_at(40)?,
             first_group: number_at(48)?,
             last_index: Some(number_at(56)?).filter(|index| *index != u64::MAX),
+            is_recycled,
         })
+    }
+
+    /// Returns the header of a group at `offset` of this segment. `body` has `records` records.
+    pub(crate) fn group(
+        &self,
+        kind: GroupKind,
+        (number, offset): (u64, u64),
+        (body, records): (&[u8], u32),
+    ) -> GroupHeader {
+        let body_bytes = u32::try_from(body.len()).expect("the limits keep a group below 4 GiB");
+        let body_check = body_check(body, self.is_recycled);
+        GroupHeader { kind, number, segment: self.number, offset, body_bytes, records, body_check }
     }
 }
 
@@ -154,24 +173,38 @@ pub(crate) struct Carried {
 /// The segment that is being appended to.
 #[derive(Debug)]
 pub(crate) struct Segment {
-    pub(crate) number: u64,
-    pub(crate) nonce: u64,
+    pub(crate) head: Head,
     pub(crate) file: Arc<dyn DiskFile>,
     /// Length of the content, in bytes; the next group starts here.
     pub(crate) bytes: u64,
-    /// Length of the file, in bytes. Between `bytes` and this offset are zeros, written ahead.
+    /// Length of the file, in bytes. Between `bytes` and this offset are zeros that were written
+    /// ahead, or an end mark and the old content of a recycled file.
     pub(crate) file_bytes: u64,
 }
 
 impl Segment {
-    /// Cuts off the zeros written ahead, durably; returns `false` if there were none.
-    pub(crate) fn trim_preallocated(&mut self) -> io::Result<bool> {
+    /// Writes a group without records after the content, and does not sync it. Returns its end.
+    pub(crate) fn write_empty(&mut self, kind: GroupKind, number: u64) -> io::Result<u64> {
+        let header = self.head.group(kind, (number, self.bytes), (&[], 0));
+        self.file.write_at(&header.encode(self.head.nonce), self.bytes)?;
+        let end = self.bytes + header.total_bytes();
+        self.file_bytes = self.file_bytes.max(end);
+        Ok(end)
+    }
+
+    /// Cuts the file to `bytes`, durably.
+    pub(crate) fn cut(&mut self, bytes: u64) -> io::Result<()> {
+        self.file.cut(bytes)?;
+        self.file_bytes = bytes;
+        Ok(())
+    }
+
+    /// Cuts off all that follows the content, durably; returns `false` if there was nothing.
+    pub(crate) fn trim(&mut self) -> io::Result<bool> {
         if self.file_bytes == self.bytes {
             return Ok(false);
         }
-        self.file.cut(self.bytes)?;
-        self.file_bytes = self.bytes;
-        Ok(true)
+        self.cut(self.bytes).map(|()| true)
     }
 }
 
@@ -191,34 +224,31 @@ pub(crate) fn encode_start(head: &Head, carried: &Carried) -> Vec<u8> {
         purge.encode(&mut bytes);
         records += 1;
     }
-    let body = bytes.len() - HEAD_BYTES - GROUP_HEADER_BYTES;
-    let opening = GroupHeader {
-        kind: GroupKind::Opening,
-        number: head.first_group,
-        segment: head.number,
-        offset: HEAD_BYTES as u64,
-        body_bytes: u32::try_from(body).expect("two pointers of at most 4 KiB and a purge point"),
-        records,
-    };
+    let body = (&bytes[HEAD_BYTES + GROUP_HEADER_BYTES..], records);
+    let opening = head.group(GroupKind::Opening, (head.first_group, HEAD_BYTES as u64), body);
     bytes[HEAD_BYTES..HEAD_BYTES + GROUP_HEADER_BYTES].copy_from_slice(&opening.encode(head.nonce));
     bytes
 }
 
-/// Creates a segment durably: syncs its start, then its name.
+/// Creates a segment durably, in the file `spare` if there is one: syncs its start, then its name.
 pub(crate) fn create(
     disk: &dyn Disk,
     dir: &Path,
-    head: &Head,
-    carried: &Carried,
+    (head, carried): (Head, &Carried),
+    spare: Option<&Path>,
 ) -> io::Result<Segment> {
-    let start = encode_start(head, carried);
-    let file = disk.create(&path(dir, head.number))?;
+    assert_eq!(head.is_recycled, spare.is_some(), "the head says whether the file is recycled");
+    let (start, path) = (encode_start(&head, carried), path(dir, head.number));
+    let file = spare.map_or_else(|| disk.create(&path), |spare| disk.open_writable(spare))?;
     file.write_at(&start, 0)?;
     file.sync_data()?;
-    disk.sync_dir(dir)?;
-    let Head { number, nonce, .. } = *head;
     let bytes = start.len() as u64;
-    Ok(Segment { number, nonce, file, bytes, file_bytes: bytes })
+    let file_bytes = match spare {
+        Some(spare) => disk.rename(spare, &path).and_then(|()| file.length())?,
+        None => bytes,
+    };
+    disk.sync_dir(dir)?;
+    Ok(Segment { head, file, bytes, file_bytes })
 }
 
 #[cfg(test)]
@@ -232,6 +262,7 @@ mod tests {
         previous_bytes: 13,
         first_group: 14,
         last_index: Some(15),
+        is_recycled: false,
     };
 
     #[test]
@@ -260,10 +291,10 @@ mod tests {
     #[test]
     fn a_later_format_is_told_from_damage() {
         let mut bytes = HEAD.encode();
-        bytes[8] = 2;
+        bytes[8] = 3;
         let check = crc32c::crc32c(&bytes[..72]);
         bytes[72..].copy_from_slice(&check.to_le_bytes());
-        assert_eq!(Head::decode(&bytes), Err(BadHead::Version(2)));
+        assert_eq!(Head::decode(&bytes), Err(BadHead::Version(3)));
     }
 
     #[test]

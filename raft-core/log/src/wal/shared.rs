@@ -68,10 +68,10 @@ impl Shared {
     }
 
     /// Waits for work; returns `None` if the log has failed, or is closed and has no work left.
-    pub(crate) fn await_work(&self, spare: &mut Vec<u8>) -> Option<Work> {
+    pub(crate) fn await_work(&self, buffer: &mut Vec<u8>) -> Option<Work> {
         let mut state = self.lock();
         loop {
-            if let Some(work) = state.take(spare) {
+            if let Some(work) = state.take(buffer) {
                 return Some(work);
             }
             if let Some(error) = state.failed.clone() {

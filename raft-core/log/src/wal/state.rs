@@ -58,8 +58,10 @@ pub(crate) struct Group {
 pub(crate) enum Work {
     /// Makes a group durable, then calls [`WalState::publish`].
     Group(Group),
-    /// Removes the file of this segment, which the index no longer lists.
-    Remove(u64),
+    /// Removes or recycles the file of a segment that the index no longer lists.
+    Retire(SegmentRun),
+    /// Removes all spare files.
+    ReleaseSpares,
 }
 
 /// A group that became durable.
@@ -87,6 +89,7 @@ pub(crate) struct WalState {
     /// Number below which segments are no longer needed, according to a durable purge.
     removable_below: u64,
     removed_last: bool,
+    releases_spares: bool,
     room: Vec<Box<dyn FnOnce() + Send>>,
     pub(crate) failed: Option<Arc<io::Error>>,
     pub(crate) closing: bool,
@@ -115,6 +118,7 @@ impl WalState {
             pending: PendingGroup::default(),
             in_flight: InFlight::default(),
             removed_last: false,
+            releases_spares: false,
             room: Vec::new(),
             failed: None,
             closing: false,
@@ -261,16 +265,24 @@ impl WalState {
         Ok(())
     }
 
+    pub(crate) fn release_spares(&mut self) -> io::Result<()> {
+        self.releases_spares = true;
+        Ok(())
+    }
+
     /// Calls `done` once all changes so far are durable.
     pub(crate) fn await_durable(&mut self, done: Durable) {
         self.pending.waiting.push(done);
     }
 
-    /// Returns the writer's next task, or `None` if there is none. `spare` becomes the buffer of
+    /// Returns the writer's next task, or `None` if there is none. `buffer` becomes the buffer of
     /// the next group.
-    pub(crate) fn take(&mut self, spare: &mut Vec<u8>) -> Option<Work> {
+    pub(crate) fn take(&mut self, buffer: &mut Vec<u8>) -> Option<Work> {
         if self.failed.is_some() {
             return None;
+        }
+        if std::mem::take(&mut self.releases_spares) {
+            return Some(Work::ReleaseSpares);
         }
         let flush_committed = self.closing && self.committed_dirty;
         let group_ready = !self.pending.waiting.is_empty() || flush_committed;
@@ -279,27 +291,27 @@ impl WalState {
             && let Some(segment) = self.take_removable()
         {
             self.removed_last = true;
-            return Some(Work::Remove(segment));
+            return Some(Work::Retire(segment));
         }
         self.removed_last = false;
-        group_ready.then(|| Work::Group(self.take_group(spare)))
+        group_ready.then(|| Work::Group(self.take_group(buffer)))
     }
 
-    fn take_removable(&mut self) -> Option<u64> {
+    fn take_removable(&mut self) -> Option<SegmentRun> {
         let oldest = self.index.segments.front()?;
         let removable = oldest.number < self.removable_below && self.index.segments.len() > 1;
-        removable.then(|| self.index.segments.pop_front().map(|segment| segment.number))?
+        removable.then(|| self.index.segments.pop_front())?
     }
 
-    fn take_group(&mut self, spare: &mut Vec<u8>) -> Group {
+    fn take_group(&mut self, buffer: &mut Vec<u8>) -> Group {
         if std::mem::take(&mut self.committed_dirty)
             && let Some(payload) = &self.carried.committed
         {
             self.pending.encode(Frame { kind: Kind::Committed, term: 0, index: 0, payload });
         }
-        spare.clear();
-        spare.shrink_to(BUFFER_KEEP_BYTES);
-        let next = PendingGroup { buffer: std::mem::take(spare), ..PendingGroup::default() };
+        buffer.clear();
+        buffer.shrink_to(BUFFER_KEEP_BYTES);
+        let next = PendingGroup { buffer: std::mem::take(buffer), ..PendingGroup::default() };
         let taken = std::mem::replace(&mut self.pending, next);
         self.in_flight = InFlight {
             bytes: taken.buffer.len().saturating_sub(GROUP_HEADER_BYTES),

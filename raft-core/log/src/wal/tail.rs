@@ -12,8 +12,14 @@
 //! in the last group if that group has zeros of its own where a sector (or the group's part of one)
 //! or its end could be missing; everything from a group's header to the end of the file turned to
 //! zeros; a file cut short inside its last group or after an earlier one.
+//!
+//! In a recycled file, a sector that was not written holds anything. There, only a later header
+//! proves that a group was durable, so the writer puts an end mark after each group once it is
+//! synced. Damage looks like a crash if that mark is missing too: after a kill just before it was
+//! written, or a power loss before the system has written it back.
 
 use crate::wal::group::{GROUP_HEADER_BYTES, GroupHeader};
+use crate::wal::segment::Head;
 
 /// Unit that a disk writes or loses as a whole, in bytes. Larger units are multiples of it.
 const SECTOR_BYTES: usize = 512;
@@ -33,10 +39,16 @@ pub(crate) fn judge(
     bytes: &[u8],
     offset: usize,
     expected: &GroupHeader,
-    nonce: u64,
+    head: &Head,
 ) -> TailVerdict {
-    let header = bytes.get(offset..).and_then(|rest| GroupHeader::decode(rest, nonce));
-    if let Some(header) = header.filter(|header| is_expected(header, expected)) {
+    let nonce = head.nonce;
+    if head.is_recycled {
+        return match has_later_group(bytes, offset, expected, nonce) {
+            true => TailVerdict::Damaged("a group is unreadable, and a later header exists"),
+            false => TailVerdict::Torn,
+        };
+    }
+    if let Some(header) = header_at(bytes, offset, expected, nonce) {
         return judge_body(bytes, offset, header.total_bytes());
     }
     if written_bytes(bytes) < offset + GROUP_HEADER_BYTES {
@@ -49,6 +61,17 @@ pub(crate) fn judge(
         return TailVerdict::Torn;
     }
     TailVerdict::Damaged("a group header is unreadable, and not as a torn write leaves it")
+}
+
+/// Returns the header at `offset` if it is valid, and that of the group `expected`.
+pub(crate) fn header_at(
+    bytes: &[u8],
+    offset: usize,
+    expected: &GroupHeader,
+    nonce: u64,
+) -> Option<GroupHeader> {
+    let header = GroupHeader::decode(bytes.get(offset..)?, nonce)?;
+    is_expected(&header, expected).then_some(header)
 }
 
 /// Judges a group with a valid header and invalid records.
@@ -115,15 +138,18 @@ mod tests {
 
     const NONCE: u64 = 9;
 
+    const HEAD: Head = Head {
+        number: 1,
+        nonce: NONCE,
+        previous_nonce: 0,
+        previous_bytes: 0,
+        first_group: 1,
+        last_index: None,
+        is_recycled: false,
+    };
+
     fn header(number: u64, offset: usize, body: usize) -> GroupHeader {
-        GroupHeader {
-            kind: GroupKind::Changes,
-            number,
-            segment: 1,
-            offset: offset as u64,
-            body_bytes: body as u32,
-            records: 1,
-        }
+        HEAD.group(GroupKind::Changes, (number, offset as u64), (&vec![0; body], 1))
     }
 
     /// 600 bytes of earlier groups, then group 5 with a body of 1,000 bytes that is no record.
@@ -135,7 +161,7 @@ mod tests {
     }
 
     fn verdict(bytes: &[u8]) -> TailVerdict {
-        judge(bytes, 600, &header(5, 600, 0), NONCE)
+        judge(bytes, 600, &header(5, 600, 0), &HEAD)
     }
 
     fn is_damage(bytes: &[u8]) -> bool {

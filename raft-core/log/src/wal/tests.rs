@@ -12,6 +12,7 @@ mod golden;
 mod history;
 mod race;
 mod real;
+mod recycling;
 mod roll;
 mod trace;
 mod traced;
@@ -30,6 +31,7 @@ fn small() -> WalConfig {
         segment_bytes: 4096,
         cache_bytes: 0,
         preallocate_bytes: 700,
+        page_bytes: 128,
         ..WalConfig::default()
     }
 }
@@ -95,7 +97,8 @@ fn content(store: &dyn LogStore) -> Content {
 }
 
 fn segments(disk: &SimDisk) -> Vec<PathBuf> {
-    disk.paths()
+    let is_segment = |path: &PathBuf| path.extension().is_some_and(|it| it == "wal");
+    disk.paths().into_iter().filter(is_segment).collect()
 }
 
 /// Creates and closes a log of several segments with every kind of change.

@@ -88,6 +88,9 @@ impl DiskWatch {
             self.record_high_water_mark(&mut reached).await;
             low_looks =
                 if self.observer.low_disk.is_low() { low_looks.saturating_add(1) } else { 0 };
+            if low_looks > 0 {
+                self.log.release_space();
+            }
             let (refuses, successor) = self.judge();
             self.observer.low_disk.set_refuses(refuses);
             if let Some(to) = successor

@@ -97,6 +97,7 @@ fn expose_log(page: &mut Page, log: &LogStats) {
     for (name, help, value) in [
         ("wal_segments", "Files of the log.", log.segments),
         ("wal_disk_bytes", "Bytes of all files of the log.", log.disk_bytes),
+        ("wal_spare_bytes", "Bytes of purged files kept to be written again.", log.spare_bytes),
         ("wal_cache_bytes", "Bytes of entries cached.", log.cache_bytes),
         ("wal_backlog_bytes", "Bytes not yet durable.", log.backlog_bytes),
     ] {

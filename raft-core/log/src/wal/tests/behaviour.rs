@@ -222,7 +222,7 @@ fn a_purge_frees_whole_segments() {
     commit(&wal, |wal, done| wal.purge(at(76, 2), done));
     let left = wal.stats().disk_bytes;
     assert!(left <= all / 4, "{left} of {all}");
-    let ahead = disk.used_bytes() - left;
+    let ahead = disk.used_bytes() - left - wal.stats().spare_bytes;
     assert!(ahead <= small().preallocate_bytes, "{ahead} bytes written ahead");
     assert_eq!(wal.stats().segments, segments(&disk).len() as u64);
     assert_eq!(wal.read(0, 99, usize::MAX).unwrap(), before.records[76..]);

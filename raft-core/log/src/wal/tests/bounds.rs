@@ -205,7 +205,7 @@ fn reading_a_little_of_a_long_log_reads_a_little_of_the_disk() {
 #[test]
 fn a_purge_of_nine_tenths_leaves_at_most_a_fifth_of_the_disk() {
     let (disk, config) = long_log(30_000);
-    let before = disk.used_bytes();
+    let (before, config) = (disk.used_bytes(), WalConfig { spare_segments: 0, ..config });
     let (wal, _) = Wal::open_stepped(dir(), Arc::new(disk.clone()), config).unwrap();
     disk.take_ops();
     commit(&wal, |wal, done| wal.purge(at(27_000, 1), done));

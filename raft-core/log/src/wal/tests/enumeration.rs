@@ -74,6 +74,23 @@ fn nearly_full() -> Start {
     Start { disk, content }
 }
 
+/// A log whose newest segment is recycled and full, as in [`nearly_full`]. After [`LEAD_IN`], the
+/// next segment is recycled too.
+fn recycled() -> Start {
+    let (disk, wal) = recycling::recycling_log();
+    let mut next = wal.state().last.unwrap().index + 1;
+    while wal.stats().recycled_segments < 2 || recycling::newest_bytes(&disk, &wal) < 3500 {
+        tests::append(&wal, vec![recycling::even(next)]);
+        next += 1;
+    }
+    let content = content(&wal);
+    wal.abandon();
+    Start { disk, content }
+}
+
+/// Changes that purge all segments but the newest, and fill that one.
+const LEAD_IN: [usize; 2] = [5, 1];
+
 /// Makes the changes; if bit `n` of `together` is set, change `n` waits for the next one.
 fn work(disk: &SimDisk, history: &mut History, kinds: &[usize], together: usize) {
     let Ok((wal, _)) = open(disk) else { return };
@@ -151,4 +168,19 @@ fn every_crash_state_of_every_three_changes_is_recovered() {
     let tried: usize =
         sequences(3).enumerate().map(|(n, kinds)| try_all(&start, &kinds, n % 4)).sum();
     assert!(tried > 20_000, "{tried} states");
+}
+
+#[test]
+fn every_crash_state_of_every_two_changes_around_a_recycled_file_is_recovered() {
+    let start = recycled();
+    let probe = start.disk.fork(1);
+    work(&probe, &mut History::new(start.content.clone()), &LEAD_IN, 0);
+    let [before, after] = [&start.disk, &probe].map(|disk| segments(disk).pop().unwrap());
+    assert!(after > before, "the lead-in opens a segment");
+    assert!(segment::Head::decode(&probe.bytes(&after).unwrap()).unwrap().is_recycled);
+    let tried: usize = sequences(2)
+        .enumerate()
+        .map(|(n, kinds)| try_all(&start, &[&LEAD_IN[..], &kinds].concat(), n % 2 * 4))
+        .sum();
+    assert!(tried > 5_000, "{tried} states");
 }

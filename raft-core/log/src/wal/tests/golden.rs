@@ -84,6 +84,35 @@ const SECOND: [(&str, &str); 3] = [
     ),
 ];
 
+/// Segment 3 in a recycled file, without the old content that follows.
+const RECYCLED: [(&str, &str); 4] = [
+    (
+        "head of version 2",
+        "544757414c534547020000004c000000030000000000000088776655443322110500000000000000\
+         a00f0000000000001400000000000000010000000000000000000000000000000d11e7c5",
+    ),
+    (
+        "opening group",
+        "3e4932ef544752507900000003000000140000000000000003000000000000004c00000000000000\
+         010000003fd0363919426ce006000000f9ffffff0200000000000000000000000000000000000000\
+         766f74652037828a8bb10b000000f4ffffff0300000000000000000000000000000000000000636f\
+         6d6d6974746564203120b6874e08000000f7ffffff05000000010000000000000001000000000000\
+         000300000000000000",
+    ),
+    (
+        "two entries",
+        "c5e73ab5544752504b0000000200000015000000000000000300000000000000f500000000000000\
+         02000000bf66ebfbdd29d9a006000000f9ffffff0100000002000000000000000200000000000000\
+         7365636f6e646498901705000000faffffff01000000020000000000000003000000000000007468\
+         697264",
+    ),
+    (
+        "end mark",
+        "d2a60ab1544752500000000000000000160000000000000003000000000000007001000000000000\
+         0400000000000000",
+    ),
+];
+
 fn record(index: u64, term: u64, payload: &'static [u8]) -> Record {
     Record { index, term, payload: Bytes::from_static(payload) }
 }
@@ -197,4 +226,29 @@ fn a_change_of_what_a_log_reads_breaks_every_disk_written_so_far() {
         let grown = [records, entries(next..=next, 3)].concat();
         expect_state(&open(&disk).unwrap().0, &grown);
     }
+}
+
+#[test]
+fn a_recycled_segment_is_read_and_written_as_it_always_was() {
+    let path = Path::new("log/0000000000000003.wal");
+    let records = vec![record(2, 2, b"second"), record(3, 2, b"third")];
+    let before_old_content = |parts: &[(&str, &str)]| {
+        let (disk, mut bytes) = (SimDisk::new(2), whole(parts));
+        bytes.extend_from_slice(&second()[bytes.len()..]);
+        disk.put(path, bytes);
+        disk
+    };
+    let disk = before_old_content(&RECYCLED);
+    let (wal, recovery) = open(&disk).unwrap();
+    expect_state(&wal, &records);
+    assert_eq!(recovery.torn_tail, None);
+
+    let disk = before_old_content(&RECYCLED[..2]);
+    let (wal, _) = open(&disk).unwrap();
+    append(&wal, records);
+    wal.close().unwrap();
+    let written = disk.bytes(path).unwrap();
+    assert_parts(&written, &RECYCLED);
+    assert_eq!(written, whole(&RECYCLED));
+    assert_parts(&segment::Head::decode(&written).unwrap().encode(), &RECYCLED[..1]);
 }

@@ -151,6 +151,11 @@ fn a_purge_during_a_read_is_no_error_and_leaves_no_gap() {
             let hook: Hook = Box::new(move || {
                 writer.purge(at(upto, 1), ticket().0);
                 while writer.step() {}
+                // The purged files are written again.
+                for _ in 0..12 {
+                    let vote = Bytes::from(vec![7; 2000]);
+                    commit(&writer, |wal, done| wal.save_vote(vote, done));
+                }
             });
             let place = [&disk.on_open, &disk.on_opened, &disk.on_read][moment];
             *place.lock().unwrap() = Some(hook);

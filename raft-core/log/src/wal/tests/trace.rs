@@ -14,11 +14,15 @@ use raft_core_disk::RealDisk;
 use super::*;
 use crate::wal::tests::traced::{self, Call};
 
+/// Last bytes of an end mark, as strace shows them.
+const END_MARK: &str = r#"\4\0\0\0\0\0\0\0", 48, "#;
+
 #[test]
 fn the_traced_process() {
     let Some(dir) = traced::directory() else { return };
     let acknowledged = Arc::new(Mutex::new(File::create(dir.join("acknowledged")).unwrap()));
-    let (wal, _) = Wal::open(&dir.join("log"), Arc::new(RealDisk), small()).unwrap();
+    let config = WalConfig { spare_min_free_bytes: 0, ..small() };
+    let (wal, _) = Wal::open(&dir.join("log"), Arc::new(RealDisk), config).unwrap();
     let change = |name: String, make: &dyn Fn(Durable)| {
         let (done, result) = ticket();
         let file = Arc::clone(&acknowledged);
@@ -57,10 +61,13 @@ fn as_the_system_sees_it_every_acknowledgement_follows_a_sync_of_all_that_was_wr
     let [log, whole] = ["log", "whole"].map(|name| dir.join(name).to_str().unwrap().to_owned());
     let (mut unsynced, mut names_unsynced) = (HashSet::new(), false);
     let (mut acknowledged, mut created, mut removed, mut syncs, mut renamed) = (0, 0, 0, 0, 0);
+    let mut recycled = 0;
     for Call { name, path, line } in calls {
-        let in_log = path.starts_with(&log) && path.ends_with(".wal");
+        let in_log = path.starts_with(&log) && (path.ends_with(".wal") || path.ends_with(".spare"));
         let is_whole = path.starts_with(&whole) && path != whole;
         match name.as_str() {
+            // An end mark need not be durable.
+            "pwrite64" if in_log && line.contains(END_MARK) => {}
             "pwrite64" if in_log || is_whole => {
                 unsynced.insert(path);
             }
@@ -73,7 +80,15 @@ fn as_the_system_sees_it_every_acknowledgement_follows_a_sync_of_all_that_was_wr
                 created += 1;
                 names_unsynced = true;
             }
-            "unlink" | "unlinkat" if in_log => {
+            "rename" | "renameat" | "renameat2" if path.ends_with(".spare") => {
+                created += 1;
+                recycled += 1;
+                assert!(!unsynced.contains(&path), "{line} before its start is synced");
+                names_unsynced = true;
+            }
+            "unlink" | "unlinkat" | "rename" | "renameat" | "renameat2"
+                if path.ends_with(".wal") =>
+            {
                 removed += 1;
                 assert!(!names_unsynced, "one removal at a time: {line}");
                 names_unsynced = true;
@@ -95,6 +110,7 @@ fn as_the_system_sees_it_every_acknowledgement_follows_a_sync_of_all_that_was_wr
     }
     assert!(unsynced.is_empty() && !names_unsynced);
     assert_eq!(renamed, 2);
+    assert!(recycled > 0);
     assert!(
         acknowledged > 35 && created >= 3 && removed >= 2,
         "{acknowledged} {created} {removed}"
