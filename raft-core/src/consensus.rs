@@ -14,7 +14,7 @@
 //! - `snapshot.rs`: when snapshots are written, received, and replace log entries. Their files and
 //!   chunks are in the crate's `storage/snapshot/`.
 //! - `membership.rs`: membership changes; `transfer.rs`: leadership transfer; `timer.rs`:
-//!   heartbeats and elections.
+//!   heartbeats and elections; `failover.rs`: elections after the leader's process has ended.
 //! - `status.rs`: role, term, leader and progress, as seen by the rest of the crate.
 //! - `leader_contact.rs`: the last message from a leader.
 //!
@@ -24,9 +24,10 @@
 //! leader" in `lib.rs` describes all of it.
 //!
 //! May use `config`, `error`, `identity`, `membership`, `runtime`, `state_machine`, `storage`,
-//! `telemetry`, `types`.
+//! `telemetry`, `transport`, `types`.
 
 pub(crate) mod apply;
+mod failover;
 mod leader_contact;
 pub(crate) mod log;
 mod log_filter;

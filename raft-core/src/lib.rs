@@ -239,9 +239,10 @@
 //! A leader sends heartbeats (`consensus/timer.rs`). A follower that does not hear it for the
 //! leader's lease and an election timeout (together 470 to 700 ms by default, see [`Config`]) asks
 //! the others whether they would vote for it (pre-vote), and only then becomes a candidate in a new
-//! term. Votes are records of the log (`consensus/log.rs`). The election itself is openraft's.
-//! Every node sees the result in `consensus/status.rs`, from where `node/monitor/status.rs` reports
-//! it as events and metrics.
+//! term. If the leader's connections break and its port is closed, followers do not wait
+//! (`consensus/failover.rs`). Votes are records of the log (`consensus/log.rs`). The election
+//! itself is openraft's. Every node sees the result in `consensus/status.rs`, from where
+//! `node/monitor/status.rs` reports it as events and metrics.
 //!
 //! When a leader is lost, `proposals/forward.rs` holds back commands until there is another one. It
 //! sends those again that certainly were not proposed. The others fail with

@@ -11,6 +11,7 @@ mod chaos {
 
     mod changing;
     mod clocks;
+    mod failover;
     mod hanging;
     mod overlap;
     mod partitions;

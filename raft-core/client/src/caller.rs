@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use raft_core_discovery::Discovery;
 use raft_core_rpc::propose::RETRY_PAUSE;
@@ -20,9 +19,6 @@ use crate::error::ConnectError;
 use crate::route::Route;
 use crate::search::Search;
 use crate::tls::Dialer;
-
-/// Pause after all known members were tried without success: a fraction of an election.
-const LAP_PAUSE: Duration = Duration::from_millis(100);
 
 /// Sends calls to the leader. Cheap to clone; clones share connections.
 #[derive(Clone)]
@@ -86,7 +82,12 @@ impl Caller {
     ) -> Result<C::Output, String> {
         let mut search = Search::new(deadline);
         loop {
-            let member = self.next_member(&mut search).await?;
+            let leader = self.route().leader().filter(|_| search.is_new());
+            let member = match leader {
+                Some(leader) => leader,
+                // Boxed, because the state of a handshake would be copied with every call.
+                None => Box::pin(self.next_member(&mut search)).await?,
+            };
             match call.ask(&member, deadline).await {
                 Ok(output) => {
                     match C::clue(&output) {
@@ -171,8 +172,7 @@ impl Caller {
                     return;
                 }
             }
-            search.next_lap();
-            sleep_until(deadline.min(Instant::now() + LAP_PAUSE)).await;
+            sleep_until(deadline.min(Instant::now() + search.next_lap())).await;
         };
         let outcome = timeout_at(deadline, looking).await;
         if outcome.is_err() || Instant::now() >= deadline {
@@ -189,7 +189,7 @@ impl Caller {
             }
             route.addresses().cloned().collect()
         };
-        remember(&self.inner.config.discovery, &addresses).await;
+        Box::pin(remember(&self.inner.config.discovery, &addresses)).await;
     }
 
     fn route(&self) -> MutexGuard<'_, Route> {

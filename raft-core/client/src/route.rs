@@ -52,6 +52,11 @@ impl Route {
         assert!(self.addresses.len() <= ADDRESSES_MAX, "addresses are bounded");
     }
 
+    /// Returns the connection to the last known leader.
+    pub(crate) fn leader(&self) -> Option<Arc<Connection>> {
+        self.connection(self.leader.as_ref()?)
+    }
+
     pub(crate) fn connection(&self, address: &str) -> Option<Arc<Connection>> {
         self.connections.get(address).cloned()
     }

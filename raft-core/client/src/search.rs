@@ -1,11 +1,20 @@
 //! State of one call's search for the leader.
 
+use std::time::Duration;
+
 use raft_core_types::allowance::allowance;
 use tokio::time::Instant;
 
 /// Number of hints followed in a row before they are treated as a loop and the other members are
 /// asked.
 const HINTS_MAX: u32 = 4;
+
+/// Pause after all known members were tried without success for the first time: about as long as
+/// the election that follows a crash. It doubles with each lap.
+const FIRST_LAP_PAUSE: Duration = Duration::from_millis(10);
+
+/// Maximum pause between two laps: a fraction of an election timeout.
+const LAP_PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// State of one call's search for the leader.
 pub(crate) struct Search {
@@ -18,6 +27,7 @@ pub(crate) struct Search {
     hint: Option<String>,
     /// Number of hints followed in this lap, at most [`HINTS_MAX`].
     hints: u32,
+    lap_pause: Duration,
     /// Result of the last attempt, for a human.
     last: Option<String>,
 }
@@ -31,12 +41,18 @@ impl Search {
             tried: Vec::new(),
             hint: None,
             hints: 0,
+            lap_pause: FIRST_LAP_PAUSE,
             last: None,
         }
     }
 
     pub(crate) fn deadline(&self) -> Instant {
         self.deadline
+    }
+
+    /// Returns whether no member was asked yet.
+    pub(crate) fn is_new(&self) -> bool {
+        self.last.is_none()
     }
 
     /// Returns whether a member was asked without success and there is no time left for another
@@ -55,10 +71,13 @@ impl Search {
         self.hint.take()
     }
 
-    /// Starts a new lap, in which every address may be tried again.
-    pub(crate) fn next_lap(&mut self) {
+    /// Starts a new lap, in which every address may be tried again. Returns the pause before it.
+    pub(crate) fn next_lap(&mut self) -> Duration {
         self.tried.clear();
         self.hints = 0;
+        let pause = self.lap_pause;
+        self.lap_pause = LAP_PAUSE_MAX.min(pause * 2);
+        pause
     }
 
     /// Records that `address` is not the leader, with the leader's address if the follower knows
@@ -92,8 +111,6 @@ impl Search {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     fn within(timeout: Duration) -> Search {
@@ -120,6 +137,12 @@ mod tests {
         let mut search = within(Duration::from_secs(3600));
         search.failed("a:1", "refused".to_owned());
         assert!(!search.is_late());
+    }
+
+    #[test]
+    fn pauses_between_laps_grow_up_to_a_limit() {
+        let mut search = within(Duration::from_secs(1));
+        assert_eq!([(); 6].map(|()| search.next_lap().as_millis()), [10, 20, 40, 80, 100, 100]);
     }
 
     #[test]

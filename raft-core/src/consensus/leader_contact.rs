@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_types::member::NodeId;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 /// Last message from a leader.
@@ -16,9 +16,11 @@ pub(crate) struct Contact {
     term: u64,
     /// Time of the message.
     pub(crate) at: Instant,
-    /// False once the leader has asked this node to accept another one at once. It stays false for
-    /// the rest of the term, as in openraft.
+    /// False once the leader has asked this node to accept another one at once, for the rest of the
+    /// term, as in openraft. Also false while the leader seems to have ended.
     pub(crate) has_lease: bool,
+    /// Time at which the leader seemed to have ended, unless it has handed over since.
+    suspected: Option<Instant>,
 }
 
 /// Records the messages from leaders. Its receivers are notified when a leader falls silent or
@@ -26,6 +28,7 @@ pub(crate) struct Contact {
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderContact {
     last: Arc<watch::Sender<Option<Contact>>>,
+    disconnected: Arc<Notify>,
     /// Time without a message after which a leader counts as unavailable.
     pub(crate) silence: Duration,
 }
@@ -33,7 +36,7 @@ pub(crate) struct LeaderContact {
 impl LeaderContact {
     /// Creates the record of a node that has heard no leader.
     pub(crate) fn new(silence: Duration) -> LeaderContact {
-        LeaderContact { last: Arc::default(), silence }
+        LeaderContact { last: Arc::default(), disconnected: Arc::default(), silence }
     }
 
     /// Returns a receiver of the last message.
@@ -49,10 +52,13 @@ impl LeaderContact {
             Some(last) if last.term > term => false,
             Some(last) if last.term == term => {
                 let silent_for = at.saturating_duration_since(std::mem::replace(&mut last.at, at));
-                silent_for >= self.silence
+                // Messages that were under way when its process ended arrive sooner.
+                let runs = last.suspected.is_some_and(|since| at >= since + self.silence / 4);
+                let is_back = runs && !std::mem::replace(&mut last.has_lease, true);
+                is_back || silent_for >= self.silence
             }
             _ => {
-                *last = Some(Contact { leader, term, at, has_lease: true });
+                *last = Some(Contact { leader, term, at, has_lease: true, suspected: None });
                 true
             }
         });
@@ -61,8 +67,42 @@ impl LeaderContact {
     /// Records that the leader hands over, so that an election may begin without delay.
     pub(crate) fn end_lease(&self) {
         self.last.send_modify(|last| {
-            last.iter_mut().for_each(|last| last.has_lease = false);
+            last.iter_mut().for_each(|last| (last.has_lease, last.suspected) = (false, None));
         });
+    }
+
+    /// Records that the leader of `term` seems to have ended. It has no lease until it is heard.
+    pub(crate) fn suspect(&self, term: u64) {
+        self.last.send_modify(|last| {
+            if let Some(last) = last.as_mut().filter(|last| last.term == term && last.has_lease) {
+                (last.has_lease, last.suspected) = (false, Some(Instant::now()));
+            }
+        });
+    }
+
+    /// Returns whether a leader that was suspected by mistake has a valid lease again. openraft
+    /// does not know of that lease.
+    pub(crate) fn has_restored_lease(&self) -> bool {
+        self.last.borrow().is_some_and(|last| {
+            last.suspected.is_some() && last.has_lease && last.at.elapsed() < self.silence
+        })
+    }
+
+    /// Records that a stream of append requests from this member has broken.
+    pub(crate) fn record_disconnect(&self, from: NodeId) {
+        if self.last.borrow().is_some_and(|last| last.leader == from && last.has_lease) {
+            self.disconnected.notify_one();
+        }
+    }
+
+    /// Waits until a stream from a leader with a lease has broken, and returns the last leader.
+    pub(crate) async fn disconnected(&self) -> NodeId {
+        loop {
+            self.disconnected.notified().await;
+            if let Some(last) = self.last.borrow().filter(|last| last.has_lease) {
+                return last.leader;
+            }
+        }
     }
 
     /// Notifies the receivers that the leader has been silent for too long.
@@ -96,6 +136,23 @@ mod tests {
         assert_eq!(is_news(2, 5), (false, 3), "a deposed leader is no leader");
         advance(SILENCE).await;
         assert_eq!(is_news(3, 6), (true, 3));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_that_was_suspected_by_mistake_regains_its_lease() {
+        let contact = LeaderContact::new(SILENCE);
+        contact.record(2, 5);
+        contact.suspect(5);
+        contact.record(2, 5);
+        assert!(!contact.has_restored_lease(), "the message may have been its last");
+        advance(SILENCE / 2).await;
+        contact.record(2, 5);
+        assert!(contact.has_restored_lease());
+        advance(SILENCE).await;
+        assert!(!contact.has_restored_lease(), "it has run out");
+        contact.end_lease();
+        contact.record(2, 5);
+        assert!(!contact.has_restored_lease(), "the leader hands over");
     }
 
     #[tokio::test(start_paused = true)]

@@ -122,6 +122,19 @@ impl Channels {
         self.inner.make(&mut peers, id, known_addresses, wrong);
     }
 
+    /// Returns whether a new connection to a member is refused at all of its addresses, so that no
+    /// process listens there. May never return.
+    pub(crate) async fn refuses_connections(&self, id: NodeId) -> bool {
+        let known_addresses = (self.inner.addresses)(id);
+        for address in &known_addresses {
+            let connected = self.inner.dialer.transport.connect(address).await;
+            if !connected.is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused) {
+                return false;
+            }
+        }
+        !known_addresses.is_empty()
+    }
+
     /// Drops the connections to nodes that have no address any more.
     pub(crate) fn forget_strangers(&self) {
         let mut peers = self.inner.peers.lock().unwrap_or_else(PoisonError::into_inner);

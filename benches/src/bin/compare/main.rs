@@ -118,8 +118,8 @@ async fn measure(setup: &Setup, plan: &Plan, report: &mut Report) -> anyhow::Res
             round::steady(setup, plan, &keys, program, round, report).await?;
         }
     }
-    if plan.has(Part::Failover) {
-        torn::kills(setup, plan, &keys, report).await?;
+    for part in [Part::Failover, Part::Freeze].into_iter().filter(|part| plan.has(*part)) {
+        torn::kills(setup, plan, &keys, part, report).await?;
     }
     if plan.has(Part::Restart) {
         torn::restarts(setup, plan, &keys, report).await?;

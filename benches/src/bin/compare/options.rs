@@ -75,6 +75,8 @@ pub(crate) enum Part {
     Tls,
     /// Time from the kill of the leader to the next acknowledged write.
     Failover,
+    /// Time from the suspension of the leader, which closes no connection, to the next read.
+    Freeze,
     /// Time from the start of all members to the first reply.
     Restart,
     /// Memory of idle members.

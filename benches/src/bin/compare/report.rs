@@ -152,6 +152,7 @@ fn title(load: &Shape, about: &Circumstances) -> String {
     let tls = if load.tls { ", TLS" } else { "" };
     match (load.workload, load.clients) {
         ("failover", _) => "kill -9 of the leader to the next acknowledged write".to_owned(),
+        ("freeze", _) => "SIGSTOP of the leader to the next linearizable read".to_owned(),
         ("idle", _) => "idle".to_owned(),
         (workload, 1) if workload.starts_with("restart") => {
             format!("{workload}, {} entries", about.entries)

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use telegraph_benches::signal;
 use tokio::time::{Instant, sleep};
 
 use crate::client::{Client, found};
 use crate::cluster::{Cluster, Setup};
 use crate::figures::Row;
 use crate::keys::{Draw, Keys, key};
-use crate::options::Plan;
+use crate::options::{Part, Plan};
 use crate::report::{Report, progress};
 use crate::system::Program;
 use crate::{load, probe};
@@ -18,22 +19,25 @@ const SETTLING_WRITES: u64 = 50;
 /// Pause after the restart of a member.
 const SETTLING: Duration = Duration::from_millis(300);
 
-/// Kills leaders: in each round, several of a new cluster of one system, then as many of the other.
+/// Kills or freezes leaders: in each round, several of a new cluster of one system, then as many of
+/// the other.
 pub(crate) async fn kills(
     setup: &Setup,
     plan: &Plan,
     keys: &Keys,
+    part: Part,
     report: &mut Report,
 ) -> anyhow::Result<()> {
+    let workload = if part == Part::Freeze { "freeze" } else { "failover" };
     let mut before = 0;
     for (round, kills) in (1..).zip(plan.kills_of_rounds()) {
         for program in Program::BOTH {
             let mut cluster = Cluster::start(setup, program, false).await?;
             let client = cluster.ways().roaming_client().await?;
             for kill in before + 1..=before + kills {
-                let taken = fail_over(&mut cluster, &client, keys, u64::from(kill)).await?;
-                progress(&format!("kill {kill:2}, {program:10} {taken:>9.1?}"));
-                report.rows.push(timed(program, "failover", round, taken));
+                let taken = fail_over(&mut cluster, &client, keys, part, u64::from(kill)).await?;
+                progress(&format!("{workload} {kill:2}, {program:10} {taken:>9.1?}"));
+                report.rows.push(timed(program, workload, round, taken));
             }
         }
         before += kills;
@@ -93,22 +97,38 @@ async fn fill(
     Ok(cluster)
 }
 
-/// Measures the time from the kill of the leader to the next acknowledged write.
+/// Measures the time from the kill of the leader to the next acknowledged write, or from its
+/// suspension to the next linearizable read.
 async fn fail_over(
     cluster: &mut Cluster,
     client: &Client,
     keys: &Keys,
+    part: Part,
     number: u64,
 ) -> anyhow::Result<Duration> {
     let mut draw = keys.draw(number, 0);
+    // The first call may find that the connection to the previous leader is dead.
+    probe::first(Instant::now(), |turn| put(client, keys.draw(number, turn as u32), turn)).await?;
     for turn in 0..SETTLING_WRITES {
         client.put(turn as usize, draw.key(), draw.value()).await?;
     }
     let leader = cluster.ready().await?;
-    let killed = Instant::now();
-    cluster.kill_member(leader);
-    let attempt = |turn| put(client, keys.draw(number, turn as u32), turn);
-    let taken = probe::first(killed, attempt).await?;
+    let taken = if part == Part::Freeze {
+        signal("STOP", cluster.processes()[leader])?;
+        // Each attempt has a connection of its own, which cannot be stuck at the leader.
+        let (ways, frozen) = (cluster.ways().clone(), Instant::now());
+        let read = |turn: usize| {
+            let ways = ways.clone();
+            async move { ways.get_once(leader + 1 + turn % 2, &key(0)).await.map(drop) }
+        };
+        let taken = probe::first(frozen, read).await;
+        cluster.kill_member(leader);
+        taken?
+    } else {
+        let killed = Instant::now();
+        cluster.kill_member(leader);
+        probe::first(killed, |turn| put(client, keys.draw(number, turn as u32), turn)).await?
+    };
     cluster.start_member(leader)?;
     cluster.ready().await?;
     sleep(SETTLING).await;

@@ -76,7 +76,7 @@ impl InboundCalls {
             return Err(Status::invalid_argument("a candidate asks for votes for itself"));
         }
         let last_log = read_log_id_option(request.last_log)?;
-        if !self.lost.permits(last_log.map(position)) {
+        if !self.lost.permits(last_log.map(position)) || (pre && self.heard.has_restored_lease()) {
             let ours = self.log.clone().read_vote().await.map_err(raft_storage)?;
             return Ok(proto::VoteReply {
                 vote: Some(ours.as_ref().map(wire_vote).unwrap_or_default()),
@@ -131,7 +131,10 @@ impl InboundCalls {
         let sound = requests
             .then(move |request| {
                 let here = Arc::clone(&here);
-                async move { here.read(from, request?).await }
+                async move {
+                    let request = request.inspect_err(|_| here.heard.record_disconnect(from))?;
+                    here.read(from, request).await
+                }
             })
             .scan((), move |(), request| {
                 let request = request.map_err(|status| {

@@ -1,0 +1,91 @@
+//! Election without a timeout after the leader's process has ended.
+//!
+//! Silence cannot distinguish a dead leader from a slow one, so followers wait for the lease and an
+//! election timeout. But when a process ends, its host closes its connections and refuses new ones.
+//! A follower that observes both ends the lease, and asks for pre-votes when it is its turn.
+//!
+//! Safety does not depend on the lease, because reads never use it. Nor can one mistaken follower
+//! depose a leader: the others refuse pre-votes until they have observed the same (Raft
+//! dissertation §9.6), and it refuses them itself once it hears the leader again. A host that fails
+//! sends nothing, and is noticed by the timeouts.
+
+use std::time::Duration;
+
+use openraft::errors::Fatal;
+use openraft::raft::TransferLeaderRequest;
+use raft_core_types::member::NodeId;
+use tokio::time::{sleep, timeout};
+
+use crate::consensus::Engine;
+use crate::consensus::types::{TypeConfig, Vote};
+use crate::transport::channels::Channels;
+
+/// Number of turns in a heartbeat interval. A turn should suffice for a round trip and a sync.
+const TURNS_PER_HEARTBEAT: u32 = 4;
+
+/// Number of connection attempts, a turn apart. A process that ends may close its listener last.
+const PROBES: u32 = 3;
+
+/// Number of turns of each voter. After them, the election timeout applies.
+const ROUNDS: usize = 3;
+
+impl Engine {
+    /// Starts an election whenever the leader's process has ended. Runs until consensus has
+    /// stopped.
+    pub(crate) async fn run_failover(self, channels: Channels, heartbeat_interval: Duration) {
+        let turn = heartbeat_interval / TURNS_PER_HEARTBEAT;
+        loop {
+            let from = self.inbound.heard.disconnected().await;
+            let vote = self.view.seen().vote;
+            let leads = vote.committed && vote.leader_id.voted_for == from;
+            if !leads || !self.has_ended(&channels, vote, turn).await {
+                continue;
+            }
+            tracing::info!(leader = from, "the leader refuses connections, so its lease ends");
+            if self.log_scope.wrap(self.replace_leader(vote, turn)).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Returns whether this node still follows the leader of `vote`, whose port is closed.
+    async fn has_ended(&self, channels: &Channels, vote: Vote, turn: Duration) -> bool {
+        for _ in 0..PROBES {
+            let refuses = channels.refuses_connections(vote.leader_id.voted_for);
+            let refuses = timeout(turn * TURNS_PER_HEARTBEAT, refuses).await;
+            if refuses == Ok(true) {
+                return self.view.seen().vote == vote;
+            }
+            sleep(turn).await;
+        }
+        false
+    }
+
+    /// Ends the lease of the leader of `vote`, and campaigns until any voter has begun a new term.
+    /// Voters take turns in the order of their ids, because all have noticed at the same moment.
+    async fn replace_leader(&self, vote: Vote, turn: Duration) -> Result<(), Fatal<TypeConfig>> {
+        let leader = vote.leader_id.voted_for;
+        // To openraft, a transfer to another node is the only way to end a lease early.
+        let _ = self
+            .raft
+            .handle_transfer_leader(TransferLeaderRequest::new(vote, leader, None))
+            .await?;
+        self.inbound.heard.suspect(vote.leader_id.term);
+        let voters = self.view.seen().voters().into_iter().map(|voter| voter.id);
+        let candidates: Vec<NodeId> = voters.filter(|id| *id != leader).collect();
+        // The others need a moment to end the lease as well.
+        sleep(turn / 8).await;
+        for candidate in candidates.repeat(ROUNDS) {
+            // The status would lag while a vote is synced; this call waits for that.
+            let now = self.raft.with_raft_state(|state| *state.vote_ref()).await?;
+            if now != vote || self.lost.had().is_some() {
+                break;
+            }
+            if candidate == self.view.us() {
+                self.raft.trigger().elect(true).await?;
+            }
+            sleep(turn).await;
+        }
+        Ok(())
+    }
+}
