@@ -78,34 +78,37 @@ impl Changes {
     }
 }
 
-/// Two sets of changes in front of the file: the one that receives new changes, and the one before
-/// it, which is being written or was written and still serves as a cache. Keys that change often
-/// are therefore never read from the file.
+/// Sets of changes in front of the file: the one that receives new changes, and earlier ones, which
+/// are being written or were written and still serve as a cache. Keys that change often are
+/// therefore never read from the file.
 #[derive(Debug, Default)]
 pub(crate) struct Layers {
     pub(crate) incoming: Changes,
-    pub(crate) left: Arc<Changes>,
+    /// The oldest first.
+    pub(crate) left: Vec<Arc<Changes>>,
 }
 
 impl Layers {
     /// Returns the state of a key after its latest change; `None` if the file is up to date.
     pub(crate) fn get(&self, key: &[u8]) -> Option<&Left> {
-        self.incoming.get(key).or_else(|| self.left.get(key))
+        self.incoming.get(key).or_else(|| self.earlier(key))
     }
 
     /// Stores the state of a key after a change. Returns whether the key had a value before; `None`
     /// if only the file can answer that.
     pub(crate) fn put(&mut self, key: &[u8], left: Option<&[u8]>) -> Option<bool> {
-        self.incoming.put(key, left).or_else(|| self.left.get(key).map(Option::is_some))
+        self.incoming.put(key, left).or_else(|| self.earlier(key).map(Option::is_some))
     }
 
-    /// Starts a new set for incoming changes. Returns the previous set, and the one before it,
-    /// which must already be in the file. The caller drops the latter outside of the lock, because
-    /// that takes time.
-    pub(crate) fn leave(&mut self) -> (Arc<Changes>, Arc<Changes>) {
+    /// Starts a new set for incoming changes, and returns the previous one.
+    pub(crate) fn leave(&mut self) -> Arc<Changes> {
         let leaving = Arc::new(std::mem::take(&mut self.incoming));
-        let before = std::mem::replace(&mut self.left, Arc::clone(&leaving));
-        (leaving, before)
+        self.left.push(Arc::clone(&leaving));
+        leaving
+    }
+
+    fn earlier(&self, key: &[u8]) -> Option<&Left> {
+        self.left.iter().rev().find_map(|changes| changes.get(key))
     }
 }
 

@@ -69,6 +69,8 @@ impl Settings {
                 config.snapshot_after_entries = self.snapshot_after;
                 config.snapshot_after_bytes = 1 << 30;
                 config.keep_entries = self.snapshot_after;
+                // The log of a million changes of some 300 bytes.
+                config.spare_segments = 24;
                 config.cluster_id = self.join;
                 // Short, because users of the example wait for the result.
                 config.promote_after = Duration::from_secs(2);

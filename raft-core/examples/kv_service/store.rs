@@ -55,7 +55,7 @@ const LENGTH_MAX: u32 = 16 << 20;
 /// The pairs as a state machine of raft-core.
 pub(crate) struct Store {
     reader: Reader,
-    /// Thread that writes the previous set of changes.
+    /// Thread that writes the previous set of changes, once its predecessor has ended.
     writer: Option<JoinHandle<Result<(), redb::Error>>>,
     gather_bytes: usize,
     /// Whether the collected changes are incomplete, or earlier ones could not be written.
@@ -141,6 +141,8 @@ impl Store {
         let full = incoming.bytes() >= self.gather_bytes || incoming.count() >= GATHER_CHANGES;
         drop(layers);
         if full {
+            // Bounds the memory if changes arrive faster than the file takes them.
+            self.written()?;
             self.write_aside()?;
         }
         Ok(replies)
@@ -149,18 +151,27 @@ impl Store {
     /// Starts to write the collected changes to the file, and collects further ones in a new set.
     /// Returns the resulting state of the file, without any later change. Fails if earlier changes
     /// could not be written, because later ones must not be written without them.
+    ///
+    /// Does not wait for an earlier write, because no command is applied meanwhile.
     fn write_aside(&mut self) -> Result<Receiver<ReadTransaction>, redb::Error> {
-        self.written()?;
+        if self.writer.as_ref().is_some_and(JoinHandle::is_finished) {
+            self.written()?;
+        }
         if self.failed {
             return Err(io::Error::other("earlier changes were not written").into());
         }
         // Reset as soon as the writer has the changes.
         self.failed = true;
-        let (leaving, before) = self.reader.recent.write().leave();
+        let (earlier, mut layers) = (self.writer.take(), self.reader.recent.write());
+        let in_file = if earlier.is_none() { std::mem::take(&mut layers.left) } else { Vec::new() };
+        let leaving = layers.leave();
+        drop(layers);
         let database = Arc::clone(&self.reader.database);
         let (written, moment) = mpsc::sync_channel(1);
         let write = move || {
-            drop(before);
+            // Freeing them takes time.
+            drop(in_file);
+            earlier.map_or(Ok(()), join)?;
             write_out(&database, &leaving)?;
             // Usually there is no receiver.
             let _ = written.send(database.begin_read()?);
@@ -173,9 +184,7 @@ impl Store {
 
     /// Waits until the current write ends.
     fn written(&mut self) -> Result<(), redb::Error> {
-        let Some(writer) = self.writer.take() else { return Ok(()) };
-        let panicked = |_| Err(io::Error::other("the writer of the store panicked").into());
-        let written = writer.join().unwrap_or_else(panicked);
+        let written = self.writer.take().map_or(Ok(()), join);
         self.failed |= written.is_err();
         written
     }
@@ -211,7 +220,8 @@ impl Store {
             let (key, value) = record?;
             found.insert(key.value().to_vec(), value.value().to_vec());
         }
-        for (key, value) in layers.left.records().iter().chain(layers.incoming.records()) {
+        let earlier = layers.left.iter().flat_map(|changes| changes.records());
+        for (key, value) in earlier.chain(layers.incoming.records()) {
             match value {
                 Some(value) => drop(found.insert(key.clone(), value.clone())),
                 None => drop(found.remove(key)),
@@ -283,6 +293,11 @@ impl fmt::Debug for Store {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Store").finish_non_exhaustive()
     }
+}
+
+fn join(writer: JoinHandle<Result<(), redb::Error>>) -> Result<(), redb::Error> {
+    let panicked = |_| Err(io::Error::other("the writer of the store panicked").into());
+    writer.join().unwrap_or_else(panicked)
 }
 
 fn create(path: &Path) -> Result<Database, DatabaseError> {

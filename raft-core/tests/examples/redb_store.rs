@@ -175,3 +175,26 @@ fn what_is_gathered_is_written_aside_and_read_all_the_while() {
     assert_eq!(value(&reader, "late"), (at > 401).then(|| at.to_string()));
     assert_eq!(value(&reader, "key-3"), None);
 }
+
+#[test]
+fn snapshots_that_queue_behind_a_write_each_have_their_own_state() {
+    let (directory, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (mut store, reader) = open(&directory);
+    let many: Vec<_> = (0..5000).map(|n| put(n, &format!("key-{n}"), "old")).collect();
+    store.apply(&many, &recording("many")).unwrap();
+    let moments = [0, 1, 2].map(|n| {
+        store.apply(&[put(5000 + n, "key-0", &n.to_string())], &recording("one")).unwrap();
+        let moment = store.snapshot().unwrap();
+        assert_eq!(value(&reader, "key-0").unwrap(), n.to_string());
+        assert_eq!(value(&reader, "key-4999").unwrap(), "old");
+        moment
+    });
+    let (mut restored, reader) = open(&other);
+    for (n, moment) in moments.into_iter().enumerate() {
+        let mut bytes = Vec::new();
+        moment(&mut bytes).unwrap();
+        restored.restore(&mut bytes.as_slice(), &record("one")).unwrap();
+        assert_eq!(value(&reader, "key-0").unwrap(), n.to_string());
+        assert_eq!(value(&reader, "key-4999").unwrap(), "old");
+    }
+}
