@@ -177,7 +177,7 @@ fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster) -> Result<(), Box<dyn Er
     let limit = Some(least.as_secs_f64().recip());
     summary.figure("256 B proposed and waited for, in turns with these", &written, limit);
     let times = written.p50().as_secs_f64() / least.as_secs_f64();
-    bench.summary.target("1 user, p50 against sync + round trip", times, Bound::AtMost(2.0));
+    bench.summary.target("1 user, p50 against sync + round trip", times, Bound::AtMost(1.4));
     Ok(())
 }
 
@@ -221,7 +221,12 @@ fn measure(bench: &mut Bench<'_>, leader: &Node, case: Case) {
     });
     group.finish();
     let limit = case.durable.then(|| alone.all().per_second() * case.users as f64);
-    bench.summary.figure(&format!("{}: {}", case.group, case.name), &all.all(), limit);
+    let all = all.all();
+    bench.summary.figure(&format!("{}: {}", case.group, case.name), &all, limit);
+    if let Some(limit) = limit.filter(|limit| case.bytes > COMMAND_BYTES && *limit > 0.0) {
+        let (what, share) = (format!("{}, of the limit", case.name), all.per_second() / limit);
+        bench.summary.target(&what, share, Bound::AtLeast(0.22));
+    }
 }
 
 /// Returns a function that creates commands of the given size.

@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use ed25519_dalek::SigningKey;
-use identity_store::{Command, IdentityStore};
+use identity_store::{AdminAction, Command, IdentityStore};
 use raft_core::Position;
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
 use sha2::{Digest as _, Sha256};
@@ -128,6 +128,16 @@ impl Population {
         self.settle(store, people)?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis().try_into()?;
         apply_all(store, people, now, |person| self.log_in(person, person))
+    }
+
+    /// Deletes the first `people` users from a store that no member uses any more.
+    ///
+    /// # Errors
+    ///
+    /// If the store fails.
+    pub fn delete(store: &mut IdentityStore, people: u64) -> Result<(), Box<dyn Error>> {
+        let action = |person| AdminAction::Delete(Population::account_id(person));
+        apply_all(store, people, 1, |person| Command::Administer(action(person)).encode())
     }
 }
 

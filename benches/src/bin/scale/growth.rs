@@ -1,0 +1,91 @@
+//! Figures by size: as a table, and as a plot.
+
+use std::error::Error;
+use std::io::{self, Write};
+use std::path::Path;
+
+use plotters::prelude::*;
+
+/// Measured values with their names, each of which ends in its unit.
+pub(crate) type Figures = Vec<(String, f64)>;
+
+/// Results of all sizes. Each size has the same figures, in the same order.
+#[derive(Debug, Default)]
+pub(crate) struct Growth(Vec<(u64, Figures)>);
+
+/// Values of one figure, each with its number of accounts.
+type Curve = Vec<(f64, f64)>;
+
+impl Growth {
+    pub(crate) fn add(&mut self, accounts: u64, figures: Figures) {
+        self.0.push((accounts, figures));
+    }
+
+    /// Prints a table in Markdown. Its last column is 1 for linear growth, and 0 for none.
+    pub(crate) fn print(&self, to: &mut impl Write) -> io::Result<()> {
+        let sizes: String = self.0.iter().map(|(accounts, _)| format!(" {accounts} |")).collect();
+        writeln!(to, "| accounts |{sizes} exponent |\n|{}", "---|".repeat(self.0.len() + 2))?;
+        for (name, curve) in self.curves() {
+            let cells: String = curve.iter().map(|(_, value)| format!(" {value:.2} |")).collect();
+            writeln!(to, "| {name} |{cells} {:.2} |", exponent(&curve))?;
+        }
+        Ok(())
+    }
+
+    /// Draws the durations, with both axes logarithmic.
+    pub(crate) fn draw(&self, path: &Path) -> Result<(), Box<dyn Error>> {
+        let sizes = || self.0.iter().map(|(accounts, _)| *accounts as f64);
+        let sizes = sizes().fold(f64::MAX, f64::min)..sizes().fold(0.0, f64::max);
+        let canvas = SVGBackend::new(path, (900, 560)).into_drawing_area();
+        canvas.fill(&WHITE)?;
+        let mut chart = ChartBuilder::on(&canvas)
+            .margin(30)
+            .set_label_area_size(LabelAreaPosition::Left, 60)
+            .set_label_area_size(LabelAreaPosition::Bottom, 40)
+            .build_cartesian_2d(sizes.clone().log_scale(), (0.005..500.0).log_scale())?;
+        chart.configure_mesh().max_light_lines(0).x_desc("accounts").y_desc("seconds").draw()?;
+        let linear = vec![(sizes.start, 0.005), (sizes.end, 0.005 * sizes.end / sizes.start)];
+        let times =
+            self.curves().filter_map(|(name, curve)| Some((name.strip_suffix(", s")?, curve)));
+        let colours = [BLUE, RED, GREEN, MAGENTA, CYAN].into_iter().cycle();
+        for ((name, curve), colour) in
+            times.zip(colours).chain([(("linear growth", linear), BLACK)])
+        {
+            let style = colour.stroke_width(2);
+            let line = chart.draw_series(LineSeries::new(curve, style))?;
+            line.label(name).legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], style));
+        }
+        let mut legend = chart.configure_series_labels();
+        legend.position(SeriesLabelPosition::UpperLeft).background_style(WHITE).draw()?;
+        Ok(canvas.present()?)
+    }
+
+    fn curves(&self) -> impl Iterator<Item = (&str, Curve)> {
+        let names = self.0.first().into_iter().flat_map(|(_, figures)| figures);
+        names.enumerate().map(|(row, (name, _))| {
+            let points =
+                self.0.iter().map(|(accounts, figures)| (*accounts as f64, figures[row].1));
+            (name.as_str(), points.collect())
+        })
+    }
+}
+
+/// Returns the exponent of the growth from the middle size to the largest. Fixed costs would hide
+/// it among the small ones.
+fn exponent(curve: &Curve) -> f64 {
+    let ends = curve.get(curve.len() / 2).zip(curve.last());
+    ends.map_or(0.0, |(middle, last)| (last.1 / middle.1).log(last.0 / middle.0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_exponent_separates_linear_from_quadratic_growth() {
+        let curve = |power| [1.0, 10.0, 100.0].map(|size: f64| (size, 3.0 * size.powi(power)));
+        for power in 0..3 {
+            assert!((exponent(&curve(power).to_vec()) - f64::from(power)).abs() < 1e-9);
+        }
+    }
+}

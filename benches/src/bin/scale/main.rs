@@ -1,0 +1,65 @@
+//! Growth of time, memory and disk space with the size of the state. The README of this crate
+//! explains the figures.
+//!
+//! For each of five sizes, `accounts.rs` fills a member, writes its snapshot and lets an empty node
+//! join. A new process then restarts the member (`restart.rs`), so that its memory is its own.
+//! `log.rs` opens a log with ten entries for each account. `growth.rs` prints and draws the
+//! results.
+
+mod accounts;
+mod growth;
+mod log;
+mod restart;
+
+use std::error::Error;
+use std::io::{self, Write as _};
+use std::path::PathBuf;
+
+use clap::Parser;
+
+use crate::growth::Growth;
+
+/// Sizes, in hundredths of the largest.
+const SIZES: [u64; 5] = [1, 3, 10, 30, 100];
+
+/// Number of log entries for each account.
+const ENTRIES: u64 = 10;
+
+/// Measures how the costs of a member grow with the number of accounts and of log entries.
+#[derive(Debug, Parser)]
+struct Options {
+    /// Number of accounts of the largest size.
+    #[arg(long, default_value = "1000000", value_parser = clap::value_parser!(u64).range(1000..))]
+    accounts: u64,
+    /// Measure only the log.
+    #[arg(long)]
+    only_log: bool,
+    /// Draw the results into this SVG file.
+    #[arg(long, value_name = "FILE")]
+    svg: Option<PathBuf>,
+    /// Measure the restart of the member that this JSON describes.
+    #[arg(long, hide = true)]
+    restart: Option<String>,
+}
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let options = Options::parse();
+    if let Some(stopped) = options.restart {
+        let figures = Box::pin(restart::measure(&serde_json::from_str(&stopped)?)).await?;
+        return Ok(serde_json::to_writer(io::stdout(), &figures)?);
+    }
+    let parent = telegraph_benches::build_folder()?;
+    std::fs::create_dir_all(&parent)?;
+    let mut growth = Growth::default();
+    for accounts in SIZES.map(|hundredths| options.accounts * hundredths / 100) {
+        writeln!(io::stderr(), "{accounts} accounts")?;
+        let mut figures = log::measure(&parent, accounts * ENTRIES)?;
+        if !options.only_log {
+            figures.extend(Box::pin(accounts::measure(&parent, accounts)).await?);
+        }
+        growth.add(accounts, figures);
+    }
+    growth.print(&mut io::stdout().lock())?;
+    options.svg.map_or(Ok(()), |path| growth.draw(&path))
+}
