@@ -14,7 +14,7 @@ use std::time::Duration;
 use openraft::errors::Fatal;
 use openraft::raft::TransferLeaderRequest;
 use raft_core_types::member::NodeId;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::consensus::Engine;
 use crate::consensus::types::{TypeConfig, Vote};
@@ -36,13 +36,13 @@ impl Engine {
         let turn = heartbeat_interval / TURNS_PER_HEARTBEAT;
         loop {
             let from = self.inbound.heard.disconnected().await;
-            let vote = self.view.seen().vote;
+            let (vote, broken) = (self.view.seen().vote, Instant::now());
             let leads = vote.committed && vote.leader_id.voted_for == from;
             if !leads || !self.has_ended(&channels, vote, turn).await {
                 continue;
             }
             tracing::info!(leader = from, "the leader refuses connections, so its lease ends");
-            if self.log_scope.wrap(self.replace_leader(vote, turn)).await.is_err() {
+            if self.log_scope.wrap(self.replace_leader(vote, broken, turn)).await.is_err() {
                 return;
             }
         }
@@ -62,8 +62,14 @@ impl Engine {
     }
 
     /// Ends the lease of the leader of `vote`, and campaigns until any voter has begun a new term.
-    /// Voters take turns in the order of their ids, because all have noticed at the same moment.
-    async fn replace_leader(&self, vote: Vote, turn: Duration) -> Result<(), Fatal<TypeConfig>> {
+    /// Voters take turns in the order of their ids, counted from the moment at which the
+    /// connection has `broken`. That is the same for all, unlike the end of their probes.
+    async fn replace_leader(
+        &self,
+        vote: Vote,
+        broken: Instant,
+        turn: Duration,
+    ) -> Result<(), Fatal<TypeConfig>> {
         let leader = vote.leader_id.voted_for;
         // To openraft, a transfer to another node is the only way to end a lease early.
         let _ = self
@@ -73,18 +79,19 @@ impl Engine {
         self.inbound.heard.suspect(vote.leader_id.term);
         let voters = self.view.seen().voters().into_iter().map(|voter| voter.id);
         let candidates: Vec<NodeId> = voters.filter(|id| *id != leader).collect();
-        // The others need a moment to end the lease as well.
-        sleep(turn / 8).await;
-        for candidate in candidates.repeat(ROUNDS) {
+        for (number, candidate) in (0..).zip(candidates.repeat(ROUNDS)) {
+            // The others need a moment to end the lease as well.
+            let due = broken + turn / 8 + turn * number;
+            sleep_until(due).await;
             // The status would lag while a vote is synced; this call waits for that.
             let now = self.raft.with_raft_state(|state| *state.vote_ref()).await?;
             if now != vote || self.lost.had().is_some() {
                 break;
             }
-            if candidate == self.view.us() {
+            // A late voter leaves its turn out, or it would split the vote with the next one.
+            if candidate == self.view.us() && due.elapsed() < turn / 2 {
                 self.raft.trigger().elect(true).await?;
             }
-            sleep(turn).await;
         }
         Ok(())
     }

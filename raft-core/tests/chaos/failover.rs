@@ -58,6 +58,21 @@ async fn a_voter_whose_turn_comes_while_it_syncs_a_vote_does_not_depose_the_winn
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_voter_that_finds_the_port_closed_late_does_not_take_the_turn_of_the_next() {
+    for late_ms in 20..=30 {
+        let (cluster, leader, others) = running(3).await;
+        let (term, began) = (cluster.node(leader).status().term, Instant::now());
+        cluster.cut_one_way(others[0], leader);
+        cluster.crash(leader).await;
+        sleep(Duration::from_millis(late_ms)).await;
+        cluster.heal();
+        let next = cluster.leader_of(&others).await;
+        assert_eq!(cluster.node(next).status().term, term + 1, "{late_ms} ms late");
+        assert!(began.elapsed() < lease_left(), "{:?}, {late_ms} ms late", began.elapsed());
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_voter_that_lacks_entries_leaves_the_election_to_the_next() {
     let (cluster, leader, others) = running(3).await;
     cluster.cut_one_way(leader, others[0]);
