@@ -121,11 +121,12 @@ pub struct Config {
     pub disk_check: bool,
     /// Size of one log file, in bytes; default 16 MiB.
     pub segment_bytes: u64,
-    /// Maximum number of purged log files that are kept and written again, which makes a sync take
-    /// about half as long; default 8, 0 for none. Enough are those that the log fills between two
-    /// snapshots. They are removed when the disk is low, and at a purge that finds less than 2 GiB,
-    /// or twice `low_disk_bytes`, free. Programs that are older than this setting cannot open a log
-    /// that has used such a file.
+    /// Maximum number of purged log files that are kept and written again; default 8, 0 for none.
+    /// That saves a third to a half of the time for groups of 64 to 256 small entries, and a tenth
+    /// for smaller groups. Enough are those that the log fills between two snapshots. They are
+    /// removed when the disk is nearly low, and at a purge that finds less than 2 GiB, or twice
+    /// `low_disk_bytes`, free. Programs that are older than this setting cannot open a log that has
+    /// used such a file.
     pub spare_segments: usize,
     /// Id of a running cluster that this node is to join, instead of the cluster that `members`
     /// would form. `members` then needs only this node and some members of that cluster. The node

@@ -177,8 +177,9 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// Returns the error that failed the store, if any.
     fn failed(&self) -> Option<Arc<io::Error>>;
 
-    /// Frees disk space that is held only for speed, shortly after the call.
-    fn release_space(&self) {}
+    /// Frees disk space that is held only for speed, shortly after the call. May block like an
+    /// append.
+    fn release_space(&self);
 
     /// Returns counters and sizes, for metrics.
     fn stats(&self) -> LogStats;

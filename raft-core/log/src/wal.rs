@@ -60,8 +60,8 @@
 //! When the log is opened, reading stops at the first group that is not valid.
 //!
 //! - In the newest segment, if the group can be the last write cut off half-way, it is a **torn
-//!   tail**. It is cut off and reported as [`Recovery::torn_tail`], or as [`Recovery::zeros`] if it
-//!   consists of zeros only, as in any log that was not closed. Nothing in it was acknowledged.
+//!   tail**. It was not acknowledged, and is cut off and reported as [`Recovery::torn_tail`] (in a
+//!   recycled file only if its header is there), or as [`Recovery::zeros`] if it is all zeros.
 //! - Anywhere else, or if other data follows, or if no torn write can have left the group like this
 //!   (it has its full length and none of its sectors is missing), it is **damage**. The log does
 //!   not open; [`WalError::Corrupt`] names the file and the offset.
@@ -125,7 +125,7 @@
 //!   `a_flipped_bit_before_zeros_is_refused_and_one_among_them_harms_nothing`,
 //!   `a_group_torn_before_zeros_is_cut_and_told`,
 //!   `zeros_in_any_segment_but_the_newest_are_refused`.
-//! - The old content of a recycled file never counts, and hides no damage:
+//! - The old content of a recycled file never counts, and hides no damage before an end mark:
 //!   `every_crash_state_of_every_two_changes_around_a_recycled_file_is_recovered`,
 //!   `whole_old_records_in_a_torn_group_do_not_count`,
 //!   `a_flipped_bit_in_a_recycled_segment_is_refused_even_in_its_last_group`.

@@ -95,3 +95,34 @@ fn of_log(path: &Path, error: WalError) -> StartError {
         damage => StartError::Damaged(format!("{}: {damage}", path.display()).into()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use raft_core_disk::sim::SimDisk;
+    use raft_core_log::{LogPosition, Record};
+
+    use super::*;
+
+    /// Returns whether a log with these settings recycles a file on a disk of 8 GiB.
+    fn recycles(config: Config) -> bool {
+        let disk = SimDisk::new(1);
+        disk.set_capacity(8 << 30);
+        let disk: Arc<dyn Disk> = Arc::new(disk);
+        let config = Config { segment_bytes: 4096, ..config };
+        let (wal, _) = open_wal(Wal::open_stepped, Path::new("log"), &disk, &config).unwrap();
+        for index in 1..=20 {
+            let record = Record { index, term: 1, payload: vec![1; 1000].into() };
+            wal.append(vec![record], Box::new(drop));
+            wal.purge(LogPosition { index, term: 1 }, Box::new(drop));
+            while wal.step() {}
+        }
+        wal.stats().recycled_segments > 0
+    }
+
+    #[test]
+    fn files_are_recycled_only_if_the_settings_and_the_free_space_allow_it() {
+        assert!(recycles(Config::default()));
+        assert!(!recycles(Config { spare_segments: 0, ..Config::default() }));
+        assert!(!recycles(Config { low_disk_bytes: 5 << 30, ..Config::default() }));
+    }
+}

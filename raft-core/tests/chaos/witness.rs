@@ -382,6 +382,10 @@ impl LogStore for WatchedLog {
         self.log.stats()
     }
 
+    fn release_space(&self) {
+        self.log.release_space();
+    }
+
     fn abandon(&self) {
         self.log.abandon();
     }

@@ -183,6 +183,9 @@ fn is_unfinished(
         // The start is durable, so the predecessor was complete. Its seal may have been in
         // progress.
         (Some(head), _) => check_successor_of_unsealed(before, &head).map(|()| true),
+        (None, None) if before.found.marked => {
+            Err(before.found.corrupt(before.found.end, "an end mark precedes another segment"))
+        }
         (None, None) => Ok(true),
         // The file is created only after the last group of the predecessor is durable.
         (None, Some((offset, why))) => Err(before.found.corrupt(offset, why)),

@@ -12,7 +12,7 @@
 //! 3. The last group is written again, byte for byte, and synced. After `kill -9` it may exist only
 //!    in the page cache. After a failed sync the cache may hold it as clean although it never
 //!    reached the disk (ATC'20). Everything before it is durable, as the group's header states.
-//! 4. A recycled segment gets its end mark.
+//! 4. A recycled segment gets its end mark, unless the file is too short for it.
 
 use std::path::{Path, PathBuf};
 

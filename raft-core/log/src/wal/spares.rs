@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raft_core_disk::Disk;
+use raft_core_disk::{Disk, remove_unsynced};
 
 use crate::wal::config::WalConfig;
 use crate::wal::group::GROUP_HEADER_BYTES;
@@ -46,9 +46,12 @@ impl Spares {
         Ok(())
     }
 
-    /// Takes the oldest file, so that no purged entries stay on the disk for ever.
-    pub(crate) fn take(&mut self) -> Option<PathBuf> {
-        self.0.pop_front().map(|(path, _)| path)
+    /// Takes the oldest file, so that no purged entries stay on the disk for ever. Skips files that
+    /// an operator has deleted.
+    pub(crate) fn take(&mut self, disk: &dyn Disk) -> Option<PathBuf> {
+        let is_gone =
+            |path: &Path| disk.open(path).is_err_and(|it| it.kind() == io::ErrorKind::NotFound);
+        std::iter::from_fn(|| self.0.pop_front()).map(|(path, _)| path).find(|path| !is_gone(path))
     }
 
     /// Total length of the files, in bytes.
@@ -58,7 +61,7 @@ impl Spares {
 
     /// Removes all files. Those that a power loss brings back are removed by [`remove_leftovers`].
     pub(crate) fn clear(&mut self, disk: &dyn Disk) -> io::Result<()> {
-        self.0.drain(..).try_for_each(|(path, _)| disk.remove(&path))
+        self.0.drain(..).try_for_each(|(path, _)| remove_unsynced(disk, &path))
     }
 }
 

@@ -185,7 +185,7 @@ impl Writer {
     /// successor is used.
     fn roll(&mut self) -> io::Result<u64> {
         let syncs = 3 + u64::from(self.active.trim()?);
-        let spare = self.spares.take();
+        let spare = self.spares.take(&*self.disk);
         let head = Head {
             number: next_number(self.active.head.number)?,
             nonce: self.disk.nonce(),

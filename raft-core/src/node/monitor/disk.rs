@@ -88,9 +88,6 @@ impl DiskWatch {
             self.record_high_water_mark(&mut reached).await;
             low_looks =
                 if self.observer.low_disk.is_low() { low_looks.saturating_add(1) } else { 0 };
-            if low_looks > 0 {
-                self.log.release_space();
-            }
             let (refuses, successor) = self.judge();
             self.observer.low_disk.set_refuses(refuses);
             if let Some(to) = successor
@@ -116,7 +113,7 @@ impl DiskWatch {
     /// Measures the free space, reports when the disk becomes low or recovers, and maintains the
     /// reserve.
     async fn look(&self) {
-        let (files, marks) = (self.files.clone(), self.marks);
+        let (files, marks, log) = (self.files.clone(), self.marks, Arc::clone(&self.log));
         let was_low = self.observer.low_disk.is_low();
         let looked = blocking(move || {
             // This file is written at the first start and never removed.
@@ -126,6 +123,9 @@ impl DiskWatch {
             let (disk, dir) = (&**files.disk(), files.directory());
             let space = disk.space(dir)?;
             let roomy = space.free_bytes >= marks.recovered_bytes(space.total_bytes);
+            if !roomy {
+                log.release_space();
+            }
             let kept = match roomy && !was_low {
                 true => reserve::keep(disk, dir, marks.reserve_bytes(space.total_bytes)),
                 false => Ok(()),

@@ -187,3 +187,26 @@ fn an_end_mark_that_returns_in_place_of_a_group_is_refused() {
     disk.put(&path, bytes);
     assert!(matches!(open(&disk), Err(WalError::Corrupt { offset, .. }) if offset == end as u64));
 }
+
+#[test]
+fn an_end_mark_that_returns_before_an_unfinished_segment_is_refused() {
+    let (disk, wal, path) = just_recycled();
+    wal.abandon();
+    drop(wal);
+    let number = segment::Head::decode(&disk.bytes(&path).unwrap()).unwrap().number;
+    disk.put(&segment::path(dir(), number + 1), Vec::new());
+    assert!(matches!(open(&disk), Err(WalError::Corrupt { file, .. }) if file == path));
+}
+
+#[test]
+fn spare_files_that_an_operator_has_deleted_are_not_missed() {
+    for groups in [0, 20] {
+        let (disk, wal) = recycling_log();
+        let kept = segments(&disk);
+        disk.paths().iter().filter(|path| !kept.contains(path)).for_each(|path| disk.lose(path));
+        (0..groups).for_each(|_| append_even(&wal, 4));
+        let before = content(&wal);
+        wal.close().unwrap();
+        assert_eq!(content(&open(&disk).unwrap().0), before);
+    }
+}
