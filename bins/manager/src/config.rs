@@ -77,7 +77,9 @@ pub struct ManagerConfig {
 impl Default for ManagerConfig {
     fn default() -> Self {
         Self {
-            node: raft_core::Config::default(),
+            // Recycled log files gain little at a manager's load. They would keep the entries of
+            // deleted accounts longer, and prevent a return to an older program.
+            node: raft_core::Config { spare_segments: 0, ..raft_core::Config::default() },
             rest_listen: everywhere(8000),
             operations_listen: None,
             discovery_listen: Some(SocketAddr::from((Ipv4Addr::UNSPECIFIED, 5353))),
