@@ -33,7 +33,7 @@ type Pair = (Vec<u8>, Vec<u8>);
 
 /// Maximum size of the changes collected in memory, in bytes. A key that changes several times is
 /// written once. The previous set of changes takes up to the same amount while it is written, and
-/// afterwards as a cache.
+/// afterwards as a cache. A snapshot that begins during that write adds a third set.
 const GATHER_BYTES: usize = 64 << 20;
 
 /// Maximum number of changes collected in memory, so that they can be reapplied within seconds
