@@ -33,6 +33,8 @@ mod operations;
 mod process;
 #[path = "power_loss/registrar.rs"]
 mod registrar;
+#[path = "kills/registration.rs"]
+mod registration;
 #[path = "power_loss/remains.rs"]
 mod remains;
 #[allow(dead_code, reason = "the test of kills uses the rest")]

@@ -47,7 +47,7 @@ impl Addressing {
 const STEP: Duration = Duration::from_secs(300);
 
 pub(crate) struct Managers {
-    directory: TempDir,
+    pub(crate) directory: TempDir,
     pub(crate) network: Network,
     pub(crate) addressing: Addressing,
     /// Number of managers that form a cluster.
@@ -57,7 +57,7 @@ pub(crate) struct Managers {
 }
 
 /// Program of one person.
-pub(crate) struct Client(Vec<String>);
+pub(crate) struct Client(pub(crate) Vec<String>);
 
 impl Client {
     /// Runs a command that must succeed.
@@ -83,20 +83,25 @@ impl Managers {
         managers
     }
 
-    fn path(&self, name: &str) -> String {
+    pub(crate) fn path(&self, name: &str) -> String {
         self.directory.path().join(name).display().to_string()
     }
 
-    fn data(&self, number: u8) -> String {
+    /// Returns the directory that stands for a manager's disk.
+    pub(crate) fn volume(&self, number: u8) -> String {
         self.path(&format!("manager-{number}"))
     }
 
-    fn log(&self, number: u8) -> PathBuf {
+    pub(crate) fn data(&self, number: u8) -> String {
+        format!("{}/data", self.volume(number))
+    }
+
+    pub(crate) fn log(&self, number: u8) -> PathBuf {
         PathBuf::from(self.path(&format!("manager-{number}.log")))
     }
 
     /// Returns the settings of a manager at a host. They differ in the name and the address alone.
-    fn settings(&self, number: u8, host: u8) -> Vec<String> {
+    pub(crate) fn settings(&self, number: u8, host: u8) -> Vec<String> {
         let (listen, certs) = (self.addressing.listen(host), self.path("certs"));
         let advertised = |host| self.addressing.advertised(host);
         let mut settings = vec![

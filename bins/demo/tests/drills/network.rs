@@ -1,6 +1,7 @@
 //! Network of one drill: hosts at two switches that a cable connects, and a name server.
 
 use std::net::{Ipv4Addr, UdpSocket};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -29,8 +30,11 @@ pub(crate) fn isolated(test: &str) -> bool {
         return true;
     }
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    // The root of a user namespace cannot mount loop devices.
+    let is_root = fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0);
     let drill = Command::new("unshare")
-        .args(["--map-root-user", "--net", "--mount"])
+        .args((!is_root).then_some("--map-root-user"))
+        .args(["--net", "--mount"])
         .arg(env::current_exe().expect("this test has a path"))
         .args([test, "--exact", "--ignored", "--nocapture"])
         .env(INSIDE, "1")
@@ -136,7 +140,8 @@ fn answer(socket: &UdpSocket, named: &Mutex<Option<Vec<Ipv4Addr>>>) {
     }
 }
 
-fn run(command: &str) {
+/// Runs a command whose words have single spaces between them. It must succeed.
+pub(crate) fn run(command: &str) {
     let mut words = command.split(' ');
     let status = Command::new(words.next().unwrap_or_default()).args(words).status();
     assert!(status.is_ok_and(|status| status.success()), "{command}");

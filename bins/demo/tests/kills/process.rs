@@ -17,7 +17,7 @@ pub(crate) struct Process {
     log: PathBuf,
     /// File to which its standard output is appended, after the line `"started"` at each start.
     pub(crate) screen: PathBuf,
-    child: Option<Child>,
+    pub(crate) child: Option<Child>,
 }
 
 impl Process {

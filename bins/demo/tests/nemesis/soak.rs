@@ -1,0 +1,59 @@
+//! Hours of load without a restart. Pauses, clock steps and partitions recur, so that connections,
+//! elections and snapshots are made and ended thousands of times.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::{Duration, Instant};
+
+use crate::faults::PASSING;
+use crate::site::{CLIENTS, MANAGERS, Site};
+
+/// Resources with their units, and the growth that is noise beyond a tenth.
+const RESOURCES: [(&str, u64); 4] =
+    [("memory, MiB", 4), ("descriptors", 4), ("threads", 4), ("disk, MiB", 8)];
+
+pub(crate) fn run(mut site: Site, duration: Duration) {
+    let begun = Instant::now();
+    // Highest use in each quarter of the time, by resource and host.
+    let mut peaks: BTreeMap<(usize, u8), [u64; 4]> = BTreeMap::new();
+    for (cycle, fault) in (1..).zip(PASSING.iter().cycle()) {
+        let quarter = (4 * begun.elapsed().as_secs() / duration.as_secs()) as usize;
+        if quarter > 3 {
+            break;
+        }
+        println!("cycle {cycle}: {}", fault.0);
+        site.endure(*fault);
+        site.linger(9000, 11_000);
+        for host in MANAGERS.into_iter().chain(CLIENTS) {
+            let uses = measure(&site, host);
+            println!("{} s, host {host}: {uses:?}", begun.elapsed().as_secs());
+            for (resource, used) in uses.into_iter().enumerate() {
+                let peak = &mut peaks.entry((resource, host)).or_default()[quarter];
+                *peak = used.max(*peak);
+            }
+        }
+    }
+    site.finish();
+    println!("| resource | host | highest in each quarter |\n|---|---|---|");
+    for ((resource, host), peaks) in &peaks {
+        println!("| {} | {host} | {peaks:?} |", RESOURCES[*resource].0);
+    }
+    for ((resource, host), peaks) in peaks {
+        // Caches fill and files reach their size in the first half.
+        let ((name, noise), early) = (RESOURCES[resource], peaks[0].max(peaks[1]));
+        assert!(peaks[3] <= early + early / 10 + noise, "host {host} grows in {name}: {peaks:?}");
+    }
+}
+
+/// Returns the use of each resource. The disk of a client is left out: it keeps all messages.
+fn measure(site: &Site, host: u8) -> Vec<u64> {
+    let process = format!("/proc/{}", site.supervisor.pid(host).as_raw_pid());
+    let status = fs::read_to_string(format!("{process}/status")).unwrap();
+    let field = |name| {
+        let value = status.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+        value.trim().trim_end_matches(" kB").parse::<u64>().unwrap()
+    };
+    let descriptors = fs::read_dir(format!("{process}/fd")).unwrap().count() as u64;
+    let disk = site.volumes.get(usize::from(host) - 1).map(|it| it.used_bytes() >> 20);
+    [field("RssAnon:") >> 10, descriptors, field("Threads:")].into_iter().chain(disk).collect()
+}
