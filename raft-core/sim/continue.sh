@@ -3,28 +3,33 @@
 #
 #   continue.sh seeds [N]          simulates the next N seeds (1,000)
 #   continue.sh power-losses [N]   cuts the power of real programs under load N times (100)
+#   continue.sh kills [N]          kills real managers and clients under load N times (250)
+#   continue.sh faults [N]         lets N faults of all kinds hit them (110)
+#   continue.sh inputs [N]         fuzzes the decoders with N inputs (10,000,000)
+#   continue.sh soak-minutes [N]   runs the real programs for N minutes, and watches what they use (120)
 #   continue.sh tables             only writes the tables
 #
-# Each batch of the default size takes less than ten minutes on two processors, and gets its line as it
-# ends. An interrupted one is repeated by the next call.
+# Except for the soak, each batch of the default size takes less than twenty minutes on two processors,
+# after its build. It gets its line as it ends. An interrupted one is repeated by the next call.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 ledger=raft-core/sim/ledger.csv
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
 
-# Name, kinds of batches that run its code, paths.
-layers='log and disk|seeds power-losses|raft-core/log/src raft-core/disk/src
-node|seeds power-losses|raft-core/src raft-core/rpc/src raft-core/types/src raft-core/net/src raft-core/discovery/src proto
-account directory|seeds power-losses|identity-store/src
-manager|power-losses|bins/manager/src
-client and message store|power-losses|bins/client/src peer-messaging/src
-dependencies|seeds power-losses|Cargo.lock'
+kinds=(seeds power-losses kills faults inputs soak-minutes)
+# Name, whether the simulation runs its code, paths.
+layers='log and disk|yes|raft-core/log/src raft-core/disk/src
+node|yes|raft-core/src raft-core/rpc/src raft-core/types/src raft-core/net/src raft-core/discovery/src proto
+account directory|yes|identity-store/src
+manager|no|bins/manager/src
+client and message store|no|bins/client/src peer-messaging/src
+dependencies|yes|Cargo.lock'
 
 # Sum of the batches of a kind that passed on a commit or after it.
 count_since() {
   local sum=0 commit kind count failed
-  while IFS=, read -r _ commit kind _ count failed; do
+  while IFS=, read -r _ commit kind _ count failed _; do
     if [[ $kind == "$1" && $failed == 0 ]] && git merge-base --is-ancestor "$2" "$commit"; then
       sum=$((sum + count))
     fi
@@ -33,16 +38,23 @@ count_since() {
 }
 
 tables() {
-  local name kinds paths changed seeds
+  local name is_simulated paths changed kind
   {
-    printf '%s\n' '| date | commit | command | first seed | failed |' '|---|---|---|---|---|'
-    awk -F, 'NR > 1 { printf "| %s | %s | `continue.sh %s %s` | %s | %s |\n", $1, $2, $3, $5, $4, $6 }' "$ledger"
-    printf '%s\n' '' '| layer | last change | seeds since | power losses since |' '|---|---|---|---|'
-    while IFS='|' read -r name kinds paths; do
+    printf '%s\n' '| `continue.sh` | passed | operations checked | messages checked | failed batches |' '|---|---|---|---|---|'
+    for kind in "${kinds[@]}"; do
+      awk -F, -v kind="$kind" '$3 == kind { if ($6) failed++; else { count += $5; operations += $7; messages += $8 } }
+        END { printf "| `%s` | %d | %s | %s | %d |\n", kind, count, operations ? operations : "", messages ? messages : "", failed }' "$ledger"
+    done
+    printf '\n| passed since the last change of | on'
+    printf ' | `%s`' "${kinds[@]}"
+    printf ' |\n|---|---%s|\n' "$(printf '|---%.0s' "${kinds[@]}")"
+    while IFS='|' read -r name is_simulated paths; do
       changed=$(git log -1 --format=%h -- $paths)
-      seeds='not simulated'
-      [[ $kinds != seeds* ]] || seeds=$(count_since seeds "$changed")
-      echo "| $name | $changed | $seeds | $(count_since power-losses "$changed") |"
+      printf '| %s | %s' "$name" "$changed"
+      for kind in "${kinds[@]}"; do
+        [[ $kind$is_simulated == seedsno ]] && printf ' | not simulated' || printf ' | %s' "$(count_since "$kind" "$changed")"
+      done
+      echo ' |'
     done <<<"$layers"
   } >"$output"
   sed -i -e "/^<!-- counts -->/r $output" -e '/^<!-- counts -->/,/^<!-- end -->/{/^<!--/!d}' RELIABILITY.md
@@ -62,11 +74,30 @@ power-losses() {
   grep -q '^test result:' "$output"
 }
 
+nemesis() {
+  NEMESIS_SEED=$1 bins/demo/tests/nemesis.sh --release "$2" | tee "$output" || failed=1
+  grep -q 'cycle 1:' "$output"
+  grep -q '^test result:' "$output"
+}
+
+kills() { NEMESIS_FAULTS=kills NEMESIS_CYCLES=$2 nemesis "$1" faults_lose_nothing; }
+faults() { NEMESIS_FAULTS=all NEMESIS_CYCLES=$2 nemesis "$1" faults_lose_nothing; }
+soak-minutes() { NEMESIS_SOAK_MINUTES=$2 nemesis "$1" soak; }
+
+inputs() {
+  bins/fuzz/fuzz.sh --seed "$1" --inputs "$2" | tee "$output" || failed=1
+  grep -q '^[0-9]* inputs, ' "$output"
+}
+
 case ${1:-} in
   seeds) batch=1000 ;;
   power-losses) batch=100 ;;
+  kills) batch=250 ;;
+  faults) batch=110 ;;
+  inputs) batch=10000000 ;;
+  soak-minutes) batch=${2:-120} ;;
   tables) tables; exit ;;
-  *) sed -n '2,9s/^# \?//p' raft-core/sim/continue.sh >&2; exit 2 ;;
+  *) sed -n '2,13s/^# \?//p' raft-core/sim/continue.sh >&2; exit 2 ;;
 esac
 for ((left = ${2:-$batch}; left > 0; left -= batch)); do
   if [[ -n $(git status --porcelain -- . ':!*.md' ":!$ledger") ]]; then
@@ -76,7 +107,8 @@ for ((left = ${2:-$batch}; left > 0; left -= batch)); do
   commit=$(git rev-parse --short HEAD) count=$((left < batch ? left : batch)) failed=0
   first=$(awk -F, -v kind="$1" -v next_seed=1 '$3 == kind { next_seed = $4 + $5 } END { print next_seed }' "$ledger")
   "$1" "$first" "$count"
-  echo "$(date -u +%F),$commit,$1,$first,$count,$failed" >>"$ledger"
+  checked=$(sed -n 's/^checked \([0-9]*\) operations, \([0-9]*\) messages.*/\1,\2/p' "$output")
+  echo "$(date -u +%F),$commit,$1,$first,$count,$failed,${checked:-,}" >>"$ledger"
   tables
   ((failed == 0))
 done
