@@ -26,12 +26,12 @@ manager|no|bins/manager/src
 client and message store|no|bins/client/src peer-messaging/src
 dependencies|yes|Cargo.lock'
 
-# Sum of the batches of a kind that passed on a commit or after it.
+# Sum of the batches of a kind that passed on a commit or after it. Of soaks, the longest counts.
 count_since() {
   local sum=0 commit kind count failed
   while IFS=, read -r _ commit kind _ count failed _; do
     if [[ $kind == "$1" && $failed == 0 ]] && git merge-base --is-ancestor "$2" "$commit"; then
-      sum=$((sum + count))
+      [[ $kind == soak-minutes ]] && sum=$((count > sum ? count : sum)) || sum=$((sum + count))
     fi
   done <"$ledger"
   echo "$sum"
@@ -42,7 +42,7 @@ tables() {
   {
     printf '%s\n' '| `continue.sh` | passed | operations checked | messages checked | failed batches |' '|---|---|---|---|---|'
     for kind in "${kinds[@]}"; do
-      awk -F, -v kind="$kind" '$3 == kind { if ($6) failed++; else { count += $5; operations += $7; messages += $8 } }
+      awk -F, -v kind="$kind" '$3 == kind { if ($6) failed++; else { count = kind == "soak-minutes" ? ($5 > count ? $5 : count) : count + $5; operations += $7; messages += $8 } }
         END { printf "| `%s` | %d | %s | %s | %d |\n", kind, count, operations ? operations : "", messages ? messages : "", failed }' "$ledger"
     done
     printf '\n| passed since the last change of | on'

@@ -123,8 +123,13 @@ fn a_soak_leaves_memory_descriptors_and_disks_flat() {
 #[ignore = "needs root"]
 fn writes_that_all_managers_have_lost_are_found() {
     if isolated("writes_that_all_managers_have_lost_are_found") {
-        let mut site = Site::new(seed(), Pace::FULL);
-        site.endure(("set-back-all", faults::set_back_all));
+        let mut site = Site::new(seed(), Pace::GENTLE);
+        faults::take_copies(&mut site, &MANAGERS);
+        site.await_recovery();
+        site.stop_callers();
+        site.supervisor.kill(&MANAGERS);
+        faults::put_back(&mut site, &MANAGERS);
+        site.read_all();
         let anomaly = site.registers.history.check().unwrap_err();
         assert!(anomaly.contains("is stale"), "{anomaly}");
     }

@@ -3,13 +3,14 @@
 //! result. For the others, that time counts from their end.
 
 use std::fs;
-use std::time::{Duration, Instant};
+use std::net::TcpStream;
+use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, prlimit};
 
 use crate::firewall::{self, Rule};
-use crate::network::run;
-use crate::site::{CLIENTS, MANAGERS, Site};
+use crate::network::{address, run};
+use crate::site::{CLIENTS, MANAGERS, SNAPSHOT_AFTER, Site};
 use crate::supervisor::{FAILED, RETIRED};
 
 /// A fault with its name.
@@ -37,7 +38,7 @@ pub(crate) const PASSING: &[Fault] = &[
     // Two pairs, the leader in one, that reach each other only through the fifth.
     ("bridge", |site| cut(site, Rule::Drop, |from, to| from < 4 && to < 4 && from / 2 != to / 2)),
     // These three are those of Ng, Haridi and Carbone, "Omni-Paxos" (EuroSys 2023), section 2.
-    ("quorum-loss", |site| cut(site, Rule::Drop, |from, to| from != 1 && to != 1)),
+    ("quorum-loss", quorum_loss),
     ("chained", chained),
     ("constrained-election", constrained_election),
 ];
@@ -153,6 +154,17 @@ fn partition(site: &mut Site) -> Duration {
     wait
 }
 
+/// All reach only one of the followers, whose log is as long as those of a majority.
+fn quorum_loss(site: &mut Site) -> Duration {
+    let hosts = site.leader_first();
+    set_by_rank(hosts, Rule::Drop, |from, to| from.max(to) > 2);
+    site.await_majority();
+    set_by_rank(hosts, Rule::Drop, |from, to| from != 1 && to != 1);
+    let wait = serve(site);
+    firewall::heal(&MANAGERS);
+    wait
+}
+
 /// Each manager reaches only its neighbours in a line, with the leader in the middle.
 fn chained(site: &mut Site) -> Duration {
     const PLACES: [usize; 5] = [2, 0, 1, 3, 4];
@@ -173,6 +185,15 @@ fn constrained_election(site: &mut Site) -> Duration {
     site.await_majority()
 }
 
+/// Goes on until a snapshot is due, which needs space and descriptors.
+fn pass_a_snapshot(site: &mut Site, meanwhile: impl Fn(&Site)) {
+    let due = site.registers.history.writes() + SNAPSHOT_AFTER;
+    site.wait("a snapshot is due", |site| {
+        meanwhile(site);
+        site.registers.history.writes() > due
+    });
+}
+
 /// Another program takes all space, also what the manager frees.
 fn fill_disks(site: &mut Site) -> Duration {
     let hosts = minority(site);
@@ -180,8 +201,7 @@ fn fill_disks(site: &mut Site) -> Duration {
     let fill = |site: &Site| hosts.iter().for_each(|it| site.volumes[usize::from(*it) - 1].fill());
     fill(site);
     let wait = serve(site);
-    fill(site);
-    let wait = wait.max(serve(site));
+    pass_a_snapshot(site, fill);
     hosts.iter().for_each(|host| site.volumes[usize::from(*host) - 1].make_room());
     wait
 }
@@ -193,7 +213,7 @@ fn freeze_disks(site: &mut Site) -> Duration {
     serve(site)
 }
 
-/// Open descriptors stay usable, and no other can be opened.
+/// Open descriptors stay usable, and no other can be opened until the manager ends.
 fn withhold_descriptors(site: &mut Site) -> Duration {
     let hosts = minority(site);
     let limit = |site: &Site, current| {
@@ -205,13 +225,16 @@ fn withhold_descriptors(site: &mut Site) -> Duration {
     };
     hosts.iter().for_each(|host| site.supervisor.expect_exit(*host, FAILED));
     limit(site, Some(3));
-    let wait = serve(site).max(serve(site));
+    let ports = hosts.iter().flat_map(|host| [7000, 8000].map(|port| (address(*host), port)));
+    let _waiting: Vec<_> = ports.map(TcpStream::connect).collect();
+    let wait = serve(site);
+    pass_a_snapshot(site, |_| {});
     limit(site, getrlimit(Resource::Nofile).maximum);
     wait
 }
 
 /// Copies the directories of paused managers, as a snapshot of their volumes would.
-fn take_copies(site: &mut Site, hosts: &[u8]) {
+pub(crate) fn take_copies(site: &mut Site, hosts: &[u8]) {
     site.supervisor.signal(hosts, Signal::STOP);
     for &host in hosts {
         let threads = format!("/proc/{}/task", site.supervisor.pid(host).as_raw_pid());
@@ -225,8 +248,8 @@ fn take_copies(site: &mut Site, hosts: &[u8]) {
     site.supervisor.signal(hosts, Signal::CONT);
 }
 
-fn put_back(site: &mut Site, hosts: &[u8]) {
-    site.supervisor.kill(hosts);
+/// Starts killed managers from their copies.
+pub(crate) fn put_back(site: &mut Site, hosts: &[u8]) {
     for data in hosts.iter().map(|host| site.managers.data(*host)) {
         fs::remove_dir_all(&data).unwrap();
         fs::rename(format!("{data}.copy"), data).unwrap();
@@ -242,6 +265,7 @@ fn put_back_old_copy(site: &mut Site) -> Duration {
     kill(site, &[host]);
     site.await_recovery();
     let exits = site.supervisor.exits(host);
+    site.supervisor.kill(&[host]);
     put_back(site, &[host]);
     site.supervisor.expect_exit(host, RETIRED);
     let wait = site.await_majority();
@@ -250,20 +274,14 @@ fn put_back_old_copy(site: &mut Site) -> Duration {
     wait
 }
 
-/// The copy is from after a manager's last start, which no other can know.
+/// The copy is from after a manager's last start, which no other can know. It may help to elect a
+/// leader without entries that it has forgotten, unless the others have gone on without it.
 fn put_back_recent_copy(site: &mut Site) -> Duration {
     let host = site.shuffled()[0];
     take_copies(site, &[host]);
     serve(site);
+    site.supervisor.kill(&[host]);
+    site.await_majority();
     put_back(site, &[host]);
     site.await_majority()
-}
-
-/// Sets all managers back, which loses acknowledged writes.
-pub(crate) fn set_back_all(site: &mut Site) -> Duration {
-    let begun = Instant::now();
-    take_copies(site, &MANAGERS);
-    site.await_recovery();
-    put_back(site, &MANAGERS);
-    begun.elapsed()
 }

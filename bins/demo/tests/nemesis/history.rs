@@ -47,11 +47,18 @@ struct Record {
     operations: BTreeMap<u64, Operation>,
     /// Beginning of the newest acknowledged write at each manager.
     written: BTreeMap<u8, u64>,
+    /// Number of acknowledged writes.
+    writes: u64,
 }
 
 impl History {
     pub(crate) fn now(&self) -> u64 {
         self.lock().now
+    }
+
+    /// Returns the number of acknowledged writes.
+    pub(crate) fn writes(&self) -> u64 {
+        self.lock().writes
     }
 
     /// Records an operation before it is sent.
@@ -70,6 +77,7 @@ impl History {
         let ended = record.now;
         record.operations.insert(operation.began, Operation { ended, outcome, ..operation });
         if outcome == Outcome::Written {
+            record.writes += 1;
             let newest = record.written.entry(operation.manager).or_default();
             *newest = operation.began.max(*newest);
         }

@@ -67,6 +67,8 @@ impl Registers {
             for _ in 0..READS_PER_WRITE {
                 register = random.below(REGISTERS as u64) as usize;
                 if !self.read(&rest, register).await {
+                    // Writes without a read before them hide losses, so they keep to one register.
+                    register = 0;
                     break;
                 }
             }

@@ -29,6 +29,10 @@ pub(crate) const MANAGERS: [u8; 5] = [1, 2, 3, 4, 5];
 pub(crate) const CLIENTS: [u8; 2] = [6, 7];
 const USERS: [&str; 2] = ["alice", "bob"];
 
+/// Entries between snapshots: few, so that faults hit snapshots and managers that were away need
+/// one.
+pub(crate) const SNAPSHOT_AFTER: u64 = if cfg!(debug_assertions) { 50 } else { 500 };
+
 /// Amount of load.
 #[derive(Clone, Copy)]
 pub(crate) struct Pace {
@@ -215,32 +219,29 @@ impl Site {
         hosts
     }
 
-    /// Returns whether a manager's checksums of commands and replies are those of the leader.
-    fn agrees(&self, host: u8) -> bool {
-        let request = self.rests[usize::from(host) - 1].request(Method::GET, "/metrics");
-        let page = self.runtime.block_on(async { request.send().await?.text().await });
-        page.is_ok_and(|page| page.contains("\nraft_replica_differs 0\n"))
-    }
-
     /// Sets a manager's time of day to that of the machine plus some seconds.
     pub(crate) fn set_clock(&self, host: u8, seconds: i64) {
         set_clock(&clock(&self.managers, host), seconds);
     }
 
+    pub(crate) fn stop_callers(&mut self) {
+        self.runtime.block_on(self.callers.shutdown());
+    }
+
+    /// Reads all registers and accounts at each manager. Returns the number of the accounts.
+    pub(crate) fn read_all(&self) -> usize {
+        let read = |rest| self.runtime.block_on(self.registers.read_all(rest));
+        self.rests.iter().map(read).min().unwrap()
+    }
+
     /// Ends the load, and checks all that was acknowledged.
     pub(crate) fn finish(mut self) {
-        self.runtime.block_on(self.callers.shutdown());
+        self.stop_callers();
         self.stop.store(true, Ordering::Relaxed);
-        let sent: Vec<u64> =
-            mem::take(&mut self.senders).into_iter().map(|it| it.thread.join().unwrap()).collect();
+        let senders = mem::take(&mut self.senders).into_iter();
+        let sent: Vec<u64> = senders.map(|it| it.thread.join().unwrap()).collect();
         self.await_voters();
-        let mut accounts = 0;
-        for host in MANAGERS {
-            accounts =
-                self.runtime.block_on(self.registers.read_all(&self.rests[usize::from(host) - 1]));
-            self.wait("replicas agree", |site| site.agrees(host));
-        }
-        let operations = self.registers.history.check().unwrap();
+        let (accounts, operations) = (self.read_all(), self.registers.history.check().unwrap());
         for (from, to) in [(0, 1), (1, 0)] {
             let [mut sender, mut recipient] =
                 [from, to].map(|it| Interface::new(&self.profile(USERS[it])));
@@ -252,7 +253,10 @@ impl Site {
         }
         let logs = MANAGERS.iter().map(|host| self.managers.log(*host));
         for log in logs.chain(USERS.map(|user| self.managers.path(&format!("{user}.log")).into())) {
-            assert!(!fs::read_to_string(&log).unwrap().contains("panicked"), "a panic in {log:?}");
+            let text = fs::read_to_string(&log).unwrap();
+            for alarm in ["panicked", "this replica differs"] {
+                assert!(!text.contains(alarm), "{log:?} says {alarm}");
+            }
         }
         println!(
             "checked {operations} operations, {} messages, {accounts} accounts",
@@ -287,16 +291,19 @@ fn manager(managers: &Managers, host: u8) -> Process {
         "FAKETIME_CACHE_DURATION=1".into(),
         "FAKETIME_DONT_FAKE_MONOTONIC=1".into(),
         built("telegraph-manager").display().to_string(),
+        "serve".into(),
+        "--bcrypt-cost=4".into(),
+        "--attempts-per-network=1000000".into(),
+        format!("--snapshot-after={SNAPSHOT_AFTER}"),
     ];
-    // Snapshots are frequent, so that faults hit them, and managers that were away need one.
-    let settings = "serve --bcrypt-cost=4 --attempts-per-network=1000000 --snapshot-after=500";
-    line.extend(settings.split(' ').map(String::from).chain(managers.settings(host, host)));
+    line.extend(managers.settings(host, host));
     at_host(host, line, managers.log(host))
 }
 
 fn at_host(host: u8, line: Vec<String>, log: PathBuf) -> Process {
-    let namespace = ["ip".into(), "netns".into(), "exec".into(), format!("host-{host}")];
-    Process::new("/usr/bin/env", namespace.into_iter().chain(line).collect(), log)
+    // The program ends with the test, also if that is killed.
+    let start = format!("setpriv --pdeathsig KILL ip netns exec host-{host}");
+    Process::new("/usr/bin/env", start.split(' ').map(String::from).chain(line).collect(), log)
 }
 
 fn clock(managers: &Managers, host: u8) -> PathBuf {

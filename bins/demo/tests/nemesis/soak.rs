@@ -1,5 +1,5 @@
 //! Hours of load without a restart. Pauses, clock steps and partitions recur, so that connections,
-//! elections and snapshots are made and ended thousands of times.
+//! elections and snapshots are made and ended all the time.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -41,6 +41,7 @@ pub(crate) fn run(mut site: Site, duration: Duration) {
     for ((resource, host), peaks) in peaks {
         // Caches fill and files reach their size in the first half.
         let ((name, noise), early) = (RESOURCES[resource], peaks[0].max(peaks[1]));
+        assert!(!peaks.contains(&0), "the soak is too short");
         assert!(peaks[3] <= early + early / 10 + noise, "host {host} grows in {name}: {peaks:?}");
     }
 }

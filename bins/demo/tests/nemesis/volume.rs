@@ -1,4 +1,4 @@
-//! An ext4 file system on a loop device. It is unmounted when the test's namespace ends.
+//! An ext4 file system on a loop device.
 
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
@@ -48,7 +48,7 @@ impl Volume {
     /// Not even SIGKILL ends a process that waits for a frozen file system. So a process of its
     /// own thaws it when its input closes, which also happens if the test is killed.
     pub(crate) fn freeze(&self) -> Frozen {
-        let script = r#"trap '' PIPE; fsfreeze -f "$0" && echo; read -r _; fsfreeze -u "$0""#;
+        let script = r#"trap '' PIPE; fsfreeze -f "$0" || exit; echo; read -r _; fsfreeze -u "$0""#;
         let mut command = Command::new("sh");
         command.args(["-c", script]).arg(&self.0).process_group(0);
         let mut frozen =
@@ -59,6 +59,12 @@ impl Volume {
 
     fn ballast(&self) -> PathBuf {
         self.0.join("ballast")
+    }
+}
+
+impl Drop for Volume {
+    fn drop(&mut self) {
+        let _ = Command::new("umount").arg("--lazy").arg(&self.0).status();
     }
 }
 
