@@ -54,6 +54,9 @@ mod directory;
 mod envelope;
 mod event;
 pub mod file;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub mod fuzzing;
 mod key;
 pub mod link;
 mod listener;

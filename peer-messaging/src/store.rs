@@ -15,6 +15,8 @@ mod engine;
 pub(crate) mod error;
 pub(crate) mod export;
 pub(crate) mod file;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod history;
 pub(crate) mod inbox;
 mod index;

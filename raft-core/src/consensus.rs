@@ -28,6 +28,8 @@
 
 pub(crate) mod apply;
 mod failover;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod leader_contact;
 pub(crate) mod log;
 mod log_filter;

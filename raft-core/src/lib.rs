@@ -334,6 +334,9 @@ mod config;
 mod consensus;
 pub mod error;
 mod formation;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub mod fuzzing;
 pub mod guide;
 mod identity;
 pub mod membership;

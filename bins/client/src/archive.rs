@@ -3,4 +3,6 @@
 pub(crate) mod backup;
 mod container;
 pub(crate) mod export;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod html;

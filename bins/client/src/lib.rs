@@ -41,6 +41,9 @@ mod escape;
 pub mod event;
 mod event_text;
 mod executor;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub mod fuzzing;
 mod history_printer;
 mod language;
 mod local_file;

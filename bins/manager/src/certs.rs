@@ -3,7 +3,7 @@
 //! In this version, one stolen manager key compromises the whole cluster: its holder can speak as
 //! any manager. Keep `ca.key` off the managers. They need only the other three files.
 
-mod names;
+pub(crate) mod names;
 pub mod rotation;
 
 use std::fs::{self, OpenOptions};

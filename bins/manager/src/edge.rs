@@ -3,6 +3,8 @@
 pub(crate) mod connection;
 pub(crate) mod convert;
 pub(crate) mod extract;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 pub(crate) mod grpc;
 pub(crate) mod language;
 pub(crate) mod listener;

@@ -31,6 +31,9 @@ mod compaction;
 mod config;
 mod edge;
 mod fair_queue;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub mod fuzzing;
 mod limiter;
 mod metrics;
 mod passwords;

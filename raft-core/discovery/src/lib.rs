@@ -27,6 +27,9 @@ mod datagram;
 mod discovery;
 mod dns;
 mod error;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub mod fuzzing;
 mod range;
 mod rate;
 mod responder;

@@ -1,6 +1,6 @@
 //! Applies committed entries to the state machine, and installs snapshots that replace its state.
 
-mod batch;
+pub(crate) mod batch;
 pub(crate) mod engine_records;
 pub(crate) mod follow;
 pub(crate) mod history;

@@ -2,7 +2,7 @@
 
 pub(crate) mod append_in;
 mod append_out;
-mod append_stream;
+pub(crate) mod append_stream;
 pub(crate) mod clocks;
 mod commit_delay;
 pub(crate) mod network;

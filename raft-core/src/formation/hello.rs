@@ -196,7 +196,7 @@ impl HelloClient {
 }
 
 /// Parses an answer; returns `None` if it is invalid.
-fn read(reply: &proto::HelloReply, at: String) -> Option<HelloResult> {
+pub(crate) fn read(reply: &proto::HelloReply, at: String) -> Option<HelloResult> {
     let caller = reply.caller.as_ref()?;
     let said = reply.member.clone().unwrap_or_default();
     let who = proto::Member {

@@ -47,9 +47,9 @@ pub(super) struct Writer<'a> {
 }
 
 /// Container whose every byte was found to be authentic.
-pub(super) struct Reader {
+pub(super) struct Reader<R = StreamReader<BufReader<File>>> {
     pub(super) manifest: Manifest,
-    plain: StreamReader<BufReader<File>>,
+    plain: R,
 }
 
 /// Creates a container with the entries that `fill` adds.
@@ -119,10 +119,17 @@ impl Reader {
         let mut identity = scrypt::Identity::new(passphrase.prepared().into());
         identity.set_max_work_factor(MAX_WORK_FACTOR);
         let decryptor = Decryptor::new_buffered(BufReader::new(local_file::open(path)?.0));
-        let mut plain = match decryptor.and_then(|it| it.decrypt([&identity as _].into_iter())) {
+        let plain = match decryptor.and_then(|it| it.decrypt([&identity as _].into_iter())) {
             Err(DecryptError::DecryptionFailed) => return Err(ClientError::WrongPassphrase),
             plain => plain.map_err(invalid)?,
         };
+        Self::of_plain(plain, purpose)
+    }
+}
+
+impl<R: Read + Seek> Reader<R> {
+    /// Reads the manifest from the decrypted bytes, and then all of them.
+    pub(super) fn of_plain(mut plain: R, purpose: Purpose) -> Result<Self, ClientError> {
         let mut archive = tar::Archive::new(&mut plain);
         let first = archive.entries().map_err(invalid)?.next().ok_or(ClientError::NotAnArchive)?;
         let manifest: Manifest =

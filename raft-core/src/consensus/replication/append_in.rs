@@ -207,7 +207,7 @@ pub(crate) fn leaders_vote(from: NodeId, vote: Option<proto::Vote>) -> Result<Vo
     Ok(vote)
 }
 
-fn read_append(
+pub(crate) fn read_append(
     from: NodeId,
     request: proto::AppendRequest,
 ) -> Result<AppendEntriesRequest<TypeConfig>, Malformed> {

@@ -136,7 +136,7 @@ fn push(
     requests.try_send(request).map_err(|_| NetworkError::from_string("the stream has ended"))
 }
 
-fn wire_request(request: &Request) -> proto::AppendRequest {
+pub(crate) fn wire_request(request: &Request) -> proto::AppendRequest {
     proto::AppendRequest {
         caller: None,
         acknowledged: None,
@@ -148,7 +148,9 @@ fn wire_request(request: &Request) -> proto::AppendRequest {
     }
 }
 
-fn read_reply(reply: proto::AppendReply) -> Result<StreamAppendResult<TypeConfig>, Malformed> {
+pub(crate) fn read_reply(
+    reply: proto::AppendReply,
+) -> Result<StreamAppendResult<TypeConfig>, Malformed> {
     Ok(match reply.result {
         Some(Reply::Matched(matched)) => Ok(read_log_id_option(matched.position)?),
         Some(Reply::Conflict(conflict)) => {

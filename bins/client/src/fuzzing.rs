@@ -1,0 +1,73 @@
+//! Entry points for `bins/fuzz`. Each panics if a property is violated, and returns `true` if the
+//! input was accepted.
+
+use peer_messaging::Message;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use telegraph_proto::rest;
+
+pub use crate::archive::fuzzing::archive;
+use crate::managers::error::classify;
+use crate::person::Person;
+use crate::request::Request;
+use crate::response::Response;
+use crate::row::MessageRow;
+use crate::typed_line::TypedLine;
+use crate::{escape, markdown, output, rich_text};
+
+/// Reads a line of the control socket as a request, and as a response, which is printed.
+pub fn control_line(line: &[u8]) -> bool {
+    let response = round_trip::<Response>(line).map(|response| output::to_text(&response));
+    round_trip::<Request>(line).is_some() || response.is_some()
+}
+
+/// Reads a typed line. A request passes the control socket unchanged.
+pub fn typed_line(line: &str) -> bool {
+    match TypedLine::parse(line) {
+        TypedLine::Perform(request) => {
+            let json = serde_json::to_vec(&request).expect("a request is JSON");
+            assert_eq!(round_trip(&json), Some(request));
+            true
+        }
+        other => !matches!(other, TypedLine::Invalid(_)),
+    }
+}
+
+/// Reads the formatting of a typed text, and escapes the text for a terminal.
+pub fn text(typed: &str) {
+    let message = markdown::parse(typed);
+    for span in &message.spans {
+        let inside = message.text.get(span.start as usize..span.end as usize);
+        assert!(inside.is_some(), "a span is outside of its text");
+    }
+    check_harmless(&escape::for_terminal(typed, " "));
+}
+
+/// Shows a message. Its runs are its text, and it cannot steer a terminal.
+pub fn show(message: &Message) {
+    let row = MessageRow::from(message);
+    let runs = rich_text::runs(&row, "a");
+    assert_eq!(runs.iter().map(|run| run.text).collect::<String>(), row.text);
+    check_harmless(&output::to_text(&Response::Messages { messages: vec![row], more_unread: 0 }));
+}
+
+/// Verifies a manager's answer about a person.
+pub fn person(peer: &rest::Peer, cluster_id: &[u8; 16]) -> bool {
+    Person::verify(peer, cluster_id).is_ok()
+}
+
+/// Interprets a manager's refusal.
+pub fn problem(problem: rest::Problem) {
+    classify(problem, None).into_inner().may_be_renewed();
+}
+
+fn check_harmless(shown: &str) {
+    assert!(!shown.contains(|it: char| it.is_control() && it != '\n'), "{shown:?}");
+}
+
+fn round_trip<T: Serialize + DeserializeOwned + PartialEq>(json: &[u8]) -> Option<T> {
+    let value: T = serde_json::from_slice(json).ok()?;
+    let again = serde_json::to_vec(&value).and_then(|json| serde_json::from_slice::<T>(&json));
+    assert!(again.is_ok_and(|again| again == value), "a value changes on its way");
+    Some(value)
+}

@@ -1,0 +1,9 @@
+//! Entry points for `bins/fuzz`. Each panics if a property is violated, and returns `true` if the
+//! input was accepted.
+
+pub use crate::edge::fuzzing::request;
+
+/// Reads the names of a certificate.
+pub fn certificate(der: &[u8]) -> bool {
+    crate::certs::names::read(der).is_ok()
+}

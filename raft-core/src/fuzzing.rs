@@ -1,0 +1,42 @@
+//! Entry points for `bins/fuzz`. Each panics if a property is violated, and returns `true` if the
+//! input was accepted.
+
+use std::sync::Arc;
+
+use raft_core_disk::Disk;
+use telegraph_proto::raft as proto;
+
+use crate::config::Config;
+pub use crate::consensus::fuzzing::{append_reply, append_request, entry, records, snapshot};
+use crate::error::StartError;
+use crate::formation::hello;
+use crate::formation::peer::Peer;
+use crate::formation::promise::Promises;
+use crate::identity::DataDir;
+use crate::identity::high_water::{HighWaterMark, LostEntries};
+use crate::runtime::random::SystemRandom;
+
+/// Reads the answer to a hello. A node that it describes is passed on unchanged.
+pub fn hello_reply(reply: &proto::HelloReply) -> bool {
+    for peer in reply.met.iter().filter_map(|met| Peer::read(met.clone()).ok()) {
+        assert_eq!(Peer::read(peer.wire()), Ok(peer));
+    }
+    hello::read(reply, String::new()).is_some()
+}
+
+/// Reads the text files of a data directory as a start does. One start is followed by another.
+pub fn data_directory(disk: &Arc<dyn Disk>, config: &Config) -> bool {
+    let start = || {
+        let mut directory = DataDir::open_with(config, Arc::clone(disk), &SystemRandom)?;
+        directory.record_start(&SystemRandom)?;
+        directory.signing_key(&SystemRandom)?;
+        LostEntries::open(&directory.files)?;
+        let promised = Promises::open(&directory.files, false)?.given();
+        let (known, mark) =
+            (directory.incarnations()?.all(), HighWaterMark::read(&directory.files));
+        Ok::<_, StartError>((directory.identity, known, mark, promised))
+    };
+    let Ok(first) = start() else { return false };
+    assert_eq!(start().expect("a start leaves files that the next one accepts"), first);
+    true
+}
