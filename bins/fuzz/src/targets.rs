@@ -1,0 +1,62 @@
+//! The table of targets.
+
+mod accounts;
+mod archive;
+mod backup;
+mod data_directory;
+mod local;
+mod log;
+mod member;
+mod peers;
+mod records;
+mod rest;
+mod samples;
+mod small;
+mod snapshot;
+mod statement;
+mod typed;
+mod wire;
+
+pub(crate) struct Target {
+    pub(crate) name: &'static str,
+    /// Inputs out of 10,000. Slow targets get fewer.
+    pub(crate) share: u32,
+    /// Returns inputs that are accepted.
+    pub(crate) seeds: fn() -> Vec<Vec<u8>>,
+    /// Panics if a property is violated; returns `true` if the input was accepted.
+    pub(crate) run: fn(&[u8]) -> bool,
+}
+
+const fn target(
+    name: &'static str,
+    share: u32,
+    seeds: fn() -> Vec<Vec<u8>>,
+    run: fn(&[u8]) -> bool,
+) -> Target {
+    Target { name, share, seeds, run }
+}
+
+pub(crate) static TARGETS: &[Target] = &[
+    target("wire", 1300, wire::seeds, wire::run),
+    target("typed", 700, typed::seeds, typed::run),
+    target("member", 5, member::seeds, member::run),
+    target("records", 400, records::seeds, records::run),
+    target("log", 250, log::seeds, log::run),
+    target("snapshot", 300, snapshot::seeds, snapshot::run),
+    target("backup", 100, backup::seeds, backup::run),
+    target("data-directory", 100, data_directory::seeds, data_directory::run),
+    target("statement", 200, statement::seeds, statement::run),
+    target("commands", 100, accounts::commands_seeds, accounts::commands_run),
+    target("accounts-image", 100, accounts::image_seeds, accounts::image_run),
+    target("envelope", 1500, peers::envelope_seeds, peers::envelope_run),
+    target("message-store", 50, peers::store_seeds, peers::store_run),
+    target("store-log", 1000, peers::log_seeds, peers::log_run),
+    target("rest-request", 400, rest::request_seeds, rest::request_run),
+    target("rest-reply", 300, rest::reply_seeds, rest::reply_run),
+    target("udp", 1500, small::udp_seeds, small::udp_run),
+    target("certificate", 700, small::certificate_seeds, small::certificate_run),
+    target("archive", 200, archive::seeds, archive::run),
+    target("control", 400, local::control_seeds, local::control_run),
+    target("typed-line", 10, local::line_seeds, local::line_run),
+    target("text", 385, local::text_seeds, local::text_run),
+];

@@ -1,0 +1,32 @@
+//! Datagrams of the discovery, and the names in a manager's certificate.
+
+pub(crate) fn udp_run(bytes: &[u8]) -> bool {
+    raft_core_discovery::fuzzing::datagram(bytes)
+}
+
+pub(crate) fn udp_seeds() -> Vec<Vec<u8>> {
+    let datagrams = [
+        r#"{"action":"discover"}"#,
+        r#"{"action":"discover","pad":"0000000000000000000000000000"}"#,
+        r#"{"status":"active"}"#,
+        r#"{"status":"active","port":443,"cluster":"c1"}"#,
+    ];
+    datagrams.map(Vec::from).to_vec()
+}
+
+pub(crate) fn certificate_run(bytes: &[u8]) -> bool {
+    telegraph_manager::fuzzing::certificate(bytes)
+}
+
+/// Returns the outline of a certificate with a host name, an address and a name of another kind.
+pub(crate) fn certificate_seeds() -> Vec<Vec<u8>> {
+    let der = |tag: u8, parts: &[&[u8]]| {
+        let content = parts.concat();
+        [&[tag, content.len() as u8][..], &content].concat()
+    };
+    let names = [der(0x82, &[b"host"]), der(0x87, &[&[192, 0, 2, 1]]), der(0x81, &[b"a@b"])];
+    let names = der(4, &[&der(0x30, &[&names.concat()])]);
+    let extension = der(0x30, &[&der(6, &[&[0x55, 0x1d, 0x11]]), &der(1, &[&[0xff]]), &names]);
+    let signed = der(0x30, &[&der(2, &[&[1]]), &der(0xa3, &[&der(0x30, &[&extension])])]);
+    vec![der(0x30, &[&signed, &der(0x30, &[]), &der(3, &[&[0, 1]])])]
+}
