@@ -250,13 +250,19 @@ fn check_end(dir: &Path, last: &Loaded, unfinished: Option<&Path>) -> Result<(),
     Ok(())
 }
 
-/// Checks that no segment is missing at the start of the log.
+/// Checks that no segment is missing at the start of the log, and that the last purge lets the
+/// writer remove none that is needed.
 fn check_oldest(dir: &Path, rebuilt: &Rebuilt) -> Result<(), WalError> {
     let needed = rebuilt.carried.purge.map_or(1, |purge| purge.oldest_segment);
     let oldest = rebuilt.index.segments.front().map_or(0, |segment| segment.number);
     if oldest > needed {
         let why = format!("the log needs it, but begins with segment {oldest}");
         return Err(WalError::MissingSegment { file: segment::path(dir, needed), why });
+    }
+    let used = rebuilt.index.oldest_needed();
+    if rebuilt.carried.purge.is_some() && needed > used {
+        let why = format!("the log needs it, but a purge drops all segments before {needed}");
+        return Err(WalError::Corrupt { file: segment::path(dir, used), offset: 0, why });
     }
     Ok(())
 }

@@ -392,3 +392,23 @@ fn the_only_segment_left_after_a_purge_never_opens_as_new() {
         }
     }
 }
+
+#[test]
+fn a_purge_that_would_remove_segments_with_entries_is_refused() {
+    let (disk, _) = varied_log(1);
+    let (wal, _) = open(&disk).unwrap();
+    commit(&wal, |wal, done| wal.purge(at(1, 1), done));
+    wal.close().unwrap();
+    let path = segments(&disk).pop().unwrap();
+    let naming = |oldest_segment| {
+        let (mut bytes, mut purge) = (disk.bytes(&path).unwrap(), Vec::new());
+        segment::Purge { upto: at(1, 1), oldest_segment }.encode(&mut purge);
+        bytes.splice(bytes.len() - purge.len().., purge);
+        open_with(&disk, &path, bytes)
+    };
+    assert!(naming(1).is_ok());
+    for oldest_segment in [2, u64::MAX] {
+        let result = naming(oldest_segment);
+        assert!(matches!(result, Err(WalError::Corrupt { .. })), "{result:?}");
+    }
+}
