@@ -12,8 +12,10 @@ use tokio::time::Instant;
 
 use crate::consensus::apply::engine_records::EngineState;
 use crate::consensus::apply::machine::Machine;
-use crate::consensus::types::{Snapshot, SnapshotMeta, TypeConfig, log_id, position};
-use crate::consensus::wire::{Malformed, read_stored, wire_log_id, wire_stored};
+use crate::consensus::types::{Snapshot, SnapshotMeta, TypeConfig, position};
+use crate::consensus::wire::{
+    Malformed, read_log_id_option, read_stored, wire_log_id, wire_stored,
+};
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::fatal_error::FatalError;
 use crate::state_machine::MachineError;
@@ -125,8 +127,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
 
 /// Converts a snapshot file to openraft's type.
 pub(crate) fn openraft_snapshot(file: SnapshotFile) -> Result<Snapshot, Malformed> {
-    let last_log_id =
-        file.meta.last_applied.map(|at| log_id(Position { term: at.term, index: at.index }));
+    let last_log_id = read_log_id_option(file.meta.last_applied)?;
     let last_membership = read_stored(file.meta.membership.clone())?;
     Ok(Snapshot { meta: SnapshotMeta { last_log_id, last_membership }, snapshot: file })
 }

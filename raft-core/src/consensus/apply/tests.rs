@@ -177,3 +177,10 @@ async fn a_state_that_contains_newer_commands_is_neither_opened_nor_received() {
     assert!(fatal_error.cause().unwrap().is::<NewerVersion>());
     assert_eq!(snapshots.newest().unwrap(), None);
 }
+
+#[test]
+fn a_snapshot_at_an_index_that_no_entry_can_have_is_refused() {
+    let (_keep, snapshots) = directory();
+    assert!(records_of(&build(&snapshots, u64::MAX - 2)).is_ok());
+    assert!(records_of(&build(&snapshots, u64::MAX - 1)).is_err());
+}
