@@ -87,6 +87,9 @@ impl BackupReader {
         if backup_id.len() != 16 || cluster_id.len() != 16 || !known {
             return Err(reader.damaged(FRONT_BYTES as u64, "an id has not 16 bytes"));
         }
+        if reader.head.last.is_none_or(|last| last.index >= u64::MAX - 1) {
+            return Err(reader.damaged(FRONT_BYTES as u64, "it ends at no possible position"));
+        }
         reader.last = reader.snapshot().and_then(|snapshot| snapshot.last_applied);
         Ok(reader)
     }

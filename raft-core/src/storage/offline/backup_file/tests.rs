@@ -153,6 +153,20 @@ fn a_backup_that_contradicts_itself_is_damaged_though_its_checksums_are_right() 
 }
 
 #[test]
+fn a_backup_that_ends_at_no_possible_position_is_damaged() {
+    let keep = tempfile::tempdir().unwrap();
+    let ending_at = |index: Option<u64>| {
+        let last = index.map(|index| Position { term: 2, index });
+        let snapshot = head().snapshot.map(|meta| SnapshotMeta { last_applied: last, ..meta });
+        let head = BackupHead { snapshot, entries: 0, last, ..head() };
+        read(&keep.path().join("b"), &written(&head, b"image", &[]))
+    };
+    assert!(ending_at(Some(5)).is_ok());
+    damage(ending_at(None));
+    damage(ending_at(Some(u64::MAX - 1)));
+}
+
+#[test]
 fn a_later_format_is_told_from_damage() {
     let keep = tempfile::tempdir().unwrap();
     let mut bytes = whole();
