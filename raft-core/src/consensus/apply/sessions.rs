@@ -343,11 +343,11 @@ impl Sessions {
         let Some(session) = session else {
             return Err(Malformed("a reply of a session that is not open".into()));
         };
-        let least = match session.replies.back() {
-            Some(last) => last.sequence.saturating_add(1),
-            None => session.head.lowest_unacknowledged,
+        let follows = match session.replies.back() {
+            Some(last) => reply.sequence > last.sequence,
+            None => reply.sequence >= session.head.lowest_unacknowledged,
         };
-        if reply.sequence < least || self.kept >= self.limits.replies {
+        if !follows || self.kept >= self.limits.replies {
             return Err(Malformed("a session's replies are out of bounds".into()));
         }
         let KeptReply { sequence, position, reply } = reply;

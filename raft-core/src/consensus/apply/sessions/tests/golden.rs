@@ -114,3 +114,13 @@ fn garbled_records_and_tables_are_an_error_and_no_panic() {
     let twice = [table.as_slice(), &table].concat();
     assert!(Sessions::load(&mut twice.as_slice(), twice.len() as u64).is_err());
 }
+
+#[test]
+fn a_reply_with_the_last_sequence_number_is_not_taken_twice() {
+    let mut sessions = Sessions::default();
+    let head = SessionHead { last_used_unix_ms: 1, lowest_unacknowledged: u64::MAX };
+    sessions.insert(client(1), head).unwrap();
+    let reply = KeptReply { sequence: u64::MAX, position: at(1), reply: None };
+    assert!(sessions.insert_reply(client(1), reply.clone()).is_ok());
+    assert!(sessions.insert_reply(client(1), reply).is_err());
+}
