@@ -151,6 +151,10 @@ impl<R: Read + Seek> Reader<R> {
     ) -> Result<(), ClientError> {
         for entry in tar::Archive::new(self.plain).entries().map_err(invalid)?.skip(1) {
             let mut entry = entry.map_err(invalid)?;
+            // Holes are read as zeros, so that a small container could fill the disk.
+            if entry.header().entry_type().is_gnu_sparse() {
+                return Err(ClientError::NotAnArchive);
+            }
             let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
             take(&name, entry.size(), &mut entry)?;
         }
@@ -161,4 +165,31 @@ impl<R: Read + Seek> Reader<R> {
 pub(super) fn invalid(error: impl std::error::Error) -> ClientError {
     tracing::debug!(%error, "not an archive");
     ClientError::NotAnArchive
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read_entry_of(kind: tar::EntryType) -> Result<(), ClientError> {
+        let manifest = br#"{"version":1,"purpose":"backup","owner":"","created_unix_ms":1}"#;
+        let (mut entries, mut header) = (tar::Builder::new(Vec::new()), tar::Header::new_gnu());
+        header.set_size(manifest.len() as u64);
+        entries.append_data(&mut header, "telegraph.json", manifest.as_slice()).unwrap();
+        header.set_size(0);
+        header.set_entry_type(kind);
+        let gnu = header.as_gnu_mut().unwrap();
+        gnu.sparse[0].set_offset(512);
+        gnu.sparse[0].set_length(0);
+        gnu.set_real_size(512);
+        entries.append_data(&mut header, "blobs/a", io::empty()).unwrap();
+        let plain = io::Cursor::new(entries.into_inner().unwrap());
+        Reader::of_plain(plain, Purpose::Backup)?.for_each(|_, _, _| Ok(()))
+    }
+
+    #[test]
+    fn an_entry_with_holes_is_refused() {
+        assert!(read_entry_of(tar::EntryType::Regular).is_ok());
+        assert!(matches!(read_entry_of(tar::EntryType::GNUSparse), Err(ClientError::NotAnArchive)));
+    }
 }

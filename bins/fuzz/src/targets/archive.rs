@@ -1,5 +1,5 @@
 //! The tar stream inside the encryption of a client's backup or export. Each part is an entry:
-//! its `kind` is the type of the entry, its parts are name and content, and its damage changes the
+//! its `kind` selects one of `TYPES`, its parts are name and content, and its damage changes the
 //! header before the checksum is computed.
 
 use prost::Message as _;
@@ -8,16 +8,18 @@ use tar::{EntryType, Header};
 use crate::input::{Input, seed};
 
 const BLOCK_BYTES: usize = 512;
+/// File, long name, sparse file, extended header, links, directory, long link.
+const TYPES: [u8; 8] = *b"0LSx125K";
 
 pub(crate) fn run(bytes: &[u8]) -> bool {
     let (input, mut plain) = (Input::read(bytes), Vec::new());
     for entry in input.parts.iter().map(|part| Input::read(part)) {
         let (mut header, content) = (Header::new_gnu(), entry.part(1));
         header.as_mut_bytes().iter_mut().zip(entry.part(0)).for_each(|(to, byte)| *to = byte);
-        header.set_entry_type(EntryType::new(entry.kind as u8));
+        header.set_entry_type(EntryType::new(TYPES[entry.kind as usize % TYPES.len()]));
         header.set_size(content.len() as u64);
-        // The two fields that give an entry holes; the content follows them.
-        if let (Some(gnu), holes @ 1..) = (header.as_gnu_mut(), u64::from(entry.kind >> 8)) {
+        // A sparse file begins with a hole; the content follows it.
+        if let (Some(gnu), holes @ 1..) = (header.as_gnu_mut(), u64::from(entry.kind / 8)) {
             gnu.sparse[0].set_offset(holes);
             gnu.sparse[0].set_length(content.len() as u64);
             gnu.set_real_size(holes + content.len() as u64);
@@ -33,18 +35,18 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
-    let entry = |kind: u8, name: &str, content: &str| Input::of(kind.into(), [name, content]);
+    let entry = |kind: u32, name: &str, content: &str| Input::of(kind, [name, content]);
     let manifest = r#"{"version":1,"purpose":"backup","owner":"bob","created_unix_ms":1}"#;
-    let manifest = entry(b'0', "telegraph.json", manifest).encode_to_vec();
+    let manifest = entry(0, "telegraph.json", manifest).encode_to_vec();
     let settings =
         format!("version = 1\ndevice_id = \"{}\"\nusername = \"bob\"\n", "d1".repeat(16));
     let vault = r#"{"version":1,"data_key_by_password":"","data_key_by_account":"AQID",
         "sealed_by_password":"","sealed_by_recovery_code":"","sequence":1}"#;
-    let rows = entry(b'0', "rows/1", "rows").damageable(b'r');
+    let rows = entry(0, "rows/1", "rows").damageable(b'r');
     let others = [
-        entry(b'0', "profile.toml", &settings),
-        entry(b'0', "vault.json", vault),
-        entry(b'L', "././@LongLink", "files/1/a long name\0"),
+        entry(0, "profile.toml", &settings),
+        entry(0, "vault.json", vault),
+        entry(1, "././@LongLink", "files/1/a long name\0"),
     ];
     let mut seeds = others.map(|it| seed(0, [&manifest, &it.encode_to_vec(), &rows])).to_vec();
     seeds.push(Input::of(0, [manifest, rows]).damageable(b't'));
