@@ -55,7 +55,7 @@ impl Run {
 
     /// Iterates over all entries and their offsets.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (u64, u32)> + '_ {
-        (self.first..).zip(self.offsets.iter().copied())
+        (self.first..=u64::MAX).zip(self.offsets.iter().copied())
     }
 
     /// Memory used, in bytes.

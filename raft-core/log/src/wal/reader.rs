@@ -92,7 +92,7 @@ impl Reader {
             bytes: Vec::new(),
         };
         let places = extent.offsets.iter().zip(&extent.terms);
-        for (index, (offset, term)) in (extent.first..).zip(places) {
+        for (index, (offset, term)) in (extent.first..=u64::MAX).zip(places) {
             let payload = window.entry(u64::from(*offset), index, *term).map_err(|error| {
                 let file = segment::path(&self.dir, extent.segment);
                 io::Error::new(error.kind(), format!("{} at {offset}: {error}", file.display()))

@@ -396,3 +396,11 @@ fn removals_and_groups_take_turns() {
     }
     assert!(rounds >= 2);
 }
+
+#[test]
+fn an_entry_with_the_largest_index_is_written_and_read() {
+    let disk = SimDisk::new(1);
+    let last = Record { index: u64::MAX - 1, term: 1, payload: Bytes::from_static(b"last") };
+    append(&open(&disk).unwrap().0, vec![last.clone()]);
+    assert_eq!(content(&open(&disk).unwrap().0).records, [last]);
+}
