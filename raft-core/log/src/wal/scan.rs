@@ -113,6 +113,9 @@ pub(crate) fn scan_with(
             }
         };
         visit(&header, &frames);
+        if matches!(header.kind, GroupKind::Seal | GroupKind::EndMark) && !frames.is_empty() {
+            return Err(found.corrupt(at, "a seal or an end mark has records"));
+        }
         for (offset, frame) in &frames {
             apply(rebuilt, *offset, frame).map_err(|why| found.corrupt(*offset, &why))?;
         }

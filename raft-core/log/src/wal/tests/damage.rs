@@ -412,3 +412,21 @@ fn a_purge_that_would_remove_segments_with_entries_is_refused() {
         assert!(matches!(result, Err(WalError::Corrupt { .. })), "{result:?}");
     }
 }
+
+#[test]
+fn an_end_mark_with_records_is_refused() {
+    let (disk, path, after) = groups();
+    let mut bytes = disk.bytes(&path).unwrap();
+    let head = segment::Head { is_recycled: true, ..segment::Head::decode(&bytes).unwrap() };
+    let (start, end) = (after[0].0, after[1].0);
+    let number = group::GroupHeader::decode(&bytes[start..], head.nonce).unwrap().number;
+    let body = bytes[start + 48..end].to_vec();
+    let mut opening_as = |kind| {
+        bytes = segment::encode_start(&head, &segment::Carried::default());
+        bytes.extend(head.group(kind, (number, start as u64), (&body, 3)).encode(head.nonce));
+        open_with(&disk, &path, [&bytes[..], &body].concat())
+    };
+    assert_eq!(opening_as(group::GroupKind::Changes).unwrap().1.entries, 3);
+    let result = opening_as(group::GroupKind::EndMark);
+    assert!(matches!(result, Err(WalError::Corrupt { .. })), "{result:?}");
+}
