@@ -4,7 +4,7 @@
 pub(crate) mod backoff;
 pub(crate) mod error;
 mod registry;
-mod send;
+pub(crate) mod send;
 pub(crate) mod session;
 pub(crate) mod wake;
 mod worker;

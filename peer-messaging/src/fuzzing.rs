@@ -2,9 +2,16 @@
 //! input was accepted.
 
 use prost::Message as _;
-use telegraph_proto::account::AccountId;
+use telegraph_proto::account::{AccountId, DeviceId, PublicKey};
+use telegraph_proto::peer::{Content, DeliverReply};
 
+use crate::delivery::error::DeliveryError;
+use crate::delivery::send::evaluate_receipts;
+use crate::envelope::Sender;
+use crate::message::MessageId;
+use crate::store::fuzzing::NOW_UNIX_MS;
 pub use crate::store::fuzzing::{MemoryStore, log_record};
+use crate::store::outbox::{Answer, Origin, OutboxLimits};
 use crate::{content, envelope};
 
 /// Checks an envelope. Its spans lie within its text, and its content can be stored anew.
@@ -16,4 +23,33 @@ pub fn envelope(encoded: &[u8], caller: &AccountId, own: &AccountId) -> bool {
         assert_eq!(content::parse(&found.encode_to_vec()), Ok(Some(found)));
     }
     true
+}
+
+/// Composes a message, and receives the reply to the delivery of all that is pending.
+pub fn deliver_reply(
+    store: &MemoryStore,
+    (own, to): (AccountId, &PublicKey),
+    id: MessageId,
+    reply: &DeliverReply,
+) -> bool {
+    let sender = Sender { account_id: own, device_id: DeviceId::new([1; 16]) };
+    let (origin, limits) =
+        (Origin { sender, unix_ms: NOW_UNIX_MS }, OutboxLimits { per_recipient: 9, total: 9 });
+    let recorded = store.write(|view| {
+        let (peer, text) = (view.peer_with_key(to)?, "text".into());
+        let number = peer.number;
+        view.compose(origin, peer, (id, Content { text, ..Content::default() }), limits)?;
+        view.record_failure(number, NOW_UNIX_MS)?;
+        let (results, error) = evaluate_receipts(&view.next_batch(number, 0)?, &reply.receipts);
+        let (is_request, sent_unix_ms, answered_unix_ms) = (reply.is_request, 1, NOW_UNIX_MS);
+        view.record_answer(
+            number,
+            &Answer { results, is_request, sent_unix_ms, answered_unix_ms },
+        )?;
+        if let Some(DeliveryError::Outdated(used)) = &error {
+            view.renumber(sender, number, used)?;
+        }
+        Ok(!matches!(error, Some(DeliveryError::InvalidAnswer)))
+    });
+    recorded.expect("a reply is stored or left")
 }

@@ -51,6 +51,7 @@ pub(crate) static TARGETS: &[Target] = &[
     target("envelope", 1500, peers::envelope_seeds, peers::envelope_run),
     target("message-store", 50, peers::store_seeds, peers::store_run),
     target("store-log", 1000, peers::log_seeds, peers::log_run),
+    target("sealed-key", 50, peers::key_seeds, peers::key_run),
     target("rest-request", 400, rest::request_seeds, rest::request_run),
     target("rest-reply", 300, rest::reply_seeds, rest::reply_run),
     target("udp", 1500, small::udp_seeds, small::udp_run),

@@ -132,7 +132,7 @@ async fn record(
 
 /// Returns the final results from the receipts, and the reason for another attempt if there is one.
 /// The receipts must match the batch.
-fn evaluate_receipts(
+pub(crate) fn evaluate_receipts(
     batch: &[Queued],
     receipts: &[Receipt],
 ) -> (Vec<(u64, DeliveryResult)>, Option<DeliveryError>) {

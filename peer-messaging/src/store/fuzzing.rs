@@ -17,7 +17,7 @@ use crate::store::sealer::Sealer;
 use crate::store::table::{Order, Row, Rows, Table, WritableRows, number};
 use crate::store::view::View;
 
-const NOW_UNIX_MS: u64 = 1_800_000_000_000;
+pub(crate) const NOW_UNIX_MS: u64 = 1_800_000_000_000;
 
 /// Decodes the plain bytes of a record of the store's log, or of a backup's rows.
 pub fn log_record(encoded: &[u8]) -> bool {
@@ -35,7 +35,7 @@ pub struct MemoryStore {
     sealer: Sealer,
 }
 
-struct MemoryRows(RefCell<Memtable>);
+pub(crate) struct MemoryRows(RefCell<Memtable>);
 
 struct NoRows;
 
@@ -97,7 +97,7 @@ impl MemoryStore {
     }
 
     /// Makes a change as the writer does: as a whole, or not at all.
-    fn write<T>(
+    pub(crate) fn write<T>(
         &self,
         change: impl FnOnce(&View<'_, &MemoryRows>) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {

@@ -1,13 +1,15 @@
-//! Frames between peers, pages of an export, and the message store's log.
+//! Frames between peers, pages of an export, the message store's log, and sealed keys.
 
 use peer_messaging::fuzzing::{self, MemoryStore};
+use peer_messaging::{AccountKey, MessageId};
 use prost::Message as _;
 use prost::encoding::{bytes as bytes_field, uint64};
 use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::{
-    ContactRequest, Content, Envelope, FileOffer, FileStatus, MarkReadRequest, Profile, Reaction,
-    ReadReceipt, Span, Timer,
+    ContactRequest, Content, DeliverReply, Envelope, FileOffer, FileStatus, MarkReadRequest,
+    Profile, Reaction, ReadReceipt, Receipt, Span, Timer,
 };
+use telegraph_proto::verifier;
 
 use crate::input::{Input, seed};
 use crate::people::{ALICE, BOB, DEVICE};
@@ -18,14 +20,19 @@ pub(crate) fn envelope_run(bytes: &[u8]) -> bool {
     fuzzing::envelope(bytes, &BOB.id, &ALICE.id)
 }
 
-/// Each part is a step with a `kind`: an envelope, a page of an export, or read receipts. The store
-/// can read all that it has accepted, and the client can show it.
+/// Each part is a step with a `kind`: an envelope, a page of an export, read receipts, or the reply
+/// to a new message. The store can read all that it has accepted, and the client can show it.
 pub(crate) fn store_run(bytes: &[u8]) -> bool {
     let (store, mut is_stored) = (MemoryStore::default(), false);
-    for step in Input::read(bytes).parts.iter().take(MAX_STEPS).map(|part| Input::read(part)) {
-        is_stored |= match step.kind % 3 {
+    for (number, part) in (100..).zip(Input::read(bytes).parts.iter().take(MAX_STEPS)) {
+        let step = Input::read(part);
+        is_stored |= match step.kind % 4 {
             0 => store.deliver(&step.part(0), &BOB.public_key, &ALICE.id),
             1 => store.import(&step.part(0)),
+            3 => DeliverReply::decode(step.part(0)).is_ok_and(|reply| {
+                let id = MessageId::from_slice(&id(number)).expect("it is of version 7");
+                fuzzing::deliver_reply(&store, (ALICE.id, &BOB.public_key), id, &reply)
+            }),
             _ => MarkReadRequest::decode(step.part(0))
                 .is_ok_and(|request| store.mark_read(&request.receipts, &BOB.public_key)),
         };
@@ -40,6 +47,20 @@ pub(crate) fn log_run(bytes: &[u8]) -> bool {
 
 pub(crate) fn log_seeds() -> Vec<Vec<u8>> {
     vec![b"\x01\x03key\x05value\x08\x04gone\x29\x00\x00".to_vec()]
+}
+
+/// Opens an account's sealed key, as a manager returns it. Only its frame can be reached: the rest
+/// is behind a key that no manager has.
+pub(crate) fn key_run(bytes: &[u8]) -> bool {
+    assert!(bytes.ends_with(verifier::sealed_key(bytes)));
+    verifier::admits(bytes, 1, "proof");
+    AccountKey::open_by_password(verifier::sealed_key(bytes), &[7; 32]).is_ok()
+}
+
+pub(crate) fn key_seeds() -> Vec<Vec<u8>> {
+    let sealed = AccountKey::generate().and_then(|key| key.seal_by_password(&[7; 32]));
+    let sealed = sealed.expect("there is randomness");
+    vec![verifier::with_verifier("proof", &sealed), sealed]
 }
 
 fn id(number: u64) -> Vec<u8> {
@@ -118,6 +139,12 @@ pub(crate) fn store_seeds() -> Vec<Vec<u8>> {
     let receipts = vec![ReadReceipt { message_id: id(1), read_unix_ms: 9 }];
     let read = MarkReadRequest { protocol_version: 2, receipts }.encode_to_vec();
     let mut seeds = vec![seed(0, [seed(1, [export_page(true)]), seed(2, [read])])];
+    for outcome in 1..=5 {
+        let (detail, received_hash) = ("why".into(), vec![1; 32]);
+        let receipts = vec![Receipt { outcome, detail, received_up_to: 4, received_hash }];
+        let reply = DeliverReply { receipts, is_request: false }.encode_to_vec();
+        seeds.push(seed(0, [seed(1, [export_page(true)]), seed(3, [reply])]));
+    }
     for second in envelope_seeds() {
         for first in [seed(0, [envelope(1, None)]), seed(1, [export_page(false)])] {
             seeds.push(seed(0, [first, seed(0, [&second])]));
