@@ -113,9 +113,7 @@ pub(crate) fn scan_with(
             }
         };
         visit(&header, &frames);
-        if matches!(header.kind, GroupKind::Seal | GroupKind::EndMark) && !frames.is_empty() {
-            return Err(found.corrupt(at, "a seal or an end mark has records"));
-        }
+        check_kind(header.kind, &frames, &rebuilt.carried).map_err(|why| found.corrupt(at, why))?;
         for (offset, frame) in &frames {
             apply(rebuilt, *offset, frame).map_err(|why| found.corrupt(*offset, &why))?;
         }
@@ -142,6 +140,29 @@ pub(crate) fn scan_with(
         segment.run.shrink();
     }
     Ok(found)
+}
+
+/// Checks that a group holds the records that its kind demands, after a log with `before`.
+fn check_kind(
+    kind: GroupKind,
+    frames: &[(usize, Frame<'_>)],
+    before: &Carried,
+) -> Result<(), &'static str> {
+    let carried = [
+        (Kind::Vote, before.vote.is_some()),
+        (Kind::Committed, before.committed.is_some()),
+        (Kind::Purge, before.purge.is_some()),
+    ];
+    let is_omitted = |(kind, exists)| exists && frames.iter().all(|(_, it)| it.kind != kind);
+    match kind {
+        GroupKind::Seal | GroupKind::EndMark if !frames.is_empty() => {
+            Err("a seal or an end mark has records")
+        }
+        GroupKind::Opening if carried.into_iter().any(is_omitted) => {
+            Err("an opening group omits the vote, the committed pointer or the purge point")
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Checks the group at `at` as a whole and collects its records with their offsets in the file.

@@ -430,3 +430,18 @@ fn an_end_mark_with_records_is_refused() {
     let result = opening_as(group::GroupKind::EndMark);
     assert!(matches!(result, Err(WalError::Corrupt { .. })), "{result:?}");
 }
+
+#[test]
+fn a_segment_that_does_not_repeat_the_vote_is_refused() {
+    let (disk, _) = varied_log(1);
+    let path = segments(&disk).pop().unwrap();
+    let head = segment::Head::decode(&disk.bytes(&path).unwrap()).unwrap();
+    let repeating = |vote: Option<&'static str>| {
+        let (vote, committed) = (vote.map(Bytes::from), Some(Bytes::from("committed")));
+        let carried = segment::Carried { vote, committed, purge: None };
+        open_with(&disk, &path, segment::encode_start(&head, &carried))
+    };
+    assert!(repeating(Some("vote")).is_ok());
+    let result = repeating(None);
+    assert!(matches!(result, Err(WalError::Corrupt { .. })), "{result:?}");
+}
