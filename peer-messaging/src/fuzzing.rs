@@ -5,12 +5,14 @@ use prost::Message as _;
 use telegraph_proto::account::{AccountId, DeviceId, PublicKey};
 use telegraph_proto::peer::{Content, DeliverReply};
 
+use crate::config::MessengerConfig;
 use crate::delivery::error::DeliveryError;
 use crate::delivery::send::evaluate_receipts;
 use crate::envelope::Sender;
 use crate::message::MessageId;
 use crate::store::fuzzing::NOW_UNIX_MS;
 pub use crate::store::fuzzing::{MemoryStore, log_record};
+use crate::store::inbox::InboxLimits;
 use crate::store::outbox::{Answer, Origin, OutboxLimits};
 use crate::{content, envelope};
 
@@ -52,4 +54,21 @@ pub fn deliver_reply(
         Ok(!matches!(error, Some(DeliveryError::InvalidAnswer)))
     });
     recorded.expect("a reply is stored or left")
+}
+
+impl MemoryStore {
+    /// Receives an envelope; returns `true` if it was stored.
+    pub fn deliver(&self, encoded: &[u8], caller: &PublicKey, own: &AccountId) -> bool {
+        let checked = envelope::check(encoded.to_vec(), &caller.account_id(), own);
+        let Ok(checked) = checked else { return false };
+        let config = MessengerConfig::default();
+        let limits = InboxLimits {
+            per_sender: config.unread_per_sender,
+            per_stranger: config.quota_per_stranger,
+            all_strangers: config.quota_of_strangers,
+        };
+        let result = self
+            .write(|view| view.store_incoming((caller, "here"), &[checked], limits, NOW_UNIX_MS));
+        result.expect("a checked envelope is stored or left").stored > 0
+    }
 }

@@ -3,15 +3,12 @@
 use std::cell::RefCell;
 
 use prost::Message as _;
-use telegraph_proto::account::{AccountId, PublicKey};
+use telegraph_proto::account::PublicKey;
 use telegraph_proto::peer::ReadReceipt;
 
-use crate::config::MessengerConfig;
-use crate::envelope;
 use crate::message::Message;
 use crate::store::error::StoreError;
 use crate::store::export::Records;
-use crate::store::inbox::InboxLimits;
 use crate::store::memtable::{Memtable, Overlay};
 use crate::store::sealer::Sealer;
 use crate::store::table::{Order, Row, Rows, Table, WritableRows, number};
@@ -55,21 +52,6 @@ impl MemoryStore {
     /// Imports a page of an export; returns `true` if it was accepted.
     pub fn import(&self, records: &[u8]) -> bool {
         Records::decode(records).is_ok_and(|it| self.write(|view| view.import(&it)).is_ok())
-    }
-
-    /// Receives an envelope; returns `true` if it was stored.
-    pub fn deliver(&self, encoded: &[u8], caller: &PublicKey, own: &AccountId) -> bool {
-        let checked = envelope::check(encoded.to_vec(), &caller.account_id(), own);
-        let Ok(checked) = checked else { return false };
-        let config = MessengerConfig::default();
-        let limits = InboxLimits {
-            per_sender: config.unread_per_sender,
-            per_stranger: config.quota_per_stranger,
-            all_strangers: config.quota_of_strangers,
-        };
-        let result = self
-            .write(|view| view.store_incoming((caller, "here"), &[checked], limits, NOW_UNIX_MS));
-        result.expect("a checked envelope is stored or left").stored > 0
     }
 
     /// Receives read receipts; returns `true` if one of them has marked a message.

@@ -121,7 +121,8 @@ pub(crate) fn reply_seeds() -> Vec<Vec<u8>> {
     let reply =
         |message: &Value| json!({"message": message, "status": 200}).to_string().into_bytes();
     let encode = |statement: SignedStatement| Base64::statement(&statement).0;
-    let problem = json!({"type": "a/no-leader", "title": "t", "status": 503, "detail": "d", "request_id": "r"});
+    let problem = json!({"type": "a/no-leader", "title": "t", "status": 503,
+        "detail": "d", "request_id": "r"});
     let mut seeds: Vec<_> =
         (1..).zip(&messages).map(|(kind, it)| seed(kind, [reply(it)])).collect();
     seeds.push(seed(0, [reply(&peer), encode(BOB.registration()), encode(BOB.address(2))]));
