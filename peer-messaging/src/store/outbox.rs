@@ -367,3 +367,6 @@ impl<C: WritableRows> View<'_, C> {
         Ok(entry.envelope)
     }
 }
+
+#[cfg(test)]
+mod tests;
