@@ -1,6 +1,7 @@
 //! Stories: what people do, and what comes of it. `script.rs` plays them.
 
 mod account;
+mod invitation;
 mod presence;
 mod register;
 mod script;
@@ -73,6 +74,14 @@ fn a_command_of_a_later_version_stops_the_replica() {
     newer.version = 5;
     let outcome = apply(&newer, &CLUSTER, &mut AccountWriter::new(&twin));
     assert!(matches!(outcome, Err(StoreError::NewerCommand { found: 5, known: 4 })));
+}
+
+#[test]
+fn a_command_of_the_latest_known_version_is_applied() {
+    let mut latest = entry(1, 1000, Person::named("alice").register().encode());
+    latest.version = crate::command::COMMAND_VERSION;
+    let replies = apply_batch(&mut MemoryState::new(), &[latest]);
+    assert!(matches!(replies[..], [Reply::Registered { repeated: false, .. }]));
 }
 
 #[test]

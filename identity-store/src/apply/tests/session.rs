@@ -341,3 +341,15 @@ fn a_session_in_use_lives_on_and_one_that_is_over_does_not() {
         ",
     );
 }
+
+#[test]
+fn an_account_may_have_eight_addresses() {
+    play_script(
+        "
+        > register alice
+        registered
+        > login alice phone a1 at=10.0.0.1:9 times=8
+        until 160, ended 0
+        ",
+    );
+}
