@@ -1,3 +1,4 @@
+mod bounds;
 mod golden;
 
 use std::collections::BTreeMap;
