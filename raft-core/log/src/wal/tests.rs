@@ -4,6 +4,7 @@
 mod ahead;
 mod behaviour;
 mod bounds;
+mod contradictions;
 mod crash;
 mod damage;
 mod enumeration;

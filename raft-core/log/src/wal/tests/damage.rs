@@ -301,6 +301,7 @@ fn a_first_segment_torn_before_any_acknowledgement_opens_as_new() {
             copy.put(&path, torn);
             let (wal, recovery) = open(&copy).unwrap();
             assert!(recovery.created, "cut to {length}");
+            assert_eq!(recovery.unfinished_segment.as_ref(), Some(&path));
             append(&wal, entries(1..=2, 1));
             wal.close().unwrap();
             assert_eq!(content(&open(&copy).unwrap().0).records, entries(1..=2, 1));

@@ -210,3 +210,10 @@ fn spare_files_that_an_operator_has_deleted_are_not_missed() {
         assert_eq!(content(&open(&disk).unwrap().0), before);
     }
 }
+
+#[test]
+fn a_request_for_space_does_not_wake_the_writer_if_there_is_no_spare_file() {
+    let (wal, _) = open(&SimDisk::new(1)).unwrap();
+    wal.release_space();
+    assert!(!wal.step());
+}

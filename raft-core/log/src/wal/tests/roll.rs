@@ -135,3 +135,17 @@ fn a_seal_torn_at_any_byte_is_cut_and_one_that_was_durable_is_not() {
     disk.put(&old, bytes);
     assert!(is_corrupt(&disk, &old), "bytes behind the seal");
 }
+
+#[test]
+fn an_unreadable_successor_is_removed_only_if_it_is_no_longer_than_the_longest_start() {
+    let (disk, old, new, _) = unsealed();
+    let head = segment::Head::decode(&disk.bytes(&new).unwrap()).unwrap();
+    let pointer = Some(Bytes::from(vec![1; crate::log_store::POINTER_MAX_BYTES]));
+    let purge = Some(segment::Purge { upto: at(1, 1), oldest_segment: 1 });
+    let carried = segment::Carried { vote: pointer.clone(), committed: pointer, purge };
+    let longest = segment::encode_start(&head, &carried).len();
+    disk.put(&new, vec![0; longest + 1]);
+    assert!(is_corrupt(&disk, &old));
+    disk.put(&new, vec![0; longest]);
+    assert_eq!(open(&disk).unwrap().1.unfinished_segment, Some(new));
+}
