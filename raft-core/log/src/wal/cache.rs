@@ -116,6 +116,13 @@ mod tests {
     }
 
     #[test]
+    fn eviction_stops_as_soon_as_the_cache_fits() {
+        let (mut cache, three) = (cache(5..=9), 3 * (100 + OVERHEAD_BYTES));
+        cache.evict(three, 9);
+        assert_eq!((cache.first(), cache.bytes()), (Some(7), three));
+    }
+
+    #[test]
     fn eviction_keeps_what_is_in_no_segment_yet() {
         let mut cache = cache(5..=9);
         cache.evict(0, 7);

@@ -232,3 +232,55 @@ fn a_stepped_log_takes_more_than_its_backlog_without_a_step() {
     while wal.step() {}
     assert_eq!(wal.durable_last(), Some(at(100, 1)));
 }
+
+#[test]
+fn a_few_entries_come_from_the_disk_in_one_read_with_their_headers() {
+    let (disk, config) = long_log(100);
+    let counting = Counting::new(&disk);
+    let (wal, _) = Wal::open_stepped(dir(), Arc::new(counting.clone()), config).unwrap();
+    counting.read_bytes.store(0, Ordering::Relaxed);
+    counting.longest_read.store(0, Ordering::Relaxed);
+    assert_eq!(wal.read(1, u64::MAX, 10 * 256).unwrap().len(), 10);
+    let longest = counting.longest_read.load(Ordering::Relaxed) as u64;
+    assert_eq!(counting.read_bytes.load(Ordering::Relaxed), longest);
+}
+
+#[test]
+fn the_counts_of_bytes_and_syncs_are_those_of_the_disk_across_segments() {
+    let (disk, config) = (SimDisk::new(1), WalConfig { preallocate_bytes: 0, ..small() });
+    let (wal, _) = Wal::open_stepped(dir(), Arc::new(disk.clone()), config).unwrap();
+    let before = disk.used_bytes();
+    disk.take_ops();
+    (1..=60).for_each(|index| append(&wal, entries(index..=index, 1)));
+    let (ops, stats) = (disk.take_ops(), wal.stats());
+    let syncs = ops.iter().filter(|op| matches!(op, DiskOp::Sync(_) | DiskOp::SyncDir)).count();
+    assert!(stats.segments > 2);
+    assert_eq!((stats.bytes_written, stats.syncs), (disk.used_bytes() - before, syncs as u64));
+}
+
+#[test]
+fn there_is_room_only_while_the_backlog_is_below_its_mark() {
+    let backlog = record::RECORD_HEADER_BYTES + entries(1..=1, 1)[0].payload.len();
+    for (room_bytes, has_room) in [(backlog, false), (backlog + 1, true)] {
+        let config = WalConfig { room_bytes, ..small() };
+        let (wal, _) = Wal::open_stepped(dir(), Arc::new(SimDisk::new(1)), config).unwrap();
+        wal.append(entries(1..=1, 1), ticket().0);
+        let (wake, woken) = ticket();
+        wal.when_room(Box::new(|| wake(Ok(()))));
+        assert_eq!(woken.try_recv().is_ok(), has_room);
+    }
+}
+
+#[test]
+fn zeros_are_written_ahead_again_only_after_several_small_groups() {
+    let disk = SimDisk::new(1);
+    let config = WalConfig { preallocate_group_max_bytes: 1000, ..WalConfig::default() };
+    let (wal, _) = Wal::open_stepped(dir(), Arc::new(disk.clone()), config).unwrap();
+    let has_zeros_after = |index, bytes| {
+        append(&wal, vec![Record { index, term: 1, payload: vec![1; bytes].into() }]);
+        disk.used_bytes() > wal.stats().disk_bytes
+    };
+    assert!(!has_zeros_after(1, 3000));
+    let small_groups = (2..100).take_while(|index| !has_zeros_after(*index, 1)).count();
+    assert!((4..16).contains(&small_groups), "{small_groups}");
+}

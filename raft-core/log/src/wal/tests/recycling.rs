@@ -217,3 +217,16 @@ fn a_request_for_space_does_not_wake_the_writer_if_there_is_no_spare_file() {
     wal.release_space();
     assert!(!wal.step());
 }
+
+#[test]
+fn a_segment_that_was_full_to_the_byte_before_its_seal_is_kept() {
+    let (disk, config) = (SimDisk::new(1), small());
+    drop(open(&disk).unwrap());
+    let (path, full) = (segment::path(dir(), 9), config.segment_bytes + GROUP_HEADER_BYTES as u64);
+    let mut kept = Spares::default();
+    for bytes in [full, full + 1] {
+        disk.put(&path, vec![1; bytes as usize]);
+        kept.retire(&disk, &config, (&path, bytes)).unwrap();
+        assert_eq!(kept.bytes(), full);
+    }
+}
