@@ -94,3 +94,15 @@ fn a_registration_is_believed_by_the_signature_of_the_key_it_names() {
         ",
     );
 }
+
+#[test]
+fn a_body_of_the_greatest_length_is_still_read() {
+    play_script(
+        "
+        > register alice zeros=4096
+        BadStatement: the body does not decode
+        > register alice zeros=4097
+        BadStatement: the body is larger than 4,096 bytes
+        ",
+    );
+}

@@ -287,6 +287,9 @@ fn register_statement(
     if options.given("garbled") {
         statement.body = vec![0xff; 9];
     }
+    if options.given("zeros") {
+        statement.body = vec![0; options.number("zeros", 0) as usize];
+    }
     if options.given("huge") {
         statement.body = vec![0; 5000];
     }
