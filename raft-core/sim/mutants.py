@@ -61,7 +61,8 @@ def output(*command):
 
 
 def offset(text, place):
-    return sum(len(line) + 1 for line in text.split("\n")[: place["line"] - 1]) + place["column"] - 1
+    before = text.split("\n")[: place["line"] - 1]
+    return sum(len(line) + 1 for line in before) + place["column"] - 1
 
 
 class Part:
@@ -110,7 +111,7 @@ class Part:
             Path(path).write_text(text + (SWITCH if path == self.root else ""))
 
     def build(self, alone=None):
-        """Returns the test program, without the bodies that do not compile. None if `alone` fails."""
+        """Returns the test program, less the bodies that do not compile; None if `alone` fails."""
         while True:
             self.write(alone)
             command = f"cargo test --no-run --lib --message-format json -p {self.package}"
@@ -120,7 +121,8 @@ class Part:
                 own = [it for it in lines if it.get("executable")]
                 own = next(it for it in own if it["target"]["src_path"].endswith(self.root))
                 return shutil.copy(own["executable"], f"../test-{alone['number'] if alone else 0}")
-            errors = [it["message"] for it in lines if it.get("message", {}).get("level") == "error"]
+            messages = [it["message"] for it in lines if "message" in it]
+            errors = [it for it in messages if it["level"] == "error"]
             if alone and errors:
                 return None
             spans = [span for error in errors for span in error["spans"] if span["is_primary"]]
@@ -150,7 +152,7 @@ class Part:
         return outcome, took, usage.ru_utime + usage.ru_stime
 
     def measure(self, program, test):
-        """Runs a test without a mutant. Returns its cost, name, time limit and the bodies it runs."""
+        """Runs a test without a mutant. Returns its cost, name, time limit and bodies reached."""
         with tempfile.NamedTemporaryFile("r") as reached:
             outcome, took, cost = self.run(program, test, 0, 900, REACHED=reached.name)
             if outcome != "passed":
@@ -167,8 +169,8 @@ class Part:
             if outcome == "passed":
                 continue
             # A failure has to repeat itself, and the original has to pass with time to spare.
-            repeats = outcome == "timed out" or self.run(program, test, number, limit)[0] != "passed"
-            if repeats and self.run(original, test, 0, limit / 2)[0] == "passed":
+            again = outcome if outcome == "timed out" else self.run(program, test, number, limit)[0]
+            if again != "passed" and self.run(original, test, 0, limit / 2)[0] == "passed":
                 result = outcome, test
                 break
             print(f"  not counted, because it is unsteady: {test} with {mutant['name']}")
@@ -195,7 +197,7 @@ def examine(name, options):
     if options.again:
         if results.keys() - {it["name"] for it in order}:
             sys.exit(f"the code of {name} has changed since the last run")
-        left = {key for key, (outcome, _) in results.items() if outcome in ("survived", "timed out")}
+        left = {key for key in results if results[key][0] in ("survived", "timed out")}
         order = [it for it in order if it["name"] in left]
     original = part.build()
     tests = re.findall(r"(\S+): test", output(original, "--list", *part.choice.split()))

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Changes the code of HEAD in one place at a time, and counts the changes that its unit tests notice.
+# Changes the code of HEAD in one place at a time, and counts the changes that unit tests notice.
 #
 #   mutants.sh [--seed S] [--sample N | --all] [PART...]   draws until N mutants (80) compile
 #   mutants.sh --again [PART...]                           repeats those that were not killed
@@ -27,4 +27,5 @@ git checkout --quiet --force --detach "$commit"
 # As a dependency of its own tests, raft-core would be compiled twice for each build.
 sed -i '/^raft-core = { path = "\."/d' raft-core/Cargo.toml
 echo "commit $commit"
-CARGO_TARGET_DIR=$work/build CARGO_INCREMENTAL=1 exec python3 -u "$root/raft-core/sim/mutants.py" "$@"
+export CARGO_TARGET_DIR=$work/build CARGO_INCREMENTAL=1
+exec python3 -u "$root/raft-core/sim/mutants.py" "$@"
