@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../../.."
 # Without optimisation, the build of the workspace's tests is shared.
 build=(--locked --workspace)
 if [[ ${1:-} == --release ]]; then
-  build=(--locked --release --package={telegraph-{demo,manager,client},raft-core-sim})
+  build=(--locked --release --package=telegraph-{demo,manager,client})
   shift
 fi
 (($#)) || set -- --skip soak

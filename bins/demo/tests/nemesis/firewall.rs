@@ -8,7 +8,7 @@ use crate::network::{address, run};
 pub(crate) enum Rule {
     /// All are dropped. No TCP connection between the two works then, whichever has opened it.
     Drop,
-    /// Those of calls to the receiver are dropped. It can still call the sender.
+    /// Calls to the receiver are dropped. It can still call the sender.
     DropCalls,
     /// Calls to the receiver are reset, as if its process had ended.
     ResetCalls,

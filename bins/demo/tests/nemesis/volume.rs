@@ -45,8 +45,8 @@ impl Volume {
         fs::remove_file(self.ballast()).unwrap();
     }
 
-    /// Not even SIGKILL ends a process that waits for a frozen file system. So a process of its
-    /// own thaws it when its input closes, which also happens if the test is killed.
+    /// Freezes the file system. Even SIGKILL does not end a process that waits for it. So a shell
+    /// thaws it when its input closes, which also happens if the test is killed.
     pub(crate) fn freeze(&self) -> Frozen {
         let script = r#"trap '' PIPE; fsfreeze -f "$0" || exit; echo; read -r _; fsfreeze -u "$0""#;
         let mut command = Command::new("sh");
