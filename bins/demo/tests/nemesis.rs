@@ -114,7 +114,7 @@ fn faults_lose_nothing_and_stop_no_connected_majority() {
 fn a_soak_leaves_memory_descriptors_and_disks_flat() {
     if isolated("a_soak_leaves_memory_descriptors_and_disks_flat") {
         let minutes = setting("NEMESIS_SOAK_MINUTES").unwrap_or(120);
-        soak::run(Site::new(seed(), Pace::GENTLE), Duration::from_secs(minutes * 60));
+        soak::run(Site::new(seed(), Pace::STEADY), Duration::from_secs(minutes * 60));
     }
 }
 

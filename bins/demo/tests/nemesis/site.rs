@@ -48,6 +48,9 @@ impl Pace {
     pub(crate) const GENTLE: Pace =
         Pace { callers: 1, pause: Duration::from_millis(100), registers_accounts: false };
 
+    /// Enough to fill and purge a file of the log in each half of an hour.
+    pub(crate) const STEADY: Pace = Pace { pause: Duration::from_millis(30), ..Pace::GENTLE };
+
     /// As much as two processors carry.
     pub(crate) const FULL: Pace = match cfg!(debug_assertions) {
         true => Pace { registers_accounts: true, ..Pace::GENTLE },
