@@ -1,20 +1,49 @@
 //! Entry points for `bins/fuzz`. Each panics if a property is violated, and returns `true` if the
 //! input was accepted.
 
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::server::conn::auto;
+use hyper_util::service::TowerToHyperService;
 use prost::Message as _;
 use telegraph_proto::account::{AccountId, DeviceId, PublicKey};
+use telegraph_proto::peer::peer_service_client::PeerServiceClient;
+use telegraph_proto::peer::peer_service_server::{PeerService, PeerServiceServer};
 use telegraph_proto::peer::{Content, DeliverReply};
+use tonic::transport::Channel;
 
 use crate::config::MessengerConfig;
 use crate::delivery::error::DeliveryError;
 use crate::delivery::send::evaluate_receipts;
 use crate::envelope::Sender;
+use crate::key::AccountKey;
 use crate::message::MessageId;
 use crate::store::fuzzing::NOW_UNIX_MS;
 pub use crate::store::fuzzing::{MemoryStore, log_record};
 use crate::store::inbox::InboxLimits;
 use crate::store::outbox::{Answer, Origin, OutboxLimits};
-use crate::{content, envelope};
+use crate::tls::{ALPN_REVERSE, Identity};
+use crate::{connection, content, envelope};
+
+/// Connects to a messenger as the owner of `key`, twice. Returns the client of one connection.
+/// `service` answers the messenger's calls on the other, until the runtime ends.
+pub async fn connect(
+    key: &AccountKey,
+    (to, address): (&PublicKey, SocketAddr),
+    service: impl PeerService,
+) -> PeerServiceClient<Channel> {
+    let (identity, limit) = (Identity::new(key).expect("TLS takes the key"), Duration::MAX);
+    let reverse = connection::dial(&identity, to, address, ALPN_REVERSE, limit).await;
+    let reverse = TokioIo::new(reverse.expect("the messenger listens"));
+    tokio::spawn(async move {
+        let service = TowerToHyperService::new(PeerServiceServer::new(service));
+        let builder = auto::Builder::new(TokioExecutor::new()).http2_only();
+        _ = builder.serve_connection(reverse, service).await;
+    });
+    connection::connect(&identity, to, address, limit).await.expect("the messenger listens").client
+}
 
 /// Checks an envelope. Its spans lie within its text, and its content can be stored anew.
 pub fn envelope(encoded: &[u8], caller: &AccountId, own: &AccountId) -> bool {

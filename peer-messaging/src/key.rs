@@ -39,6 +39,13 @@ impl AccountKey {
         Ok(Self(SigningKey::from_bytes(&secret)))
     }
 
+    /// Returns the key with this secret, so that recorded inputs keep their meaning.
+    #[cfg(feature = "fuzzing")]
+    #[doc(hidden)]
+    pub fn from_secret(secret: &[u8; 32]) -> Self {
+        Self(SigningKey::from_bytes(secret))
+    }
+
     /// Returns the public key.
     pub fn public_key(&self) -> PublicKey {
         PublicKey::from(self.0.verifying_key())
