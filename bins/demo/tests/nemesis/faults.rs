@@ -2,10 +2,12 @@
 //! must acknowledge writes at three managers meanwhile, and the time until then is the fault's
 //! result. For the others, that time counts from their end.
 
-use std::fs;
 use std::net::TcpStream;
-use std::time::Duration;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+use std::{fs, io};
 
+use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, prlimit};
 
 use crate::firewall::{self, Rule};
@@ -41,6 +43,8 @@ pub(crate) const PASSING: &[Fault] = &[
     ("quorum-loss", quorum_loss),
     ("chained", chained),
     ("constrained-election", constrained_election),
+    ("chained-from-the-leader", chained_from_the_leader),
+    ("clients-apart", part_clients),
 ];
 
 /// Faults of a manager's machine, by which it may end.
@@ -171,27 +175,54 @@ fn chained(site: &mut Site) -> Duration {
     cut(site, Rule::Drop, |from, to| PLACES[from].abs_diff(PLACES[to]) > 1)
 }
 
+/// The leader is at an end of the line. If each log is longer than the next, Raft can elect none,
+/// so a majority is awaited for ten seconds, and then the network heals.
+fn chained_from_the_leader(site: &mut Site) -> Duration {
+    set_by_rank(site.leader_first(), Rule::Drop, |from, to| from.abs_diff(to) > 1);
+    let (cut, end) = (site.registers.history.now(), Instant::now() + Duration::from_secs(10));
+    let wait = site.wait("a majority or a stall", |site| {
+        site.registers.history.writers_since(cut).len() > 2 || Instant::now() >= end
+    });
+    site.linger(400, 2000);
+    firewall::heal(&MANAGERS);
+    wait
+}
+
+/// The clients reach only the managers. The result is the time until both deliver again.
+fn part_clients(site: &mut Site) -> Duration {
+    firewall::set(&CLIENTS, Rule::Drop, |_, _| true);
+    let deliverers = site.count_deliverers();
+    site.linger(1000, 3000);
+    assert_eq!(deliverers(site), 0, "a message has taken another way than the direct one");
+    firewall::heal(&CLIENTS);
+    site.await_messages()
+}
+
 /// Only a manager whose log is behind reaches a majority, and the leader reaches none. Raft cannot
 /// elect another then, so nothing is demanded until the network heals.
 fn constrained_election(site: &mut Site) -> Duration {
     let hosts = site.leader_first();
     set_by_rank(hosts, Rule::Drop, |from, to| from == 1 || to == 1);
     site.await_majority();
+    // Rules change host by host, and no majority may be left among the others meanwhile.
+    set_by_rank(hosts, Rule::Drop, |_, _| true);
     set_by_rank(hosts, Rule::Drop, |from, to| from.min(to) != 1);
     let cut = site.registers.history.now();
     site.linger(2000, 4000);
-    println!("managers that have served: {:?}", site.registers.history.writers_since(cut));
+    assert_eq!(site.registers.history.writers_since(cut), [0; 0], "managers serve");
     firewall::heal(&MANAGERS);
     site.await_majority()
 }
 
-/// Goes on until a snapshot is due, which needs space and descriptors.
-fn pass_a_snapshot(site: &mut Site, meanwhile: impl Fn(&Site)) {
+/// Returns a condition that holds once each of the hosts has logged an error anew, and a snapshot
+/// was due, which needs space and descriptors.
+fn is_felt(site: &Site, hosts: &[u8], error: Errno) -> impl Fn(&Site) -> bool + use<> {
+    let error = io::Error::from(error).to_string();
+    let count = move |log: &PathBuf| fs::read_to_string(log).unwrap().matches(&error).count();
+    let logs = hosts.iter().map(|host| site.managers.log(*host));
+    let before: Vec<_> = logs.map(|log| (count(&log), log)).collect();
     let due = site.registers.history.writes() + SNAPSHOT_AFTER;
-    site.wait("a snapshot is due", |site| {
-        meanwhile(site);
-        site.registers.history.writes() > due
-    });
+    move |site| site.registers.history.writes() > due && before.iter().all(|it| count(&it.1) > it.0)
 }
 
 /// Another program takes all space, also what the manager frees.
@@ -199,9 +230,13 @@ fn fill_disks(site: &mut Site) -> Duration {
     let hosts = minority(site);
     hosts.iter().for_each(|host| site.supervisor.expect_exit(*host, FAILED));
     let fill = |site: &Site| hosts.iter().for_each(|it| site.volumes[usize::from(*it) - 1].fill());
+    let is_felt = is_felt(site, &hosts, Errno::NOSPC);
     fill(site);
     let wait = serve(site);
-    pass_a_snapshot(site, fill);
+    site.wait("the disks are found full", |site| {
+        fill(site);
+        is_felt(site)
+    });
     hosts.iter().for_each(|host| site.volumes[usize::from(*host) - 1].make_room());
     wait
 }
@@ -224,11 +259,12 @@ fn withhold_descriptors(site: &mut Site) -> Duration {
             .for_each(|it| _ = prlimit(Some(site.supervisor.pid(*it)), Resource::Nofile, limit));
     };
     hosts.iter().for_each(|host| site.supervisor.expect_exit(*host, FAILED));
+    let is_felt = is_felt(site, &hosts, Errno::MFILE);
     limit(site, Some(3));
     let ports = hosts.iter().flat_map(|host| [7000, 8000].map(|port| (address(*host), port)));
     let _waiting: Vec<_> = ports.map(TcpStream::connect).collect();
     let wait = serve(site);
-    pass_a_snapshot(site, |_| {});
+    site.wait("descriptors are found missing", is_felt);
     limit(site, getrlimit(Resource::Nofile).maximum);
     wait
 }

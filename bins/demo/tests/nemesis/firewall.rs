@@ -1,5 +1,5 @@
-//! Faults of the network between managers, as nftables rules at the receiving host. Callers and
-//! clients still reach all managers.
+//! Faults of the network among managers or among clients, as nftables rules at the receiving host.
+//! Callers and clients still reach all managers.
 
 use crate::network::{address, run};
 

@@ -149,6 +149,9 @@ fn failure(problem: &str) -> Outcome {
         return Outcome::Refused;
     }
     assert!(SILENCES.contains(&problem), "a manager answers {problem}");
+    if problem == "internal" {
+        println!("a manager answers {problem}");
+    }
     Outcome::Unknown
 }
 

@@ -177,13 +177,20 @@ impl Site {
         })
     }
 
+    /// Returns a function that counts the clients that have delivered a message that is written
+    /// from now on.
+    pub(crate) fn count_deliverers(&self) -> impl Fn(&Site) -> usize + use<> {
+        // The next message may already be on its way.
+        let later: Vec<u64> = self.senders.iter().map(|it| it.accepted() + 1).collect();
+        move |site| {
+            site.senders.iter().zip(&later).filter(|(it, at)| it.has_delivered(**at)).count()
+        }
+    }
+
     /// Waits until each client has delivered a message that is written from now on.
-    pub(crate) fn await_messages(&mut self) {
-        let accepted: Vec<u64> = self.senders.iter().map(Sender::accepted).collect();
-        let are_delivered = |site: &Site| {
-            site.senders.iter().zip(&accepted).all(|(it, old)| it.has_delivered(*old))
-        };
-        self.wait("messages in both directions", are_delivered);
+    pub(crate) fn await_messages(&mut self) -> Duration {
+        let deliverers = self.count_deliverers();
+        self.wait("messages in both directions", |site| deliverers(site) == CLIENTS.len())
     }
 
     /// Waits until all managers acknowledge writes, and both clients deliver.
@@ -238,7 +245,7 @@ impl Site {
     }
 
     /// Ends the load, and checks all that was acknowledged.
-    pub(crate) fn finish(mut self) {
+    pub(crate) fn finish(&mut self) {
         self.stop_callers();
         self.stop.store(true, Ordering::Relaxed);
         let senders = mem::take(&mut self.senders).into_iter();

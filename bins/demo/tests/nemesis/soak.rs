@@ -33,11 +33,11 @@ pub(crate) fn run(mut site: Site, duration: Duration) {
             }
         }
     }
-    site.finish();
     println!("| resource | host | highest in each quarter |\n|---|---|---|");
     for ((resource, host), peaks) in &peaks {
         println!("| {} | {host} | {peaks:?} |", RESOURCES[*resource].0);
     }
+    site.finish();
     for ((resource, host), peaks) in peaks {
         // Caches fill and files reach their size in the first half.
         let ((name, noise), early) = (RESOURCES[resource], peaks[0].max(peaks[1]));
