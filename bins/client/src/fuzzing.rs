@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use telegraph_proto::rest;
 
 pub use crate::archive::fuzzing::archive;
+use crate::command_error::CommandError;
 use crate::managers::error::classify;
 use crate::person::Person;
 use crate::request::Request;
@@ -15,10 +16,11 @@ use crate::row::MessageRow;
 use crate::typed_line::TypedLine;
 use crate::{escape, markdown, output, rich_text};
 
-/// Reads a line of the control socket as a request, and as a response, which is printed.
+/// Reads a line of the control socket as a request, an error, and a response, which is printed.
 pub fn control_line(line: &[u8]) -> bool {
     let response = round_trip::<Response>(line).map(|response| output::to_text(&response));
-    round_trip::<Request>(line).is_some() || response.is_some()
+    let error = round_trip::<CommandError>(line);
+    round_trip::<Request>(line).is_some() || response.is_some() || error.is_some()
 }
 
 /// Reads a typed line. A request passes the control socket unchanged.

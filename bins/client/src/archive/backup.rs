@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{Read, Seek};
 use std::path::Path;
 
 use peer_messaging::link::ContactLink;
@@ -78,7 +79,11 @@ pub(crate) fn restore(
 }
 
 /// Writes the store into `staging`, and all other files but the settings, which it returns.
-fn unpack(archive: Reader, profile: &Profile, staging: &Path) -> Result<Settings, ClientError> {
+pub(super) fn unpack(
+    archive: Reader<impl Read + Seek>,
+    profile: &Profile,
+    staging: &Path,
+) -> Result<Settings, ClientError> {
     let (mut store, mut files) = (Restore::new(&staging.join(STORE))?, BTreeMap::new());
     archive.for_each(|name, _, entry| match FILES.into_iter().find(|it| *it == name) {
         Some(name) => read_part(entry).map(|bytes| drop(files.insert(name, bytes))),
