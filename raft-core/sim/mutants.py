@@ -169,7 +169,7 @@ class Part:
             if outcome == "passed":
                 continue
             # A failure has to repeat itself, and the original has to pass with time to spare.
-            again = outcome if outcome == "timed out" else self.run(program, test, number, limit)[0]
+            again = self.run(program, test, number, limit)[0]
             if again != "passed" and self.run(original, test, 0, limit / 2)[0] == "passed":
                 result = outcome, test
                 break
@@ -221,7 +221,7 @@ def examine(name, options):
     print(f"{name}: {len(part.mutants)} candidates, {len(results)} drawn, {viable} viable, "
           f"{len(killed)} killed, {len(hung)} timed out, {len(survived)} survived", *survived,
           sep="\n  ")
-    return 100 * len(killed + hung) >= 85 * viable
+    return 100 * len(killed + hung) >= 85 * viable > 0
 
 
 def main():
