@@ -18,6 +18,15 @@ output=$(mktemp)
 trap 'rm -f "$output"' EXIT
 
 kinds=(seeds power-losses kills faults inputs soak-minutes)
+# Method and unit of each kind.
+declare -A methods=(
+  [seeds]='[simulation](#simulation): runs, each with 24 or more faults'
+  [power-losses]='[power losses](#power-losses) of real programs'
+  [kills]='[real processes](#real-processes): cycles with SIGKILL'
+  [faults]='the same: faults of all kinds'
+  [inputs]='[fuzzing](#fuzzing): inputs'
+  [soak-minutes]='[soak](#soak): minutes of the longest'
+)
 # Name, whether the simulation runs its code, paths.
 layers='log and disk|yes|raft-core/log/src raft-core/disk/src
 node|yes|raft-core/src raft-core/rpc/src raft-core/types/src raft-core/net/src raft-core/discovery/src proto
@@ -40,10 +49,10 @@ count_since() {
 tables() {
   local name is_simulated paths changed kind
   {
-    printf '%s\n' '| `continue.sh` | passed | operations checked | messages checked | failed batches |' '|---|---|---|---|---|'
+    printf '%s\n' '| method | `continue.sh` | passed | operations checked | messages checked | failed batches |' '|---|---|--:|--:|--:|--:|'
     for kind in "${kinds[@]}"; do
-      awk -F, -v kind="$kind" '$3 == kind { if ($6) failed++; else { count = kind == "soak-minutes" ? ($5 > count ? $5 : count) : count + $5; operations += $7; messages += $8 } }
-        END { printf "| `%s` | %d | %s | %s | %d |\n", kind, count, operations ? operations : "", messages ? messages : "", failed }' "$ledger"
+      awk -F, -v kind="$kind" -v method="${methods[$kind]}" '$3 == kind { if ($6) failed++; else { count = kind == "soak-minutes" ? ($5 > count ? $5 : count) : count + $5; operations += $7; messages += $8 } }
+        END { printf "| %s | `%s` | %d | %s | %s | %d |\n", method, kind, count, operations ? operations : "", messages ? messages : "", failed }' "$ledger"
     done
     printf '\n| passed since the last change of | on'
     printf ' | `%s`' "${kinds[@]}"
