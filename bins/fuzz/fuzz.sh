@@ -61,6 +61,9 @@ for name in "${wanted[@]}"; do
     log=$out/logs/$name.log
     mkdir -p "${corpus[0]}" "$out/logs" "$out/failures"
     [[ -d $here/regressions/$name ]] && corpus+=("$here/regressions/$name")
+    # libFuzzer first repeats the corpus, and counts that as runs.
+    known=$(find "${corpus[@]}" -type f | wc -l)
+    runs=$((runs + known))
     began=$SECONDS
     result=ok
     FUZZ_TARGET=$name FUZZ_SEEDS=${corpus[0]} FUZZ_INPUTS=$runs TMPDIR=$scratch "$program" \
@@ -69,8 +72,9 @@ for name in "${wanted[@]}"; do
         "${corpus[@]}" >"$log" 2>&1 || result="FAILED: see $log"
     [[ $result == ok ]] || failed=$((failed + 1))
     ran=$(last '^stat::number_of_executed_units: *\([0-9]*\)')
-    total=$((total + ${ran:-0}))
-    row "$name" "${ran:-0}" "$(last '^stat::accepted: \([0-9]*\)')" \
+    ran=$((${ran:-0} > known ? ran - known : 0))
+    total=$((total + ran))
+    row "$name" "$ran" "$(last '^stat::accepted: \([0-9]*\)')" \
         "$(last '^#.* cov: \([0-9]*\) .*')" $((SECONDS - began)) "$result"
 done
 echo "$total inputs, $failed failed"

@@ -52,9 +52,15 @@ fn write_seeds() {
     }
 }
 
+/// Returns `true` until the fuzzer passes its first input.
+fn is_seeding() -> bool {
+    RUN.load(Ordering::Relaxed) == 0
+}
+
 fn run(bytes: &[u8]) {
+    let number = RUN.fetch_add(1, Ordering::Relaxed) + 1;
     ACCEPTED.fetch_add((TARGET.run)(bytes).into(), Ordering::Relaxed);
-    if Some(RUN.fetch_add(1, Ordering::Relaxed) + 1) == *PLANNED {
+    if Some(number) == *PLANNED {
         eprintln!("stat::accepted: {}", ACCEPTED.load(Ordering::Relaxed));
     }
 }

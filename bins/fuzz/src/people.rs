@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use bytes::{Buf, BufMut};
 use ed25519_dalek::SigningKey;
+use peer_messaging::AccountKey;
 use prost::encoding::{DecodeContext, WireType};
 use prost::{DecodeError, Message};
 use telegraph_proto::account::{AccountId, PublicKey};
@@ -33,6 +34,10 @@ impl Person {
         let key = SigningKey::from_bytes(&[seed; 32]);
         let public_key = PublicKey::from(key.verifying_key());
         Person { name, public_key, id: public_key.account_id(), key }
+    }
+
+    pub(crate) fn account_key(&self) -> AccountKey {
+        AccountKey::from_secret(self.key.as_bytes())
     }
 
     /// Returns a statement without a signature, which [`complete`] adds.

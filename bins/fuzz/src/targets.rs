@@ -7,8 +7,10 @@ mod data_directory;
 mod local;
 mod log;
 mod member;
+mod messenger;
 mod peers;
 mod records;
+mod replies;
 mod rest;
 mod samples;
 mod small;
@@ -40,6 +42,7 @@ pub(crate) static TARGETS: &[Target] = &[
     target("wire", 1500, wire::seeds, wire::run),
     target("typed", 900, typed::seeds, typed::run),
     target("member", 2, member::seeds, member::run),
+    target("replies", 1, replies::seeds, replies::run),
     target("records", 200, records::seeds, records::run),
     target("log", 200, log::seeds, log::run),
     target("snapshot", 150, snapshot::seeds, snapshot::run),
@@ -48,15 +51,16 @@ pub(crate) static TARGETS: &[Target] = &[
     target("statement", 200, statement::seeds, statement::run),
     target("commands", 60, accounts::commands_seeds, accounts::commands_run),
     target("accounts-image", 60, accounts::image_seeds, accounts::image_run),
-    target("envelope", 1700, peers::envelope_seeds, peers::envelope_run),
+    target("envelope", 1817, peers::envelope_seeds, peers::envelope_run),
     target("message-store", 50, peers::store_seeds, peers::store_run),
+    target("messenger", 2, messenger::seeds, messenger::run),
     target("store-log", 1000, peers::log_seeds, peers::log_run),
     target("sealed-key", 48, peers::key_seeds, peers::key_run),
     target("rest-request", 400, rest::request_seeds, rest::request_run),
     target("rest-reply", 300, rest::reply_seeds, rest::reply_run),
     target("udp", 1300, small::udp_seeds, small::udp_run),
     target("certificate", 950, small::certificate_seeds, small::certificate_run),
-    target("archive", 150, archive::seeds, archive::run),
+    target("archive", 30, archive::seeds, archive::run),
     target("control", 400, local::control_seeds, local::control_run),
     target("typed-line", 10, local::line_seeds, local::line_run),
     target("text", 290, local::text_seeds, local::text_run),

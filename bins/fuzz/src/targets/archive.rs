@@ -2,8 +2,11 @@
 //! its `kind` selects one of `TYPES`, its parts are name and content, and its damage changes the
 //! header before the checksum is computed.
 
+use std::path::Path;
+
 use prost::Message as _;
 use tar::{EntryType, Header};
+use telegraph_client::fuzzing::archive;
 
 use crate::input::{Input, seed};
 
@@ -31,7 +34,28 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
         plain.resize(plain.len().next_multiple_of(BLOCK_BYTES), 0);
     }
     plain.resize(plain.len() + 2 * BLOCK_BYTES, 0);
-    telegraph_client::fuzzing::archive(&input.damaged(plain))
+    let root = tempfile::tempdir().expect("there is room for temporary files");
+    let is_accepted = archive(&input.damaged(plain), &root.path().join("profile"));
+    check_names(root.path(), root.path());
+    is_accepted
+}
+
+/// Checks that a restore has made only files and folders of a profile, and no link.
+fn check_names(root: &Path, folder: &Path) {
+    const NAMES: &str = "profile.toml vault.json config.toml ca.pem managers.json lock restoring \
+        restoring/messages.redb restoring/messages.redb.wal restoring/messages.redb.files";
+    for entry in folder.read_dir().expect("a folder is listed").flatten() {
+        let path = entry.path();
+        let name = path.strip_prefix(root.join("profile")).expect("it lies in the profile");
+        let name = name.to_str().expect("it is a name of ours");
+        let blob = name.strip_prefix("restoring/messages.redb.files/");
+        let is_blob = blob.is_some_and(|it| it.bytes().all(|it| it.is_ascii_hexdigit()));
+        let is_known = name.is_empty() || is_blob || NAMES.split(' ').any(|it| it == name);
+        assert!(is_known && !path.is_symlink(), "a restore has made {name}");
+        if path.is_dir() {
+            check_names(root, &path);
+        }
+    }
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
@@ -42,13 +66,22 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         format!("version = 1\ndevice_id = \"{}\"\nusername = \"bob\"\n", "d1".repeat(16));
     let vault = r#"{"version":1,"data_key_by_password":"","data_key_by_account":"AQID",
         "sealed_by_password":"","sealed_by_recovery_code":"","sequence":1}"#;
-    let rows = entry(0, "rows/1", "rows").damageable(b'r');
-    let others = [
-        entry(0, "profile.toml", &settings),
-        entry(0, "vault.json", vault),
-        entry(1, "././@LongLink", "files/1/a long name\0"),
+    let front = [
+        manifest,
+        entry(0, "profile.toml", &settings).encode_to_vec(),
+        entry(0, "vault.json", vault).encode_to_vec(),
     ];
-    let mut seeds = others.map(|it| seed(0, [&manifest, &it.encode_to_vec(), &rows])).to_vec();
-    seeds.push(Input::of(0, [manifest, rows]).damageable(b't'));
+    let blob = format!("blobs/{}", "ab".repeat(16));
+    let others = [
+        vec![entry(0, "rows/1", "\x01\x03key\x05value").damageable(b'r')],
+        vec![entry(0, "config.toml", "listen = \"a\"\nlanguage = \"es\"\n").encode_to_vec()],
+        vec![
+            entry(1, "././@LongLink", &format!("{blob}\0")).encode_to_vec(),
+            entry(0, "a", "b").encode_to_vec(),
+        ],
+        vec![entry(0, &blob, "sealed").encode_to_vec()],
+    ];
+    let mut seeds = others.map(|it| seed(0, front.iter().chain(&it))).to_vec();
+    seeds.push(Input::of(0, front).damageable(b't'));
     seeds
 }

@@ -71,6 +71,9 @@ struct Skew {
 
 const SEAL: u32 = 3;
 
+/// Bound below which indexes, and the numbers of segments and groups, cannot be used up.
+const YOUNG: u64 = 1 << 62;
+
 /// A refused log is left as it was. An accepted one is read as the operators' tools read it, takes
 /// changes, and opens again with them.
 pub(crate) fn run(bytes: &[u8]) -> bool {
@@ -94,7 +97,7 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
     if let Ok(Some((state, records))) = seen {
         assert_eq!((wal.state(), Some(read_all(&wal))), (state, records));
     }
-    change(&wal);
+    change(&wal, log.first_segment.max(log.first_group) < YOUNG);
     let expected = (wal.state(), (wal.failed().is_none()).then(|| read_all(&wal)));
     if wal.close().is_ok() {
         drop(wal);
@@ -109,7 +112,7 @@ fn read_all(wal: &Wal) -> Vec<Record> {
 }
 
 /// Fills the segment, so that the next one is created, and purges the older ones.
-fn change(wal: &Wal) {
+fn change(wal: &Wal, is_young: bool) {
     let state = wal.state();
     let last = state.last.or(state.purged).unwrap_or(LogPosition { index: 0, term: 0 });
     for (step, bytes) in [(1, 4096), (2, 1)] {
@@ -119,6 +122,11 @@ fn change(wal: &Wal) {
     }
     wal.purge(last, Box::new(drop));
     while wal.step() {}
+    if is_young && last.index < YOUNG {
+        let new_last = wal.state().last.map(|it| it.index);
+        assert_eq!(new_last, Some(last.index + 2), "changes are refused: {:?}", wal.failed());
+        assert!(wal.failed().is_none(), "an accepted log fails: {:?}", wal.failed());
+    }
 }
 
 fn build(log: &Log) -> Vec<(PathBuf, Vec<u8>)> {

@@ -4,6 +4,7 @@ use peer_messaging::fuzzing::{self, MemoryStore};
 use peer_messaging::{AccountKey, MessageId};
 use prost::Message as _;
 use prost::encoding::{bytes as bytes_field, uint64};
+use sha2::{Digest as _, Sha256};
 use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::{
     ContactRequest, Content, DeliverReply, Envelope, FileOffer, FileStatus, MarkReadRequest,
@@ -15,6 +16,9 @@ use crate::input::{Input, seed};
 use crate::people::{ALICE, BOB, DEVICE};
 
 const MAX_STEPS: usize = 8;
+
+/// Content of the file that [`offer`] describes.
+pub(super) const FILE: &[u8] = b"the file.";
 
 pub(crate) fn envelope_run(bytes: &[u8]) -> bool {
     fuzzing::envelope(bytes, &BOB.id, &ALICE.id)
@@ -63,11 +67,11 @@ pub(crate) fn key_seeds() -> Vec<Vec<u8>> {
     vec![verifier::with_verifier("proof", &sealed), sealed]
 }
 
-fn id(number: u64) -> Vec<u8> {
+pub(super) fn id(number: u64) -> Vec<u8> {
     [&[1, 2, 3, 4, 5, 6, 0x70, 0, 0x80][..], &number.to_be_bytes()[1..]].concat()
 }
 
-fn envelope(sequence: u64, kind: Option<Kind>) -> Vec<u8> {
+pub(super) fn envelope(sequence: u64, kind: Option<Kind>) -> Vec<u8> {
     let content = Content {
         text: "a señal https://example.org/a".into(),
         in_reply_to: id(1),
@@ -89,13 +93,13 @@ fn envelope(sequence: u64, kind: Option<Kind>) -> Vec<u8> {
     envelope.encode_to_vec()
 }
 
-fn offer() -> Kind {
+pub(super) fn offer() -> Kind {
     let (name, media_type) = ("a.png".into(), "image/png".into());
     Kind::File(FileOffer {
         name,
-        size_bytes: 9,
+        size_bytes: FILE.len() as u64,
         media_type,
-        sha256: vec![1; 32],
+        sha256: Sha256::digest(FILE).to_vec(),
         width: 2,
         height: 2,
     })
