@@ -1,8 +1,13 @@
 //! The form of inputs with several parts. It is a protobuf message, so that the mutator can change
 //! one part and keep the others in place.
 
+use std::sync::atomic::AtomicBool;
+
 use bytes::Bytes;
 use prost::Message;
+
+/// Whether the input that runs is a seed, which must be accepted even on a busy machine.
+pub(crate) static IS_SEED: AtomicBool = AtomicBool::new(true);
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Input {

@@ -18,6 +18,7 @@ use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{env, fs, process};
 
+use crate::input::IS_SEED;
 use crate::targets::{TARGETS, Target};
 
 static TARGET: LazyLock<&Target> = LazyLock::new(|| {
@@ -52,15 +53,10 @@ fn write_seeds() {
     }
 }
 
-/// Returns `true` until the fuzzer passes its first input.
-fn is_seeding() -> bool {
-    RUN.load(Ordering::Relaxed) == 0
-}
-
 fn run(bytes: &[u8]) {
-    let number = RUN.fetch_add(1, Ordering::Relaxed) + 1;
+    IS_SEED.store(false, Ordering::Relaxed);
     ACCEPTED.fetch_add((TARGET.run)(bytes).into(), Ordering::Relaxed);
-    if Some(number) == *PLANNED {
+    if Some(RUN.fetch_add(1, Ordering::Relaxed) + 1) == *PLANNED {
         eprintln!("stat::accepted: {}", ACCEPTED.load(Ordering::Relaxed));
     }
 }

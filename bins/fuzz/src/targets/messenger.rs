@@ -7,6 +7,7 @@
 use std::io::Read as _;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use peer_messaging::content::{Attachment, NewMessage};
@@ -30,7 +31,7 @@ use tonic::codegen::tokio_stream::iter;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
-use crate::input::{Input, seed};
+use crate::input::{IS_SEED, Input, seed};
 use crate::people::{ALICE, BOB, CAROL, CLUSTER, DEVICE, Person, complete};
 use crate::targets::peers::{FILE, envelope, id, offer};
 
@@ -47,8 +48,8 @@ const MAX_STEPS: usize = 8;
 /// Numbers in the ids of the messenger's offers to the peer and to the third user.
 const OFFERS: [u64; 2] = [100, 101];
 /// Time for which the messenger's own calls are awaited: longer for seeds, which must be accepted.
-const PATIENCE: Duration = Duration::from_millis(100);
-const PATIENCE_WITH_SEEDS: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_millis(100);
+const SEED_TIMEOUT: Duration = Duration::from_secs(15);
 
 type Client = PeerServiceClient<Channel>;
 type Reply<T> = Result<Response<T>, Status>;
@@ -91,8 +92,8 @@ async fn converse(input: Input) -> bool {
     for message in files(&alice).await {
         _ = alice.act_on_file(message.number, FileAction::Start).await;
     }
-    let patience = if crate::is_seeding() { PATIENCE_WITH_SEEDS } else { PATIENCE };
-    is_served &= timeout(patience, settled(&alice)).await.is_ok();
+    let limit = if IS_SEED.load(Ordering::Relaxed) { SEED_TIMEOUT } else { TIMEOUT };
+    is_served &= timeout(limit, settled(&alice)).await.is_ok();
     let stored = check(&alice, if is_contact { u64::MAX } else { quota }).await;
     alice.halt().await;
     is_served && (script.step(CHUNKS).is_none() || stored > 0)
