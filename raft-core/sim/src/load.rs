@@ -70,6 +70,7 @@ impl Load {
         join_all(self.callers).await;
         let (log, history) = (world.agreed().await, &self.shared.history);
         let searched = history.search(SEARCHED, Specified::default());
+        let searched = searched.map(|count| world.journal.add("searched operations", count as u64));
         let checked = history.check(&log, &mut Specified::default());
         checked.and_then(|summary| searched.map(|()| summary)).unwrap_or_else(|it| panic!("{it}"))
     }

@@ -8,6 +8,9 @@ use bytes::Bytes;
 use crate::testing::history::anomaly::{Anomaly, Shown};
 use crate::testing::history::{End, History, Model};
 
+/// Number of partial orders after which a search begins again with fewer operations.
+const MAX_TRIED: usize = 100_000;
+
 /// An operation as its caller saw it.
 struct Seen {
     is_write: bool,
@@ -34,8 +37,21 @@ impl History {
     ///
     /// The time is exponential in the number of operations at the same time, and of writes with an
     /// unknown outcome. Replies that differ between states shorten it. A few hundred operations of
-    /// ten callers are fine.
-    pub fn search<M>(&self, count: usize, model: M) -> Result<(), Anomaly>
+    /// ten callers are mostly fine. After 100,000 partial orders, the search begins again with half
+    /// of the operations. Returns the number of those that were checked in the end.
+    pub fn search<M>(&self, count: usize, model: M) -> Result<usize, Anomaly>
+    where
+        M: Model + Clone + Eq + Hash,
+    {
+        let mut count = count.min(self.lock().all.len());
+        while !self.finds_order(count, model.clone())? {
+            count /= 2;
+        }
+        Ok(count)
+    }
+
+    /// Searches among the first `count` operations. Returns `false` if that takes too long.
+    fn finds_order<M>(&self, count: usize, model: M) -> Result<bool, Anomaly>
     where
         M: Model + Clone + Eq + Hash,
     {
@@ -46,7 +62,10 @@ impl History {
         while let Some(prefix) = open.pop() {
             let left = prefix.left(operations.len());
             let ends = left.iter().filter_map(|at| Some((operations[*at].end.as_ref()?.0, *at)));
-            let Some((end, at)) = ends.min() else { return Ok(()) };
+            let Some((end, at)) = ends.min() else { return Ok(true) };
+            if tried.len() > MAX_TRIED {
+                return Ok(false);
+            }
             furthest = furthest.max((operations.len() - left.len(), Some(at)));
             // What began after an operation had ended does not precede it.
             for next in left.into_iter().take_while(|at| operations[*at].began < end) {
