@@ -161,7 +161,7 @@ fn searched(history: &History) -> Result<(), Anomaly> {
 #[test]
 fn a_search_that_takes_too_long_says_how_much_it_has_checked() {
     let history = History::new();
-    (1..=30).for_each(|count| wrote(&history, "a", 0, &count.to_string()));
+    (1..=30).for_each(|count| wrote(&history, &format!("a{count}"), 0, &count.to_string()));
     (0..29).for_each(|number| history.write(bytes(&number.to_string())).unknown());
     // Only a search of all subsets of the unknown writes would refute this.
     read(&history, 0, "never written");
