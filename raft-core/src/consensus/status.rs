@@ -191,7 +191,7 @@ impl EngineView {
 
     /// Returns the current public status. `rebuilds` and the ids are taken from `base`.
     pub(crate) fn status(&mut self, base: &Status) -> Status {
-        // Read first, so that it never exceeds the commit index.
+        // openraft may publish its positions only after the applier has passed them.
         let applied = self.applied.borrow_and_update().unwrap_or_default();
         let has_stopped = self.stopped().is_err();
         let (last_log, committed, snapshot) = {
@@ -211,9 +211,9 @@ impl EngineView {
             role,
             term: server.vote.leader_id.term,
             leader: self.leader(&server),
-            committed: committed.map(position).unwrap_or_default(),
+            committed: committed.map(position).unwrap_or_default().max(applied),
             applied,
-            last_log: last_log.map(position).unwrap_or_default(),
+            last_log: last_log.map(position).unwrap_or_default().max(applied),
             snapshot: snapshot.map(position),
             voters: voters(&server.membership_config),
             ..base.clone()
