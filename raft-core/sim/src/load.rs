@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use identity_store::StoreError;
 use raft_core::error::ProposeError;
 use raft_core::membership::{NodeId, Role};
-use raft_core::testing::{History, Random, Summary};
+use raft_core::testing::{Anomaly, History, Random, Summary};
 use raft_core::{Applied, Node, Position, ReadLevel};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
@@ -69,8 +69,11 @@ impl Load {
         self.shared.stop.store(true, Ordering::Relaxed);
         join_all(self.callers).await;
         let (log, history) = (world.agreed().await, &self.shared.history);
-        let searched = history.search(SEARCHED, Specified::default());
-        let searched = searched.map(|count| world.journal.add("searched operations", count as u64));
+        let mut searched = history.search(SEARCHED, Specified::default());
+        if searched == Err(Anomaly::Undecided) {
+            world.journal.add("halved search", 1);
+            searched = history.search(SEARCHED / 2, Specified::default());
+        }
         let checked = history.check(&log, &mut Specified::default());
         checked.and_then(|summary| searched.map(|()| summary)).unwrap_or_else(|it| panic!("{it}"))
     }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use raft_core_types::position::Position;
 use thiserror::Error;
 
-/// A violated guarantee.
+/// A guarantee that is violated, or could not be confirmed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Anomaly {
@@ -98,6 +98,9 @@ pub enum Anomaly {
         /// An operation that does not fit the longest order found.
         operation: Shown,
     },
+    /// A search was given up. The history may or may not be linearizable.
+    #[error("undecided: the search for an order of the operations takes too long")]
+    Undecided,
 }
 
 /// Bytes formatted for people: as text if they are valid UTF-8, else in hexadecimal.

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::testing::history::anomaly::{Anomaly, Shown};
 use crate::testing::history::{End, History, Model};
 
-/// Number of partial orders after which a search begins again with fewer operations.
+/// Number of partial orders after which a search gives up.
 const MAX_TRIED: usize = 100_000;
 
 /// An operation as its caller saw it.
@@ -37,21 +37,8 @@ impl History {
     ///
     /// The time is exponential in the number of operations at the same time, and of writes with an
     /// unknown outcome. Replies that differ between states shorten it. A few hundred operations of
-    /// ten callers are mostly fine. After 100,000 partial orders, the search begins again with half
-    /// of the operations. Returns the number of those that were checked in the end.
-    pub fn search<M>(&self, count: usize, model: M) -> Result<usize, Anomaly>
-    where
-        M: Model + Clone + Eq + Hash,
-    {
-        let mut count = count.min(self.lock().all.len());
-        while !self.finds_order(count, model.clone())? {
-            count /= 2;
-        }
-        Ok(count)
-    }
-
-    /// Searches among the first `count` operations. Returns `false` if that takes too long.
-    fn finds_order<M>(&self, count: usize, model: M) -> Result<bool, Anomaly>
+    /// ten callers are mostly fine. Fails with [`Anomaly::Undecided`] after 100,000 partial orders.
+    pub fn search<M>(&self, count: usize, model: M) -> Result<(), Anomaly>
     where
         M: Model + Clone + Eq + Hash,
     {
@@ -62,9 +49,9 @@ impl History {
         while let Some(prefix) = open.pop() {
             let left = prefix.left(operations.len());
             let ends = left.iter().filter_map(|at| Some((operations[*at].end.as_ref()?.0, *at)));
-            let Some((end, at)) = ends.min() else { return Ok(true) };
+            let Some((end, at)) = ends.min() else { return Ok(()) };
             if tried.len() > MAX_TRIED {
-                return Ok(false);
+                return Err(Anomaly::Undecided);
             }
             furthest = furthest.max((operations.len() - left.len(), Some(at)));
             // What began after an operation had ended does not precede it.

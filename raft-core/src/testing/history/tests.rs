@@ -155,17 +155,16 @@ fn a_log_that_is_none_is_found() {
 }
 
 fn searched(history: &History) -> Result<(), Anomaly> {
-    history.search(usize::MAX, Counter::default()).map(drop)
+    history.search(usize::MAX, Counter::default())
 }
 
 #[test]
-fn a_search_that_takes_too_long_says_how_much_it_has_checked() {
+fn a_search_that_takes_too_long_does_not_pass() {
     let history = History::new();
-    (1..=30).for_each(|count| wrote(&history, &format!("a{count}"), 0, &count.to_string()));
     (0..29).for_each(|number| history.write(bytes(&number.to_string())).unknown());
     // Only a search of all subsets of the unknown writes would refute this.
     read(&history, 0, "never written");
-    assert_eq!(history.search(usize::MAX, Counter::default()).unwrap(), 30);
+    assert_eq!(searched(&history), Err(Anomaly::Undecided));
 }
 
 #[test]
