@@ -191,13 +191,13 @@ impl EngineView {
 
     /// Returns the current public status. `rebuilds` and the ids are taken from `base`.
     pub(crate) fn status(&mut self, base: &Status) -> Status {
-        // openraft may publish its positions only after the applier has passed them.
-        let applied = self.applied.borrow_and_update().unwrap_or_default();
         let has_stopped = self.stopped().is_err();
         let (last_log, committed, snapshot) = {
             let data = self.data.borrow_watched();
             (data.last_log, data.local_committed, data.snapshot)
         };
+        // Read later, so that it includes the snapshot.
+        let applied = self.applied.borrow_and_update().unwrap_or_default();
         let server = self.server.borrow_watched();
         let role = match server.state {
             _ if has_stopped => Role::Stopped,
@@ -211,9 +211,9 @@ impl EngineView {
             role,
             term: server.vote.leader_id.term,
             leader: self.leader(&server),
-            committed: committed.map(position).unwrap_or_default().max(applied),
+            committed: at_least(applied, committed),
             applied,
-            last_log: last_log.map(position).unwrap_or_default().max(applied),
+            last_log: at_least(applied, last_log),
             snapshot: snapshot.map(position),
             voters: voters(&server.membership_config),
             ..base.clone()
@@ -353,9 +353,27 @@ fn voters(stored: &StoredMembership) -> Vec<Member> {
     membership.voter_ids().filter_map(member).collect()
 }
 
+/// Returns a position that openraft has published, unless the applier has passed it meanwhile.
+fn at_least(applied: Position, published: Option<LogId>) -> Position {
+    published.map(position).filter(|it| it.index >= applied.index).unwrap_or(applied).max(applied)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::consensus::types::log_id;
+
+    #[test]
+    fn a_position_that_is_published_late_is_never_behind_the_applied_one() {
+        let at = |term, index| Position { term, index };
+        let shown = |term, index| at_least(at(2, 81), Some(log_id(at(term, index))));
+        assert_eq!(shown(2, 80), at(2, 81));
+        assert_eq!(shown(2, 82), at(2, 82));
+        // Ends of a log that was replaced since.
+        assert_eq!(shown(3, 80), at(2, 81));
+        assert_eq!(shown(1, 90), at(2, 81));
+        assert_eq!(at_least(at(2, 81), None), at(2, 81));
+    }
 
     #[tokio::test(start_paused = true)]
     async fn the_time_since_an_election_is_that_of_its_term() {

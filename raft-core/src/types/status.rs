@@ -34,7 +34,7 @@ pub struct Status {
     pub term: u64,
     /// Id of the known leader, which may be this node.
     pub leader: Option<NodeId>,
-    /// Last entry known to be committed.
+    /// Last entry known to be committed; never before `applied`.
     pub committed: Position,
     /// Last entry applied to the state machine.
     pub applied: Position,
