@@ -25,7 +25,7 @@ declare -A methods=(
   [kills]='[real processes](#real-processes): cycles with SIGKILL'
   [faults]='the same: faults of all kinds'
   [inputs]='[fuzzing](#fuzzing): inputs'
-  [soak-minutes]='[soak](#soak): minutes of the longest'
+  [soak-minutes]='[soak](#soak): minutes of the longest; checks of all'
 )
 # Name, whether the simulation runs its code, paths.
 layers='log and disk|yes|raft-core/log/src raft-core/disk/src

@@ -183,6 +183,7 @@ fn chained_from_the_leader(site: &mut Site) -> Duration {
     let wait = site.wait("a majority or a stall", |site| {
         site.registers.history.writers_since(cut).len() > 2 || Instant::now() >= end
     });
+    println!("managers that have served: {:?}", site.registers.history.writers_since(cut));
     site.linger(400, 2000);
     firewall::heal(&MANAGERS);
     wait

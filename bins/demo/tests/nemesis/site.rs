@@ -48,7 +48,7 @@ impl Pace {
     pub(crate) const GENTLE: Pace =
         Pace { callers: 1, pause: Duration::from_millis(100), registers_accounts: false };
 
-    /// Enough to fill and purge a file of the log in each half of an hour.
+    /// Enough to fill and purge a file of the log about once an hour on a busy machine.
     pub(crate) const STEADY: Pace = Pace { pause: Duration::from_millis(30), ..Pace::GENTLE };
 
     /// As much as two processors carry.
