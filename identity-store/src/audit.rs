@@ -3,22 +3,45 @@
 use crate::checksum::Checksum;
 use crate::error::StoreError;
 use crate::indexes::Indexes;
-use crate::key_values::{KeyValues, for_each};
-use crate::keys::Range;
+use crate::keys;
 
-/// Reads the whole state, which takes about a second for several hundred thousand records. Fails
-/// with [`StoreError::View`] when it cannot be read, and with [`StoreError::Damaged`] when a record
-/// is malformed or an invariant of `AccountWriter` does not hold.
+/// Check of all pairs of a view, in the order of their keys. Methods fail with
+/// [`StoreError::Damaged`] when a record is malformed or an invariant of `AccountWriter` does not
+/// hold.
 ///
 /// Damage in rarely read records would stay unnoticed until it has spread. A view is therefore
 /// verified once before it is used.
-pub(crate) fn audit(state: &dyn KeyValues) -> Result<(), StoreError> {
-    let (mut indexes, mut expected) = (Indexes::default(), Checksum::default());
-    for_each(state, &Range::state(), |key, value| indexes.add(key, value))?;
-    indexes.finish(&mut |(key, value)| {
-        expected.add(&key, &value);
+#[derive(Default)]
+pub(crate) struct Audit {
+    expected: Indexes,
+    /// Checksum of the stored indexes.
+    found: Checksum,
+}
+
+impl Audit {
+    pub(crate) fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        match key {
+            [keys::ENGINE_RECORD, ..] | [keys::CHECKSUM] => {}
+            [keys::USERNAME..=u8::MAX, ..] => self.found.add(key, value),
+            _ => self.expected.add(key, value)?,
+        }
         Ok(())
-    })?;
-    let (found, _) = Checksum::of(state, &Range::derived())?;
-    if found == expected { Ok(()) } else { Err(StoreError::Damaged("its indexes")) }
+    }
+
+    pub(crate) fn finish(self) -> Result<(), StoreError> {
+        let mut expected = Checksum::default();
+        self.expected.finish(&mut |(key, value)| {
+            expected.add(&key, &value);
+            Ok(())
+        })?;
+        if self.found == expected { Ok(()) } else { Err(StoreError::Damaged("its indexes")) }
+    }
+}
+
+/// Audits a whole state.
+#[cfg(test)]
+pub(crate) fn audit(state: &dyn crate::key_values::KeyValues) -> Result<(), StoreError> {
+    let mut audit = Audit::default();
+    crate::key_values::for_each(state, &keys::Range::all(), |key, value| audit.add(key, value))?;
+    audit.finish()
 }

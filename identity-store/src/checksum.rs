@@ -15,19 +15,6 @@ use crate::keys::{self, Range};
 pub(crate) struct Checksum(u128);
 
 impl Checksum {
-    /// Returns checksum and size in bytes of a range, without the stored checksum.
-    pub(crate) fn of(state: &dyn KeyValues, range: &Range) -> Result<(Checksum, u64), StoreError> {
-        let (mut sum, mut bytes) = (Checksum::default(), 0);
-        for_each(state, range, |key, value| {
-            if key != [keys::CHECKSUM] {
-                sum.add(key, value);
-                bytes += pair_bytes(key, Some(value));
-            }
-            Ok::<_, StoreError>(())
-        })?;
-        Ok((sum, bytes))
-    }
-
     pub(crate) fn add(&mut self, key: &[u8], value: &[u8]) {
         self.0 = self.0.wrapping_add(pair_hash(key, value));
     }
@@ -60,11 +47,21 @@ pub(crate) fn add_checksum(
     Ok(())
 }
 
-/// Reads the whole state, and returns its size in bytes. Fails with [`StoreError::Damaged`] when
-/// its checksum differs from the stored one.
-pub(crate) fn verify(state: &dyn KeyValues) -> Result<u64, StoreError> {
-    let (Checksum(sum), bytes) = Checksum::of(state, &Range::all())?;
-    match sum == stored_checksum(state)? {
+/// Reads the whole state, passes each pair to `inspect` in the order of the keys, and returns their
+/// size in bytes. Fails with [`StoreError::Damaged`] when its checksum differs from the stored one.
+pub(crate) fn verify(
+    state: &dyn KeyValues,
+    mut inspect: impl FnMut(&[u8], &[u8]) -> Result<(), StoreError>,
+) -> Result<u64, StoreError> {
+    let (mut sum, mut bytes) = (Checksum::default(), 0);
+    for_each(state, &Range::all(), |key, value| {
+        if key != [keys::CHECKSUM] {
+            sum.add(key, value);
+            bytes += pair_bytes(key, Some(value));
+        }
+        inspect(key, value)
+    })?;
+    match sum.0 == stored_checksum(state)? {
         true => Ok(bytes),
         false => Err(StoreError::Damaged("it lost something")),
     }
@@ -98,7 +95,7 @@ mod tests {
     #[test]
     fn a_sum_follows_every_change_and_misses_none() {
         let mut state = BTreeMap::new();
-        verify(&state).unwrap();
+        verify(&state, |_, _| Ok(())).unwrap();
         for n in 0..40_u8 {
             let mut changes = WriteBatch::from([
                 (vec![2, n % 7], Some(vec![n])),
@@ -107,16 +104,16 @@ mod tests {
             ]);
             add_checksum(&state, &mut changes, |_, _| Ok(())).unwrap();
             write(&mut state, changes);
-            verify(&state).unwrap();
+            verify(&state, |_, _| Ok(())).unwrap();
         }
         let keys: Vec<Vec<u8>> = state.keys().cloned().collect();
         for key in keys {
             let mut lost = state.clone();
             lost.remove(&key);
-            assert!(verify(&lost).is_err(), "{key:?} is gone");
+            assert!(verify(&lost, |_, _| Ok(())).is_err(), "{key:?} is gone");
             let mut older = state.clone();
             older.insert(key.clone(), vec![99]);
-            assert!(verify(&older).is_err(), "{key:?} is another");
+            assert!(verify(&older, |_, _| Ok(())).is_err(), "{key:?} is another");
         }
     }
 }

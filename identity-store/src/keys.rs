@@ -50,11 +50,6 @@ impl Range {
         Range { from: vec![CLOCK], to: vec![USERNAME] }
     }
 
-    /// All keys after the state.
-    pub(crate) fn derived() -> Range {
-        Range { from: vec![USERNAME], ..Range::all() }
-    }
-
     /// All keys, of every prefix.
     pub(crate) fn all() -> Range {
         Range { from: Vec::new(), to: vec![0xff; 64] }

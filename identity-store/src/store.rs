@@ -57,7 +57,7 @@ impl IdentityStore {
         database: Arc<crate::database::memory::MemoryDatabase>,
         cluster_id: [u8; 16],
     ) -> Result<(IdentityStore, IdentityReader), StoreError> {
-        let tree = crate::view::verified(crate::tree::Tree::over(database)?)?;
+        let tree = crate::view::verified(database)?;
         Ok(IdentityStore::of(View::of(tree, None)?, cluster_id))
     }
 

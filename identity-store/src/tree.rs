@@ -6,13 +6,12 @@
 //! sled can only read the current state. For a snapshot view, the pre-images of changed keys are
 //! saved in memory and in a separate tree (see `snapshot_view.rs`).
 
-use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
 use crate::checksum::{add_checksum, verify};
 use crate::compaction::Compaction;
-use crate::database::{Database, Table, on_disk};
+use crate::database::{Database, Table};
 use crate::error::StoreError;
 use crate::generation::{Generation, Replacement};
 use crate::key_values::{KeyValues, Pair, WriteBatch, pair_bytes};
@@ -55,19 +54,18 @@ pub(crate) struct TreeSnapshot {
 }
 
 impl Tree {
-    /// Opens or creates the tree in a directory that the caller has locked. Fails with
+    /// Opens or creates the tree in a database that the caller has locked, and verifies its
+    /// checksum. That reads every pair, and passes it to `inspect`. Fails with
     /// [`StoreError::InUse`] if another process uses it nevertheless, and with [`StoreError::View`]
     /// or [`StoreError::Damaged`] if it is damaged. May also panic, which is sled's response to
     /// some kinds of damage.
     ///
     /// sled silently treats a file that it does not recognize as empty. A state without a checksum
     /// therefore counts as damaged.
-    pub(crate) fn open(path: &Path) -> Result<Tree, StoreError> {
-        Tree::over(Arc::new(on_disk::Directory(path.to_owned())))
-    }
-
-    /// Opens the state in a database and verifies its checksum, or creates it.
-    pub(crate) fn over(db: Arc<dyn Database>) -> Result<Tree, StoreError> {
+    pub(crate) fn open(
+        db: Arc<dyn Database>,
+        inspect: impl FnMut(&[u8], &[u8]) -> Result<(), StoreError>,
+    ) -> Result<Tree, StoreError> {
         let number = db.recover()?;
         let mut current = Generation::open(&db, number.unwrap_or(0), number.is_some())?;
         if number.is_none() {
@@ -78,7 +76,7 @@ impl Tree {
         current.tables.delete_scratch()?;
         Ok(Tree {
             db,
-            live_bytes: verify(current.state())?.into(),
+            live_bytes: verify(current.state(), inspect)?.into(),
             current: Arc::new(current),
             last_generation: number.unwrap_or(0).into(),
             commits: RwLock::default(),

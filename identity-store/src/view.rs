@@ -3,13 +3,15 @@
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use raft_core_disk::FileLock;
 
-use crate::audit::audit;
+use crate::audit::Audit;
 use crate::compaction::Compaction;
 use crate::data_dir::DataDir;
+use crate::database::Database;
+use crate::database::on_disk::Directory;
 use crate::error::StoreError;
 use crate::generation::Replacement;
 use crate::key_values::WriteBatch;
@@ -294,14 +296,15 @@ impl View {
 /// Opens the tree and verifies all of it.
 fn open_verified(data_dir: &DataDir) -> Result<Tree, StoreError> {
     let path = data_dir.create_view()?;
-    let tree = catch_unwind(AssertUnwindSafe(|| verified(Tree::open(&path)?)));
+    let tree = catch_unwind(AssertUnwindSafe(|| verified(Arc::new(Directory(path)))));
     tree.unwrap_or_else(|panic| Err(StoreError::View(panic_message(panic.as_ref()).into())))
 }
 
-/// Returns the tree if its records and indexes are consistent.
-pub(crate) fn verified(tree: Tree) -> Result<Tree, StoreError> {
-    audit(&tree)?;
-    Ok(tree)
+/// Opens the tree of a database, if its records and indexes are consistent. Reads it once.
+pub(crate) fn verified(database: Arc<dyn Database>) -> Result<Tree, StoreError> {
+    let mut audit = Audit::default();
+    let tree = Tree::open(database, |key, value| audit.add(key, value))?;
+    audit.finish().map(|()| tree)
 }
 
 fn panic_message(panic: &(dyn Any + Send)) -> String {

@@ -1,6 +1,12 @@
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use super::*;
+use crate::database::on_disk::Directory;
+
+fn open(dir: &Path) -> Result<Tree, StoreError> {
+    Tree::open(Arc::new(Directory(dir.to_owned())), |_, _| Ok(()))
+}
 
 fn change(key: &[u8], value: &[u8]) -> WriteBatch {
     BTreeMap::from([(key.to_vec(), Some(value.to_vec()))])
@@ -22,7 +28,7 @@ fn generations(dir: &Path) -> usize {
 fn what_was_committed_is_there_when_it_is_opened_again_at_once() {
     let dir = tempfile::tempdir().unwrap();
     for n in 0..100_u8 {
-        let tree = Tree::open(dir.path()).unwrap();
+        let tree = open(dir.path()).unwrap();
         assert_eq!(tree.range(&Range::of(2), 99).unwrap().len(), usize::from(n));
         tree.commit(change(&[2, n], b"kept")).unwrap();
         tree.flush().unwrap();
@@ -32,7 +38,7 @@ fn what_was_committed_is_there_when_it_is_opened_again_at_once() {
 #[test]
 fn a_successor_is_seen_by_nobody_before_it_succeeds() {
     let dir = tempfile::tempdir().unwrap();
-    let mut tree = Tree::open(dir.path()).unwrap();
+    let mut tree = open(dir.path()).unwrap();
     tree.commit(change(&[2], b"old")).unwrap();
     drop(replacement(&tree, change(&[3], b"abandoned")));
     let replacement = replacement(&tree, change(&[2], b"new"));
@@ -41,19 +47,19 @@ fn a_successor_is_seen_by_nobody_before_it_succeeds() {
     tree.replace(replacement).unwrap();
     assert_eq!(tree.get(&[2]).unwrap().unwrap(), b"new");
     drop(tree);
-    assert_eq!(Tree::open(dir.path()).unwrap().get(&[2]).unwrap().unwrap(), b"new");
+    assert_eq!(open(dir.path()).unwrap().get(&[2]).unwrap().unwrap(), b"new");
 }
 
 #[test]
 fn a_replacement_that_was_interrupted_leaves_the_old_state_and_no_remains() {
     let dir = tempfile::tempdir().unwrap();
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = open(dir.path()).unwrap();
     tree.commit(change(&[2], b"old")).unwrap();
     std::mem::forget(replacement(&tree, change(&[2], b"new")));
     tree.flush().unwrap();
     assert_eq!(generations(dir.path()), 2);
     drop(tree);
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = open(dir.path()).unwrap();
     assert_eq!(tree.get(&[2]).unwrap().unwrap(), b"old");
     assert_eq!(generations(dir.path()), 1);
 }
@@ -61,7 +67,7 @@ fn a_replacement_that_was_interrupted_leaves_the_old_state_and_no_remains() {
 #[test]
 fn many_replacements_do_not_pile_up() {
     let dir = tempfile::tempdir().unwrap();
-    let mut tree = Tree::open(dir.path()).unwrap();
+    let mut tree = open(dir.path()).unwrap();
     for n in 0..30_u8 {
         let crowd = (0..500_u16).map(|k| (k.to_be_bytes().to_vec(), Some(vec![n; 100])));
         let replacement = replacement(&tree, crowd.collect());
@@ -75,23 +81,23 @@ fn many_replacements_do_not_pile_up() {
 #[test]
 fn a_write_that_was_lost_on_its_own_is_noticed() {
     let dir = tempfile::tempdir().unwrap();
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = open(dir.path()).unwrap();
     tree.commit(change(&[2], b"first")).unwrap();
     tree.commit(change(&[3], b"second")).unwrap();
     tree.commit(change(&[2], b"third")).unwrap();
-    verify(&tree).unwrap();
+    verify(&tree, |_, _| Ok(())).unwrap();
     tree.current.state().commit(change(&[2], b"first")).unwrap();
-    assert!(matches!(verify(&tree), Err(StoreError::Damaged(_))));
+    assert!(matches!(verify(&tree, |_, _| Ok(())), Err(StoreError::Damaged(_))));
     tree.current.state().commit(change(&[2], b"third")).unwrap();
-    verify(&tree).unwrap();
+    verify(&tree, |_, _| Ok(())).unwrap();
 }
 
 #[test]
 fn a_directory_whose_contents_are_not_recognised_is_damaged_and_not_empty() {
     let dir = tempfile::tempdir().unwrap();
-    drop(Tree::open(dir.path()).unwrap());
+    drop(open(dir.path()).unwrap());
     std::fs::write(dir.path().join("0/db"), [0xaa; 5000]).unwrap();
-    assert!(matches!(Tree::open(dir.path()), Err(StoreError::Damaged(_))));
+    assert!(matches!(open(dir.path()), Err(StoreError::Damaged(_))));
 }
 
 /// Makes random changes of a few keys, and applies them to `state` as well.
@@ -119,7 +125,7 @@ fn change_randomly(
 #[test]
 fn a_moment_is_held_while_the_state_moves_on() {
     let dir = tempfile::tempdir().unwrap();
-    let mut tree = Tree::open(dir.path()).unwrap();
+    let mut tree = open(dir.path()).unwrap();
     let mut dice = crate::tests::fixtures::TestRng(11);
     let mut state: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
     let mut on_disk = 0;
@@ -156,7 +162,7 @@ fn a_moment_is_held_while_the_state_moves_on() {
 #[test]
 fn a_moment_is_whole_though_commits_do_not_wait_for_its_reader() {
     let dir = tempfile::tempdir().unwrap();
-    let mut tree = Tree::open(dir.path()).unwrap();
+    let mut tree = open(dir.path()).unwrap();
     let mut dice = crate::tests::fixtures::TestRng(12);
     let mut state: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
     for round in 0..30_u8 {
@@ -192,7 +198,7 @@ fn a_moment_is_whole_though_commits_do_not_wait_for_its_reader() {
 #[test]
 fn a_moment_outlives_its_state_and_nothing_outlives_it() {
     let dir = tempfile::tempdir().unwrap();
-    let mut tree = Tree::open(dir.path()).unwrap();
+    let mut tree = open(dir.path()).unwrap();
     tree.commit(change(&[2], b"first")).unwrap();
     let number = tree.open_snapshot().unwrap();
     tree.commit(change(&[2], b"second")).unwrap();
@@ -215,7 +221,7 @@ fn a_moment_outlives_its_state_and_nothing_outlives_it() {
     assert_eq!(snapshot.range(&Range::state(), 1).unwrap(), [(vec![2], b"third".to_vec())]);
     tree.flush().unwrap();
     drop(tree);
-    let tree = Tree::open(dir.path()).unwrap();
+    let tree = open(dir.path()).unwrap();
     assert_eq!(tree.get(&[2]).unwrap().unwrap(), b"fourth");
     assert_eq!(generations(dir.path()), 1);
 }
@@ -231,6 +237,6 @@ fn bytes_below(path: &Path) -> u64 {
 fn a_view_of_an_older_program_is_left_to_be_set_aside() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("db"), [0xaa; 5000]).unwrap();
-    assert!(matches!(Tree::open(dir.path()), Err(StoreError::Damaged(_))));
+    assert!(matches!(open(dir.path()), Err(StoreError::Damaged(_))));
     assert!(dir.path().join("db").exists());
 }
