@@ -8,7 +8,7 @@ pub(crate) mod on_disk;
 use std::sync::Arc;
 
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair, WriteBatch};
+use crate::key_values::{KeyValues, Pair, Sink, WriteBatch};
 
 /// Generations, one of which is current. Methods fail with [`StoreError::View`] when the storage
 /// does.
@@ -51,4 +51,12 @@ pub(crate) trait Table: KeyValues + Send + Sync {
 
     /// Inserts one pair. Fastest in the order of the keys.
     fn insert(&self, pair: Pair) -> Result<(), StoreError>;
+
+    /// Inserts all pairs that `source` emits. Fails if it does.
+    fn load(
+        &self,
+        source: &mut dyn FnMut(Sink<'_>) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        source(&mut |pair| self.insert(pair))
+    }
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::checksum::Checksum;
 use crate::database::{Database, Table, Tables};
 use crate::error::StoreError;
-use crate::key_values::{Pair, pair_bytes};
+use crate::key_values::{Sink, pair_bytes};
 
 /// Tables that are deleted on drop unless they are current, which may take seconds.
 pub(crate) struct Generation {
@@ -70,11 +70,18 @@ impl Replacement {
         Replacement { generation, checksum: Checksum::default(), live_bytes: 0 }
     }
 
-    /// Adds a pair. Each key must come only once.
-    pub(crate) fn insert(&mut self, (key, value): Pair) -> Result<(), StoreError> {
-        self.checksum.add(&key, &value);
-        self.live_bytes += pair_bytes(&key, Some(&value));
-        self.generation.state().insert((key, value))
+    /// Adds the pairs that `source` emits. Each key must come only once.
+    pub(crate) fn load(
+        &mut self,
+        mut source: impl FnMut(Sink<'_>) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        self.generation.state().load(&mut |insert| {
+            source(&mut |(key, value)| {
+                self.checksum.add(&key, &value);
+                self.live_bytes += pair_bytes(&key, Some(&value));
+                insert((key, value))
+            })
+        })
     }
 
     /// Returns the complete generation, and the size of its keys and values in bytes.

@@ -5,7 +5,7 @@ use telegraph_proto::account::{AccountId, DeviceId, Username};
 
 use crate::account::AccountRecord;
 use crate::error::StoreError;
-use crate::key_values::Pair;
+use crate::key_values::Sink;
 use crate::keys;
 use crate::lookup::{Counts, decode_clock, encode_counts};
 use crate::record::{decode_account_record, decode_session, encode_account_record, encode_session};
@@ -46,10 +46,7 @@ impl Indexes {
     }
 
     /// Passes all derived pairs to `emit`, in the order of their keys.
-    pub(crate) fn finish(
-        self,
-        emit: &mut dyn FnMut(Pair) -> Result<(), StoreError>,
-    ) -> Result<(), StoreError> {
+    pub(crate) fn finish(self, emit: Sink<'_>) -> Result<(), StoreError> {
         let Indexes { accounts, mut names, mut sessions, .. } = self;
         let mut counts =
             Counts { accounts: accounts.len() as u64, online: 0, sessions: sessions.len() as u64 };

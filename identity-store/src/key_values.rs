@@ -8,6 +8,9 @@ use crate::keys::Range;
 /// A key with its value.
 pub(crate) type Pair = (Vec<u8>, Vec<u8>);
 
+/// Receiver of pairs, one at a time.
+pub(crate) type Sink<'a> = &'a mut dyn FnMut(Pair) -> Result<(), StoreError>;
+
 /// Changes to store: a value, or `None` to remove the key. Sorted, so that nothing depends on the
 /// iteration order of a hash map.
 pub(crate) type WriteBatch = BTreeMap<Vec<u8>, Option<Vec<u8>>>;

@@ -18,7 +18,7 @@ use std::io::{BufReader, BufWriter, Read, Write};
 use crate::digest::Digest;
 use crate::error::{SnapshotError, StoreError};
 use crate::indexes::Indexes;
-use crate::key_values::{KeyValues, Pair, for_each};
+use crate::key_values::{KeyValues, Pair, Sink, for_each};
 use crate::keys::Range;
 
 const MAGIC: [u8; 8] = *b"TGACCTS\0";
@@ -62,7 +62,7 @@ pub(crate) fn export(
 /// cannot be the output of [`export`] for this cluster. The caller must then discard those that it
 /// got.
 pub(crate) fn import(
-    insert: &mut dyn FnMut(Pair) -> Result<(), StoreError>,
+    insert: Sink<'_>,
     cluster_id: &[u8; 16],
     from: &mut dyn Read,
 ) -> Result<(), StoreError> {

@@ -14,7 +14,7 @@ use crate::account_writer::AccountWriter;
 use crate::apply::apply;
 use crate::error::StoreError;
 use crate::generation::Replacement;
-use crate::key_values::{KeyValues as _, WriteBatch};
+use crate::key_values::{KeyValues as _, Sink, WriteBatch};
 use crate::keys::{self, Range};
 use crate::lookup::Clock;
 use crate::reader::IdentityReader;
@@ -91,15 +91,15 @@ impl IdentityStore {
     fn replace_state(
         &self,
         records: &Records,
-        fill: impl FnOnce(&mut Replacement) -> Result<(), StoreError>,
+        mut fill: impl FnMut(Sink<'_>) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let mut replacement = Replacement::new(self.view.read(|tree| tree.new_generation())?);
-        fill(&mut replacement)?;
-        let mut changes = WriteBatch::new();
-        put_records(&mut changes, records);
-        for pair in changes.into_iter().filter_map(|(key, value)| Some((key, value?))) {
-            replacement.insert(pair)?;
-        }
+        replacement.load(|insert| {
+            fill(insert)?;
+            let mut changes = WriteBatch::new();
+            put_records(&mut changes, records);
+            changes.into_iter().filter_map(|(key, value)| Some((key, value?))).try_for_each(insert)
+        })?;
         self.view.replace(replacement)
     }
 }
@@ -144,9 +144,8 @@ impl OnDiskStateMachine for IdentityStore {
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
         let cluster_id = self.cluster_id;
-        let restored = self.replace_state(records, |state| {
-            snapshot::import(&mut |pair| state.insert(pair), &cluster_id, from)
-        });
+        let restored =
+            self.replace_state(records, |insert| snapshot::import(insert, &cluster_id, from));
         restored.map_err(MachineError::new)
     }
 

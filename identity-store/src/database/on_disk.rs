@@ -7,13 +7,13 @@
 
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
-use std::{io, thread};
+use std::{io, mem, panic, thread};
 
 use crate::database::{Database, Table, Tables};
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair, WriteBatch};
+use crate::key_values::{KeyValues, Pair, Sink, WriteBatch};
 use crate::keys::Range;
 
 /// Size of sled's page cache, in bytes: some ten thousand accounts. sled's default is 1 GiB.
@@ -35,6 +35,11 @@ const NEXT: &str = "next";
 
 /// Name of the tree for temporary data.
 const SCRATCH: &str = "scratch";
+
+/// Pairs that are handed to the inserting thread at once, and the number of such pages that may
+/// wait for it: a megabyte of accounts.
+const LOAD_PAGE: usize = 256;
+const LOAD_PAGES_AHEAD: usize = 4;
 
 /// Directory with one sled database for each generation, because sled's files do not shrink.
 pub(crate) struct Directory(pub(crate) PathBuf);
@@ -138,6 +143,29 @@ impl Table for sled::Tree {
 
     fn insert(&self, (key, value): Pair) -> Result<(), StoreError> {
         Ok(sled::Tree::insert(self, key, value).map(drop)?)
+    }
+
+    /// Inserts on a thread of its own, while the source reads and checks the next pairs.
+    fn load(
+        &self,
+        source: &mut dyn FnMut(Sink<'_>) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let (pages, received) = mpsc::sync_channel::<Vec<Pair>>(LOAD_PAGES_AHEAD);
+        let insert = || received.into_iter().flatten().try_for_each(|it| Table::insert(self, it));
+        thread::scope(|scope| {
+            let inserting = thread::Builder::new().name("view-load".into());
+            let inserting = inserting.spawn_scoped(scope, insert).map_err(io_error)?;
+            // Fails only after an insertion has, whose error is returned instead.
+            let send = |page| pages.send(page).map_err(|_| StoreError::Closed);
+            let mut page = Vec::new();
+            let sent = source(&mut |pair| {
+                page.push(pair);
+                if page.len() < LOAD_PAGE { Ok(()) } else { send(mem::take(&mut page)) }
+            });
+            let sent = sent.and_then(|()| send(page));
+            drop(pages);
+            inserting.join().unwrap_or_else(|panic| panic::resume_unwind(panic)).and(sent)
+        })
     }
 }
 

@@ -14,9 +14,8 @@ fn change(key: &[u8], value: &[u8]) -> WriteBatch {
 
 fn replacement(tree: &Tree, pairs: WriteBatch) -> (Generation, u64) {
     let mut replacement = Replacement::new(tree.new_generation().unwrap());
-    for (key, value) in pairs {
-        replacement.insert((key, value.unwrap())).unwrap();
-    }
+    let mut pairs = pairs.into_iter().map(|(key, value)| (key, value.unwrap()));
+    replacement.load(|insert| pairs.try_for_each(insert)).unwrap();
     replacement.finish().unwrap()
 }
 
@@ -62,6 +61,23 @@ fn a_replacement_that_was_interrupted_leaves_the_old_state_and_no_remains() {
     let tree = open(dir.path()).unwrap();
     assert_eq!(tree.get(&[2]).unwrap().unwrap(), b"old");
     assert_eq!(generations(dir.path()), 1);
+}
+
+#[test]
+fn a_load_has_every_pair_or_the_error_of_its_source() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = open(dir.path()).unwrap();
+    for count in [0, 1, 255, 256, 257, 3000_u16] {
+        let pairs = (0..count).map(|n| ([&[2], &n.to_be_bytes()[..]].concat(), vec![7]));
+        let loaded = tree.new_generation().unwrap();
+        loaded.state().load(&mut |insert| pairs.clone().try_for_each(insert)).unwrap();
+        let found = loaded.state().range(&Range::all(), usize::MAX).unwrap();
+        assert_eq!(found, Vec::from_iter(pairs.clone()));
+        let failed = loaded.state().load(&mut |insert| {
+            pairs.clone().try_for_each(insert).and(Err(StoreError::Superseded))
+        });
+        assert!(matches!(failed, Err(StoreError::Superseded)), "{failed:?}");
+    }
 }
 
 #[test]
