@@ -8,7 +8,6 @@ use futures_util::Stream;
 use futures_util::stream::{self, StreamExt as _};
 use openraft::RPCTypes;
 use openraft::base::BoxStream;
-use openraft::errors::NetworkError;
 use openraft::raft::StreamAppendResult;
 use tokio::time::Instant;
 
@@ -143,10 +142,6 @@ impl<S: Stream<Item = Request> + Send + Unpin> AppendPipeline<'_, S> {
             tokio::select! {
                 reply = self.open.reply(self.peer) => {
                     let reply = reply?;
-                    if self.under_way.is_empty() {
-                        let what = "the member answered without being asked";
-                        return Err(NetworkError::from_string(what).into());
-                    }
                     self.answered(&reply);
                     return Ok(Some(reply));
                 }

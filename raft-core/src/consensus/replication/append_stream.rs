@@ -1,5 +1,6 @@
 //! An open stream of append requests to one member.
 
+use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -14,10 +15,10 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use crate::consensus::replication::peer::{CallError, PeerClient, malformed};
-use crate::consensus::types::TypeConfig;
+use crate::consensus::types::{LogId, TypeConfig, position};
 use crate::consensus::wire::{
-    Malformed, encode_entry, read_log_id, read_log_id_option, read_position, read_vote,
-    wire_log_id, wire_position, wire_vote,
+    Malformed, encode_entry, read_log_id, read_log_id_option, read_vote, wire_log_id,
+    wire_position, wire_vote,
 };
 use crate::telemetry::event::Event;
 
@@ -35,11 +36,38 @@ pub(crate) type Request = AppendEntriesRequest<TypeConfig>;
 pub(crate) struct AppendStream {
     requests: mpsc::Sender<proto::AppendRequest>,
     replies: Streaming<proto::AppendReply>,
+    /// Requests without a reply, oldest first.
+    unanswered: VecDeque<Span>,
     /// Term in which this node leads.
     term: u64,
     opened: Instant,
     /// Time at which the member is to be sent the next checksums of the applied commands.
     digest_due: Instant,
+}
+
+/// Part of the log that a request covers. Both ends are equal if it has no entries.
+#[derive(Clone, Copy, Debug)]
+struct Span {
+    previous: Option<LogId>,
+    last: Option<LogId>,
+}
+
+impl Span {
+    fn of(request: &Request) -> Span {
+        let previous = request.prev_log_id;
+        Span { previous, last: request.entries.last().map(|entry| entry.id).or(previous) }
+    }
+
+    /// Checks that a reply is about this request, which openraft assumes: a member has all of it,
+    /// or lacks the entry before it.
+    fn check(self, reply: &StreamAppendResult<TypeConfig>) -> Result<(), Malformed> {
+        let fits = match reply {
+            Ok(matched) => *matched == self.last,
+            Err(StreamAppendError::Conflict(lacks)) => Some(*lacks) == self.previous,
+            Err(StreamAppendError::HigherVote(_)) => true,
+        };
+        fits.then_some(()).ok_or_else(|| Malformed("it answers another request".into()))
+    }
 }
 
 impl AppendStream {
@@ -65,7 +93,8 @@ impl AppendStream {
         };
         let timeout = peer.outbound.connect_timeout.max(peer.outbound.append_stall);
         let replies = peer.within(timeout, RPCTypes::AppendEntries, opened).await?.into_inner();
-        Ok(AppendStream { requests, replies, term, opened: Instant::now(), digest_due })
+        let unanswered = VecDeque::from([Span::of(first)]);
+        Ok(AppendStream { requests, replies, unanswered, term, opened: Instant::now(), digest_due })
     }
 
     /// Returns true if a heartbeat can use the stream: it belongs to the same term, and was opened
@@ -82,10 +111,12 @@ impl AppendStream {
         request: &Request,
     ) -> Result<(), NetworkError<TypeConfig>> {
         let digest = next_digest(&mut self.digest_due, peer);
+        self.unanswered.push_back(Span::of(request));
         push(&self.requests, proto::AppendRequest { digest, ..wire_request(request) })
     }
 
-    /// Receives the next reply and records what the member says about itself. Cancel safe.
+    /// Receives the next reply and records what the member says about itself. Fails if it does not
+    /// answer the oldest request. Cancel safe.
     pub(crate) async fn reply(
         &mut self,
         peer: &PeerClient,
@@ -94,25 +125,27 @@ impl AppendStream {
         let Some(reply) = reply else {
             return Err(NetworkError::from_string("the member closed the stream").into());
         };
+        let Some(asked) = self.unanswered.pop_front() else {
+            return Err(NetworkError::from_string("the member answered without being asked").into());
+        };
+        let result = read_reply(reply).map_err(malformed)?;
+        asked.check(&result).map_err(malformed)?;
         peer.answered();
         peer.outbound.clocks.record(peer.id, reply.time_unix_ms);
         peer.metrics.low_disk.store(reply.low_disk, Ordering::Relaxed);
         peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);
-        match &reply.result {
-            Some(Reply::Matched(proto::Matched { position: Some(at) })) => {
-                peer.metrics.record_acknowledged(self.term, read_position(*at));
-            }
-            Some(Reply::Conflict(conflict)) => self.report_lost(peer, conflict),
+        match result {
+            Ok(Some(matched)) => peer.metrics.record_acknowledged(self.term, position(matched)),
+            Err(StreamAppendError::Conflict(lacks)) => self.report_lost(peer, lacks),
             _ => {}
         }
-        read_reply(reply).map_err(malformed)
+        Ok(result)
     }
 
     /// Reports a member that lacks an entry it has acknowledged, because it has lost it.
-    fn report_lost(&self, peer: &PeerClient, conflict: &proto::Conflict) {
-        let lacks = conflict.expected.map(read_position);
+    fn report_lost(&self, peer: &PeerClient, lacks: LogId) {
         if let Some(had) = peer.metrics.acknowledged(self.term)
-            && lacks.is_some_and(|lacks| lacks <= had)
+            && position(lacks) <= had
         {
             peer.outbound.observer.events.emit(Event::MemberLostEntries { member: peer.id, had });
         }
@@ -164,4 +197,25 @@ pub(crate) fn read_reply(
 
 fn missing(what: &str) -> Malformed {
     Malformed(format!("{what} is missing"))
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core_types::position::Position;
+
+    use super::*;
+    use crate::consensus::types::log_id;
+
+    #[test]
+    fn a_reply_must_name_an_end_of_its_request() {
+        let at = |term, index| log_id(Position { term, index });
+        let span = Span { previous: Some(at(1, 4)), last: Some(at(2, 6)) };
+        let conflict = |lacks| Err(StreamAppendError::Conflict(lacks));
+        for fitting in [Ok(span.last), conflict(at(1, 4))] {
+            assert_eq!(span.check(&fitting), Ok(()));
+        }
+        for other in [Ok(None), Ok(span.previous), Ok(Some(at(1, 6))), conflict(at(1, 3))] {
+            assert!(span.check(&other).is_err(), "{other:?}");
+        }
+    }
 }
