@@ -13,6 +13,7 @@ pub(crate) mod snapshot_build;
 
 #[cfg(test)]
 mod tests;
+pub(crate) mod volume;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -24,7 +25,7 @@ use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::consensus::apply::batch::{BatchError, DecidedBatch, NewerVersion};
@@ -36,6 +37,7 @@ use crate::consensus::apply::skipped::Skipped;
 use crate::consensus::apply::snapshot_build::{
     SnapshotBuild, blocking, failed, invalid, openraft_snapshot,
 };
+use crate::consensus::apply::volume::Volume;
 use crate::consensus::log::{Log, damaged};
 use crate::consensus::types::{
     LogId, Payload, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, position,
@@ -85,10 +87,8 @@ pub(crate) struct Progress {
     pub(crate) applied: watch::Sender<Option<Position>>,
     /// Last applied membership entry, and the ids of the members removed up to it.
     pub(crate) removed: watch::Sender<(Option<LogId>, Arc<BTreeSet<NodeId>>)>,
-    /// Notified when enough bytes were applied since the last snapshot to write a new one.
-    pub(crate) snapshot_due: Notify,
-    bytes_since_snapshot: AtomicU64,
-    snapshot_after_bytes: u64,
+    /// Size of the applied commands.
+    pub(crate) volume: Volume,
     /// Log time of the last applied command; 0 before the first.
     log_time_unix_ms: AtomicU64,
     /// Highest applied command version.
@@ -106,9 +106,7 @@ impl Progress {
         Progress {
             applied: watch::Sender::new(None),
             removed: watch::Sender::default(),
-            snapshot_due: Notify::new(),
-            bytes_since_snapshot: AtomicU64::new(0),
-            snapshot_after_bytes,
+            volume: Volume::new(snapshot_after_bytes),
             log_time_unix_ms: AtomicU64::new(0),
             version: AtomicU32::new(0),
             skipped: Mutex::default(),
@@ -156,14 +154,6 @@ impl Progress {
             changed
         });
         self.applied.send_replace(engine_records.applied.map(position));
-    }
-
-    fn count(&self, bytes: u64) {
-        let before = self.bytes_since_snapshot.fetch_add(bytes, Ordering::Relaxed);
-        if before.saturating_add(bytes) >= self.snapshot_after_bytes {
-            self.bytes_since_snapshot.store(0, Ordering::Relaxed);
-            self.snapshot_due.notify_one();
-        }
     }
 }
 
@@ -279,7 +269,7 @@ impl Applier {
         self.engine_state.sessions.keep(&changes, &replies);
         self.progress.skipped().keep(step);
         self.progress.show(&self.engine_state.records);
-        self.progress.count(bytes as u64);
+        self.progress.volume.add(bytes as u64, last.index);
         for (responder, outcome) in responders.into_iter().zip(decided.outcomes(replies)) {
             if let Some(responder) = responder {
                 responder.send(outcome);

@@ -21,14 +21,14 @@ impl Engine {
     /// found to be damaged.
     pub(crate) async fn snapshot_due(&self) {
         tokio::select! {
-            () = self.progress.snapshot_due.notified() => {}
+            () = self.progress.volume.snapshot_due.notified() => {}
             () = self.offers.wanted() => {}
         }
     }
 
     /// Purges log entries that a snapshot contains, until the engine stops.
     pub(crate) async fn compact(&self) {
-        self.compaction.run(&self.raft, self.summary()).await;
+        self.compaction.run(&self.raft, &self.progress.volume, self.summary()).await;
     }
 
     /// Returns how much of a snapshot has already been received.

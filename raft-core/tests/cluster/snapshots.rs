@@ -80,6 +80,25 @@ async fn snapshots_are_due_after_bytes_as_well_as_after_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn of_large_entries_the_log_keeps_only_those_between_two_snapshots() {
+    let cluster = Cluster::formed(|config| {
+        steady(config);
+        config.snapshot_after_bytes = 100_000;
+    })
+    .await;
+    let leader = cluster.leader().await;
+    let mut indexes = Vec::new();
+    for _ in 0..9 {
+        let applied = cluster.node(leader).propose(vec![1; 40_000], TIMEOUT).await.unwrap();
+        indexes.push(applied.position.index);
+    }
+    // A purge follows only a new snapshot.
+    cluster.propose(leader, "small").await;
+    cluster.node(leader).take_snapshot().await.unwrap();
+    wait("a purge of all but three large ones", || purged(&cluster, leader) == indexes[5]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_is_written_on_request() {
     let cluster = Cluster::prepare(3, steady);
     cluster.start(1).await;

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::consensus::apply::Raft;
+use crate::consensus::apply::volume::Volume;
 use crate::runtime::tasks::blocking;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::offer::SnapshotOffers;
@@ -24,13 +25,13 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct Compaction {
     offers: SnapshotOffers,
     snapshots: SnapshotDir,
-    /// Number of entries kept in the log although a snapshot contains them.
+    /// Maximum number of entries kept in the log although a snapshot contains them.
     keep_entries: u64,
 }
 
 impl Compaction {
     /// Creates the compaction. It keeps the offered snapshots, and the last `keep_entries` entries
-    /// that a snapshot contains.
+    /// that a snapshot contains, as far as the last stretch of the [`Volume`] reaches.
     pub(crate) fn new(
         offers: SnapshotOffers,
         snapshots: SnapshotDir,
@@ -40,7 +41,12 @@ impl Compaction {
     }
 
     /// Runs the compaction until consensus has stopped.
-    pub(crate) async fn run(&self, raft: &Raft, mut summary: watch::Receiver<StatusSummary>) {
+    pub(crate) async fn run(
+        &self,
+        raft: &Raft,
+        volume: &Volume,
+        mut summary: watch::Receiver<StatusSummary>,
+    ) {
         let (mut purged, mut was_sending, mut cleaned) = (0, false, None);
         loop {
             let newest = summary.borrow().snapshot.map(|at| at.index);
@@ -52,7 +58,7 @@ impl Compaction {
             }
             was_sending = sent.is_some();
             let held = sent.and_then(|file| file.meta.last_applied);
-            let upto = self.purge_upto(newest, held.map(|at| at.index));
+            let upto = self.purge_upto(newest, held.map(|at| at.index), volume);
             if let Some(upto) = upto.filter(|upto| *upto > purged) {
                 if raft.trigger().purge_log(upto).await.is_err() {
                     return;
@@ -68,9 +74,10 @@ impl Compaction {
     }
 
     /// Returns the last entry that may be purged, given the newest snapshot and the one being sent.
-    fn purge_upto(&self, newest: Option<u64>, sent: Option<u64>) -> Option<u64> {
-        let upto = newest?.checked_sub(self.keep_entries)?;
-        Some(upto.min(sent.unwrap_or(u64::MAX)))
+    fn purge_upto(&self, newest: Option<u64>, sent: Option<u64>, volume: &Volume) -> Option<u64> {
+        let newest = newest?;
+        let upto = newest.checked_sub(self.keep_entries).max(volume.before_last_stretch())?;
+        Some(upto.min(newest).min(sent.unwrap_or(u64::MAX)))
     }
 
     async fn remove_old(&self) {
@@ -96,10 +103,21 @@ mod tests {
         let snapshots =
             SnapshotDir::open(Arc::new(RealDisk), &keep.path().join("snapshots")).unwrap();
         let compaction = Compaction::new(SnapshotOffers::default(), snapshots, 10);
-        assert_eq!(compaction.purge_upto(None, None), None);
-        assert_eq!(compaction.purge_upto(Some(9), None), None);
-        assert_eq!(compaction.purge_upto(Some(100), None), Some(90));
-        assert_eq!(compaction.purge_upto(Some(100), Some(70)), Some(70));
-        assert_eq!(compaction.purge_upto(Some(100), Some(95)), Some(90));
+        let volume = Volume::new(1000);
+        let upto = |newest, sent| compaction.purge_upto(newest, sent, &volume);
+        assert_eq!(upto(None, None), None);
+        assert_eq!(upto(Some(9), None), None);
+        assert_eq!(upto(Some(100), None), Some(90));
+        assert_eq!(upto(Some(100), Some(70)), Some(70));
+        assert_eq!(upto(Some(100), Some(95)), Some(90));
+
+        // The entries after 97 are large.
+        volume.add(1000, 97);
+        volume.add(1000, 100);
+        assert_eq!(upto(None, None), None);
+        assert_eq!(upto(Some(9), None), Some(9));
+        assert_eq!(upto(Some(100), None), Some(97));
+        assert_eq!(upto(Some(100), Some(95)), Some(95));
+        assert_eq!(upto(Some(200), None), Some(190));
     }
 }
