@@ -87,6 +87,10 @@ pub struct Config {
     /// yet, even if their callers no longer wait; default 16,384. Further ones fail with
     /// [`ProposeError::Overloaded`](crate::error::ProposeError::Overloaded).
     pub max_pending_proposals: usize,
+    /// Size of these commands at which further ones fail in the same way, in bytes; default
+    /// 128 MiB. The last one that is accepted may exceed it. This bounds the memory of a leader
+    /// whose disk does not keep up.
+    pub max_pending_bytes: usize,
     /// Highest command version that this node's state machine can read; default 1, which is also
     /// the minimum. A leader proposes commands of a version only once every voter can read it. A
     /// node stops when it encounters a committed command of a higher version than its own.
@@ -167,6 +171,7 @@ impl Default for Config {
             max_append_bytes: 1 << 20,
             append_window: 8,
             max_pending_proposals: 16_384,
+            max_pending_bytes: 128 << 20,
             readable_version: 1,
             snapshot_after_entries: 50_000,
             snapshot_after_bytes: 64 << 20,
@@ -296,6 +301,7 @@ impl Config {
         require(self.max_connections > 0, "max_connections", "must not be 0")?;
         require(self.max_handshakes > 0, "max_handshakes", "must not be 0")?;
         require(self.max_pending_proposals > 0, "max_pending_proposals", "must not be 0")?;
+        require(self.max_pending_bytes > 0, "max_pending_bytes", "must not be 0")?;
         require(self.readable_version > 0, "readable_version", "must not be 0")?;
         require(self.snapshot_after_entries > 0, "snapshot_after_entries", "must not be 0")?;
         require(self.snapshot_after_bytes > 0, "snapshot_after_bytes", "must not be 0")?;
@@ -336,7 +342,7 @@ mod tests {
     #[test]
     fn each_unworkable_field_is_named() {
         type Spoil = fn(&mut Config);
-        let faults: [(&str, Spoil); 15] = [
+        let faults: [(&str, Spoil); 16] = [
             ("node_id", |c| c.node_id = 0),
             ("data_dir", |c| c.data_dir = PathBuf::new()),
             ("members", |c| c.node_id = 3),
@@ -351,6 +357,7 @@ mod tests {
             ("quorum_loss_probe_interval", |c| c.quorum_loss_probe_interval = Duration::ZERO),
             ("max_entry_bytes", |c| c.max_entry_bytes = usize::MAX),
             ("append_window", |c| c.append_window = 0),
+            ("max_pending_bytes", |c| c.max_pending_bytes = 0),
             ("snapshot_share_percent", |c| c.snapshot_share_percent = 0),
         ];
         for (field, spoil) in faults {

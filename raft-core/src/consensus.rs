@@ -6,7 +6,7 @@
 //! - `types.rs`, `settings.rs`, `runtime.rs`, `log_filter.rs`: openraft as this crate configures
 //!   it. `wire.rs` converts its types to messages.
 //! - `propose.rs`: proposals on the leader, and their outcome if it loses leadership.
-//!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results.
+//!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has the limits.
 //! - `log.rs`: the log, on top of `raft_core_log::LogStore`. It also persists votes and the
 //!   committed pointer.
 //! - `replication.rs`: messages between the engines of the members.
@@ -30,6 +30,7 @@ pub(crate) mod apply;
 mod failover;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
+pub(crate) mod in_flight;
 mod leader_contact;
 pub(crate) mod log;
 mod log_filter;

@@ -277,8 +277,8 @@ impl Node {
     #[must_use]
     pub fn metrics(&self) -> String {
         let running = &self.running;
-        let (proposals, machine) =
-            (running.forward.proposer.under_way(), running.machine.waiting());
+        let in_flight = &running.forward.proposer.in_flight;
+        let (load, limit, machine) = (in_flight.load(), in_flight.limit, running.machine.waiting());
         node_page::expose(&PageInput {
             status: &self.status(),
             metrics: &running.observer.metrics,
@@ -288,7 +288,8 @@ impl Node {
             replicated: running.engine.replicated(),
             labels: PeerLabels::of(running.members.registry.members().values()),
             queues: vec![
-                ("proposals", proposals.0, proposals.1),
+                ("proposals", load.commands as u64, limit.commands as u64),
+                ("proposal_bytes", load.bytes as u64, limit.bytes as u64),
                 ("state_machine", machine.0, machine.1),
             ],
             connections: running.connection_limits.counts(),

@@ -8,10 +8,11 @@ use raft_core_types::error::ProposeError;
 use raft_core_types::member::NodeId;
 use raft_core_types::stop_reason::StopReason;
 use telegraph_proto::raft as proto;
+use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::consensus::Engine;
+use crate::consensus::in_flight::Permit;
 use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
 use crate::consensus::refusal::NotLeading;
 use crate::consensus::replication::clocks::LeaderTime;
@@ -36,7 +37,7 @@ impl Engine {
         &self,
         command: &proto::Command,
         term: Option<u64>,
-        permit: OwnedSemaphorePermit,
+        permit: Permit,
     ) -> Result<Submitted, NotLeading> {
         let (responder, reply) = Timed::new(&self.observer.metrics, permit);
         let mut write = self.raft.write(Proposal::new(command)).responder(responder);

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use openraft::raft::responder::Responder;
 use openraft::type_config::alias::LogIdOf;
 use openraft::{OptionalSend, RaftTypeConfig};
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use crate::consensus::in_flight::Permit;
 use crate::telemetry::metrics::Metrics;
 
 /// Forwards the reply, and measures the time until a quorum has stored the command.
@@ -18,15 +19,12 @@ pub(crate) struct Timed<T> {
     metrics: Arc<Metrics>,
     /// The command counts as in flight until consensus is done with it, even if its caller no
     /// longer waits.
-    permit: OwnedSemaphorePermit,
+    permit: Permit,
 }
 
 impl<T> Timed<T> {
     /// Creates a responder for a command that is submitted now, and the receiver of its reply.
-    pub(crate) fn new(
-        metrics: &Arc<Metrics>,
-        permit: OwnedSemaphorePermit,
-    ) -> (Timed<T>, oneshot::Receiver<T>) {
+    pub(crate) fn new(metrics: &Arc<Metrics>, permit: Permit) -> (Timed<T>, oneshot::Receiver<T>) {
         let (reply, waiting) = oneshot::channel();
         let (given, metrics) = (Instant::now(), Arc::clone(metrics));
         (Timed { reply, given, metrics, permit }, waiting)

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use raft_core_types::error::ProposeError;
 use raft_core_types::member::{Member, NodeId};
 use telegraph_proto::raft::Command;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use crate::config::Config;
 use crate::consensus::Engine;
+use crate::consensus::in_flight::{InFlight, Load, Permit};
 use crate::consensus::propose::{ProposalResult, Submitted};
 use crate::consensus::refusal::NotLeading;
 use crate::membership::registry::MemberRegistry;
@@ -23,30 +23,22 @@ const CLIENT_ID_BYTES: usize = 16;
 pub(crate) struct Proposer {
     engine: Engine,
     registry: Arc<MemberRegistry>,
-    permits: Arc<Semaphore>,
+    pub(crate) in_flight: Arc<InFlight>,
     entry_bytes: usize,
-    pending: usize,
     low_disk: Arc<LowDisk>,
 }
 
 impl Proposer {
     /// Creates a proposer with the configured limits.
     pub(crate) fn new(config: &Config, engine: Engine, registry: Arc<MemberRegistry>) -> Proposer {
-        let pending = config.max_pending_proposals.min(Semaphore::MAX_PERMITS);
+        let (commands, bytes) = (config.max_pending_proposals, config.max_pending_bytes);
         Proposer {
             low_disk: Arc::clone(&engine.observer().low_disk),
             engine,
             registry,
-            permits: Arc::new(Semaphore::new(pending)),
+            in_flight: InFlight::new(Load { commands, bytes }),
             entry_bytes: config.max_entry_bytes,
-            pending,
         }
-    }
-
-    /// Number of commands in consensus, and its limit.
-    pub(crate) fn under_way(&self) -> (u64, u64) {
-        let free = self.permits.available_permits();
-        (self.pending.saturating_sub(free) as u64, self.pending as u64)
     }
 
     /// Rejects commands that no leader accepts: too large for an entry, or with an invalid session
@@ -136,10 +128,9 @@ impl Proposer {
 
     /// Counts a command as in flight. Fails if it cannot be accepted now: too many others are in
     /// flight, disk space is low, or a voter cannot read its version.
-    fn accept(&self, command: &Command) -> Result<OwnedSemaphorePermit, ProposeError> {
+    fn accept(&self, command: &Command) -> Result<Permit, ProposeError> {
         self.check(command)?;
-        let permit = Arc::clone(&self.permits).try_acquire_owned();
-        let permit = permit.map_err(|_| ProposeError::Overloaded)?;
+        let permit = self.in_flight.admit(command.payload.len()).ok_or(ProposeError::Overloaded)?;
         if self.low_disk.refuses() {
             return Err(ProposeError::LowDisk);
         }

@@ -44,8 +44,21 @@ async fn more_proposals_than_allowed_are_refused_and_were_not_made() {
     let cluster = Cluster::formed(|config| {
         steady(config);
         config.max_pending_proposals = 2;
-    })
-    .await;
+    });
+    overload(cluster.await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn more_bytes_than_allowed_are_refused_likewise() {
+    let cluster = Cluster::formed(|config| {
+        steady(config);
+        config.max_pending_bytes = 2;
+    });
+    overload(cluster.await).await;
+}
+
+/// Proposes many commands at once to a leader that accepts two at a time.
+async fn overload(cluster: Cluster) {
     let leader = cluster.leader().await;
     let proposals = (0..200).map(|number| {
         let (command, node) = (Bytes::from(format!("{number}")), cluster.node(leader));
@@ -59,6 +72,7 @@ async fn more_proposals_than_allowed_are_refused_and_were_not_made() {
         assert!(!refused.may_have_happened());
     }
     assert_eq!(cluster.kept(leader).commands().len(), applied);
+    cluster.propose(leader, "larger than the limit, and alone").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
