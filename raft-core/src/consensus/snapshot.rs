@@ -28,7 +28,8 @@ impl Engine {
 
     /// Purges log entries that a snapshot contains, until the engine stops.
     pub(crate) async fn compact(&self) {
-        self.compaction.run(&self.raft, &self.progress.volume, self.summary()).await;
+        let log = (&**self.log.store(), &self.progress.volume);
+        self.compaction.run(&self.raft, log, self.summary()).await;
     }
 
     /// Returns how much of a snapshot has already been received.

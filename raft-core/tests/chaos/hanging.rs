@@ -1,8 +1,10 @@
-//! Nodes whose disk hangs or fails while everything else works.
+//! Nodes whose disk is slow, hangs or fails while everything else works.
+
+use std::time::Duration;
 
 use raft_core::error::StopReason;
-use raft_core::testing::Cluster;
-use tokio::time::timeout;
+use raft_core::testing::{Cluster, LogKind, simulate_on_this_thread};
+use tokio::time::{sleep, timeout};
 
 use super::ledger::Ledgers;
 use super::partitions::propose;
@@ -39,4 +41,29 @@ async fn a_member_ends_when_its_log_has_failed_although_it_writes_nothing() {
     witness.fail(failing);
     let reason = timeout(cluster.timeout(), cluster.node(failing).stopped()).await.unwrap();
     assert!(matches!(reason, StopReason::Failed(_)), "{reason}");
+}
+
+/// Otherwise, the leader would wait for the member to pass a point that moves with each snapshot.
+#[tokio::test(start_paused = true)]
+async fn the_leader_purges_behind_a_member_that_always_lags() {
+    simulate_on_this_thread();
+    let plan = Cluster::of(3).log(LogKind::Simulated).configure(|_, config| {
+        (config.snapshot_after_entries, config.keep_entries) = (10, 0);
+        (config.append_window, config.max_append_bytes) = (1, 1);
+    });
+    let ledgers = Ledgers::default();
+    let cluster = plan.start(move |id, _| ledgers.open(id)).await;
+    let leader = cluster.leader().await;
+    let slow = leader % 3 + 1;
+    // Seven entries a second, of ten.
+    cluster.set_write_time(slow, Some(Duration::from_millis(280)));
+    for number in 0..400 {
+        propose(&cluster, leader, &number.to_string()).await;
+        sleep(Duration::from_millis(100)).await;
+    }
+    let [ahead, behind] = [leader, slow].map(|id| cluster.node(id).applied().index);
+    let metrics = cluster.node(leader).metrics();
+    let purged = metrics.lines().find_map(|line| line.strip_prefix("raft_purged_index "));
+    let purged: u64 = purged.unwrap().parse().unwrap();
+    assert!(behind + 50 < ahead && behind / 2 < purged, "{purged}, {behind}, {ahead}");
 }

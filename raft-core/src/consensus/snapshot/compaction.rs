@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use raft_core_log::LogStore;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -15,9 +16,9 @@ use crate::consensus::apply::volume::Volume;
 use crate::runtime::tasks::blocking;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::offer::SnapshotOffers;
-use crate::types::status::StatusSummary;
+use crate::types::status::{Role, StatusSummary};
 
-/// Pause after a new snapshot, and interval between checks while one is being sent.
+/// Pause after a new snapshot, and between checks while one is being sent or a purge waits.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Purges the log and removes old snapshots of one node.
@@ -44,7 +45,7 @@ impl Compaction {
     pub(crate) async fn run(
         &self,
         raft: &Raft,
-        volume: &Volume,
+        (log, volume): (&dyn LogStore, &Volume),
         mut summary: watch::Receiver<StatusSummary>,
     ) {
         let (mut purged, mut was_sending, mut cleaned) = (0, false, None);
@@ -59,14 +60,18 @@ impl Compaction {
             was_sending = sent.is_some();
             let held = sent.and_then(|file| file.meta.last_applied);
             let upto = self.purge_upto(newest, held.map(|at| at.index), volume);
-            if let Some(upto) = upto.filter(|upto| *upto > purged) {
+            // A leader postpones the whole purge while a member is sent any of it. A target that
+            // kept moving would stay ahead of a slow member, and nothing would ever be purged.
+            let is_postponed = summary.borrow().role == Role::Leader
+                && log.state().purged.map_or(0, |last| last.index) < purged;
+            if let Some(upto) = upto.filter(|upto| *upto > purged && !is_postponed) {
                 if raft.trigger().purge_log(upto).await.is_err() {
                     return;
                 }
                 purged = upto;
             }
             let is_newer = |now: &StatusSummary| now.snapshot.map(|at| at.index) != newest;
-            if !was_sending && summary.wait_for(is_newer).await.is_err() {
+            if !was_sending && !is_postponed && summary.wait_for(is_newer).await.is_err() {
                 return;
             }
             tokio::time::sleep(PAUSE).await;
