@@ -6,7 +6,7 @@
 //! - `types.rs`, `settings.rs`, `runtime.rs`, `log_filter.rs`: openraft as this crate configures
 //!   it. `wire.rs` converts its types to messages.
 //! - `propose.rs`: proposals on the leader, and their outcome if it loses leadership.
-//!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has the limits.
+//!   `responder.rs`, `outcome.rs` and `refusal.rs` carry the results. `in_flight.rs` has limits.
 //! - `log.rs`: the log, on top of `raft_core_log::LogStore`. It also persists votes and the
 //!   committed pointer.
 //! - `replication.rs`: messages between the engines of the members.

@@ -29,8 +29,9 @@ pub enum ProposeError {
         /// Maximum size, in bytes.
         limit: usize,
     },
-    /// Too many commands are in flight, in the cluster or in the session, or too many sessions are
-    /// open. The command was not applied and will not be; try again later.
+    /// Too many commands, or too many bytes of them, are in flight, in the cluster or in the
+    /// session, or too many sessions are open. The command was not applied and will not be; try
+    /// again later.
     #[error("too many commands under way")]
     Overloaded,
     /// Some voters cannot read this version of the command yet. Nothing was proposed. The command
