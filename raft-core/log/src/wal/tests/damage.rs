@@ -1,6 +1,7 @@
 //! Tests with changed bytes and missing files: a torn tail is cut off, damage is rejected.
 
 use super::*;
+use crate::wal::tail::is_expected;
 
 /// Opens a copy of `disk` in which `path` has the content `bytes`.
 fn open_with(disk: &SimDisk, path: &Path, bytes: Vec<u8>) -> Result<(Wal, Recovery), WalError> {
@@ -445,4 +446,25 @@ fn a_segment_that_does_not_repeat_the_vote_is_refused() {
     assert!(repeating(Some("vote")).is_ok());
     let result = repeating(None);
     assert!(matches!(result, Err(WalError::Corrupt { .. })), "{result:?}");
+}
+
+#[test]
+fn a_header_is_expected_only_with_its_number_its_segment_and_its_offset() {
+    let expected = group::GroupHeader {
+        kind: group::GroupKind::Changes,
+        number: 5,
+        segment: 3,
+        offset: 600,
+        body_bytes: 0,
+        records: 0,
+        body_check: 0,
+    };
+    assert!(is_expected(&group::GroupHeader { records: 2, ..expected }, &expected));
+    for other in [
+        group::GroupHeader { number: 6, ..expected },
+        group::GroupHeader { segment: 4, ..expected },
+        group::GroupHeader { offset: 601, ..expected },
+    ] {
+        assert!(!is_expected(&other, &expected), "{other:?}");
+    }
 }

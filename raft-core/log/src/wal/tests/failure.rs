@@ -143,6 +143,7 @@ fn a_failed_sync_is_not_retried_and_the_error_names_its_cause() {
     }
     assert_eq!(wal.failed().unwrap().to_string(), "simulated I/O error");
     assert_eq!(wal.durable_last(), Some(at(3, 1)));
+    assert_eq!(wal.stats().cache_bytes, 0);
 }
 
 #[test]
