@@ -1,5 +1,6 @@
 //! Very many users who are online: their backup, and their renewals.
 
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
@@ -25,7 +26,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tonic::transport::{Channel, Endpoint};
 
-use crate::https::Connection;
+use crate::https::{Caller, Connection};
 use crate::system::System;
 
 /// Time between two renewals of a user: a third of the lease.
@@ -145,11 +146,15 @@ impl Batches {
     }
 }
 
-/// Opens connections evenly to all managers. `count` is a multiple of their number.
-pub(crate) async fn connections(system: &System, count: usize) -> anyhow::Result<Vec<Connection>> {
+/// Opens connections evenly to all servers. `count` is a multiple of their number.
+pub(crate) async fn connections(
+    caller: &Caller,
+    servers: &[SocketAddr],
+    count: usize,
+) -> anyhow::Result<Vec<Connection>> {
     let mut connections = Vec::new();
-    for address in system.addresses.iter().cycle().take(count) {
-        connections.push(system.caller.connect(address.rest).await?);
+    for address in servers.iter().cycle().take(count) {
+        connections.push(caller.connect(*address).await?);
     }
     Ok(connections)
 }

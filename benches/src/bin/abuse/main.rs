@@ -10,7 +10,7 @@
 //! 3. Strangers have their own addresses (`https.rs`). The numbers of their connections
 //!    (`silence.rs`), requests (`requests.rs`, `unread.rs`) and messages (`strangers.rs`) are
 //!    limited here, independent of the limits of the attacked side.
-//!    `crowd.rs` has a million honest users.
+//!    `crowd.rs` has a million honest users, and `bare.rs` the least that their requests can cost.
 //! 4. `table.rs` prints the results and the missed targets.
 //!
 //! When this program ends, even after a failure or a signal, it kills all processes that it started
@@ -18,6 +18,7 @@
 
 mod account;
 mod attacks;
+mod bare;
 mod crowd;
 mod hashing;
 mod https;
@@ -50,15 +51,18 @@ fn main() -> anyhow::Result<ExitCode> {
     };
     std::fs::create_dir_all(&directory).with_context(|| directory.display().to_string())?;
     let directory = directory.canonicalize()?;
+    // Strangers need thousands of connections.
+    raft_core_net::descriptors::raise();
+    let runtime = tokio::runtime::Runtime::new()?;
+    if let Some(port) = options.bare {
+        return runtime.block_on(bare::serve(port, &directory)).map(|()| ExitCode::SUCCESS);
+    }
     let setup = Setup {
         programs: options.programs()?,
         directory,
         window: options.window(),
         users: options.users,
     };
-    // Strangers need thousands of connections.
-    raft_core_net::descriptors::raise();
-    let runtime = tokio::runtime::Runtime::new()?;
     let mut table = Table::default();
     let replayed = runtime.block_on(async {
         // An early end drops the current attack and thereby kills its processes.

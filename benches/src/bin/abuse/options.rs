@@ -33,6 +33,9 @@ pub(crate) struct Options {
     /// Directory for data during the run [default: in the build directory].
     #[arg(long, value_name = "DIR")]
     pub(crate) data: Option<PathBuf>,
+    /// Be a bare server at this port, with the certificates in `--data`.
+    #[arg(long, hide = true)]
+    pub(crate) bare: Option<u16>,
 }
 
 /// An attack by strangers.

@@ -288,7 +288,7 @@ fn limited(limit: u32, program: &Path, arguments: Vec<OsString>, log: PathBuf) -
     Process::new("sh".into(), all, log)
 }
 
-fn free_addresses(count: usize) -> anyhow::Result<Vec<Address>> {
+pub(crate) fn free_addresses(count: usize) -> anyhow::Result<Vec<Address>> {
     // The sockets stay open until all ports are known, so that no port is chosen twice.
     let mut held = Vec::new();
     // Two instances of this program that run at the same time start their search at different

@@ -1,14 +1,16 @@
 //! A million users online at five managers, who are flooded, and lose and regain a tenth of them.
 
+use std::net::SocketAddr;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use telegraph_benches::{Population, forget_peak};
+use telegraph_benches::{Population, Usage, forget_peak};
 use telegraph_proto::rest::Peers;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::attacks::floods::{self, FIVE};
+use crate::bare::BareServers;
 use crate::crowd::{self, Batches, INTERVAL, SENDERS};
 use crate::seen::seconds;
 use crate::system::{Setup, System};
@@ -101,23 +103,30 @@ impl Run<'_> {
     }
 
     /// Measures all managers while three tenths of the users send heartbeats, and all batches go
-    /// on.
+    /// on. Bare servers get the same requests, in turns.
     async fn heartbeats(&mut self) -> anyhow::Result<()> {
-        let users = self.users * 3 / 10;
-        let cpu =
-            |system: &System| (0..FIVE).map(|it| system.cpu_s(it)).sum::<anyhow::Result<f64>>();
+        let (users, bare) = (self.users * 3 / 10, BareServers::beside(&self.system).await?);
+        let managers: Vec<u32> =
+            (0..FIVE).map(|it| self.system.process(it)).collect::<Result<_, _>>()?;
         for (what, connections, is_aim) in [
             ("the first of each user", SENDERS, false),
             ("a later one, over 1,000 connections", SENDERS, true),
             ("a later one, over 5 connections, as from a gateway", FIVE, true),
         ] {
-            let connections = crowd::connections(&self.system, connections).await?;
-            let (before, began) = (cpu(&self.system)?, Instant::now());
-            let count = crowd::ask(&connections, users, crowd::heartbeat).await;
-            let each = (cpu(&self.system)? - before) / count as f64 * 1e6;
-            let rate = count as f64 / began.elapsed().as_secs_f64();
-            let figure = format!("{each:.0} µs at {rate:.0}/s, {} failed", users - count);
-            let aim = Aim::new("at most 60 µs", each <= 60.0 && count == users).filter(|_| is_aim);
+            let measure = async |addresses: &[SocketAddr], processes: &[u32]| {
+                let caller = &self.system.caller;
+                let connections = crowd::connections(caller, addresses, connections).await?;
+                let (before, began) = (Usage::of(processes)?.cpu_s, Instant::now());
+                let count = crowd::ask(&connections, users, crowd::heartbeat).await;
+                let each = (Usage::of(processes)?.cpu_s - before) / count as f64 * 1e6;
+                anyhow::Ok((each, count as f64 / began.elapsed().as_secs_f64(), users - count))
+            };
+            let (each, rate, failed) = measure(&self.addresses(), &managers).await?;
+            let (least, _, unanswered) = measure(&bare.addresses, &bare.process_ids).await?;
+            anyhow::ensure!(unanswered == 0, "bare servers left {unanswered} requests unanswered");
+            let ratio = format!("{:.2} times the {least:.0} µs of bare servers", each / least);
+            let figure = format!("{each:.0} µs at {rate:.0}/s, {failed} failed; {ratio}");
+            let aim = Aim::new("at most 60 µs", each <= 60.0 && failed == 0).filter(|_| is_aim);
             self.add(&format!("all five processors for a heartbeat: {what}"), figure, aim);
         }
         Ok(())
@@ -171,7 +180,8 @@ impl Run<'_> {
     async fn restarts(&mut self) -> anyhow::Result<()> {
         let (users, population) =
             (self.users / 10, Population::of(self.system.cluster_id().await?));
-        let connections = crowd::connections(&self.system, SENDERS).await?;
+        let connections =
+            crowd::connections(&self.system.caller, &self.addresses(), SENDERS).await?;
         let syncs = async || self.metric("raft_wal_sync_seconds_count").await;
         let (before, began) = (syncs().await?, Instant::now());
         let count =
@@ -184,6 +194,11 @@ impl Run<'_> {
             Aim::new("all", count == users),
         );
         Ok(())
+    }
+
+    /// Returns the managers' addresses for clients.
+    fn addresses(&self) -> Vec<SocketAddr> {
+        self.system.addresses.iter().map(|address| address.rest).collect()
     }
 
     fn follower(&self) -> usize {
