@@ -1,7 +1,11 @@
-//! Fair queue for a few slots, which serves the waiting networks in turn.
+//! Fair queue for a few slots, which shares them among the waiting networks.
 //!
 //! With a plain queue, a caller who sends a hundred requests keeps all others waiting for a hundred
-//! turns. Here, the second caller waits for only one.
+//! turns. Here, networks take turns.
+//!
+//! The network with the fewest waiting callers goes first, much like a sparse flow in FQ-CoDel
+//! (RFC 8290). A single login therefore does not wait for each flooding network. At most every
+//! second slot is given out of turn, so that many small networks cannot keep a large one out.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -31,12 +35,14 @@ struct Shared {
 ///
 /// - Callers wait only while no slot is free.
 /// - No queue is empty, and all of them together have at most `capacity` callers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct State {
     free: usize,
     in_use: usize,
-    /// Waiting callers by network. The network at the front gets the next slot.
+    /// Waiting callers by network. The next turn is that of the network at the front.
     queues: VecDeque<(IpNet, VecDeque<oneshot::Sender<Permit>>)>,
+    /// Whether the last slot was given out of turn.
+    was_out_of_turn: bool,
     refused: u64,
 }
 
@@ -56,7 +62,7 @@ pub(crate) struct QueueCounts {
 impl FairQueue {
     /// Creates `slots` slots, and a queue with room for `capacity` callers.
     pub(crate) fn new(slots: usize, capacity: usize) -> Self {
-        let state = State { free: slots, in_use: 0, queues: VecDeque::new(), refused: 0 };
+        let state = State { free: slots, ..State::default() };
         Self(Arc::new(Shared { capacity, state: Mutex::new(state) }))
     }
 
@@ -143,7 +149,10 @@ impl State {
 
     /// Removes the next caller from the queue, and moves their network to its end.
     fn dequeue(&mut self) -> Option<oneshot::Sender<Permit>> {
-        let (network, mut queue) = self.queues.pop_front()?;
+        let shortest = (0..self.queues.len()).min_by_key(|at| self.queues[*at].1.len())?;
+        let at = if self.was_out_of_turn { 0 } else { shortest };
+        self.was_out_of_turn = at > 0;
+        let (network, mut queue) = self.queues.remove(at)?;
         let next = queue.pop_front();
         if !queue.is_empty() {
             self.queues.push_back((network, queue));
@@ -201,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn the_second_to_come_waits_for_one_turn_however_often_the_first_asked() {
+    fn a_single_caller_goes_ahead_of_a_network_that_asked_often() {
         let (queue, many, one) =
             (FairQueue::new(1, 16), caller("192.0.2.1"), caller("198.51.100.1"));
         let Poll::Ready(Ok(first)) = poll(&mut (Box::pin(queue.acquire(&many)) as Waiting<'_>))
@@ -213,13 +222,33 @@ mod tests {
         let refused = poll(&mut (Box::pin(queue.acquire(&many)) as Waiting<'_>));
         assert!(matches!(refused, Poll::Ready(Err(QueueFull))), "a quarter for one network");
         drop(first);
-        let Poll::Ready(Ok(second)) = poll(&mut many_wait[0]) else { panic!("came before") };
-        assert!(poll(&mut one_waits).is_pending());
-        drop(second);
+        assert!(poll(&mut many_wait[0]).is_pending());
         assert!(matches!(poll(&mut one_waits), Poll::Ready(Ok(_))));
         // Callers that go away leave nothing behind.
         drop(many_wait);
         assert_eq!(queue.counts(), QueueCounts { in_use: 0, waiting: 0, networks: 0, refused: 1 });
+    }
+
+    #[test]
+    fn the_network_with_the_fewest_callers_goes_first_but_only_every_second_time() {
+        let queue = FairQueue::new(1, 64);
+        let callers: Vec<Caller> = (0..6).map(|it| caller(&format!("192.0.{it}.1"))).collect();
+        let Poll::Ready(Ok(first)) =
+            poll(&mut (Box::pin(queue.acquire(&callers[0])) as Waiting<'_>))
+        else {
+            panic!("a place is free")
+        };
+        let networks = [0, 0, 1, 1, 2, 2, 2, 3, 4, 5];
+        let mut waiting = Vec::from(networks.map(|it| (it, wait(&queue, &callers[it]))));
+        let mut permit = Some(first);
+        let served = networks.map(|_| {
+            drop(permit.take());
+            let at = waiting
+                .iter_mut()
+                .position(|(_, it)| poll(it).map(|outcome| permit = outcome.ok()).is_ready());
+            waiting.remove(at.unwrap()).0
+        });
+        assert_eq!(served, [3, 0, 4, 1, 5, 2, 0, 1, 2, 2]);
     }
 
     #[test]

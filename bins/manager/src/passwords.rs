@@ -1,5 +1,5 @@
-//! Password hashing with bcrypt, on threads of low priority. The queue is bounded and serves the
-//! waiting networks in turn.
+//! Password hashing with bcrypt, on threads of low priority. The queue is bounded, and fair
+//! to the waiting networks.
 //!
 //! Clients derive the password that they send with Argon2id, so managers never see what the user
 //! typed. Other programs can also speak REST, however. Managers therefore treat the value they
@@ -23,9 +23,10 @@ pub(crate) const MAX_PASSWORD_BYTES: usize = 71;
 const MAX_WAITING: usize = 64;
 
 /// Niceness of hashing threads, above that of the process. Beside other work on the same core, a
-/// hash gets a quarter of the time. With less, honest logins time out during a flood.
+/// hash gets a tenth of the time. A single login waits for up to two hashes of flooding networks,
+/// and can therefore time out while all cores are busy.
 #[cfg(target_os = "linux")]
-const NICENESS: i32 = 5;
+const NICENESS: i32 = 10;
 
 /// Lowest cost of bcrypt.
 const CHEAPEST: u32 = 4;

@@ -192,11 +192,7 @@ pub(crate) fn render(edge: &Edge) -> Result<String, ApiError> {
             "Password hashes waiting or running.",
             (hashes.in_use + hashes.waiting) as u64,
         ),
-        (
-            "passwords_networks",
-            "Networks whose password hashes wait; they are served in turn.",
-            hashes.networks as u64,
-        ),
+        ("passwords_networks", "Networks whose password hashes wait.", hashes.networks as u64),
     ] {
         page.gauge(name, "", help, value);
     }
