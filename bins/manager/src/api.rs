@@ -2,7 +2,8 @@
 //! reply.
 //!
 //! - Actions that change an account first wait for a read barrier. Their checks therefore include
-//!   every change that was acknowledged before, by any manager.
+//!   every change that was acknowledged before, by any manager. An announcement of an address
+//!   leaves that to `apply`.
 //! - Lookups are answered from this manager's own state, even without a leader. The statements in
 //!   it are signed, and clients check the key when they connect to a user.
 
@@ -12,6 +13,7 @@ pub(crate) mod administration;
 pub(crate) mod authentication;
 pub(crate) mod directory;
 pub(crate) mod error;
+pub(crate) mod group_commit;
 mod log_time;
 pub(crate) mod recovery;
 pub(crate) mod sessions;
@@ -27,6 +29,7 @@ use raft_core_net::{Caller, Limits};
 use telegraph_proto::account::Username;
 
 use crate::api::error::ApiError;
+use crate::api::group_commit::GroupCommit;
 use crate::clock::LogTimeEstimate;
 use crate::config::RegistrationPolicy;
 use crate::limiter::{AttemptKey, Limiter};
@@ -51,6 +54,8 @@ pub(crate) struct Api {
     pub(crate) by_network: Limiter<IpNet>,
     pub(crate) registration: RegistrationPolicy,
     pub(crate) presence: PresenceHandle,
+    /// Announcements of addresses, which all clients send at once after an outage.
+    pub(crate) announcements: GroupCommit,
     pub(crate) metrics: Arc<Metrics>,
     /// Maximum time that an action waits for a leader and for consensus.
     pub(crate) deadline: Duration,
@@ -67,17 +72,13 @@ impl Api {
 
     /// Proposes a command. A rejection is returned as an error.
     async fn propose(&self, command: &Command) -> Result<Reply, ApiError> {
-        let proposed = raft_core::Command::new(command.encode()).with_version(command.version());
-        let applied = self.node.propose(proposed, self.deadline).await?;
+        let applied = self.node.propose(proposal(command), self.deadline).await?;
         read_reply(&applied.reply)
     }
 
     /// Runs a command whose only successful reply is that it was done.
     async fn propose_expecting_done(&self, command: &Command) -> Result<(), ApiError> {
-        match self.propose(command).await? {
-            Reply::Done => Ok(()),
-            other => Err(unexpected(&other)),
-        }
+        self.propose(command).await.and_then(expect_done)
     }
 
     /// Counts a rate-limited attempt. Fails if the caller's address or network made too many.
@@ -145,6 +146,18 @@ impl Api {
             PasswordCheck::Right => Ok(None),
             PasswordCheck::RightRehashed(new_hash) => Ok(Some(new_hash)),
         }
+    }
+}
+
+/// Encodes a command for the log.
+fn proposal(command: &Command) -> raft_core::Command {
+    raft_core::Command::new(command.encode()).with_version(command.version())
+}
+
+fn expect_done(reply: Reply) -> Result<(), ApiError> {
+    match reply {
+        Reply::Done => Ok(()),
+        other => Err(unexpected(&other)),
     }
 }
 

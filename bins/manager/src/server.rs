@@ -26,6 +26,7 @@ use tonic_health::server::HealthReporter;
 use crate::admin::service::AdminHandle;
 use crate::admin::socket;
 use crate::api::Api;
+use crate::api::group_commit::GroupCommit;
 use crate::clock::LogTimeEstimate;
 use crate::compaction::Compactor;
 use crate::config::{ConfigError, ManagerConfig};
@@ -104,6 +105,7 @@ impl Manager {
         let node = NodeBuilder::from(node).services(services).start_on_disk(prepared.store).await?;
         presence.attach(node.clone());
         let api = Api {
+            announcements: GroupCommit::new(node.clone(), config.consensus_deadline),
             node: node.clone(),
             reader: prepared.reader,
             passwords: prepared.passwords,

@@ -2,14 +2,14 @@
 
 use std::net::SocketAddr;
 
-use identity_store::{Account, Command};
+use identity_store::{Account, Command, Session};
 use telegraph_proto::account::{DeviceId, Username};
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
 use telegraph_proto::statement;
 
 use crate::api::authentication::AuthenticatedUser;
 use crate::api::error::ApiError;
-use crate::api::{Api, check_jump};
+use crate::api::{Api, check_jump, expect_done, proposal, read_reply};
 
 /// Address, and the statement that must name it.
 #[derive(Debug)]
@@ -19,7 +19,10 @@ pub(crate) struct SignedAddress {
 }
 
 impl Api {
-    /// Announces the caller's new address.
+    /// Announces the caller's new address, as every client does when it starts.
+    ///
+    /// `apply` checks session and sequence number again. What this manager's own state accepts is
+    /// therefore proposed without a read barrier; only a refusal needs one.
     pub(crate) async fn reconnect(
         &self,
         user: &AuthenticatedUser,
@@ -29,12 +32,22 @@ impl Api {
         if user.owner.username != *username {
             return Err(ApiError::Forbidden("an address is announced by its owner alone"));
         }
-        let (session, account) = self.recheck(user).await?;
-        self.verify_address(&account, session.device_id, &request)?;
-        let statement = request.statement;
-        let token_hash = user.token_hash;
-        self.propose_expecting_done(&Command::ChangeAddress { statement, token_hash }).await?;
-        self.presence.renew(account.account_id);
+        let verify = |(session, account): (Session, Account)| {
+            self.verify_address(&account, session.device_id, &request)
+        };
+        if self.session_and_account(user).and_then(verify).is_err() {
+            verify(self.recheck(user).await?)?;
+        }
+        let (statement, token_hash) = (request.statement, user.token_hash);
+        let command = proposal(&Command::ChangeAddress { statement, token_hash });
+        let applied = self.announcements.propose(command).await?;
+        let done = read_reply(&applied.reply).and_then(expect_done);
+        if let Err(ApiError::UnknownSession | ApiError::UnknownUser) = done {
+            // Fails with the reason why the session has ended.
+            self.recheck(user).await?;
+        }
+        done?;
+        self.presence.renew(user.owner.account_id);
         Ok(())
     }
 

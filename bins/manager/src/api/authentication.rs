@@ -61,6 +61,14 @@ impl Api {
         user: &AuthenticatedUser,
     ) -> Result<(Session, Account), ApiError> {
         self.barrier().await?;
+        self.session_and_account(user)
+    }
+
+    /// Returns the caller's live session and account, as far as this manager knows.
+    pub(super) fn session_and_account(
+        &self,
+        user: &AuthenticatedUser,
+    ) -> Result<(Session, Account), ApiError> {
         let session = self.reader.session(&user.token_hash)?.ok_or(ApiError::UnknownSession)?;
         let account = self.account_of(&session)?;
         Ok((session, account))

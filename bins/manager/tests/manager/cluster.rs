@@ -89,6 +89,45 @@ async fn any_manager_serves_and_a_lost_leader_is_survived_and_comes_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_address_is_announced_without_a_read_barrier_but_never_by_an_ended_session() {
+    let environment = TestEnvironment::new(3, Duration::from_secs(600));
+    let all = environment.start_all().await;
+    let leads = leader(&all).await;
+    let (leader, follower) = (&all[leads], &all[(leads + 1) % 3]);
+    let alice = TestUser::new("alice", leader.manager.node().cluster_id());
+    let token = alice.register_and_connect(leader).await;
+    let moved = || Some(alice.reconnect_body(9, &alice.address_statement("127.0.0.1:9")));
+    let announce = async |at: &TestManager, body| {
+        at.send_request("PUT", "/users/reconnect/127.0.0.1/alice", Some(&token), body).await
+    };
+    let barriers = || {
+        let page = follower.manager.node().metrics();
+        let counts = page.lines().filter(|it| it.starts_with("raft_read_barrier_seconds_count"));
+        counts.map(str::to_owned).reduce(|all, line| all + &line).unwrap()
+    };
+    wait_until("an announcement needs no barrier", async || {
+        let before = barriers();
+        assert_eq!(announce(follower, moved()).await.status, 200);
+        barriers() == before
+    })
+    .await;
+
+    // The follower learns of each change a moment after the leader has answered.
+    let (last, late) = (moved(), moved());
+    assert_eq!(announce(leader, last.clone()).await.status, 200);
+    assert_eq!(announce(follower, last).await.kind(), "stale-sequence");
+    let sequence = || {
+        let account = leader.manager.reader().account_by_name(&"alice".parse().unwrap());
+        account.unwrap().unwrap().sequence
+    };
+    let before = sequence();
+    assert_eq!(leader.send_request("POST", "/logout", Some(&token), None).await.status, 200);
+    assert_eq!(announce(follower, late).await.kind(), "session-ended");
+    assert_eq!(sequence(), before);
+    shut_down(all).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_silent_go_offline_and_come_back_with_the_next_heartbeat() {
     let lease = Duration::from_secs(3);
     let environment = TestEnvironment::new(3, lease);

@@ -51,13 +51,15 @@ async fn without_a_leader_people_are_found_and_changes_are_refused_as_not_done()
     assert_eq!(beat.status, 200, "{beat:?}");
     let before = last.manager.reader().digest().unwrap();
     // Sent together, because each one waits for a leader until its deadline.
-    let (register, login, account, logout) = tokio::join!(
+    let moved = alice.reconnect_body(9, &alice.address_statement("127.0.0.1:9"));
+    let (announce, register, login, account, logout) = tokio::join!(
+        last.send_request("PUT", "/users/reconnect/127.0.0.1/alice", token, Some(moved)),
         last.send_request("POST", "/register", None, Some(bob.register_body())),
         last.send_request("POST", "/login", None, Some(alice.login_body())),
         last.send_request("GET", "/account", token, None),
         last.send_request("POST", "/logout", token, None)
     );
-    for refused in [register, login, account, logout] {
+    for refused in [announce, register, login, account, logout] {
         assert_eq!((refused.status, refused.kind()), (503, "no-leader"), "{refused:?}");
     }
     assert_eq!(before, last.manager.reader().digest().unwrap());
