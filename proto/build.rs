@@ -32,6 +32,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         // Entries and chunks are shared between the socket and the log instead of being copied.
         .bytes(".telegraph.raft.v1")
         .bytes(".telegraph.peer.v1.Chunk")
+        .codec_path("crate::codec::ReservingCodec")
         .compile_fds(descriptors)?;
     Ok(())
 }

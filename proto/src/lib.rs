@@ -28,6 +28,8 @@
 
 #[cfg(feature = "identity")]
 pub mod account;
+#[cfg(any(feature = "admin", feature = "identity", feature = "raft"))]
+mod codec;
 #[cfg(feature = "diagnosis")]
 pub mod diagnosis;
 #[cfg(feature = "rest")]
