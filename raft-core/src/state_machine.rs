@@ -106,7 +106,7 @@ pub struct Entry {
     pub time_unix_ms: u64,
     /// Version of the payload's format, as declared by the proposer.
     pub version: u32,
-    /// Proposed command.
+    /// Proposed command. It shares its memory with other commands, so copy what is kept.
     pub payload: Bytes,
 }
 

@@ -21,9 +21,9 @@ use tokio::time::Instant;
 
 use crate::consensus::log::committed::Committed;
 use crate::consensus::log_filter::keep_subscriber;
-use crate::consensus::types::{LogEntry, LogId, TypeConfig, Vote, log_id};
+use crate::consensus::types::{LogEntry, LogId, TypeConfig, Vote, log_id, position};
 use crate::consensus::wire::{
-    self, Malformed, decode_entry, encode_entry, read_log_id, wire_log_id, wire_vote,
+    self, Malformed, decode_entry, encode_entries, read_log_id, wire_log_id, wire_vote,
 };
 use crate::identity::retired::Retirement;
 use crate::runtime::blocking::spawn_blocking;
@@ -225,6 +225,16 @@ pub(crate) fn entry_of(record: Record) -> io::Result<LogEntry> {
     Ok(entry)
 }
 
+fn records_of(entries: &[LogEntry]) -> Vec<Record> {
+    let record = |(entry, payload): (&LogEntry, _)| {
+        let Position { term, index } = position(entry.id);
+        Record { index, term, payload }
+    };
+    let mut records = Vec::with_capacity(entries.len());
+    records.extend(entries.iter().zip(encode_entries(entries)).map(record));
+    records
+}
+
 /// Reports that the data read from disk is not what was written.
 pub(crate) fn damaged(error: Malformed) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, error)
@@ -348,14 +358,7 @@ impl RaftLogStorage<TypeConfig> for Log {
         I::IntoIter: OptionalSend,
     {
         let asked = Instant::now();
-        let records = entries
-            .into_iter()
-            .map(|entry| Record {
-                index: entry.id.index,
-                term: entry.id.leader_id.term,
-                payload: encode_entry(&entry),
-            })
-            .collect();
+        let records = records_of(&Vec::from_iter(entries));
         self.wait_room().await?;
         let metrics = Arc::clone(&self.metrics);
         let report = keep_subscriber(|result| callback.io_completed(result));

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use openraft::impls::leader_id_std;
 use prost::Message as _;
 use raft_core_types::member::NodeId;
@@ -183,8 +183,38 @@ enum WirePayload {
     Membership(proto::Membership),
 }
 
+/// Protobuf keys of an entry's position and command: the field's number, and the wire type `LEN`.
+const POSITION_KEY: u8 = 1 << 3 | 2;
+const COMMAND_KEY: u8 = 3 << 3 | 2;
+
+/// Maximum size of an entry without its command, in bytes.
+const ENVELOPE_BYTES: usize = 32;
+
+/// Maximum size of an entry that shares its allocation, in bytes.
+const SMALL_BYTES: usize = 1 << 10;
+
+/// Maximum number of entries that share an allocation. Each of them keeps all of it alive.
+const SHARERS: usize = 64;
+
 /// Returns the encoded entry, and encodes it if necessary.
 pub(crate) fn encode_entry(entry: &LogEntry) -> Bytes {
+    encode_in(entry, &mut BytesMut::new())
+}
+
+/// Returns the encoded entries. Small ones share allocations of at most 64 KiB.
+pub(crate) fn encode_entries(entries: &[LogEntry]) -> impl Iterator<Item = Bytes> {
+    let room = |entry: &LogEntry| match &entry.payload {
+        Payload::Normal(proposal) if entry.encoded.is_empty() => proposal.0.len() + ENVELOPE_BYTES,
+        _ => 0,
+    };
+    let runs = entries.chunk_by(move |one, next| room(one).max(room(next)) <= SMALL_BYTES);
+    runs.flat_map(|run| run.chunks(SHARERS)).flat_map(move |sharers| {
+        let mut buffer = BytesMut::with_capacity(sharers.iter().map(room).sum());
+        sharers.iter().map(move |entry| encode_in(entry, &mut buffer))
+    })
+}
+
+fn encode_in(entry: &LogEntry, buffer: &mut BytesMut) -> Bytes {
     if !entry.encoded.is_empty() {
         return entry.encoded.clone();
     }
@@ -194,11 +224,30 @@ pub(crate) fn encode_entry(entry: &LogEntry) -> Bytes {
         Payload::Membership(membership) => WirePayload::Membership(wire_membership(membership)),
     };
     let wire = WireEntry { position: Some(wire_log_id(entry.id)), payload: Some(payload) };
-    wire.encode_to_vec().into()
+    wire.encode(buffer).expect("the buffer grows");
+    buffer.split().freeze()
+}
+
+/// Splits an entry that consists of a position and a command, in this order. That is nearly every
+/// entry, and each is decoded whenever it is read from the log.
+fn split_command(encoded: &[u8]) -> Option<(proto::Position, &[u8])> {
+    let mut rest = encoded.strip_prefix(&[POSITION_KEY])?;
+    let at = proto::Position::decode_length_delimited(&mut rest).ok()?;
+    let mut rest = rest.strip_prefix(&[COMMAND_KEY])?;
+    let length = prost::decode_length_delimiter(&mut rest).ok()?;
+    (length == rest.len()).then_some((at, rest))
 }
 
 /// Decodes an entry except for its command, and stores the encoded bytes with it.
 pub(crate) fn decode_entry(encoded: Bytes) -> Result<LogEntry, Malformed> {
+    if let Some((at, command)) = split_command(&encoded) {
+        let payload = Payload::Normal(Proposal(encoded.slice_ref(command)));
+        return Ok(LogEntry { id: read_log_id(at)?, payload, encoded });
+    }
+    decode_any_entry(encoded)
+}
+
+fn decode_any_entry(encoded: Bytes) -> Result<LogEntry, Malformed> {
     let wire = WireEntry::decode(encoded.clone())?;
     let Some(at) = wire.position else { return missing("the entry's position") };
     let payload = match wire.payload {
@@ -252,6 +301,41 @@ mod tests {
             let decoded = decode_entry(encode_entry(&entry)).unwrap();
             assert_eq!(decoded, entry);
             assert_eq!(encode_entry(&decoded), decoded.encoded);
+        }
+    }
+
+    #[test]
+    fn entries_encoded_together_are_the_same_and_small_ones_share_memory() {
+        let command = |(bytes, index)| {
+            let payload = Payload::Normal(Proposal(vec![index as u8; bytes].into()));
+            LogEntry::new(log_id(Position { term: u64::MAX, index }), payload)
+        };
+        let sizes = [[300; 1000].as_slice(), &[0, 64 << 10, 1, 9000, 9000, 5]].concat();
+        let mut all: Vec<_> = sizes.into_iter().zip(u64::MAX / 2..).map(command).collect();
+        all.extend(entries());
+        all.push(decode_entry(encode_entry(&all[0])).unwrap());
+        let encoded: Vec<Bytes> = encode_entries(&all).collect();
+        assert_eq!(encoded, all.iter().map(encode_entry).collect::<Vec<_>>());
+        let adjacent = |one: &Bytes, next: &Bytes| one.as_ptr_range().end == next.as_ptr();
+        let runs: Vec<usize> = encoded[..1006].chunk_by(adjacent).map(<[_]>::len).collect();
+        assert_eq!(runs, [[SHARERS; 15].as_slice(), &[41, 1, 1, 1, 1, 1]].concat());
+    }
+
+    #[test]
+    fn a_command_is_read_like_any_entry_however_its_bytes_are_changed() {
+        let whole = encode_entry(&entries()[1]);
+        assert!(split_command(&whole).is_some());
+        let agree = |bytes: Vec<u8>| {
+            let bytes = Bytes::from(bytes);
+            assert_eq!(decode_entry(bytes.clone()), decode_any_entry(bytes.clone()), "{bytes:?}");
+        };
+        for at in 0..=whole.len() {
+            agree(whole[..at].to_vec());
+            agree([&whole, &whole[..at]].concat());
+            for byte in 0..=u8::MAX {
+                agree([&whole[..at], &[byte], &whole[at..]].concat());
+                agree([&whole[..at], &[byte], whole.get(at + 1..).unwrap_or_default()].concat());
+            }
         }
     }
 

@@ -23,6 +23,6 @@ pub struct AppliedCommand {
     /// sequence number only recurs if its session was forgotten and opened again; it then belongs
     /// to another command, which was applied.
     pub session: Option<(SessionId, u64)>,
-    /// Payload, as proposed.
+    /// Payload, as proposed. It shares its memory with other commands, so copy what is kept.
     pub payload: Bytes,
 }

@@ -43,8 +43,7 @@ pub(crate) fn add_commands(before: Sums, entries: &[Entry]) -> Vec<Sums> {
     let mut sums = before;
     let add = |entry: &Entry| {
         let numbers = [entry.position.term, entry.position.index, entry.time_unix_ms];
-        let [term, index, time] = numbers.map(u64::to_be_bytes);
-        let command = checksum(&[&term, &index, &time, &entry.payload]);
+        let command = checksum(numbers.map(u64::to_be_bytes).as_flattened(), &entry.payload);
         sums.index = entry.position.index;
         sums.commands = sums.commands.wrapping_add(command);
         sums
@@ -56,13 +55,13 @@ pub(crate) fn add_commands(before: Sums, entries: &[Entry]) -> Vec<Sums> {
 pub(crate) fn add_replies(sums: &mut [Sums], replies: &[Bytes]) {
     let mut added = 0_u64;
     for (sums, reply) in sums.iter_mut().zip(replies) {
-        added = added.wrapping_add(checksum(&[&sums.index.to_be_bytes(), reply]));
+        added = added.wrapping_add(checksum(&sums.index.to_be_bytes(), reply));
         sums.replies = sums.replies.wrapping_add(added);
     }
 }
 
-fn checksum(parts: &[&[u8]]) -> u64 {
-    parts.iter().fold(0, |sum, part| crc32c::crc32c_append(sum, part)).into()
+fn checksum(numbers: &[u8], bytes: &[u8]) -> u64 {
+    crc32c::crc32c_append(crc32c::crc32c(numbers), bytes).into()
 }
 
 /// Latest sums of this replica, and those received from a leader.
