@@ -23,6 +23,10 @@ use crate::transport::socket::Socket;
 /// forwarded commands.
 const STREAMS_MAX: u32 = 4096;
 
+/// Maximum size of an HTTP/2 frame from a caller, in bytes. The caller makes a system call for each
+/// frame, and a heartbeat waits behind at most one frame of each other stream.
+const FRAME_BYTES: u32 = 256 << 10;
+
 /// Idle time after which a caller is sent a keepalive ping. Callers check their connections more
 /// often; this only frees the place of one whose host is gone.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
@@ -62,6 +66,7 @@ async fn serve(
         })
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .max_frame_size(FRAME_BYTES)
         .max_concurrent_streams(STREAMS_MAX)
         .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
         .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
