@@ -171,7 +171,7 @@ async fn sessions_come_along_with_a_snapshot() {
     for round in 0..6 {
         commands.extend(cluster.propose_many(leader, &format!("round-{round}"), 50).await);
     }
-    wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 50).await;
+    wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 20).await;
     cluster.start(away).await;
     cluster.agree_on(&commands).await;
     assert!(cluster.kept(away).with(|held| held.restores) >= 1);

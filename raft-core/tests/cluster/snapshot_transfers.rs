@@ -31,7 +31,12 @@ async fn one_so_far_behind(
     megabytes: u8,
     adjust: impl Fn(&mut Config) + Send + Sync + 'static,
 ) -> (Cluster, NodeId, NodeId) {
-    let cluster = Cluster::formed_on_tcp(adjust).await;
+    let cluster = Cluster::formed_on_tcp(move |config| {
+        adjust(config);
+        // The leader would hold on to an earlier, smaller snapshot for the member.
+        (config.snapshot_after_entries, config.snapshot_after_bytes) = (1 << 40, 1 << 40);
+    })
+    .await;
     let away = cluster.follower().await;
     cluster.halt(away).await;
     let leader = cluster.leader().await;

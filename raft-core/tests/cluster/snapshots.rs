@@ -45,7 +45,7 @@ async fn a_node_behind_the_log_catches_up_through_a_snapshot() {
     for round in 0..6 {
         commands.extend(cluster.propose_many(leader, &format!("round-{round}"), 50).await);
     }
-    wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 50).await;
+    wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 20).await;
     cluster.start(away).await;
     commands.extend(cluster.propose_many(away, "after", 5).await);
     cluster.agree_on(&commands).await;

@@ -249,9 +249,12 @@ fn a_member_that_was_away_for_long_is_sent_a_snapshot() {
         let value = service.insist(away, "GET", &format!("/kv/key-{key}"), "");
         assert_eq!(value, (200, (90 + key).to_string()));
     }
-    // The member was 40 entries behind the oldest one that was kept.
-    let contained = service.status(away)["snapshot"].as_u64().unwrap();
-    assert!(contained >= 40, "{contained}");
+    // The second snapshot is the first before which the leader purges.
+    let deadline = Instant::now() + TIMEOUT;
+    while service.status(away)["snapshot"].as_u64() < Some(39) {
+        assert!(Instant::now() < deadline, "{}", service.complaints());
+        std::thread::sleep(Duration::from_millis(20));
+    }
 }
 
 #[test]

@@ -43,7 +43,7 @@ pub(crate) async fn measure(parent: &Path, accounts: u64) -> Result<Figures, Box
     leader.take_snapshot().await?;
     let mut figures = vec![("snapshot written, s".into(), began.elapsed().as_secs_f64())];
     log_in(&leader, &logins, accounts, accounts.div_ceil(10 * USERS)).await;
-    // The purge follows a second later. Before it, the node would receive only the log.
+    // Before the purge, the node would receive only the log.
     while leader.metrics().lines().any(|line| line == "raft_purged_index 0") {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }

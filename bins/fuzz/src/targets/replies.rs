@@ -99,7 +99,7 @@ async fn live(forgeries: Forgeries) {
             _ = node.wait_for_read(ReadLevel::Linearizable, STEP_TIMEOUT).await;
             _ = timeout(STEP_TIMEOUT, node.take_snapshot()).await;
         }
-        // The log is purged a second after a snapshot.
+        // The log is purged at most a second after a snapshot.
         sleep(Duration::from_millis(1100)).await;
         start(4);
         let is_restored = || cluster.find(4).is_some_and(|it| it.applied().index > 0);

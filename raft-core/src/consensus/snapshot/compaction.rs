@@ -18,7 +18,7 @@ use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::offer::SnapshotOffers;
 use crate::types::status::{Role, StatusSummary};
 
-/// Pause after a new snapshot, and between checks while one is being sent or a purge waits.
+/// Pause between checks while a snapshot is being sent or a purge waits.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Purges the log and removes old snapshots of one node.
@@ -71,10 +71,11 @@ impl Compaction {
                 purged = upto;
             }
             let is_newer = |now: &StatusSummary| now.snapshot.map(|at| at.index) != newest;
-            if !was_sending && !is_postponed && summary.wait_for(is_newer).await.is_err() {
-                return;
+            // A new snapshot is acted on at once: the log can recycle only a few files at a time.
+            tokio::select! {
+                newer = summary.wait_for(is_newer) => if newer.is_err() { return },
+                () = tokio::time::sleep(PAUSE), if was_sending || is_postponed => {}
             }
-            tokio::time::sleep(PAUSE).await;
         }
     }
 
