@@ -27,14 +27,15 @@ impl Client {
     /// Writes a value and waits for its acknowledgement. Calls with a different `turn` may use
     /// another connection.
     pub(crate) async fn put(&self, turn: usize, key: String, value: Bytes) -> anyhow::Result<()> {
-        let call = async {
-            match self {
-                Client::Etcd(client) => client.put(turn, key, value).await,
-                Client::KvService(client) => client.put(&key, &value).await,
-                Client::Embedded(node) => Ok(node.propose(value, TIMEOUT).await.map(drop)?),
+        // Each write has one timer. raft-core's calls have their own.
+        match self {
+            Client::Etcd(client) => {
+                let call = timeout(TIMEOUT, client.put(turn, key, value));
+                call.await.context("a write took too long")?
             }
-        };
-        timeout(TIMEOUT, call).await.context("a write took too long")?
+            Client::KvService(client) => client.put(&key, &value).await,
+            Client::Embedded(node) => Ok(node.propose(value, TIMEOUT).await.map(drop)?),
+        }
     }
 
     /// Reads an existing key linearizably.
