@@ -1,19 +1,19 @@
 //! Cost of several Raft groups on the same three hosts, each with its own logs, ports and
 //! connections: idle processor time, and the writes of 1,024 users who are spread over all groups.
 //!
-//! The writes are repeated with logs that store nothing. That is an upper bound for any design in
-//! which the groups share a sync. Without cargo's `--bench`, there are at most two groups.
+//! Two further setups show what sharing could gain at most. Without cargo's `--bench`, there are at
+//! most two groups.
 
 use std::error::Error;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use raft_core::Config;
-use telegraph_benches::{
-    Bound, Cluster, Plan, Summary, Usage, median, propose, start_counter, start_counter_in_memory,
-};
+use raft_core::testing::{Environment, MemoryLogs, Network};
+use raft_core::{Config, NodeBuilder};
+use telegraph_benches::{Bound, Cluster, Counter, Plan, Summary, Usage, median, propose};
 
 const USERS: u64 = 1024;
 const MEMBERS: u64 = 3;
@@ -23,6 +23,29 @@ const TURNS: usize = 5;
 /// in memory.
 const DIRECTORY: &str = env!("CARGO_TARGET_TMPDIR");
 
+/// Factor of the timers in [`Setup::SlowTimers`].
+const SLOWER: u32 = 10;
+
+/// Disk, network and timers of the groups.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Setup {
+    /// Logs on disk, TLS over TCP, and the default timers.
+    Real,
+    /// The same with slower heartbeats and elections.
+    SlowTimers,
+    /// Logs that store nothing, which no shared sync can beat.
+    NoDisk,
+    /// Such logs, and connections in memory without TLS, which no shared socket can beat.
+    NoKernel,
+}
+
+const SETUPS: [(Setup, &str); 4] = [
+    (Setup::Real, "as deployed"),
+    (Setup::SlowTimers, "slow timers"),
+    (Setup::NoDisk, "no disk"),
+    (Setup::NoKernel, "no disk or socket"),
+];
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut summary = Summary::new("groups", Path::new(DIRECTORY));
@@ -31,21 +54,18 @@ async fn main() -> Result<(), Box<dyn Error>> {
         true => (&[1, 8, 64][..], 40, Duration::from_secs(5)),
         false => (&[1, 2][..], 1, Duration::from_millis(10)),
     };
-    let one = start(1, true).await?;
-    for (&count, durable) in counts.iter().flat_map(|count| [(count, true), (count, false)]) {
+    let one = start(1, Setup::Real).await?;
+    for (&count, (setup, name)) in counts.iter().flat_map(|count| SETUPS.map(|it| (count, it))) {
         let before = idle_cores(idle).await?;
-        let groups = start(count, durable).await?;
-        if durable {
-            let percent = (idle_cores(idle).await? - before) * 100.0 / MEMBERS as f64;
-            let what = format!("{count} idle groups, per cent of a core a host");
-            summary.target(&what, percent, Bound::AtMost(5.0));
-        }
+        let groups = start(count, setup).await?;
+        let percent = (idle_cores(idle).await? - before) * 100.0 / MEMBERS as f64;
+        let what = format!("{count} idle groups, {name}: % of a core a host");
+        summary.target(&what, percent, Bound::AtMost(5.0));
         let mut shares = Vec::new();
         for _ in 0..TURNS {
             shares.push(writes(&groups, rounds).await / writes(&one, rounds).await);
         }
-        let logs = if durable { "on disk" } else { "in memory" };
-        let what = format!("writes of {count} groups {logs}, of one on disk");
+        let what = format!("{count} groups, {name}: writes, of one group's");
         summary.target(&what, median(&shares).unwrap_or_default(), Bound::AtLeast(1.0));
         join_all(groups.into_iter().map(Cluster::shutdown)).await;
     }
@@ -53,18 +73,30 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(summary.finish()?)
 }
 
-async fn start(count: u64, durable: bool) -> Result<Vec<Cluster>, Box<dyn Error>> {
-    let plan = Plan { members: MEMBERS, snapshots: false, ..Plan::default() };
-    let start = async |config, services| {
-        let config = Config { disk_check: false, ..config };
-        match durable {
-            true => Box::pin(start_counter(config, services)).await,
-            false => Box::pin(start_counter_in_memory(config, services)).await,
-        }
-    };
+async fn start(count: u64, setup: Setup) -> Result<Vec<Cluster>, Box<dyn Error>> {
+    let plan = Plan { members: MEMBERS, snapshots: false, encrypted: setup != Setup::NoKernel };
     let mut groups = Vec::new();
     for _ in 0..count {
-        groups.push(Box::pin(Cluster::start_with(Path::new(DIRECTORY), plan, &start)).await?);
+        let network = Network::new(1);
+        let start = async |config, services| {
+            let mut config = Config { disk_check: false, ..config };
+            let mut environment = Environment::default();
+            if matches!(setup, Setup::NoDisk | Setup::NoKernel) {
+                environment.logs = Arc::new(MemoryLogs::default());
+            }
+            if setup == Setup::NoKernel {
+                environment.transport = network.host(&config.listen.ip().to_string());
+            }
+            if setup == Setup::SlowTimers {
+                config.heartbeat_interval *= SLOWER;
+                config.election_timeout_min *= SLOWER;
+                config.election_timeout_max *= SLOWER;
+                config.quorum_loss_probe_interval *= SLOWER;
+            }
+            let builder = NodeBuilder::from(config).services(services).environment(environment);
+            Box::pin(builder.start_on_disk(Counter::default())).await
+        };
+        groups.push(Box::pin(Cluster::start_with(Path::new(DIRECTORY), plan, start)).await?);
     }
     Ok(groups)
 }
