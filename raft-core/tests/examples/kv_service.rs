@@ -81,6 +81,7 @@ impl Service {
             .args(["--http", "127.0.0.1:0", "--snapshot-after", SNAPSHOT_AFTER, "--data"])
             .arg(self.data(id))
             .args(flags)
+            .env_remove("RUST_LOG")
             .stdout(Stdio::piped())
             .stderr(log)
             .spawn()
@@ -185,6 +186,15 @@ impl Service {
         }
     }
 
+    /// Waits until a member has logged this text.
+    fn wait_for_line(&self, text: &str) {
+        let deadline = Instant::now() + TIMEOUT;
+        while !self.complaints().contains(text) {
+            assert!(Instant::now() < deadline, "{text}: {}", self.complaints());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
+
     fn complaints(&self) -> String {
         let log = |id| self.directory.path().join(format!("{id}.log"));
         (1..=3).map(|id| std::fs::read_to_string(log(id)).unwrap_or_default()).collect()
@@ -244,17 +254,13 @@ fn a_member_that_was_away_for_long_is_sent_a_snapshot() {
         let code = service.insist(leader, "PUT", &path, &number.to_string()).0;
         assert_eq!(code, if number < 10 { 201 } else { 204 });
     }
+    service.wait_for_line("a snapshot did not get through");
     service.run(away);
     for key in 0..10 {
         let value = service.insist(away, "GET", &format!("/kv/key-{key}"), "");
         assert_eq!(value, (200, (90 + key).to_string()));
     }
-    // The second snapshot is the first before which the leader purges.
-    let deadline = Instant::now() + TIMEOUT;
-    while service.status(away)["snapshot"].as_u64() < Some(39) {
-        assert!(Instant::now() < deadline, "{}", service.complaints());
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    service.wait_for_line("a snapshot was installed");
 }
 
 #[test]
