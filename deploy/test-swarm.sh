@@ -7,6 +7,7 @@
 # Without --all, only those that together take less than three minutes. --hosts cuts the network between
 # three hosts, which it creates on this machine as root. --programs tests programs that exist already,
 # instead of the images that `build-image.sh` has built. After --within, no further drill begins.
+# With TELEGRAPH_OTHER_IMAGE set to the image of another version, rolling_update mixes the two.
 set -euo pipefail
 if ! docker info >/dev/null 2>&1; then
   echo "SKIPPED: no Docker engine runs here, so nothing was tested"
@@ -32,7 +33,7 @@ while (($#)); do
     --json) is_json=yes ;;
     --within) within=$2; shift ;;
     --programs) programs=$2; shift ;;
-    -*) sed -n '2,9s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+    -*) sed -n '2,10s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
     *) chosen+=("$1") ;;
   esac
   shift

@@ -1,8 +1,8 @@
 //! Cost of several Raft groups on the same three hosts, each with its own logs, ports and
 //! connections: idle processor time, and the writes of 1,024 users who are spread over all groups.
 //!
-//! Two further setups show what sharing could gain at most. Without cargo's `--bench`, there are at
-//! most two groups.
+//! Further setups show what shared syncs, shared sockets and rarer heartbeats could gain. Without
+//! cargo's `--bench`, there are at most two groups.
 
 use std::error::Error;
 use std::path::Path;
