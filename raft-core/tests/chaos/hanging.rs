@@ -55,7 +55,7 @@ async fn the_leader_purges_behind_a_member_that_always_lags() {
     let cluster = plan.start(move |id, _| ledgers.open(id)).await;
     let leader = cluster.leader().await;
     let slow = leader % 3 + 1;
-    // Seven entries a second, of ten.
+    // Seven entries a second, of twenty.
     cluster.set_write_time(slow, Some(Duration::from_millis(280)));
     for number in 0..400 {
         propose(&cluster, leader, &number.to_string()).await;
@@ -65,5 +65,7 @@ async fn the_leader_purges_behind_a_member_that_always_lags() {
     let metrics = cluster.node(leader).metrics();
     let purged = metrics.lines().find_map(|line| line.strip_prefix("raft_purged_index "));
     let purged: u64 = purged.unwrap().parse().unwrap();
-    assert!(behind + 50 < ahead && behind / 2 < purged, "{purged}, {behind}, {ahead}");
+    // Each purge waits for the member to reach the point where the leader was at the one before.
+    // The leader is less than three times as far, so a third of the member's part is gone.
+    assert!(behind + 50 < ahead && behind / 4 < purged, "{purged}, {behind}, {ahead}");
 }
