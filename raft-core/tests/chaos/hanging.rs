@@ -57,15 +57,21 @@ async fn the_leader_purges_behind_a_member_that_always_lags() {
     let slow = leader % 3 + 1;
     // Seven entries a second, of twenty.
     cluster.set_write_time(slow, Some(Duration::from_millis(280)));
-    for number in 0..400 {
+    let purged = || -> u64 {
+        let metrics = cluster.node(leader).metrics();
+        let purged = metrics.lines().find_map(|line| line.strip_prefix("raft_purged_index "));
+        purged.unwrap().parse().unwrap()
+    };
+    // Ends with the first purge after 400 commands, so that the result depends on no phase.
+    for number in 0..1200 {
+        let before = purged();
         propose(&cluster, leader, &number.to_string()).await;
         sleep(Duration::from_millis(100)).await;
+        if number >= 400 && purged() > before {
+            break;
+        }
     }
     let [ahead, behind] = [leader, slow].map(|id| cluster.node(id).applied().index);
-    let metrics = cluster.node(leader).metrics();
-    let purged = metrics.lines().find_map(|line| line.strip_prefix("raft_purged_index "));
-    let purged: u64 = purged.unwrap().parse().unwrap();
-    // Each purge waits for the member to reach the point where the leader was at the one before.
-    // The leader is less than three times as far, so a third of the member's part is gone.
-    assert!(behind + 50 < ahead && behind / 4 < purged, "{purged}, {behind}, {ahead}");
+    let purged = purged();
+    assert!(behind + 50 < ahead && behind / 2 < purged, "{purged}, {behind}, {ahead}");
 }

@@ -161,7 +161,12 @@ async fn a_session_outlives_a_restart_of_its_client_and_of_all_members() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sessions_come_along_with_a_snapshot() {
-    let cluster = Cluster::formed(eager).await;
+    let cluster = Cluster::formed(|config| {
+        eager(config);
+        // The leader may hold on to its first snapshot for the member that is down.
+        config.snapshot_after_entries = 70;
+    })
+    .await;
     let away = cluster.follower().await;
     cluster.halt(away).await;
     let leader = cluster.leader().await;
@@ -171,7 +176,7 @@ async fn sessions_come_along_with_a_snapshot() {
     for round in 0..6 {
         commands.extend(cluster.propose_many(leader, &format!("round-{round}"), 50).await);
     }
-    wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 20).await;
+    wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 50).await;
     cluster.start(away).await;
     cluster.agree_on(&commands).await;
     assert!(cluster.kept(away).with(|held| held.restores) >= 1);

@@ -37,7 +37,12 @@ pub(super) fn purged(cluster: &Cluster, id: NodeId) -> u64 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_behind_the_log_catches_up_through_a_snapshot() {
-    let cluster = Cluster::formed(eager_and_steady).await;
+    let cluster = Cluster::formed(|config| {
+        eager_and_steady(config);
+        // The leader may hold on to its first snapshot for the member that is down.
+        config.snapshot_after_entries = 70;
+    })
+    .await;
     let away = cluster.follower().await;
     cluster.halt(away).await;
     let leader = cluster.leader().await;
@@ -45,7 +50,7 @@ async fn a_node_behind_the_log_catches_up_through_a_snapshot() {
     for round in 0..6 {
         commands.extend(cluster.propose_many(leader, &format!("round-{round}"), 50).await);
     }
-    wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 20).await;
+    wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 50).await;
     cluster.start(away).await;
     commands.extend(cluster.propose_many(away, "after", 5).await);
     cluster.agree_on(&commands).await;
