@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use criterion::{Criterion, SamplingMode, Throughput};
-use raft_core::Node;
+use raft_core::{Node, NodeBuilder};
 use telegraph_benches::{
-    Bound, Cluster, Disk, Plan, SAMPLES, Samples, Summary, Timings, median, propose, round_trips,
-    start_counter_in_memory,
+    Bound, Cluster, Counter, Disk, Plan, SAMPLES, Samples, Summary, Timings, median, propose,
+    round_trips, start_counter_in_memory,
 };
 use tokio::runtime::Runtime;
 
@@ -66,8 +66,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     users(&mut bench, &three);
     sizes(&mut bench, &three);
     memory(&mut bench)?;
-    one_writer(&mut bench, &three)?;
+    one_writer(&mut bench, &three, "1 user")?;
     bench.runtime.block_on(three.shutdown());
+    inline(&mut bench)?;
     members(&mut bench)?;
     plaintext(&mut bench)?;
     let summary = bench.summary;
@@ -157,7 +158,7 @@ fn memory(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
 
 /// Measures the cost of consensus for a user who waits for each command, compared with the
 /// unavoidable sync and round trip.
-fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<(), Box<dyn Error>> {
     const COMMANDS: u64 = 150;
     let channel = cluster.channel().ok_or("three members have followers")?;
     let (mut written, mut synced, mut called) = Default::default();
@@ -177,7 +178,34 @@ fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster) -> Result<(), Box<dyn Er
     let limit = Some(least.as_secs_f64().recip());
     summary.figure("256 B proposed and waited for, in turns with these", &written, limit);
     let times = written.p50().as_secs_f64() / least.as_secs_f64();
-    bench.summary.target("1 user, p50 against sync + round trip", times, Bound::AtMost(1.4));
+    let what = format!("{name}, p50 against sync + round trip");
+    bench.summary.target(&what, times, Bound::AtMost(1.4));
+    Ok(())
+}
+
+/// Measures the gain of applying inline. It is small, so the turns are many and short.
+fn inline(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
+    let start = async |config, services| {
+        NodeBuilder::from(config).services(services).start_on_disk(Counter::inline()).await
+    };
+    let plan = Plan { snapshots: false, ..Plan::default() };
+    let inline = Cluster::start_with(Path::new(DIRECTORY), plan, start);
+    let inline = bench.runtime.block_on(Box::pin(inline))?;
+    let threaded = bench.runtime.block_on(durable(plan))?;
+    one_writer(bench, &inline, "1 user, applied inline")?;
+    let is_measured = std::env::args().any(|argument| argument == "--bench");
+    for (users, rounds) in [(1, 60), (64, 30), (256, 15), (1024, 6)] {
+        let rate = |cluster: &Cluster| {
+            let proposing = propose(cluster.leader(), users, rounds, of(COMMAND_BYTES));
+            bench.runtime.block_on(proposing).per_second()
+        };
+        let turns = 0..if is_measured { 10 * TURNS } else { 1 };
+        let gains: Vec<f64> = turns.map(|_| rate(&inline) / rate(&threaded)).collect();
+        let what = format!("{users} at once, applied inline against on a thread");
+        bench.summary.target(&what, median(&gains).unwrap_or_default(), Bound::AtLeast(1.0));
+    }
+    bench.runtime.block_on(inline.shutdown());
+    bench.runtime.block_on(threaded.shutdown());
     Ok(())
 }
 

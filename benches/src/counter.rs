@@ -12,9 +12,16 @@ use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records
 pub struct Counter {
     count: u64,
     records: BTreeMap<Vec<u8>, Vec<u8>>,
+    applies_inline: bool,
 }
 
 impl Counter {
+    /// Creates a counter that is applied inline. The default is applied on its own thread.
+    #[must_use]
+    pub fn inline() -> Counter {
+        Counter { applies_inline: true, ..Counter::default() }
+    }
+
     fn keep(&mut self, records: &Records) {
         for (key, value) in records {
             match value {
@@ -56,7 +63,12 @@ impl OnDiskStateMachine for Counter {
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {
-        *self = Counter::default();
+        self.count = 0;
+        self.records.clear();
         Ok(())
+    }
+
+    fn applies_inline(&self) -> bool {
+        self.applies_inline
     }
 }

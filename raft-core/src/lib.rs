@@ -218,7 +218,7 @@
 //!    durable.
 //! 5. The command is committed when a majority has it. On each member, `consensus/apply.rs` waits
 //!    until it is durable there too. Unless its session has already applied it
-//!    (`consensus/apply/sessions.rs`), it is applied on the thread of the state machine
+//!    (`consensus/apply/sessions.rs`), it is applied on the state machine's thread or inline
 //!    (`consensus/apply/machine.rs`), in one transaction with the engine's own records
 //!    (`consensus/apply/engine_records.rs`). A typed command is decoded there and changes the state
 //!    in memory (`typed/adapter.rs`).

@@ -28,10 +28,10 @@ pub type SnapshotWriter = Box<dyn FnOnce(&mut dyn Write) -> Result<(), MachineEr
 /// Deterministic state machine (Raft paper §2). The same entries in the same order result in the
 /// same state and the same replies on every node, regardless of its clock, locale or hash seed.
 ///
-/// All methods may block: they run on a separate thread, and never concurrently. An error from any
-/// of them stops the node permanently, because a replica that failed to apply an entry must not
-/// continue with the next one. If the application merely rejects a command, that is a reply, not an
-/// error.
+/// Methods never run concurrently. They run on a separate thread and may block, except as
+/// [`applies_inline`](OnDiskStateMachine::applies_inline) says. An error from any of them stops the
+/// node permanently, because a replica that failed to apply an entry must not continue with the
+/// next one. If the application merely rejects a command, that is a reply, not an error.
 ///
 /// `examples/kv_service/store.rs` is an implementation. Test yours with the `MachineSuite` of the
 /// module `testing`.
@@ -90,6 +90,17 @@ pub trait OnDiskStateMachine: Send + 'static {
     /// Returns whether the state is lost when the process ends. A rebuild at every start is then
     /// expected, and neither logged as a warning nor counted. The default is false.
     fn is_volatile(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the next call of `apply` may run on a task of the tokio runtime, which saves
+    /// two wake-ups of threads per batch. The default is false. It is asked before each batch, on
+    /// that task, and must neither block nor panic.
+    ///
+    /// Return true only if `apply` waits for no disk and no long lock, and needs microseconds for
+    /// an entry. A batch has up to 1,024 entries. Heartbeats can wait for it, so a batch that takes
+    /// as long as an election timeout can cost the cluster its leader.
+    fn applies_inline(&self) -> bool {
         false
     }
 }

@@ -23,6 +23,7 @@ mod cluster {
     mod elections;
     mod events;
     mod identities;
+    mod inline;
     mod limits;
     mod logged;
     mod low_disk;

@@ -136,6 +136,12 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
         true
     }
 
+    fn applies_inline(&self) -> bool {
+        // A state that a snapshot shares has to be copied first.
+        M::APPLIES_INLINE
+            && self.state.held.read().is_ok_and(|held| Arc::strong_count(&held.state) == 1)
+    }
+
     fn records(&self) -> Result<Vec<(Vec<u8>, Vec<u8>)>, MachineError> {
         Ok(self.records.iter().map(|(key, value)| (key.clone(), value.clone())).collect())
     }

@@ -45,6 +45,15 @@ pub trait StateMachine:
     /// diverge. This can happen to a node that was away and receives a snapshot from a newer build.
     const VERSION: u32 = 1;
 
+    /// Whether commands may be applied on a task of the tokio runtime instead of the state
+    /// machine's thread, which saves two wake-ups of threads per batch. Members may differ in it.
+    ///
+    /// Set it only if `apply`, and every closure that reads the state, needs microseconds and never
+    /// blocks. Heartbeats can wait for a batch of up to 1,024 commands, so one that takes as long as
+    /// an election timeout can cost the cluster its leader. Snapshots, and the copies of the state
+    /// that they cause, stay on other threads.
+    const APPLIES_INLINE: bool = false;
+
     /// Applies a command. The context is the same on every node.
     fn apply(&mut self, command: Self::Command, context: &Context) -> Self::Reply;
 

@@ -84,4 +84,9 @@ where
     fn is_volatile(&self) -> bool {
         self.machine.is_volatile()
     }
+
+    fn applies_inline(&self) -> bool {
+        // The first batch includes `belongs_to`, which may block.
+        self.is_notified && self.machine.applies_inline()
+    }
 }

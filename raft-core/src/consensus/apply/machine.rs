@@ -1,8 +1,13 @@
 //! Runs a state machine on its own thread.
 //!
-//! Every operation on the machine is a job, and jobs run one after the other. The machine therefore
-//! needs no lock, and may block on disk access without delaying consensus.
+//! Every operation on the machine is a job, and jobs run one after the other. The machine may block
+//! on disk access without delaying consensus. If it promises not to block, entries are applied
+//! inline instead: on the calling task, which saves two wake-ups of threads per batch.
 
+#[cfg(test)]
+mod tests;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
@@ -20,6 +25,9 @@ const JOBS: usize = 4;
 
 type Job = Box<dyn FnOnce(&mut dyn OnDiskStateMachine) + Send>;
 
+/// The machine, or `None` once it has stopped or panicked.
+type Slot = Option<Box<dyn OnDiskStateMachine>>;
+
 /// Handle of the machine; cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Machine {
@@ -27,6 +35,8 @@ pub(crate) struct Machine {
 }
 
 struct Shared {
+    /// Locked while a job runs.
+    slot: Arc<Mutex<Slot>>,
     jobs: Mutex<Option<mpsc::Sender<Job>>>,
     halted: Arc<AtomicBool>,
     worker: Mutex<Option<Worker>>,
@@ -50,26 +60,27 @@ impl Machine {
     pub(crate) fn start(machine: impl OnDiskStateMachine) -> io::Result<Machine> {
         let (jobs, mut waiting) = mpsc::channel::<Job>(JOBS);
         let halted = Arc::new(AtomicBool::new(false));
-        let stop = Arc::clone(&halted);
-        let mut machine = machine;
-        let mut perform = move |job: Job| {
-            let goes_on = !stop.load(Ordering::Acquire);
-            if goes_on {
-                job(&mut machine);
+        let slot = Arc::new(Mutex::new(Slot::Some(Box::new(machine))));
+        let (stop, owned) = (Arc::clone(&halted), Arc::clone(&slot));
+        let goes_on = move |job: Option<Job>| {
+            let (mut slot, is_open) = (lock(&owned), job.is_some());
+            match job.filter(|_| !stop.load(Ordering::Acquire)) {
+                Some(job) => drop(perform(&mut slot, job)),
+                None => *slot = None,
             }
-            goes_on
+            is_open
         };
         let node = Span::current();
         let worker = if is_simulated() {
-            let work = async move { while waiting.recv().await.is_some_and(&mut perform) {} };
+            let work = async move { while goes_on(waiting.recv().await) {} };
             Worker::Task(tokio::spawn(work.instrument(node)))
         } else {
-            let work = move || while waiting.blocking_recv().is_some_and(&mut perform) {};
+            let work = move || while goes_on(waiting.blocking_recv()) {};
             let thread = std::thread::Builder::new().name("raft-machine".into());
             Worker::Thread(thread.spawn(move || node.in_scope(work))?)
         };
         let shared =
-            Shared { jobs: Mutex::new(Some(jobs)), halted, worker: Mutex::new(Some(worker)) };
+            Shared { slot, jobs: Mutex::new(Some(jobs)), halted, worker: Mutex::new(Some(worker)) };
         Ok(Machine { shared: Arc::new(shared) })
     }
 
@@ -86,6 +97,21 @@ impl Machine {
         jobs.send(job).await.map_err(|_| gone())?;
         drop(jobs);
         result.await.map_err(|_| gone())
+    }
+
+    /// Runs a job that applies entries: inline if the machine allows it and is idle, and otherwise
+    /// like [`run`](Machine::run).
+    pub(crate) async fn run_apply<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&mut dyn OnDiskStateMachine) -> T + Send + 'static,
+    ) -> io::Result<T> {
+        if let Ok(mut slot) = self.shared.slot.try_lock()
+            && slot.as_ref().is_some_and(|machine| machine.applies_inline())
+            && lock(&self.shared.jobs).is_some()
+        {
+            return perform(&mut slot, job);
+        }
+        self.run(job).await
     }
 
     /// Returns the number of queued jobs and the capacity of the queue.
@@ -110,13 +136,28 @@ impl Machine {
             }
         };
         if panicked {
-            tracing::error!("the state machine panicked");
+            tracing::error!("the state machine panicked while it was dropped");
         }
     }
 }
 
+/// Runs a job. A panic drops the machine, whose state may be changed in part.
+fn perform<T>(
+    slot: &mut Slot,
+    job: impl FnOnce(&mut dyn OnDiskStateMachine) -> T,
+) -> io::Result<T> {
+    let mut machine = slot.take().ok_or_else(gone)?;
+    let Ok((result, machine)) = catch_unwind(AssertUnwindSafe(|| (job(&mut *machine), machine)))
+    else {
+        tracing::error!("the state machine panicked");
+        return Err(gone());
+    };
+    *slot = Some(machine);
+    Ok(result)
+}
+
 fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    // The value is only taken or cloned under the lock, so a panic leaves it consistent.
+    // Values are only taken, replaced or cloned under the lock, so a panic leaves it consistent.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -66,7 +66,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuild {
 impl SnapshotBuild {
     async fn build(&self) -> io::Result<Snapshot> {
         let began = Instant::now();
-        // This runs on the machine's thread, so that no entry is applied between reading the
+        // This is a single job, so that no entry is applied between reading the
         // records and capturing the state.
         let captured = self.machine.run(|machine| Ok((machine.records()?, machine.snapshot()?)));
         let (records, image) = captured.await?.map_err(|error| failed(&self.fatal_error, error))?;

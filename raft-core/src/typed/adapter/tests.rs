@@ -22,6 +22,7 @@ impl StateMachine for Tally {
     type Reply = u64;
 
     const VERSION: u32 = 2;
+    const APPLIES_INLINE: bool = true;
 
     fn apply(&mut self, command: CountCommand, context: &Context) -> u64 {
         self.last_time = context.time_unix_ms;
@@ -163,6 +164,16 @@ fn the_state_is_copied_only_for_an_image_that_is_still_there() {
     adapter.apply(&[add(3, "a", 1)], &|_| vec![]).unwrap();
     assert_ne!(place(&state), before);
     drop(image);
+}
+
+#[test]
+fn a_state_that_has_to_be_copied_is_not_applied_inline() {
+    let (mut adapter, _) = Adapter::<Tally>::new();
+    assert!(adapter.applies_inline());
+    let _image = adapter.snapshot().unwrap();
+    assert!(!adapter.applies_inline());
+    adapter.apply(&[add(1, "a", 1)], &|_| vec![]).unwrap();
+    assert!(adapter.applies_inline());
 }
 
 #[test]
