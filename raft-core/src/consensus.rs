@@ -97,7 +97,7 @@ use crate::types::status::{Status, StatusSummary};
 pub(crate) struct EngineParts {
     /// Open log store.
     pub(crate) log: Arc<dyn LogStore>,
-    /// State machine, which runs on its own thread.
+    /// State machine, which runs on its own thread or inline.
     pub(crate) machine: Machine,
     /// Record of the entries that the log has lost.
     pub(crate) lost: LostEntries,

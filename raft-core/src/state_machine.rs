@@ -98,8 +98,8 @@ pub trait OnDiskStateMachine: Send + 'static {
     /// that task, and must neither block nor panic.
     ///
     /// Return true only if `apply` waits for no disk and no long lock, and needs microseconds for
-    /// an entry. A batch has up to 1,024 entries. Heartbeats can wait for it, so a batch that takes
-    /// as long as an election timeout can cost the cluster its leader.
+    /// an entry. Heartbeats can wait for up to 1,280 entries; if these take as long as an election
+    /// timeout, the cluster can lose its leader. After a panic, the machine is dropped on the task.
     fn applies_inline(&self) -> bool {
         false
     }

@@ -248,7 +248,7 @@ impl Applier {
         let step = self.progress.skipped().step(skipped, purged.map(|purged| purged.index));
         self.observer.metrics.apply_entries.value(responders.len() as u64);
         let given = Instant::now();
-        let applied = self.machine.run_apply(move |machine| {
+        let applied = self.machine.run_apply(responders.len(), move |machine| {
             let replies = machine.apply(&decided.entries, &|replies| {
                 let mut records = engine_records.clone();
                 changes.append_records(replies, &mut records);
@@ -306,8 +306,6 @@ impl RaftStateMachine<TypeConfig> for Applier {
             if batch.responders.len() >= BATCH_ENTRIES || batch.bytes >= BATCH_BYTES {
                 self.apply_batch(batch).await?;
                 batch = self.next_batch();
-                // A backlog that is applied inline must not keep other tasks from running.
-                tokio::task::yield_now().await;
             }
         }
         self.apply_batch(batch).await

@@ -48,10 +48,10 @@ pub trait StateMachine:
     /// Whether commands may be applied on a task of the tokio runtime instead of the state
     /// machine's thread, which saves two wake-ups of threads per batch. Members may differ in it.
     ///
-    /// Set it only if `apply`, and every closure that reads the state, needs microseconds and never
-    /// blocks. Heartbeats can wait for a batch of up to 1,024 commands, so one that takes as long as
-    /// an election timeout can cost the cluster its leader. Snapshots, and the copies of the state
-    /// that they cause, stay on other threads.
+    /// Set it only if a command is decoded and applied, and its reply encoded, in microseconds, and
+    /// if closures that read the state are as fast. Heartbeats can wait for up to 1,280 commands;
+    /// if these take as long as an election timeout, the cluster can lose its leader. Snapshots,
+    /// and the copies of the state that they cause, stay on other threads.
     const APPLIES_INLINE: bool = false;
 
     /// Applies a command. The context is the same on every node.

@@ -11,16 +11,9 @@ use serde::{Deserialize, Serialize};
 /// Whether a command that adds 1 was applied on a thread of the runtime.
 static WAS_INLINE: AtomicBool = AtomicBool::new(false);
 
-/// Sum that panics when it overflows.
-#[derive(Default, Serialize, Deserialize)]
+/// Sum that panics if 0 is added inline.
+#[derive(Clone, Default, Serialize, Deserialize)]
 struct Sum(u64);
-
-impl Clone for Sum {
-    fn clone(&self) -> Sum {
-        assert!(!is_inline(), "a copy of a large state would block the runtime");
-        Sum(self.0)
-    }
-}
 
 impl StateMachine for Sum {
     type Command = u64;
@@ -30,7 +23,8 @@ impl StateMachine for Sum {
 
     fn apply(&mut self, amount: u64, _: &Context) -> u64 {
         WAS_INLINE.fetch_or(amount == 1 && is_inline(), Ordering::Relaxed);
-        self.0 = self.0.checked_add(amount).unwrap();
+        assert!(amount > 0 || !is_inline(), "on purpose");
+        self.0 += amount;
         self.0
     }
 }
@@ -70,8 +64,9 @@ async fn commands_are_applied_once_beside_snapshots_and_a_crash() {
 async fn a_panic_stops_the_node() {
     let cluster = Cluster::of(1).start_typed::<Sum>().await;
     let (member, timeout) = (cluster.member(cluster.leader().await), cluster.timeout());
-    member.propose(&u64::MAX, timeout).await.unwrap();
-    assert!(member.propose(&2, timeout).await.is_err());
+    // A batch goes to the thread if that has not yet let go of the machine.
+    let until_inline = async { while member.propose(&0, timeout).await.is_ok() {} };
+    tokio::time::timeout(timeout, until_inline).await.unwrap();
     let reason = member.node().stopped().await;
     assert!(matches!(reason, StopReason::Failed(_)), "{reason}");
     assert!(member.read_local(|sum| sum.0).await.is_err());

@@ -8,7 +8,7 @@
 mod tests;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::{fmt, io};
@@ -22,6 +22,10 @@ use crate::state_machine::OnDiskStateMachine;
 /// Maximum number of queued jobs. openraft submits one at a time, in addition to a possible
 /// snapshot.
 const JOBS: usize = 4;
+
+/// Number of entries applied inline after which other tasks get a turn. A backlog would otherwise
+/// be applied without a break.
+const INLINE_ENTRIES: usize = 256;
 
 type Job = Box<dyn FnOnce(&mut dyn OnDiskStateMachine) + Send>;
 
@@ -37,6 +41,8 @@ pub(crate) struct Machine {
 struct Shared {
     /// Locked while a job runs.
     slot: Arc<Mutex<Slot>>,
+    /// Entries applied inline since other tasks last got a turn.
+    inline_entries: AtomicUsize,
     jobs: Mutex<Option<mpsc::Sender<Job>>>,
     halted: Arc<AtomicBool>,
     worker: Mutex<Option<Worker>>,
@@ -79,8 +85,8 @@ impl Machine {
             let thread = std::thread::Builder::new().name("raft-machine".into());
             Worker::Thread(thread.spawn(move || node.in_scope(work))?)
         };
-        let shared =
-            Shared { slot, jobs: Mutex::new(Some(jobs)), halted, worker: Mutex::new(Some(worker)) };
+        let (jobs, worker) = (Mutex::new(Some(jobs)), Mutex::new(Some(worker)));
+        let shared = Shared { slot, inline_entries: AtomicUsize::new(0), jobs, halted, worker };
         Ok(Machine { shared: Arc::new(shared) })
     }
 
@@ -99,16 +105,23 @@ impl Machine {
         result.await.map_err(|_| gone())
     }
 
-    /// Runs a job that applies entries: inline if the machine allows it and is idle, and otherwise
-    /// like [`run`](Machine::run).
+    /// Runs a job that applies a number of entries: inline if the machine allows it and is idle,
+    /// and otherwise like [`run`](Machine::run).
     pub(crate) async fn run_apply<T: Send + 'static>(
         &self,
+        entries: usize,
         job: impl FnOnce(&mut dyn OnDiskStateMachine) -> T + Send + 'static,
     ) -> io::Result<T> {
+        let inline_entries = &self.shared.inline_entries;
+        if inline_entries.load(Ordering::Relaxed) >= INLINE_ENTRIES {
+            inline_entries.store(0, Ordering::Relaxed);
+            tokio::task::yield_now().await;
+        }
         if let Ok(mut slot) = self.shared.slot.try_lock()
             && slot.as_ref().is_some_and(|machine| machine.applies_inline())
             && lock(&self.shared.jobs).is_some()
         {
+            inline_entries.fetch_add(entries, Ordering::Relaxed);
             return perform(&mut slot, job);
         }
         self.run(job).await

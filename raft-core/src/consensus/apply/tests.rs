@@ -3,7 +3,6 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::FutureExt as _;
 use openraft::RaftSnapshotBuilder as _;
 use openraft::entry::RaftEntry as _;
 use raft_core_disk::RealDisk;
@@ -18,8 +17,6 @@ use crate::consensus::wire::wire_stored;
 use crate::error::StartError;
 use crate::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
 use crate::storage::snapshot::file::SNAPSHOT_VERSION;
-use crate::typed::adapter::Adapter;
-use crate::typed::state_machine::{Context, StateMachine};
 
 /// Timeout for every step, long enough for a machine under load.
 const TIMEOUT: Duration = Duration::from_secs(300);
@@ -129,35 +126,6 @@ async fn a_snapshot_built_while_a_newer_one_comes_in_leaves_that_alone() {
     current.snapshot.verify().unwrap();
     assert_eq!(snapshots.newest().unwrap(), Some(current.snapshot));
     assert_eq!(applier.applied_state().await.unwrap().0, meta.last_log_id);
-}
-
-#[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
-struct Inline;
-
-impl StateMachine for Inline {
-    type Command = ();
-    type Reply = ();
-
-    const APPLIES_INLINE: bool = true;
-
-    fn apply(&mut self, (): (), _: &Context) {}
-}
-
-#[tokio::test]
-async fn other_tasks_run_between_the_batches_of_a_backlog() {
-    let (_keep, snapshots) = directory();
-    let machine = Machine::start(Adapter::<Inline>::new().0).unwrap();
-    let progress = Arc::new(Progress::new(u64::MAX, History::default()));
-    let mut applied = progress.applied.subscribe();
-    let (state, offers, observer) = Default::default();
-    let mut applier = Applier::new(machine, None, snapshots, offers, state, progress, observer);
-    let entries = (0..2 * BATCH_ENTRIES as u64).map(|index| {
-        Ok((LogEntry::new(log_id(Position { term: 1, index }), Payload::Blank), None))
-    });
-    let mut applying = Box::pin(applier.apply(futures_util::stream::iter(entries)));
-    assert!(applying.as_mut().now_or_never().is_none());
-    assert_eq!(applied.borrow_and_update().unwrap().index + 1, BATCH_ENTRIES as u64);
-    applying.await.unwrap();
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 
 use super::*;
+use crate::consensus::apply::lineage::WithLineage;
 use crate::state_machine::{Entry, MachineError, RecordChanges, Records, SnapshotWriter};
 
 /// A machine without a state. The jobs of these tests call none of its methods.
@@ -56,7 +57,7 @@ async fn only_entries_of_a_machine_that_allows_it_are_applied_inline() {
     let here = thread::current().id();
     for applies_inline in [false, true] {
         let (machine, _) = start(applies_inline);
-        assert_eq!(machine.run_apply(where_it_runs).await.unwrap() == here, applies_inline);
+        assert_eq!(machine.run_apply(1, where_it_runs).await.unwrap() == here, applies_inline);
         assert_ne!(machine.run(where_it_runs).await.unwrap(), here);
     }
 }
@@ -72,7 +73,7 @@ async fn entries_queue_behind_a_running_job_and_a_halt_drops_them() {
         }));
         assert!(blocked.as_mut().now_or_never().is_none());
         begun.await.unwrap();
-        let mut queued = Box::pin(machine.run_apply(|_| ()));
+        let mut queued = Box::pin(machine.run_apply(1, |_| ()));
         assert!(queued.as_mut().now_or_never().is_none());
         let mut stopping = Box::pin(machine.stop(halting));
         assert!(stopping.as_mut().now_or_never().is_none());
@@ -81,7 +82,7 @@ async fn entries_queue_behind_a_running_job_and_a_halt_drops_them() {
         assert!(is_dropped());
         blocked.await.unwrap();
         assert_eq!(queued.await.is_err(), halting);
-        assert!(machine.run_apply(|_| ()).await.is_err());
+        assert!(machine.run_apply(1, |_| ()).await.is_err());
     }
 }
 
@@ -89,11 +90,43 @@ async fn entries_queue_behind_a_running_job_and_a_halt_drops_them() {
 async fn a_panic_drops_the_machine_and_fails_all_later_jobs() {
     for applies_inline in [false, true] {
         let (machine, is_dropped) = start(applies_inline);
-        let panicked: io::Result<()> = machine.run_apply(|_| panic!("on purpose")).await;
+        let panicked: io::Result<()> = machine.run_apply(1, |_| panic!("on purpose")).await;
         assert!(panicked.is_err());
-        assert!(machine.run_apply(|_| ()).await.is_err());
+        assert!(machine.run_apply(1, |_| ()).await.is_err());
         assert!(machine.run(|_| ()).await.is_err());
         assert!(is_dropped());
         machine.stop(false).await;
     }
+}
+
+#[tokio::test]
+async fn other_tasks_get_a_turn_during_a_backlog() {
+    let (machine, _) = start(true);
+    for _ in 0..2 {
+        for _ in 0..2 {
+            machine.run_apply(INLINE_ENTRIES / 2, |_| ()).now_or_never().unwrap().unwrap();
+        }
+        let mut next = Box::pin(machine.run_apply(0, |_| ()));
+        assert!(next.as_mut().now_or_never().is_none());
+        next.await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn nothing_is_applied_inline_once_a_stop_has_begun() {
+    let (machine, is_dropped) = start(true);
+    // Keeps the thread from ending.
+    let jobs = lock(&machine.shared.jobs).clone();
+    let mut stopping = Box::pin(machine.stop(true));
+    assert!(stopping.as_mut().now_or_never().is_none());
+    assert!(machine.run_apply(1, |_| ()).await.is_err() && !is_dropped());
+    drop(jobs);
+    stopping.await;
+}
+
+#[tokio::test]
+async fn the_lineage_is_passed_on_the_thread() {
+    let idle = Idle { applies_inline: true, _alive: Arc::default() };
+    let machine = Machine::start(WithLineage::new(idle, || [1; 16].into())).unwrap();
+    assert_ne!(machine.run_apply(1, where_it_runs).await.unwrap(), thread::current().id());
 }
