@@ -98,8 +98,9 @@ pub trait OnDiskStateMachine: Send + 'static {
     /// that task, and must neither block nor panic.
     ///
     /// Return true only if `apply` waits for no disk and no long lock, and needs microseconds for
-    /// an entry. Heartbeats can wait for up to 1,280 entries; if these take as long as an election
-    /// timeout, the cluster can lose its leader. After a panic, the machine is dropped on the task.
+    /// an entry. The task yields after at most 1,280 entries. Heartbeats can wait for several such
+    /// turns, so slow ones can cost the cluster its leader. After a panic, the task drops the
+    /// machine.
     fn applies_inline(&self) -> bool {
         false
     }

@@ -49,9 +49,9 @@ pub trait StateMachine:
     /// machine's thread, which saves two wake-ups of threads per batch. Members may differ in it.
     ///
     /// Set it only if a command is decoded and applied, and its reply encoded, in microseconds, and
-    /// if closures that read the state are as fast. Heartbeats can wait for up to 1,280 commands;
-    /// if these take as long as an election timeout, the cluster can lose its leader. Snapshots,
-    /// and the copies of the state that they cause, stay on other threads.
+    /// if closures that read the state are as fast. The task yields after at most 1,280 commands.
+    /// Heartbeats can wait for several such turns, so slow ones can cost the cluster its leader.
+    /// Snapshots, and the copies of the state that they cause, stay on other threads.
     const APPLIES_INLINE: bool = false;
 
     /// Applies a command. The context is the same on every node.

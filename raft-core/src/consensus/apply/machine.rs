@@ -41,7 +41,7 @@ pub(crate) struct Machine {
 struct Shared {
     /// Locked while a job runs.
     slot: Arc<Mutex<Slot>>,
-    /// Entries applied inline since other tasks last got a turn.
+    /// Entries applied inline since the last yield.
     inline_entries: AtomicUsize,
     jobs: Mutex<Option<mpsc::Sender<Job>>>,
     halted: Arc<AtomicBool>,
