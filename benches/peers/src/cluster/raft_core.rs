@@ -26,6 +26,9 @@ impl StateMachine for Map {
     type Command = (String, Bytes);
     type Reply = ();
 
+    // The other libraries apply on tasks, too.
+    const APPLIES_INLINE: bool = true;
+
     fn apply(&mut self, (key, value): (String, Bytes), _: &Context) {
         self.0.insert(key, value);
     }
