@@ -1,12 +1,13 @@
 //! Network partitions, in one or both directions. The tests run in virtual time.
 
+use std::iter;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use raft_core::membership::{NodeId, Role};
 use raft_core::testing::{Cluster, ClusterPlan, LogKind, simulate_on_this_thread};
-use raft_core::{Config, ReadLevel};
+use raft_core::{Config, Event, ReadLevel};
 
 use super::ledger::Ledgers;
 
@@ -192,4 +193,32 @@ async fn a_follower_does_not_count_on_a_leader_that_has_lost_its_quorum() {
     // Its appends still arrive, so that the follower does not know better by itself.
     let is_doubted = || follower.status().leader == Some(leader) && !follower.reaches_leader();
     cluster.wait("the leader to be doubted", is_doubted).await;
+}
+
+/// The successor has compared no other leader's checksums in between.
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_returns_by_a_snapshot_and_leads_again_raises_no_alarm() {
+    let ledgers = Ledgers::default();
+    let plan = simulated(3).configure(|_, config| config.keep_entries = 0);
+    let cluster = plan.start(move |id, _| ledgers.open(id)).await;
+    let first = cluster.leader().await;
+    propose(&cluster, first, "compared").await;
+    tokio::time::sleep(A_WHILE).await;
+
+    cluster.isolate(first);
+    let second = cluster.leader_of(&without(&cluster, &[first])).await;
+    propose(&cluster, second, "missed").await;
+    cluster.node(second).take_snapshot().await.unwrap();
+    let is_purged = || !cluster.node(second).metrics().contains("\nraft_purged_index 0\n");
+    cluster.wait("a purge", is_purged).await;
+    let listeners = [first, second].map(|id| cluster.node(id).events());
+    cluster.heal();
+    cluster.agree().await;
+    assert_eq!(cluster.node(second).transfer_leadership(Some(first)).await.unwrap(), first);
+    tokio::time::sleep(A_WHILE).await;
+
+    let events = listeners.into_iter().flat_map(|mut it| iter::from_fn(move || it.try_recv().ok()));
+    let events: Vec<Event> = events.collect();
+    assert!(events.iter().any(|it| matches!(it, Event::SnapshotInstalled { .. })), "{events:?}");
+    assert!(!events.contains(&Event::ReplicaDiffers), "{events:?}");
 }

@@ -265,7 +265,11 @@ impl Site {
         for log in logs.chain(USERS.map(|user| self.managers.path(&format!("{user}.log")).into())) {
             let text = fs::read_to_string(&log).unwrap();
             for alarm in ["panicked", "this replica differs"] {
-                assert!(!text.contains(alarm), "{log:?} says {alarm}");
+                if let Some(at) = text.lines().position(|line| line.contains(alarm)) {
+                    let around: Vec<_> =
+                        text.lines().skip(at.saturating_sub(15)).take(18).collect();
+                    panic!("{log:?} says {alarm}:\n{}", around.join("\n"));
+                }
             }
         }
         println!(

@@ -3,10 +3,13 @@
 //!
 //! - **Commands**: counted from the first command of the cluster, stored with the state and in
 //!   snapshots. If two replicas were ever given different commands, their sums differ permanently.
-//! - **Replies**: counted from the start of the process. If two replicas replied differently
+//! - **Replies**: counted from the start of the epoch. If two replicas replied differently
 //!   between the same two positions, their states differ. Possible causes are a flipped bit, data
 //!   lost by the store, and a state machine that reads the clock. Different programs may encode a
 //!   reply differently, so their replies are not compared.
+//!
+//! An *epoch* begins when a node starts, and whenever it installs a snapshot, because it has not
+//! seen the replies before that. Only sums of one epoch can be subtracted from each other.
 //!
 //! A leader sends its sums periodically with an append request. A follower compares them once it
 //! has applied the same entries.
@@ -33,8 +36,8 @@ pub(crate) struct Sums {
     /// Sum over all commands: each adds the CRC32C of its term, index and log time (8 bytes each,
     /// big-endian) and its payload.
     pub(crate) commands: u64,
-    /// Sum over all replies since the process started: each adds the CRC32C of its command's index
-    /// and the reply.
+    /// Sum over all replies of the epoch: each adds the CRC32C of its command's index and the
+    /// reply.
     replies: u64,
 }
 
@@ -69,13 +72,13 @@ fn checksum(numbers: &[u8], bytes: &[u8]) -> u64 {
 pub(crate) struct History {
     /// Checksum of this program, or 0 if it is unknown.
     program: u32,
-    /// Id of this process, unique among all processes of all nodes.
-    process: u64,
     kept: Mutex<HistoryState>,
 }
 
 #[derive(Debug, Default)]
 struct HistoryState {
+    /// Id of the epoch, unique among all epochs of all nodes.
+    epoch: u64,
     /// Sums in the order of their commands. Never empty after `begin`; the first one covers
     /// everything applied before.
     sums: VecDeque<Sums>,
@@ -91,17 +94,19 @@ struct HistoryState {
 }
 
 impl History {
-    /// Creates the history of a process that runs the given program.
+    /// Creates the history of a process that runs the given program. `process` is its random id.
     pub(crate) fn new(program: u32, process: u64) -> History {
-        History { program, process, kept: Mutex::default() }
+        History { program, kept: HistoryState { epoch: process, ..HistoryState::default() }.into() }
     }
 
-    /// Starts with a state that contains the entries up to `index`. `commands` is the sum of its
-    /// commands, or `None` if it is unknown.
+    /// Begins an epoch with a state that contains the entries up to `index`. `commands` is the sum
+    /// of its commands, or `None` if it is unknown.
     pub(crate) fn begin(&self, index: u64, commands: Option<u64>) {
         let first = Sums { index, commands: commands.unwrap_or_default(), replies: 0 };
         let sums = VecDeque::from([first]);
-        *self.kept() = HistoryState {
+        let mut kept = self.kept();
+        *kept = HistoryState {
+            epoch: kept.epoch.wrapping_add(1),
             sums,
             whole: commands.is_some(),
             applied: index,
@@ -138,7 +143,7 @@ impl History {
             whole: kept.whole,
             replies: last.replies,
             program: self.program,
-            process: self.process,
+            epoch: kept.epoch,
         }
     }
 
@@ -166,9 +171,9 @@ impl History {
         let upto = kept.sums.partition_point(|sums| sums.index <= received.index);
         let ours = *kept.sums.get(upto.checked_sub(1)?)?;
         let differed = kept.differs;
-        // A previous difference does not count against another leader, or another process of the
+        // A previous difference does not count against another leader, or another epoch of the
         // same leader.
-        let before = kept.compared.filter(|(before, _)| before.process == received.process);
+        let before = kept.compared.filter(|(before, _)| before.epoch == received.epoch);
         let since = before.is_some_and(|(before, ours_before)| {
             let gone_on = |now: u64, then: u64| now.wrapping_sub(then);
             let commands = gone_on(received.commands, before.commands)
@@ -181,6 +186,9 @@ impl History {
         });
         let ever = kept.whole && received.whole && received.commands != ours.commands;
         kept.differs = ever || since || (before.is_some() && differed);
+        if kept.differs && !differed {
+            tracing::warn!(leader = ?received, ?ours, ?before, "checksums do not match");
+        }
         kept.compared = Some((received, ours));
         Some((differed, kept.differs))
     }
@@ -249,6 +257,19 @@ mod tests {
             give(&ours, "b", "yes");
             give(&theirs, "b", "no");
             assert_eq!(differs(&ours, &theirs), Some(expected), "{program}");
+        }
+    }
+
+    #[test]
+    fn a_leader_that_has_installed_a_snapshot_is_compared_from_there_on() {
+        for is_whole in [true, false] {
+            let (ours, theirs) = (replica(100, &["a", "b"]), replica(200, &["a"]));
+            assert_eq!(differs(&ours, &theirs), Some(false));
+            theirs.begin(2, is_whole.then_some(ours.last().commands));
+            assert_eq!(differs(&ours, &theirs), Some(false));
+            give(&ours, "c", "yes");
+            give(&theirs, "c", "no");
+            assert_eq!(differs(&ours, &theirs), Some(true));
         }
     }
 
