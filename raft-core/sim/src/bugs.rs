@@ -210,17 +210,18 @@ const SESSION_ID_BYTES: usize = 16;
 pub(crate) struct BuggyLedger {
     ledger: Ledger,
     bug: Option<Bug>,
+    inline: bool,
 }
 
 impl BuggyLedger {
     /// Opens the ledger of a member that starts.
-    pub(crate) fn open(ledger: Ledger, bug: Option<Bug>) -> BuggyLedger {
+    pub(crate) fn open(ledger: Ledger, bug: Option<Bug>, inline: bool) -> BuggyLedger {
         ledger.tamper(|commands| match (bug, commands.last().cloned()) {
             (Some(Bug::LostCommand), _) => drop(commands.pop()),
             (Some(Bug::RepeatedCommand), Some(last)) => commands.push(last),
             _ => {}
         });
-        BuggyLedger { ledger, bug }
+        BuggyLedger { ledger, bug, inline }
     }
 }
 
@@ -248,6 +249,10 @@ impl OnDiskStateMachine for BuggyLedger {
             });
         }
         Ok(replies)
+    }
+
+    fn applies_inline(&self) -> bool {
+        self.inline
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {

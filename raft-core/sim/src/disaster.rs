@@ -47,7 +47,10 @@ async fn flip_bits(world: &World, id: NodeId, random: &mut Random) {
         world.disk(id).put(&path, bytes);
         world.journal.fault("flipped bit", &format!("byte {at} of {}", path.display()));
         match world.cluster.try_start(id).await {
-            Ok(()) => drop(world.agreed().await),
+            Ok(()) => {
+                world.journal.follow(id, &world.cluster.node(id));
+                world.agreed().await;
+            }
             Err(StartError::Damaged(_)) => world.put(id, sound),
             Err(error) => panic!("damage is not reported as such: {error}"),
         }

@@ -27,7 +27,8 @@
 //!
 //! `run.rs` plays a run that `plan.rs` has chosen: `faults.rs`, `operator.rs` and `disaster.rs` act
 //! on `world.rs`, `load.rs` calls `machines.rs`, and `observer.rs` and `model.rs` judge. In a third
-//! of the runs, the state machine is the account directory of the managers (`accounts.rs`).
+//! of the runs, the state machine is the account directory of the managers (`accounts.rs`). In
+//! another third, it is applied inline.
 //!
 //! **The same seed gives the same run**, down to the last event, because everything that a node
 //! asks its surroundings for is simulated, and each run has a process of its own.

@@ -17,6 +17,8 @@ pub(crate) struct Plan {
     /// Size of the files of a log.
     pub(crate) segment_bytes: u64,
     pub(crate) disaster: Disaster,
+    /// The state machine is applied inline, unless it is the account directory.
+    pub(crate) inline: bool,
 }
 
 /// Last event of a run, after which members may refuse to serve.
@@ -44,6 +46,7 @@ impl Plan {
             accounts: random.below(3) == 0,
             segment_bytes: 4096 << (2 * random.below(4)),
             disaster: [BitRot, Twin, WipedMajority, RolledBackMajority][random.below(4) as usize],
+            inline: random.coin(),
         }
     }
 }

@@ -113,7 +113,12 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
         // Only now, so that the first bootstrap was sound.
         PlantedBug::SecondBootstrap.plant();
     }
+    let has_differed = || world.journal.counts().contains_key("ReplicaDiffers");
+    assert!(!has_differed(), "a sound member has raised an alarm");
     disaster::strike(&world, spare).await;
+    // Only this disaster gives members different commands.
+    let may_differ = plan.disaster == Disaster::RolledBackMajority;
+    assert!(may_differ || !has_differed(), "a sound member has raised an alarm in the disaster");
     Ok(Report {
         seed,
         trace: format!("{:016x}", world.journal.checksum()),
@@ -157,7 +162,9 @@ fn world(seed: u64, bug: Option<Bug>) -> World {
     let open = machines.clone();
     let cluster = match plan.accounts {
         true => hosts.prepare(move |id, _| open.open_directory(id, bug)),
-        false => hosts.prepare(move |id, _| BuggyLedger::open(open.ledgers.open(id), bug)),
+        false => {
+            hosts.prepare(move |id, _| BuggyLedger::open(open.ledgers.open(id), bug, plan.inline))
+        }
     };
     if let Some(flaw) = bug.and_then(Bug::flaw) {
         let all = cluster.members().iter().chain(cluster.reserves());
