@@ -22,7 +22,8 @@ pub type RecordChanges<'a> = &'a dyn Fn(&[Bytes]) -> Vec<(Vec<u8>, Option<Vec<u8
 
 /// Writes a captured state to a writer, on another thread and while the state continues to change.
 /// A write may pause to leave resources to commands, so the image must not hold anything that
-/// `apply` waits for. Dropped without being called if the snapshot is given up.
+/// `apply` waits for. Dropped without being called if the snapshot is given up. Once the writer has
+/// failed, its error counts instead of the result: a full disk only postpones the snapshot.
 pub type SnapshotWriter = Box<dyn FnOnce(&mut dyn Write) -> Result<(), MachineError> + Send>;
 
 /// Deterministic state machine (Raft paper §2). The same entries in the same order result in the

@@ -107,7 +107,8 @@ impl SnapshotDir {
     }
 
     /// Builds a snapshot. `write` writes the body; the length and checksum of `meta` are filled in.
-    /// When this returns, the file is durable and has its final name.
+    /// When this returns, the file is durable and has its final name. If the file cannot be
+    /// written, fails with that error, regardless of the result of `write`.
     pub(crate) fn build<E: From<io::Error>>(
         &self,
         mut meta: SnapshotMeta,
@@ -132,8 +133,10 @@ impl SnapshotDir {
             length: 0,
             checksum: 0,
             unsynced_bytes: 0,
+            failure: None,
         };
-        write(&mut body_writer)?;
+        let written = write(&mut body_writer);
+        body_writer.failure.map_or(written, |failure| Err(failure.into()))?;
         (meta.length, meta.checksum) = (body_writer.length, body_writer.checksum);
         body_writer.inner.into_inner().map_err(io::Error::from)?;
         file.write_at(&encode_head(&meta, room)?, 0)?;
@@ -234,10 +237,22 @@ struct ChecksumWriter<'a> {
     length: u64,
     checksum: u32,
     unsynced_bytes: usize,
+    /// First error. A state machine may wrap it in its own, or lose it by dropping a buffer.
+    failure: Option<io::Error>,
 }
 
 impl Write for ChecksumWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.append(bytes).map_err(|error| self.record(error))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush().map_err(|error| self.record(error))
+    }
+}
+
+impl ChecksumWriter<'_> {
+    fn append(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let held = self.ownership.hold()?;
         self.inner.write_all(bytes)?;
         self.length = self.length.saturating_add(bytes.len() as u64);
@@ -253,7 +268,10 @@ impl Write for ChecksumWriter<'_> {
         Ok(bytes.len())
     }
 
-    fn flush(&mut self) -> io::Result<()> {
-        self.inner.flush()
+    /// Keeps an error if it is the first, and returns a copy.
+    fn record(&mut self, error: io::Error) -> io::Error {
+        let copy = io::Error::new(error.kind(), error.to_string());
+        self.failure.get_or_insert(error);
+        copy
     }
 }

@@ -5,8 +5,8 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core_disk::RealDisk;
 use raft_core_disk::sim::{Crash, Fault, SimDisk};
+use raft_core_disk::{Disk as _, RealDisk};
 use telegraph_proto::raft::{Position, SnapshotMeta};
 
 use crate::storage::snapshot::chunk::SnapshotBody;
@@ -267,4 +267,20 @@ fn a_snapshot_that_was_found_once_is_there_after_a_power_loss() {
     assert_eq!(found(), Some(Position { term: 2, index: 5 }));
     disk.crash(Crash::PowerNothing);
     assert_eq!(found(), Some(Position { term: 2, index: 5 }));
+}
+
+#[test]
+fn a_build_fails_with_the_error_of_the_disk_whatever_the_state_machine_makes_of_it() {
+    for (length, is_reported) in [(1 << 19, true), (1 << 19, false), (1 << 13, true)] {
+        let disk = SimDisk::new(1);
+        let directory = SnapshotDir::open(Arc::new(disk.clone()), Path::new("/snapshots")).unwrap();
+        disk.set_capacity(4096);
+        let built = directory.build(meta(1), |to| {
+            to.write_all(&vec![7; length]).and_then(|()| to.flush()).unwrap_err();
+            disk.set_capacity(1 << 20);
+            if is_reported { Err(io::Error::other("in its own words")) } else { Ok(()) }
+        });
+        assert_eq!(built.unwrap_err().kind(), io::ErrorKind::StorageFull);
+        assert!(disk.list(directory.path()).unwrap().is_empty());
+    }
 }
