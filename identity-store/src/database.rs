@@ -46,7 +46,8 @@ pub(crate) trait Tables: Send + Sync {
 
 /// An ordered table, which can be read while it is written.
 pub(crate) trait Table: KeyValues + Send + Sync {
-    /// Makes changes atomically: after a crash, all or none of them are there.
+    /// Makes changes atomically: after a crash, all or none of them are there. After an error,
+    /// some may be visible until the table is opened again.
     fn commit(&self, changes: WriteBatch) -> Result<(), StoreError>;
 
     /// Inserts one pair. Fastest in the order of the keys.

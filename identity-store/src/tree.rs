@@ -32,8 +32,9 @@ pub(crate) struct Tree {
     last_generation: AtomicU64,
     /// Size of all keys and values.
     live_bytes: AtomicU64,
-    /// Write-locked while the state changes.
-    commits: RwLock<()>,
+    /// Write-locked while the state changes. `true` once a commit has failed or panicked: sled
+    /// shows a part of it until it is opened again.
+    commits: RwLock<bool>,
     compaction: Mutex<Option<Compaction>>,
     snapshot: Option<TreeSnapshot>,
     snapshots_opened: u64,
@@ -87,10 +88,10 @@ impl Tree {
         })
     }
 
-    /// Keeps the state from changing while the guard lives.
-    pub(crate) fn between_commits(&self) -> RwLockReadGuard<'_, ()> {
-        // A panic under the lock leaves the tree consistent, because commits are atomic.
-        self.commits.read().unwrap_or_else(PoisonError::into_inner)
+    /// Keeps the state from changing while the guard lives. Fails after a commit that has failed.
+    pub(crate) fn between_commits(&self) -> Result<RwLockReadGuard<'_, bool>, StoreError> {
+        let is_torn = self.commits.read().unwrap_or_else(PoisonError::into_inner);
+        if *is_torn { Err(StoreError::Damaged("a commit has failed")) } else { Ok(is_torn) }
     }
 
     /// Commits changes atomically: after a crash, all or none of them are there. For one writer.
@@ -118,8 +119,12 @@ impl Tree {
             *compaction = None;
         }
         self.live_bytes.store(live_bytes, Ordering::Relaxed);
-        let _exclusive = self.commits.write().unwrap_or_else(PoisonError::into_inner);
-        self.current.state().commit(changes).map(|()| committed())
+        let mut is_torn = self.commits.write().unwrap_or_else(PoisonError::into_inner);
+        let was_torn = std::mem::replace(&mut *is_torn, true);
+        self.current.state().commit(changes)?;
+        committed();
+        *is_torn = was_torn;
+        Ok(())
     }
 
     #[cfg(test)]
@@ -129,6 +134,7 @@ impl Tree {
 
     /// Opens a snapshot view of the current state and returns its number. Releases an earlier one.
     pub(crate) fn open_snapshot(&mut self) -> Result<u64, StoreError> {
+        drop(self.between_commits()?);
         self.snapshot = None;
         self.current.tables.delete_scratch()?;
         let (spilled, generation) = (self.current.tables.scratch()?, self.current());

@@ -22,7 +22,7 @@ use crate::tree::{Tree, TreeSnapshot};
 
 /// The view, open until it is closed.
 ///
-/// - A read sees the state between two commits or replacements.
+/// - A read sees the state between two commits or replacements. After a failed commit, it fails.
 /// - The clock is never ahead of the state that a later read sees.
 /// - Lock order: `compacting`, `open_tree`, the tree's compaction, its commits, all others.
 pub(crate) struct View {
@@ -97,7 +97,7 @@ impl View {
         read: impl FnOnce(&Tree) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         self.with_tree(|tree| {
-            let _unchanged = tree.between_commits();
+            let _unchanged = tree.between_commits()?;
             read(tree)
         })
     }

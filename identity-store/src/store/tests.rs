@@ -5,6 +5,7 @@ mod agreement;
 mod compaction;
 mod crash;
 mod damage;
+mod failed_commit;
 mod machine_suite;
 mod snapshot_view;
 
