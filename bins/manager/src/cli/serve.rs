@@ -23,6 +23,9 @@ use crate::cli::systemd;
 /// default grace period is 10 seconds.
 const STOP_WAIT: Duration = Duration::from_secs(5);
 
+/// Time that a manager has to end after a failure: more than requests and tasks are waited for.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(25);
+
 #[derive(Debug, Args)]
 pub(crate) struct ServeArgs {
     #[command(flatten)]
@@ -37,8 +40,22 @@ pub(crate) struct ServeArgs {
     dev: bool,
 }
 
-/// Logs advice for events that need an operator. `listed` are the managers of the configured list.
-async fn advise(node: &Node, listed: &[u64]) -> Infallible {
+/// Ends the process after [`EXIT_TIMEOUT`], so that its supervisor starts it again. What has failed
+/// may never close: sled 0.34.7 can hang after an I/O error.
+fn exit_eventually() {
+    let watchdog = std::thread::Builder::new().spawn(|| {
+        std::thread::sleep(EXIT_TIMEOUT);
+        tracing::error!("the manager hangs after its failure, and ends without closing its files");
+        std::process::exit(1);
+    });
+    if let Err(error) = watchdog {
+        tracing::warn!(%error, "the manager's end has no time limit");
+    }
+}
+
+/// Logs advice for events that need an operator, and limits the time in which a failed node stops.
+/// `listed` are the managers of the configured list.
+async fn watch_events(node: &Node, listed: &[u64]) -> Infallible {
     let mut events = node.events();
     let (mut was_refused, mut was_blocked) = (false, false);
     loop {
@@ -66,6 +83,7 @@ async fn advise(node: &Node, listed: &[u64]) -> Infallible {
             Ok(Event::CertificateEnds { .. }) => {
                 tracing::warn!("{}", troubleshooting::RENEW_CERTIFICATE)
             }
+            Ok(Event::Stopping { failure: Some(_) }) => exit_eventually(),
             Err(RecvError::Closed) => return std::future::pending().await,
             Ok(_) | Err(RecvError::Lagged(_)) => {}
         }
@@ -117,7 +135,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
         development.print_instructions(&manager);
     }
     let failed = tokio::select! {
-        never = advise(manager.node(), &listed) => match never {},
+        never = watch_events(manager.node(), &listed) => match never {},
         never = systemd::report_readiness(&manager) => match never {},
         never = export_metrics(exporter.as_ref(), &manager) => match never {},
         never = async { loop {
@@ -130,7 +148,9 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
         _ = interrupt.recv() => None,
     };
     systemd::report_stop();
-    if failed.is_none() {
+    if failed.is_some() {
+        exit_eventually();
+    } else {
         tokio::select! {
             _ = timeout(stop_wait, manager.wait_until_expendable()) => {}
             // Who asks twice does not want to wait.

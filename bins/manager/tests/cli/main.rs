@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
+use rustix::fs::{Mode, OFlags, open};
 use tokio::net::TcpSocket;
 
 /// Time limit for any step, even on a very busy machine.
@@ -81,6 +82,10 @@ impl Development {
         let pid = self.child.id().to_string();
         let kill = format!("kill -{signal} {pid}");
         assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+        self.wait_for_exit()
+    }
+
+    fn wait_for_exit(&mut self) -> Option<i32> {
         let started = Instant::now();
         loop {
             if let Some(status) = self.child.try_wait().unwrap() {
@@ -123,6 +128,25 @@ fn a_development_manager_serves_says_so_and_stops_when_told() {
     assert!(!development.data.exists(), "what is throw-away is thrown away");
     let gone = output(&[&["health"], at.as_slice()].concat());
     assert!(!gone.status.success());
+}
+
+/// A pipe in place of a certificate holds the thread that looks for renewed ones.
+#[test]
+fn a_failed_manager_ends_although_one_of_its_threads_hangs() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut development = Development::start(&["--data-dir", directory.path().to_str().unwrap()]);
+    development.wait_until_ready();
+    std::fs::remove_file(&development.ca).unwrap();
+    assert!(Command::new("mkfifo").arg(&development.ca).status().unwrap().success());
+    let mut writer = None;
+    fleet::wait_until("a reader of the pipe", || {
+        writer = open(&development.ca, OFlags::WRONLY | OFlags::NONBLOCK, Mode::empty()).ok();
+        writer.is_some()
+    });
+    std::fs::remove_file(development.data.join("identity")).unwrap();
+    assert_eq!(development.wait_for_exit(), Some(1));
+    let logs = std::io::read_to_string(development.child.stderr.take().unwrap()).unwrap();
+    assert!(logs.contains("hangs after its failure"), "{logs}");
 }
 
 #[test]
