@@ -2,7 +2,8 @@
 //! connections: idle processor time, and the writes of 1,024 users who are spread over all groups.
 //!
 //! Further setups show what shared syncs, shared sockets and rarer heartbeats could gain. Without
-//! cargo's `--bench`, there are at most two groups.
+//! cargo's `--bench`, there are at most two groups. An argument such as `"64 groups, slow"` selects
+//! the cases whose names contain it.
 
 use std::error::Error;
 use std::path::Path;
@@ -54,8 +55,13 @@ async fn main() -> Result<(), Box<dyn Error>> {
         true => (&[1, 8, 64][..], 40, Duration::from_secs(5)),
         false => (&[1, 2][..], 1, Duration::from_millis(10)),
     };
+    let filter = std::env::args().skip(1).find(|it| !it.starts_with('-')).unwrap_or_default();
     let one = start(1, Setup::Real).await?;
     for (&count, (setup, name)) in counts.iter().flat_map(|count| SETUPS.map(|it| (count, it))) {
+        let case = format!("{count} groups, {name}");
+        if !case.contains(&filter) {
+            continue;
+        }
         let before = idle_cores(idle).await?;
         let groups = start(count, setup).await?;
         let percent = (idle_cores(idle).await? - before) * 100.0 / MEMBERS as f64;
@@ -65,7 +71,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         for _ in 0..TURNS {
             shares.push(writes(&groups, rounds).await / writes(&one, rounds).await);
         }
-        let what = format!("{count} groups, {name}: writes, of one group's");
+        let what = format!("{case}: writes, of one group's");
         summary.target(&what, median(&shares).unwrap_or_default(), Bound::AtLeast(1.0));
         join_all(groups.into_iter().map(Cluster::shutdown)).await;
     }

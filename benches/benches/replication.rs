@@ -173,10 +173,10 @@ fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<()
     }
     let least = synced.p50() + called.p50();
     let summary = &mut bench.summary;
-    summary.figure("256 B written and synced, in turns with these", &synced, None);
-    summary.figure("256 B called for and answered, between two members", &called, None);
+    summary.figure(&format!("{name}: 256 B written and synced, in turns"), &synced, None);
+    summary.figure(&format!("{name}: 256 B to a member and back, in turns"), &called, None);
     let limit = Some(least.as_secs_f64().recip());
-    summary.figure("256 B proposed and waited for, in turns with these", &written, limit);
+    summary.figure(&format!("{name}: 256 B proposed and waited for"), &written, limit);
     let times = written.p50().as_secs_f64() / least.as_secs_f64();
     let what = format!("{name}, p50 against sync + round trip");
     bench.summary.target(&what, times, Bound::AtMost(1.4));
