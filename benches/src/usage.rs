@@ -18,6 +18,17 @@ pub struct Usage {
     pub peak_bytes: u64,
 }
 
+/// Returns the number of bytes that this process has read from files, also from the page cache.
+/// Unlike a duration, it does not depend on the speed of the machine.
+///
+/// # Errors
+///
+/// If the kernel does not count them.
+pub fn bytes_read() -> anyhow::Result<u64> {
+    const PATH: &str = "/proc/self/io";
+    field(&fs::read_to_string(PATH).context(PATH)?, "rchar:").context(PATH)
+}
+
 impl Usage {
     /// Returns the usage of the given processes.
     ///

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use identity_store::IdentityStore;
 use raft_core::error::MachineError;
@@ -14,7 +14,7 @@ use raft_core::{Config, Event, Node, NodeBuilder};
 use telegraph_benches::{Cluster, Plan, Population, propose};
 use tokio::time::timeout;
 
-use crate::growth::Figures;
+use crate::growth::{Figures, Step};
 use crate::restart::Stopped;
 
 /// Timeout of every step, much longer than any of them takes.
@@ -39,9 +39,9 @@ pub(crate) async fn measure(parent: &Path, accounts: u64) -> Result<Figures, Box
     let cluster = Box::pin(Cluster::start_with(parent, plan, start)).await?;
     let (leader, logins) = (cluster.leader().clone(), Arc::default());
     log_in(&leader, &logins, accounts, 1).await;
-    let began = Instant::now();
+    let step = Step::begin()?;
     leader.take_snapshot().await?;
-    let mut figures = vec![("snapshot written, s".into(), began.elapsed().as_secs_f64())];
+    let mut figures = step.end("snapshot written")?;
     log_in(&leader, &logins, accounts, accounts.div_ceil(10 * USERS)).await;
     // Before the purge, the node would receive only the log.
     while leader.metrics().lines().any(|line| line == "raft_purged_index 0") {
@@ -77,7 +77,7 @@ async fn join(cluster: &Cluster, view: &Path, accounts: u64) -> Result<Figures, 
     };
     let (newcomer, member) = Box::pin(cluster.newcomer(2, start)).await?;
     let (mut events, last) = (newcomer.events(), cluster.leader().applied());
-    let began = Instant::now();
+    let step = Step::begin()?;
     cluster.leader().add_learner(member, DEADLINE).await?;
     let (bytes, took) = loop {
         if let Event::SnapshotInstalled { bytes, took, .. } =
@@ -87,12 +87,12 @@ async fn join(cluster: &Cluster, view: &Path, accounts: u64) -> Result<Figures, 
         }
     };
     timeout(DEADLINE, newcomer.watch_status().wait_for(|status| status.applied >= last)).await??;
-    let caught_up = began.elapsed();
+    let caught_up = step.end("empty node caught up")?;
     assert_eq!(reader.counts()?.accounts, accounts, "the snapshot has all accounts");
     newcomer.halt().await;
-    Ok(vec![
+    let installed = vec![
         ("snapshot, MB".into(), bytes as f64 / 1e6),
         ("snapshot installed, s".into(), took.as_secs_f64()),
-        ("empty node caught up, s".into(), caught_up.as_secs_f64()),
-    ])
+    ];
+    Ok([installed, caught_up].concat())
 }

@@ -3,11 +3,31 @@
 use std::error::Error;
 use std::io::{self, Write};
 use std::path::Path;
+use std::time::Instant;
 
 use plotters::prelude::*;
+use telegraph_benches::bytes_read;
 
 /// Measured values with their names, each of which ends in its unit.
 pub(crate) type Figures = Vec<(String, f64)>;
+
+/// Measures the duration of a step, and how much this process reads meanwhile.
+pub(crate) struct Step {
+    began: Instant,
+    read_before: u64,
+}
+
+impl Step {
+    pub(crate) fn begin() -> anyhow::Result<Step> {
+        Ok(Step { read_before: bytes_read()?, began: Instant::now() })
+    }
+
+    pub(crate) fn end(self, name: &str) -> anyhow::Result<Figures> {
+        let seconds = self.began.elapsed().as_secs_f64();
+        let read = (bytes_read()? - self.read_before) as f64 / 1e6;
+        Ok(vec![(format!("{name}, s"), seconds), ("read for that, MB".into(), read)])
+    }
+}
 
 /// Results of all sizes. Each size has the same figures, in the same order.
 #[derive(Debug, Default)]
@@ -47,7 +67,7 @@ impl Growth {
         let linear = vec![(sizes.start, 0.005), (sizes.end, 0.005 * sizes.end / sizes.start)];
         let times =
             self.curves().filter_map(|(name, curve)| Some((name.strip_suffix(", s")?, curve)));
-        let colours = [BLUE, RED, GREEN, MAGENTA, CYAN].into_iter().cycle();
+        let colours = [BLUE, RED, GREEN, MAGENTA, CYAN, RGBColor(255, 140, 0)].into_iter().cycle();
         for ((name, curve), colour) in
             times.zip(colours).chain([(("linear growth", linear), BLACK)])
         {

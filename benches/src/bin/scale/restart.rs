@@ -2,16 +2,19 @@
 //! deletions.
 
 use std::error::Error;
-use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use identity_store::IdentityStore;
 use raft_core::membership::{Member, cluster_id};
 use raft_core::{Config, NodeBuilder, ReadLevel};
+use rustix::fs::{Advice, fadvise};
 use serde::{Deserialize, Serialize};
 use telegraph_benches::{Population, Usage};
 
-use crate::growth::Figures;
+use crate::growth::{Figures, Step};
 
 /// Number of accounts that are read before the memory is measured again.
 const READS: u64 = 100_000;
@@ -25,7 +28,7 @@ pub(crate) struct Stopped {
     pub(crate) accounts: u64,
 }
 
-/// Starts the member, and afterwards deletes half of its accounts.
+/// Starts the member as after a reboot, and afterwards deletes half of its accounts.
 pub(crate) async fn measure(stopped: &Stopped) -> Result<Figures, Box<dyn Error>> {
     let members = vec![Member::new(1, stopped.address.clone())];
     let (id, data_dir) = (*cluster_id(&members).as_bytes(), stopped.data_dir.clone());
@@ -34,7 +37,9 @@ pub(crate) async fn measure(stopped: &Stopped) -> Result<Figures, Box<dyn Error>
     let config = Config { snapshot_after_entries: 1 << 40, ..config };
     let megabytes = |bytes: u64| bytes as f64 / 1e6;
     let memory = || Usage::of(&[std::process::id()]).map(|usage| megabytes(usage.resident_bytes));
-    let began = Instant::now();
+    evict(&stopped.view)?;
+    evict(&stopped.data_dir)?;
+    let step = Step::begin()?;
     let (store, reader) = IdentityStore::open(&stopped.view, id)?;
     let node = NodeBuilder::from(config).start_on_disk(store).await?;
     node.wait_for_read(ReadLevel::Linearizable, Duration::from_secs(900)).await?;
@@ -42,17 +47,17 @@ pub(crate) async fn measure(stopped: &Stopped) -> Result<Figures, Box<dyn Error>
         Ok(reader.account(&Population::account_id(person))?.ok_or("an account is missing")?)
     };
     read(0)?;
-    let mut figures = vec![
-        ("restart to the first answer, s".into(), began.elapsed().as_secs_f64()),
-        ("memory then, MB".into(), memory()?),
-    ];
+    let mut figures = step.end("restart from the disk to the first answer")?;
+    figures.push(("memory then, MB".into(), memory()?));
     (0..READS).try_for_each(|number| read(number * 7919 % stopped.accounts).map(drop))?;
     figures.push(("memory after 100,000 reads, MB".into(), memory()?));
     assert_eq!(reader.rebuilds() + node.status().rebuilds, 0, "the view was kept");
     node.shutdown().await?;
     drop((node, reader));
 
+    let step = Step::begin()?;
     let (mut store, reader) = IdentityStore::open(&stopped.view, id)?;
+    figures.extend(step.end("view opened from the page cache")?);
     let full = reader.size()?;
     Population::delete(&mut store, stopped.accounts / 2)?;
     let half = reader.size()?;
@@ -66,4 +71,14 @@ pub(crate) async fn measure(stopped: &Stopped) -> Result<Figures, Box<dyn Error>
     ];
     figures.extend(sizes.map(|(name, bytes)| (name.to_owned(), megabytes(bytes))));
     Ok(figures)
+}
+
+/// Removes all files below a path from the page cache. Otherwise chance decides which are in it.
+fn evict(path: &Path) -> io::Result<()> {
+    if path.is_dir() {
+        return path.read_dir()?.try_for_each(|entry| evict(&entry?.path()));
+    }
+    let file = File::open(path)?;
+    file.sync_data()?;
+    Ok(fadvise(&file, 0, None, Advice::DontNeed)?)
 }
