@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use identity_store::StoreError;
 use raft_core::error::ProposeError;
 use raft_core::membership::{NodeId, Role};
-use raft_core::testing::{Anomaly, History, Random, Summary};
+use raft_core::testing::{History, Random, Summary};
 use raft_core::{Applied, Node, Position, ReadLevel};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
@@ -26,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause between two attempts of one caller. Between two calls, it is up to six times as long.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Number of operations whose order is also searched without the log.
+/// Number of operations whose order is also searched, without trust in the log.
 const SEARCHED: usize = 300;
 
 /// Time for which a leader's lease lasts, if that bug is planted: no election ends earlier.
@@ -69,11 +69,7 @@ impl Load {
         self.shared.stop.store(true, Ordering::Relaxed);
         join_all(self.callers).await;
         let (log, history) = (world.agreed().await, &self.shared.history);
-        let mut searched = history.search(SEARCHED, Specified::default());
-        if searched == Err(Anomaly::Undecided) {
-            world.journal.add("halved search", 1);
-            searched = history.search(SEARCHED / 2, Specified::default());
-        }
+        let searched = history.search_with_hint(SEARCHED, &log, Specified::default());
         let checked = history.check(&log, &mut Specified::default());
         checked.and_then(|summary| searched.map(|()| summary)).unwrap_or_else(|it| panic!("{it}"))
     }

@@ -1,9 +1,11 @@
-//! Search for an order of the operations that explains all replies, without the log.
+//! Search for an order of the operations that explains all replies, without trust in the log.
 
-use std::collections::{BTreeSet, HashSet};
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::Hash;
 
 use bytes::Bytes;
+use raft_core_types::position::Position;
 
 use crate::testing::history::anomaly::{Anomaly, Shown};
 use crate::testing::history::{End, History, Model};
@@ -42,12 +44,30 @@ impl History {
     where
         M: Model + Clone + Eq + Hash,
     {
+        self.search_with_hint(count, &[], model)
+    }
+
+    /// Works like [`History::search`], and tries writes in the order of `hint` first. A log that
+    /// explains the history spares all backtracking. A wrong one makes no wrong history pass.
+    pub fn search_with_hint<M>(
+        &self,
+        count: usize,
+        hint: &[(Position, Bytes)],
+        model: M,
+    ) -> Result<(), Anomaly>
+    where
+        M: Model + Clone + Eq + Hash,
+    {
         let operations = self.first(count);
+        let places: HashMap<&Bytes, usize> = hint.iter().map(|it| &it.1).zip(0..).collect();
+        // Reads come first: one that fits changes nothing, so it is never a wrong step.
+        let rank = |it: &Seen| (it.is_write, *places.get(&it.content).unwrap_or(&usize::MAX));
+        let ranks: Vec<_> = operations.iter().map(rank).collect();
         let start = Prefix { first_left: 0, others: BTreeSet::new(), model };
         let (mut tried, mut open) = (HashSet::from([start.clone()]), vec![start]);
         let mut furthest = (0, None);
         while let Some(prefix) = open.pop() {
-            let left = prefix.left(operations.len());
+            let mut left = prefix.left(operations.len());
             let ends = left.iter().filter_map(|at| Some((operations[*at].end.as_ref()?.0, *at)));
             let Some((end, at)) = ends.min() else { return Ok(()) };
             if tried.len() > MAX_TRIED {
@@ -55,7 +75,9 @@ impl History {
             }
             furthest = furthest.max((operations.len() - left.len(), Some(at)));
             // What began after an operation had ended does not precede it.
-            for next in left.into_iter().take_while(|at| operations[*at].began < end) {
+            left.retain(|at| operations[*at].began < end);
+            left.sort_by_key(|at| Reverse(ranks[*at]));
+            for next in left {
                 if let Some(longer) = prefix.with(next, &operations[next])
                     && tried.insert(longer.clone())
                 {

@@ -168,6 +168,24 @@ fn a_search_that_takes_too_long_does_not_pass() {
 }
 
 #[test]
+fn a_hint_shortens_a_search_and_does_not_decide_it() {
+    let history = History::new();
+    (0..29).for_each(|number| history.write(bytes(&number.to_string())).unknown());
+    read(&history, 0, "7");
+    wrote(&history, "a", 0, "2");
+    assert_eq!(searched(&history), Err(Anomaly::Undecided));
+    history.search_with_hint(usize::MAX, &log(&[(1, "7"), (2, "a")]), Counter::default()).unwrap();
+
+    let (history, wrong) = (History::new(), log(&[(1, "b"), (2, "a")]));
+    let hinted = || history.search_with_hint(usize::MAX, &wrong, Counter::default());
+    history.write(bytes("a")).unknown();
+    wrote(&history, "b", 0, "2");
+    hinted().unwrap();
+    read(&history, 0, "a");
+    assert!(matches!(hinted(), Err(Anomaly::Unexplained { .. })));
+}
+
+#[test]
 fn an_order_is_found_for_operations_that_overlap_or_have_no_known_end() {
     let history = History::new();
     history.write(bytes("unknown and applied")).unknown();
