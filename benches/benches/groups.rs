@@ -6,6 +6,7 @@
 //! the cases whose names contain it.
 
 use std::error::Error;
+use std::io::{self, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -56,16 +57,20 @@ async fn main() -> Result<(), Box<dyn Error>> {
         false => (&[1, 2][..], 1, Duration::from_millis(10)),
     };
     let filter = std::env::args().skip(1).find(|it| !it.starts_with('-')).unwrap_or_default();
+    let cases = counts.iter().flat_map(|&count| {
+        SETUPS.map(|(setup, name)| (count, setup, format!("{count} groups, {name}")))
+    });
+    let cases: Vec<_> = cases.filter(|(.., case)| case.contains(&filter)).collect();
+    // No error: cargo passes one filter to all benches.
+    if cases.is_empty() {
+        return Ok(writeln!(io::stderr(), "groups: no case contains {filter:?}")?);
+    }
     let one = start(1, Setup::Real).await?;
-    for (&count, (setup, name)) in counts.iter().flat_map(|count| SETUPS.map(|it| (count, it))) {
-        let case = format!("{count} groups, {name}");
-        if !case.contains(&filter) {
-            continue;
-        }
+    for (count, setup, case) in cases {
         let before = idle_cores(idle).await?;
         let groups = start(count, setup).await?;
         let percent = (idle_cores(idle).await? - before) * 100.0 / MEMBERS as f64;
-        let what = format!("{count} idle groups, {name}: % of a core a host");
+        let what = format!("{case}: idle, % of a core a host");
         summary.target(&what, percent, Bound::AtMost(5.0));
         let mut shares = Vec::new();
         for _ in 0..TURNS {
