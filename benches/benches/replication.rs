@@ -12,8 +12,8 @@ use bytes::Bytes;
 use criterion::{Criterion, SamplingMode, Throughput};
 use raft_core::{Node, NodeBuilder};
 use telegraph_benches::{
-    Bound, Cluster, Counter, Disk, Plan, SAMPLES, Samples, Summary, Timings, median, propose,
-    round_trips, start_counter_in_memory,
+    BareReplication, Bound, Cluster, Counter, Disk, Plan, SAMPLES, Samples, Summary, Timings,
+    median, propose, round_trips, start_counter_in_memory,
 };
 use tokio::runtime::Runtime;
 
@@ -51,26 +51,31 @@ struct Bench<'a> {
     summary: Summary,
     runtime: Runtime,
     disk: Disk,
+    bare: BareReplication,
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut criterion = Criterion::default().configure_from_args();
+    let runtime = Runtime::new()?;
     let mut bench = Bench {
         criterion: &mut criterion,
         summary: Summary::new("replication", Path::new(DIRECTORY)),
-        runtime: Runtime::new()?,
+        bare: runtime.block_on(BareReplication::start(Path::new(DIRECTORY)))?,
+        runtime,
         disk: Disk::new(Path::new(DIRECTORY))?,
     };
     disk_alone(&mut bench);
     let three = bench.runtime.block_on(durable(Plan::default()))?;
     users(&mut bench, &three);
     sizes(&mut bench, &three);
+    large_commands(&mut bench, &three)?;
     memory(&mut bench)?;
     one_writer(&mut bench, &three, "1 user")?;
     bench.runtime.block_on(three.shutdown());
     inline(&mut bench)?;
     members(&mut bench)?;
     plaintext(&mut bench)?;
+    bench.runtime.block_on(bench.bare.shutdown());
     let summary = bench.summary;
     criterion.final_summary();
     Ok(summary.finish()?)
@@ -120,6 +125,33 @@ fn sizes(bench: &mut Bench<'_>, cluster: &Cluster) {
     }
 }
 
+/// Compares large commands with the same bytes replicated without consensus, in a few large calls.
+fn large_commands(bench: &mut Bench<'_>, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+    let Bench { summary, runtime, disk, bare, .. } = bench;
+    for (bytes, calls, rounds) in [(4 << 10, 2, 32), (64 << 10, 8, 4)] {
+        let (turns, rounds) = if is_measured() { (TURNS, rounds) } else { (1, 1) };
+        let at_once = vec![7; bytes * USERS as usize];
+        let [mut ours, mut reference, mut limit] = [Duration::ZERO; 3];
+        for _ in 0..turns {
+            let proposing = propose(cluster.leader(), USERS, rounds, of(bytes));
+            ours += runtime.block_on(proposing).elapsed();
+            limit += disk.append_each(&at_once, rounds)?.elapsed();
+            let writing = bare.write(calls, at_once.len() / calls, rounds);
+            reference += runtime.block_on(writing)?.elapsed();
+        }
+        for (name, took) in [("with", ours), ("without", reference)] {
+            let what = format!("{} KiB {name} consensus, in turns, of the limit", bytes >> 10);
+            summary.ratio(&what, limit.div_duration_f64(took));
+        }
+    }
+    Ok(())
+}
+
+/// Returns false in a trial run, which lacks cargo's `--bench`.
+fn is_measured() -> bool {
+    std::env::args().any(|argument| argument == "--bench")
+}
+
 /// Measures the cost of durability, by a comparison with logs that store nothing.
 fn memory(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
     const MANY: u64 = 1024;
@@ -161,7 +193,7 @@ fn memory(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
 fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<(), Box<dyn Error>> {
     const COMMANDS: u64 = 150;
     let channel = cluster.channel().ok_or("three members have followers")?;
-    let (mut written, mut synced, mut called) = Default::default();
+    let (mut written, mut synced, mut called, mut bare) = Default::default();
     let add = |all: &mut Timings, timings| all.add(timings);
     for _ in 0..TURNS {
         let runtime = &bench.runtime;
@@ -170,6 +202,7 @@ fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<()
         add(&mut synced, bench.disk.append_each(&[7; COMMAND_BYTES], COMMANDS)?);
         let calling = round_trips(channel.clone(), COMMAND_BYTES, COMMANDS);
         add(&mut called, runtime.block_on(calling)?);
+        add(&mut bare, runtime.block_on(bench.bare.write(1, COMMAND_BYTES, COMMANDS))?);
     }
     let least = synced.p50() + called.p50();
     let summary = &mut bench.summary;
@@ -180,6 +213,7 @@ fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<()
     let times = written.p50().as_secs_f64() / least.as_secs_f64();
     let what = format!("{name}, p50 against sync + round trip");
     bench.summary.target(&what, times, Bound::AtMost(1.4));
+    bench.summary.ratio("the same without consensus", bare.p50().div_duration_f64(least));
     Ok(())
 }
 
@@ -193,13 +227,12 @@ fn inline(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
     let inline = bench.runtime.block_on(Box::pin(inline))?;
     let threaded = bench.runtime.block_on(durable(plan))?;
     one_writer(bench, &inline, "1 user, applied inline")?;
-    let is_measured = std::env::args().any(|argument| argument == "--bench");
     for (users, rounds) in [(1, 60), (64, 30), (256, 15), (1024, 6)] {
         let rate = |cluster: &Cluster| {
             let proposing = propose(cluster.leader(), users, rounds, of(COMMAND_BYTES));
             bench.runtime.block_on(proposing).per_second()
         };
-        let turns = 0..if is_measured { 10 * TURNS } else { 1 };
+        let turns = 0..if is_measured() { 10 * TURNS } else { 1 };
         let gains: Vec<f64> = turns.map(|_| rate(&inline) / rate(&threaded)).collect();
         let what = format!("{users} at once, applied inline against on a thread");
         bench.summary.target(&what, median(&gains).unwrap_or_default(), Bound::AtLeast(1.0));

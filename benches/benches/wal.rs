@@ -16,7 +16,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -48,12 +48,17 @@ const CASES: [(usize, usize, usize); 8] = [
     (1, 64, 1024),
     (16, 64, 512),
 ];
+/// Entries per batch with which files are first filled for smaller groups, which would take long.
+const FILL_ENTRIES: usize = 64;
+const WAYS: usize = 8;
 /// Names of the methods, in the order in which they take turns.
-const NAMES: [&str; 6] = [
+const NAMES: [&str; WAYS] = [
     "bare, growing",
     "bare, zeroed",
+    "bare, on a thread",
     "log, new files",
     "log, recycling",
+    "log, load changed",
     "raft-log, no wait",
     "raft-log, 20 us",
 ];
@@ -81,14 +86,20 @@ impl Bare {
         file.sync_all()?;
         Ok(Bare { file, bytes, depth, at: 0 })
     }
+
+    /// Writes and syncs up to `depth` batches at once.
+    fn append(&mut self, batches: usize) -> io::Result<()> {
+        let bytes = &self.bytes[..self.bytes.len() * batches / self.depth];
+        self.file.write_all_at(bytes, self.at)?;
+        self.at += bytes.len() as u64;
+        self.file.sync_data()
+    }
 }
 
 impl Way for Bare {
     fn write(&mut self, batches: usize) -> io::Result<()> {
         for _ in 0..batches / self.depth {
-            self.file.write_all_at(&self.bytes, self.at)?;
-            self.file.sync_data()?;
-            self.at += self.bytes.len() as u64;
+            self.append(self.depth)?;
         }
         Ok(())
     }
@@ -133,6 +144,31 @@ fn wait(done: Option<Receiver<io::Result<()>>>) -> io::Result<()> {
     done.map_or(Ok(()), |done| done.recv().map_err(io::Error::other)?)
 }
 
+/// Group commit and nothing else: a thread that writes all waiting batches to a [`Bare`] file.
+struct BareThread(Sender<SyncSender<io::Result<()>>>);
+
+impl BareThread {
+    fn start(mut file: Bare) -> BareThread {
+        let (sender, queue) = channel::<SyncSender<io::Result<()>>>();
+        std::thread::spawn(move || {
+            for first in &queue {
+                let group: Vec<_> = std::iter::once(first).chain(queue.try_iter()).collect();
+                let result = file.append(group.len()).map_err(|error| error.kind());
+                for done in group {
+                    drop(done.send(result.map_err(io::Error::from)));
+                }
+            }
+        });
+        BareThread(sender)
+    }
+}
+
+impl Queue for BareThread {
+    fn submit(&mut self, _: u64, _: u64, done: SyncSender<io::Result<()>>) -> io::Result<()> {
+        self.0.send(done).map_err(io::Error::other)
+    }
+}
+
 /// The log of raft-core.
 struct Ours {
     log: Arc<dyn LogStore>,
@@ -150,13 +186,14 @@ impl Ours {
     }
 
     /// Opens a log and writes until it has reached a recycled file, if the disk has space for one.
+    /// The size of these writes matters later: the page cache keeps a file in pieces of that size.
     fn recycling(path: &Path, batch: usize, depth: usize) -> io::Result<Kept<Ours>> {
         let queue = Ours { purges: true, ..Ours::open(path)? };
-        let mut log = Kept { queue, batch: 64, depth: 1, next: 1 };
+        let mut log = Kept { queue, batch, depth, next: 1 };
         while log.queue.log.stats().recycled_segments == 0 && log.next < 20 * PURGE_ENTRIES {
-            log.write(1)?;
+            log.write(8 * depth)?;
         }
-        Ok(Kept { batch, depth, ..log })
+        Ok(log)
     }
 
     /// Returns the number of bytes written for a batch of `entries` entries, including the overhead
@@ -249,28 +286,42 @@ fn main() -> Result<(), Box<dyn Error>> {
         let writes = batches / depth * (slices + 1);
         let mut zeroed = Bare::new(&path("zeroed"), bytes, depth, writes)?;
         let mut log = Kept { queue: Ours::open(&path("log"))?, batch, depth, next: 1 };
-        let mut recycling = Ours::recycling(&path("recycling"), batch, depth)?;
+        let queue = BareThread::start(Bare::new(&path("thread"), bytes, depth, writes)?);
+        let mut thread = Kept { queue, batch, depth, next: 1 };
+        let filled = Ours::recycling(&path("recycling"), batch.max(FILL_ENTRIES / depth), depth)?;
+        let mut recycling = Kept { batch, ..filled };
+        let filled = Ours::recycling(&path("changed"), FILL_ENTRIES, 1)?;
+        let mut changed = Kept { batch, depth, ..filled };
         let queue = theirs(&path("no-wait"), Duration::ZERO)?;
         let mut at_once = Kept { queue, batch, depth, next: 1 };
         let queue = theirs(&path("wait"), Duration::from_micros(20))?;
         let mut waiting = Kept { queue, batch, depth, next: 1 };
-        let ways: [&mut dyn Way; 6] =
-            [&mut growing, &mut zeroed, &mut log, &mut recycling, &mut at_once, &mut waiting];
+        let ways: [&mut dyn Way; WAYS] = [
+            &mut growing,
+            &mut zeroed,
+            &mut thread,
+            &mut log,
+            &mut recycling,
+            &mut changed,
+            &mut at_once,
+            &mut waiting,
+        ];
         let timings = measure(ways, batches, slices)?;
         report(&mut summary, (batch, depth), &timings);
-        log.queue.log.close()?;
-        recycling.queue.log.close()?;
+        let syncs = log.queue.log.stats().groups as f64 / writes as f64;
+        println!("  groups of the log for each sync of the bare loop: {syncs:.1}");
+        [log, recycling, changed].iter().try_for_each(|kept| kept.queue.log.close())?;
     }
     Ok(summary.finish()?)
 }
 
 /// Returns the microseconds per batch for each slice of each method, in ascending order.
 fn measure(
-    mut ways: [&mut dyn Way; 6],
+    mut ways: [&mut dyn Way; WAYS],
     batches: usize,
     slices: usize,
-) -> io::Result<[Vec<f64>; 6]> {
-    let mut timings = [const { Vec::new() }; 6];
+) -> io::Result<[Vec<f64>; WAYS]> {
+    let mut timings = [const { Vec::new() }; WAYS];
     for slice in 0..=slices {
         for (way, timings) in ways.iter_mut().zip(&mut timings) {
             let started = Instant::now();
@@ -287,7 +338,7 @@ fn measure(
     Ok(timings)
 }
 
-fn report(summary: &mut Summary, (batch, depth): (usize, usize), timings: &[Vec<f64>; 6]) {
+fn report(summary: &mut Summary, (batch, depth): (usize, usize), timings: &[Vec<f64>; WAYS]) {
     let at = |timings: &[f64], part: usize| {
         timings.get(timings.len() * part / 4).copied().unwrap_or(0.0)
     };
@@ -296,8 +347,15 @@ fn report(summary: &mut Summary, (batch, depth): (usize, usize), timings: &[Vec<
         let [low, median, high] = [1, 2, 3].map(|part| at(timings, part));
         println!("  {name:18} {low:8.1} {median:8.1} {high:8.1}");
     }
-    let [growing, zeroed, new, ours, at_once, waiting] = timings.each_ref().map(|way| at(way, 2));
-    println!("  log with new files / bare {:.2}, / zeroed {:.2}", growing / new, zeroed / new);
+    let [growing, zeroed, thread, new, ours, changed, at_once, waiting] =
+        timings.each_ref().map(|way| at(way, 2));
+    for (name, micros) in NAMES[2..].iter().zip([thread, new, ours, changed]) {
+        println!(
+            "  {name:18} of growing {:.2}, of zeroed {:.2}",
+            growing / micros,
+            zeroed / micros
+        );
+    }
     let rate = |micros: f64| batch as f64 * 1e6 / micros;
     let case = format!("{batch} entries a batch, {depth} under way");
     let raft_log = ("raft-log, the better wait", at_once.min(waiting));

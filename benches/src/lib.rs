@@ -8,7 +8,8 @@
 //!    almost no work, applies them, so that consensus is measured. Alternatively, they change the
 //!    accounts of a [`Population`] (`population.rs`).
 //! 3. [`Disk`] (`disk.rs`) and [`round_trips`] (`echo.rs`) measure the unavoidable cost of any
-//!    durable or replicated system, in the same run.
+//!    durable or replicated system, in the same run. [`BareReplication`] (`bare_replication.rs`)
+//!    combines them as three members must.
 //! 4. All durations go into the [`Histogram`] (`histogram.rs`) of a [`Timings`] (`timings.rs`),
 //!    without those of criterion's warm-up ([`Samples`], `samples.rs`).
 //! 5. A [`Summary`] (`summary.rs`) prints both side by side, with the targets. The results of
@@ -22,6 +23,7 @@
 //! It contains no tests. Members in one process share processors and one disk, so the figures
 //! compare versions of this code on one machine and do not predict the performance of three.
 
+mod bare_replication;
 mod certificates;
 mod circumstances;
 mod cluster;
@@ -43,6 +45,7 @@ mod usage;
 
 use mimalloc::MiMalloc;
 
+pub use bare_replication::BareReplication;
 pub use certificates::Certificates;
 pub use circumstances::{Circumstances, Machine, commit};
 pub use cluster::{Cluster, Plan, start_counter, start_counter_in_memory};

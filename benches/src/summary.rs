@@ -68,6 +68,11 @@ impl Summary {
         self.rate(what, things as f64 / took.as_secs_f64(), took, limit);
     }
 
+    /// Adds a line for a ratio that has no target.
+    pub fn ratio(&mut self, what: &str, seen: f64) {
+        self.line(&format!("{what:58} {seen:8.2}"));
+    }
+
     /// Adds a line with the target and the actual value of a figure.
     pub fn target(&mut self, what: &str, seen: f64, bound: Bound) {
         let (sign, wanted, met) = match bound {
