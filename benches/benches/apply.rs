@@ -14,7 +14,7 @@ use criterion::{Criterion, SamplingMode, Throughput};
 use identity_store::IdentityStore;
 use raft_core::error::MachineError;
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
-use telegraph_benches::{Population, SAMPLES, Samples, Summary, Timings, entries};
+use telegraph_benches::{Bound, Population, SAMPLES, Samples, Summary, Timings, entries};
 
 /// Folder in the build directory. It is on a real disk, while the system's temporary folder may be
 /// in memory.
@@ -42,14 +42,39 @@ fn main() -> Result<(), Box<dyn Error>> {
     let registered = bench("registrations to accounts on disk", &mut store, &|number| {
         population.register(PEOPLE + number)
     });
-    bench("logins to accounts on disk", &mut store, &|number| {
+    let logins = bench("logins to accounts on disk", &mut store, &|number| {
         population.log_in(number.wrapping_mul(7919) % PEOPLE, number)
     });
     let counts = reader.counts()?;
     assert_eq!(counts.accounts, PEOPLE + registered, "nobody was refused");
-    assert!(counts.sessions > 0, "people were let in");
+    assert!(counts.sessions > 0 || logins == 0, "people were let in");
     criterion.final_summary();
+    logins_by_batch(&mut summary)?;
     Ok(summary.finish()?)
+}
+
+/// Compares batch sizes in turns, so that all find as many sessions. A member that falls behind
+/// applies larger batches, which must not slow it further.
+fn logins_by_batch(summary: &mut Summary) -> Result<(), Box<dyn Error>> {
+    const LARGEST: u64 = 1024;
+    let directory = tempfile::tempdir_in(DIRECTORY)?;
+    let (mut store, reader) = IdentityStore::open(directory.path(), CLUSTER)?;
+    let population = Population::of(CLUSTER);
+    population.settle(&mut store, PEOPLE)?;
+    let login = |number: u64| population.log_in(number * 7919 % PEOPLE, number);
+    let (mut next, mut cases) = (0, [1, 64, LARGEST].map(|batch| (batch, Timings::default())));
+    while next < 2 * PEOPLE {
+        for (batch, all) in &mut cases {
+            all.add(apply(&mut store, &login, &mut next, *batch, LARGEST / *batch));
+        }
+    }
+    assert_eq!(reader.counts()?.sessions, next, "nobody was refused");
+    for (batch, all) in &cases {
+        summary.figure(&format!("logins in turns, batches of {batch}"), all, None);
+    }
+    let [_, small, large] = cases.map(|(_, all)| all.per_second());
+    summary.target("logins, batches of 1,024 against 64", large / small, Bound::AtLeast(0.9));
+    Ok(())
 }
 
 /// Creates the command with the given number. Each number is used once.

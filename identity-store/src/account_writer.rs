@@ -124,7 +124,7 @@ impl<'a> AccountWriter<'a> {
             assert!(same, "a session keeps its account, its name and its expiry");
             assert!(before.ended.is_none_or(|end| session.ended == Some(end)), "it stays ended");
         } else {
-            let stored = self.lookup().sessions_of(id)?.len();
+            let stored = self.overlay.range(&Range::sessions_of(id), MAX_STORED_SESSIONS)?.len();
             assert!(stored < MAX_STORED_SESSIONS, "sessions of an account are bounded");
             self.overlay.put(keys::account_session(id, &session.session_id), token_hash.to_vec());
             self.overlay.put(keys::expiry(session.expires_unix_ms, token_hash), Vec::new());
@@ -154,12 +154,10 @@ impl<'a> AccountWriter<'a> {
         now_unix_ms: u64,
         limit: usize,
     ) -> Result<(), StoreError> {
-        for (key, _) in self.overlay.range(&self.unexpired, limit)? {
+        let expired = self.unexpired.through(&keys::expiry(now_unix_ms, &[0xff; 32]));
+        for (key, _) in self.overlay.range(&expired, limit)? {
             let damaged = || StoreError::Damaged("the index of expiries");
-            let (expires_unix_ms, token_hash) = keys::parse_expiry(&key).ok_or_else(damaged)?;
-            if expires_unix_ms > now_unix_ms {
-                break;
-            }
+            let token_hash = keys::token_hash_of_expiry(&key).ok_or_else(damaged)?;
             let session = self.lookup().session(&token_hash)?.ok_or_else(damaged)?;
             self.remove_session(&session)?;
             self.unexpired = self.unexpired.after(&key);

@@ -79,6 +79,12 @@ impl Range {
         from.push(0);
         Range { from, to: self.to.clone() }
     }
+
+    /// The part of the range up to and including `key`. May be empty.
+    pub(crate) fn through(&self, key: &[u8]) -> Range {
+        let to = self.after(key).from.clamp(self.from.clone(), self.to.clone());
+        Range { from: self.from.clone(), to }
+    }
 }
 
 pub(crate) fn engine_record(key: &[u8]) -> Vec<u8> {
@@ -121,11 +127,9 @@ pub(crate) fn expiry(expires_unix_ms: u64, token_hash: &[u8; 32]) -> Vec<u8> {
     concat(EXPIRY, &[&expires_unix_ms.to_be_bytes(), token_hash])
 }
 
-/// Returns expiry and token hash of a key made by [`expiry`]; `None` for any other key.
-pub(crate) fn parse_expiry(key: &[u8]) -> Option<(u64, [u8; 32])> {
-    let (&EXPIRY, rest) = key.split_first()? else { return None };
-    let (at, token_hash) = rest.split_first_chunk::<8>()?;
-    Some((u64::from_be_bytes(*at), token_hash.try_into().ok()?))
+/// Returns the token hash of a key made by [`expiry`]; `None` for any other key.
+pub(crate) fn token_hash_of_expiry(key: &[u8]) -> Option<[u8; 32]> {
+    key.strip_prefix(&[EXPIRY])?.get(size_of::<u64>()..)?.try_into().ok()
 }
 
 pub(crate) fn counts() -> Vec<u8> {

@@ -8,6 +8,7 @@ use crate::keys::Range;
 ///
 /// - Reads see pending changes. [`discard`](Overlay::discard) drops them.
 /// - Accepted changes are final.
+/// - Reading a range copies all changes in it, even beyond the limit: keep ranges narrow.
 pub(crate) struct Overlay<'a> {
     base: &'a dyn KeyValues,
     accepted: WriteBatch,

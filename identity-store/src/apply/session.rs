@@ -54,8 +54,9 @@ pub(super) fn create(
         Some(statement) => address::accept(context, &mut account, statement, login.device_id)?,
         None => account.drop_address_of_other_device(login.device_id),
     }
-    let ended_sessions = end_other_devices(accounts, &account, login.device_id, now_unix_ms)?;
-    remove_ended_sessions(accounts, &account.account_id, now_unix_ms)?;
+    let mut sessions = accounts.lookup().sessions_of(&account.account_id)?;
+    let ended_sessions = end_other_devices(accounts, &mut sessions, login.device_id, now_unix_ms)?;
+    remove_ended_sessions(accounts, sessions, now_unix_ms)?;
     let expires_unix_ms = now_unix_ms.saturating_add(login.lifetime_ms);
     account.active_device_id = Some(login.device_id);
     account.add_device(login.device_id, &login.device_name, now_unix_ms);
@@ -99,28 +100,27 @@ fn repeated_login(
 
 fn end_other_devices(
     accounts: &mut AccountWriter<'_>,
-    account: &Account,
+    sessions: &mut [Session],
     device_id: DeviceId,
     now_unix_ms: u64,
 ) -> Result<u32, ApplyError> {
     let mut ended: u32 = 0;
-    for mut session in accounts.lookup().sessions_of(&account.account_id)? {
+    for session in sessions {
         if session.device_id != device_id && session.is_live(now_unix_ms) {
             session.end(SessionEnd::ReplacedByNewerLogin);
-            accounts.put_session(&session)?;
+            accounts.put_session(session)?;
             ended = ended.saturating_add(1);
         }
     }
     Ok(ended)
 }
 
-/// Deletes the oldest ended sessions until there is room for another one.
+/// Deletes the oldest ended sessions of an account until there is room for another one.
 fn remove_ended_sessions(
     accounts: &mut AccountWriter<'_>,
-    account: &AccountId,
+    sessions: Vec<Session>,
     now_unix_ms: u64,
 ) -> Result<(), ApplyError> {
-    let sessions = accounts.lookup().sessions_of(account)?;
     let surplus = (sessions.len() + 1).saturating_sub(MAX_STORED_SESSIONS);
     let (live, mut over): (Vec<_>, Vec<_>) =
         sessions.into_iter().partition(|session| session.is_live(now_unix_ms));

@@ -1,6 +1,7 @@
 //! Stories: what people do, and what comes of it. `script.rs` plays them.
 
 mod account;
+mod cost;
 mod invitation;
 mod presence;
 mod register;

@@ -1,0 +1,36 @@
+//! Reads that a command needs. Each may load a page from the disk.
+
+use std::cell::RefCell;
+
+use super::*;
+use crate::key_values::{KeyValues, Pair};
+use crate::keys::{self, Range};
+use crate::tests::fixtures::entries;
+
+/// A state that records the prefix of each key whose value it returns.
+struct Recording(MemoryState, RefCell<Vec<u8>>);
+
+impl KeyValues for Recording {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        Ok(KeyValues::get(&self.0, key)?.inspect(|_| self.1.borrow_mut().push(key[0])))
+    }
+
+    fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
+        let pairs = KeyValues::range(&self.0, range, limit)?;
+        self.1.borrow_mut().extend(pairs.iter().map(|(key, _)| key[0]));
+        Ok(pairs)
+    }
+}
+
+#[test]
+fn a_login_reads_each_session_once_and_no_future_expiry() {
+    let alice = Person::named("alice");
+    let [first, second, third] = ["1", "2", "3"].map(|token| alice.login("phone", token));
+    let entries = entries(&[alice.register(), first, second, third]);
+    let mut state = Recording(MemoryState::new(), RefCell::default());
+    apply_batch(&mut state.0, &entries[..3]);
+    let reply = apply(&entries[3], &CLUSTER, &mut AccountWriter::new(&state)).unwrap();
+    assert!(matches!(reply, Reply::SessionCreated { .. }), "{reply:?}");
+    let reads = |prefix| state.1.borrow().iter().filter(|read| **read == prefix).count();
+    assert_eq!([keys::SESSION, keys::EXPIRY].map(reads), [2, 0]);
+}
