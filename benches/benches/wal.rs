@@ -363,6 +363,9 @@ fn report(summary: &mut Summary, (batch, depth): (usize, usize), timings: &[Vec<
         let a_batch = Duration::from_secs_f64(micros / 1e6);
         summary.rate(&format!("{name}: {case}"), rate(micros), a_batch, Some(rate(zeroed)));
     }
-    summary.target(&format!("{case}, of growing"), growing / ours, Bound::AtLeast(1.0));
-    summary.target(&format!("{case}, of zeroed"), zeroed / ours, Bound::AtLeast(0.9));
+    for (name, micros) in [("steady", ours), ("load changed", changed), ("new files", new)] {
+        let what = format!("{case}, {name}, of growing");
+        summary.target(&what, growing / micros, Bound::AtLeast(1.0));
+    }
+    summary.target(&format!("{case}, steady, of zeroed"), zeroed / ours, Bound::AtLeast(0.9));
 }
