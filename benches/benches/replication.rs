@@ -51,31 +51,27 @@ struct Bench<'a> {
     summary: Summary,
     runtime: Runtime,
     disk: Disk,
-    bare: BareReplication,
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut criterion = Criterion::default().configure_from_args();
-    let runtime = Runtime::new()?;
     let mut bench = Bench {
         criterion: &mut criterion,
         summary: Summary::new("replication", Path::new(DIRECTORY)),
-        bare: runtime.block_on(BareReplication::start(Path::new(DIRECTORY)))?,
-        runtime,
+        runtime: Runtime::new()?,
         disk: Disk::new(Path::new(DIRECTORY))?,
     };
     disk_alone(&mut bench);
     let three = bench.runtime.block_on(durable(Plan::default()))?;
     users(&mut bench, &three);
     sizes(&mut bench, &three);
-    large_commands(&mut bench, &three)?;
+    sizes_without_consensus(&mut bench)?;
     memory(&mut bench)?;
     one_writer(&mut bench, &three, "1 user")?;
     bench.runtime.block_on(three.shutdown());
     inline(&mut bench)?;
     members(&mut bench)?;
     plaintext(&mut bench)?;
-    bench.runtime.block_on(bench.bare.shutdown());
     let summary = bench.summary;
     criterion.final_summary();
     Ok(summary.finish()?)
@@ -125,25 +121,22 @@ fn sizes(bench: &mut Bench<'_>, cluster: &Cluster) {
     }
 }
 
-/// Compares large commands with the same bytes replicated without consensus, in a few large calls.
-fn large_commands(bench: &mut Bench<'_>, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-    let Bench { summary, runtime, disk, bare, .. } = bench;
+/// Measures the bytes of the large commands without consensus, in a few large calls.
+fn sizes_without_consensus(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
+    let Bench { summary, runtime, disk, .. } = bench;
+    let bare = runtime.block_on(BareReplication::start(Path::new(DIRECTORY)))?;
     for (bytes, calls, rounds) in [(4 << 10, 2, 32), (64 << 10, 8, 4)] {
         let (turns, rounds) = if is_measured() { (TURNS, rounds) } else { (1, 1) };
         let at_once = vec![7; bytes * USERS as usize];
-        let [mut ours, mut reference, mut limit] = [Duration::ZERO; 3];
+        let [mut took, mut limit] = [Duration::ZERO; 2];
         for _ in 0..turns {
-            let proposing = propose(cluster.leader(), USERS, rounds, of(bytes));
-            ours += runtime.block_on(proposing).elapsed();
+            took += runtime.block_on(bare.write(calls, at_once.len() / calls, rounds))?.elapsed();
             limit += disk.append_each(&at_once, rounds)?.elapsed();
-            let writing = bare.write(calls, at_once.len() / calls, rounds);
-            reference += runtime.block_on(writing)?.elapsed();
         }
-        for (name, took) in [("with", ours), ("without", reference)] {
-            let what = format!("{} KiB {name} consensus, in turns, of the limit", bytes >> 10);
-            summary.ratio(&what, limit.div_duration_f64(took));
-        }
+        let what = format!("{} KiB without consensus, of the limit", bytes >> 10);
+        summary.ratio(&what, limit.div_duration_f64(took));
     }
+    runtime.block_on(bare.shutdown());
     Ok(())
 }
 
@@ -193,6 +186,7 @@ fn memory(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
 fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<(), Box<dyn Error>> {
     const COMMANDS: u64 = 150;
     let channel = cluster.channel().ok_or("three members have followers")?;
+    let reference = bench.runtime.block_on(BareReplication::start(Path::new(DIRECTORY)))?;
     let (mut written, mut synced, mut called, mut bare) = Default::default();
     let add = |all: &mut Timings, timings| all.add(timings);
     for _ in 0..TURNS {
@@ -202,8 +196,9 @@ fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<()
         add(&mut synced, bench.disk.append_each(&[7; COMMAND_BYTES], COMMANDS)?);
         let calling = round_trips(channel.clone(), COMMAND_BYTES, COMMANDS);
         add(&mut called, runtime.block_on(calling)?);
-        add(&mut bare, runtime.block_on(bench.bare.write(1, COMMAND_BYTES, COMMANDS))?);
+        add(&mut bare, runtime.block_on(reference.write(1, COMMAND_BYTES, COMMANDS))?);
     }
+    bench.runtime.block_on(reference.shutdown());
     let least = synced.p50() + called.p50();
     let summary = &mut bench.summary;
     summary.figure(&format!("{name}: 256 B written and synced, in turns"), &synced, None);

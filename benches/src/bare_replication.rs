@@ -49,6 +49,10 @@ impl BareReplication {
     /// As [`Cluster::start`], or if the disk has no room for the files.
     pub async fn start(parent: &Path) -> Result<BareReplication, Box<dyn Error>> {
         let stores = [Store::new(parent)?, Store::new(parent)?, Store::new(parent)?];
+        BareReplication::start_on(parent, &stores).await
+    }
+
+    async fn start_on(parent: &Path, stores: &[Store; 3]) -> Result<Self, Box<dyn Error>> {
         let store_of = |node_id: u64| stores[node_id as usize - 1].clone();
         let start = async |config: raft_core::Config, _| {
             let services = Routes::new(ManagerServiceServer::new(store_of(config.node_id)));
@@ -122,5 +126,20 @@ impl ManagerService for Store {
     async fn renew(&self, call: Request<RenewRequest>) -> Result<Response<RenewReply>, Status> {
         self.append(call.into_inner().cluster_id).await.map_err(io::Error::other)??;
         Ok(Response::new(RenewReply::default()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn each_member_stores_each_write_once() {
+        let parent = tempfile::tempdir().unwrap();
+        let stores = [(); 3].map(|()| Store::new(parent.path()).unwrap());
+        let bare = BareReplication::start_on(parent.path(), &stores).await.unwrap();
+        bare.write(2, 100, 3).await.unwrap();
+        assert_eq!(stores.map(|store| store.0.lock().unwrap().offset()), [600; 3]);
+        bare.shutdown().await;
     }
 }

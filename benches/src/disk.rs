@@ -90,6 +90,12 @@ impl Disk {
         Ok(if bytes > 0 && seconds > 0.0 { bytes as f64 / seconds } else { 0.0 })
     }
 
+    /// Returns the offset of the next write, in bytes.
+    #[cfg(test)]
+    pub(crate) fn offset(&self) -> u64 {
+        self.at
+    }
+
     /// Appends `bytes` the given number of times, one after the other.
     ///
     /// # Errors
