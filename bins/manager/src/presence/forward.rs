@@ -35,12 +35,11 @@ pub(super) async fn forward(
     mut renewals: Vec<(AccountId, PresenceUpdate)>,
 ) -> Result<(), (Vec<(AccountId, PresenceUpdate)>, ForwardError)> {
     while !renewals.is_empty() {
-        let rest = renewals.split_off(renewals.len().min(MAX_RENEWALS));
-        let batch = std::mem::replace(&mut renewals, rest);
-        if let Err(error) = send(node, leader, &batch).await {
-            renewals.extend(batch);
+        let rest = renewals.len().saturating_sub(MAX_RENEWALS);
+        if let Err(error) = send(node, leader, &renewals[rest..]).await {
             return Err((renewals, error));
         }
+        renewals.truncate(rest);
     }
     Ok(())
 }
