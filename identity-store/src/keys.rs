@@ -147,3 +147,18 @@ fn concat(prefix: u8, parts: &[&[u8]]) -> Vec<u8> {
     }
     key
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_through_a_key_includes_it_and_never_grows_or_turns_over() {
+        let (all, last) = (Range::of(EXPIRY), expiry(7, &[0xff; 32]));
+        assert!(all.through(&last).contains(&last));
+        assert!(!all.through(&last).contains(&expiry(8, &[0; 32])));
+        assert_eq!(all.through(&checksum()), all);
+        let empty = all.through(&clock());
+        assert_eq!(empty.from, empty.to);
+    }
+}
