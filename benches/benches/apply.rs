@@ -14,7 +14,9 @@ use criterion::{Criterion, SamplingMode, Throughput};
 use identity_store::IdentityStore;
 use raft_core::error::MachineError;
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
-use telegraph_benches::{Bound, Population, SAMPLES, Samples, Summary, Timings, entries};
+use telegraph_benches::{
+    Bound, Population, SAMPLES, Samples, Summary, Timings, entries, is_measured,
+};
 
 /// Folder in the build directory. It is on a real disk, while the system's temporary folder may be
 /// in memory.
@@ -60,10 +62,11 @@ fn logins_by_batch(summary: &mut Summary) -> Result<(), Box<dyn Error>> {
     let directory = tempfile::tempdir_in(DIRECTORY)?;
     let (mut store, reader) = IdentityStore::open(directory.path(), CLUSTER)?;
     let population = Population::of(CLUSTER);
-    population.settle(&mut store, PEOPLE)?;
-    let login = |number: u64| population.log_in(number * 7919 % PEOPLE, number);
+    let people = if is_measured() { PEOPLE } else { LARGEST };
+    population.settle(&mut store, people)?;
+    let login = |number: u64| population.log_in(number * 7919 % people, number);
     let (mut next, mut cases) = (0, [1, 64, LARGEST].map(|batch| (batch, Timings::default())));
-    while next < 2 * PEOPLE {
+    while next < 2 * people {
         for (batch, all) in &mut cases {
             all.add(apply(&mut store, &login, &mut next, *batch, LARGEST / *batch));
         }

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use telegraph_benches::{Bound, Cluster, Disk, Plan, Summary, propose, start_counter};
+use telegraph_benches::{Bound, Cluster, Disk, Plan, Summary, is_measured, propose, start_counter};
 
 const COMMAND_BYTES: usize = 256;
 const USERS: u64 = 1000;
@@ -26,7 +26,7 @@ const DIRECTORY: &str = env!("CARGO_TARGET_TMPDIR");
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut summary = Summary::new("catch_up", Path::new(DIRECTORY));
-    let measured = std::env::args().any(|argument| argument == "--bench");
+    let measured = is_measured();
     let rounds = if measured { ROUNDS } else { 1 };
     let entries = USERS * rounds;
     // With snapshots, the node would receive one instead of the log.

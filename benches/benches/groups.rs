@@ -15,7 +15,9 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use raft_core::testing::{Environment, MemoryLogs, Network};
 use raft_core::{Config, NodeBuilder};
-use telegraph_benches::{Bound, Cluster, Counter, Plan, Summary, Usage, median, propose};
+use telegraph_benches::{
+    Bound, Cluster, Counter, Plan, Summary, Usage, is_measured, median, propose,
+};
 
 const USERS: u64 = 1024;
 const MEMBERS: u64 = 3;
@@ -51,7 +53,7 @@ const SETUPS: [(Setup, &str); 4] = [
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut summary = Summary::new("groups", Path::new(DIRECTORY));
-    let measured = std::env::args().any(|argument| argument == "--bench");
+    let measured = is_measured();
     let (counts, rounds, idle) = match measured {
         true => (&[1, 8, 64][..], 40, Duration::from_secs(5)),
         false => (&[1, 2][..], 1, Duration::from_millis(10)),

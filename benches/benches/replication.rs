@@ -13,7 +13,7 @@ use criterion::{Criterion, SamplingMode, Throughput};
 use raft_core::{Node, NodeBuilder};
 use telegraph_benches::{
     BareReplication, Bound, Cluster, Counter, Disk, Plan, SAMPLES, Samples, Summary, Timings,
-    median, propose, round_trips, start_counter_in_memory,
+    is_measured, median, propose, round_trips, start_counter_in_memory,
 };
 use tokio::runtime::Runtime;
 
@@ -138,11 +138,6 @@ fn sizes_without_consensus(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> 
     }
     runtime.block_on(bare.shutdown());
     Ok(())
-}
-
-/// Returns false in a trial run, which lacks cargo's `--bench`.
-fn is_measured() -> bool {
-    std::env::args().any(|argument| argument == "--bench")
 }
 
 /// Measures the cost of durability, by a comparison with logs that store nothing.

@@ -22,7 +22,7 @@ use raft_core::error::MachineError;
 use raft_core::membership::cluster_id;
 use raft_core::{Config, Event, Node, NodeBuilder};
 use telegraph_benches::{
-    Bound, Cluster, Disk, Plan, Population, Summary, Timings, median, propose,
+    Bound, Cluster, Disk, Plan, Population, Summary, Timings, is_measured, median, propose,
 };
 use tokio::time::{sleep, timeout};
 
@@ -42,7 +42,7 @@ const DIRECTORY: &str = env!("CARGO_TARGET_TMPDIR");
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut summary = Summary::new("snapshot", Path::new(DIRECTORY));
-    let measured = std::env::args().any(|argument| argument == "--bench");
+    let measured = is_measured();
     let people = if measured { PEOPLE } else { PEOPLE / 1000 };
     let views = tempfile::tempdir_in(DIRECTORY)?;
     println!("{people} accounts are made");

@@ -24,7 +24,7 @@ use raft_core::Config;
 use raft_core::testing::{Environment, LogPosition, LogStore, Record};
 use raft_log::api::raft_log_writer::RaftLogWriter as _;
 use raft_log::{RaftLog, Types, chunked_wal};
-use telegraph_benches::{Bound, Summary};
+use telegraph_benches::{Bound, Summary, is_measured};
 
 /// Size of an entry's payload, in bytes.
 const PAYLOAD_BYTES: usize = 256;
@@ -275,7 +275,7 @@ impl Queue for RaftLog<Theirs> {
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut summary = Summary::new("wal", Path::new(DIRECTORY));
-    let measured = std::env::args().any(|argument| argument == "--bench");
+    let measured = is_measured();
     let slices = if measured { SLICES } else { 1 };
     println!("microseconds a batch: lower quartile, median, upper quartile");
     for (batch, depth, batches) in CASES {

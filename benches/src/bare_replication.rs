@@ -136,10 +136,12 @@ mod tests {
     #[tokio::test]
     async fn each_member_stores_each_write_once() {
         let parent = tempfile::tempdir().unwrap();
-        let stores = [(); 3].map(|()| Store::new(parent.path()).unwrap());
+        let files = [(); 3].map(|()| tempfile::tempfile().unwrap());
+        let disks = files.each_ref().map(|file| Disk::of(file.try_clone().unwrap()));
+        let stores = disks.map(|disk| Store(Arc::new(Mutex::new(disk))));
         let bare = BareReplication::start_on(parent.path(), &stores).await.unwrap();
         bare.write(2, 100, 3).await.unwrap();
-        assert_eq!(stores.map(|store| store.0.lock().unwrap().offset()), [600; 3]);
+        assert_eq!(files.map(|file| file.metadata().unwrap().len()), [600; 3]);
         bare.shutdown().await;
     }
 }

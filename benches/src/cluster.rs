@@ -144,6 +144,8 @@ impl Cluster {
             members: members.to_vec(),
             tls: self.plan.encrypted.then(|| self.tls.clone()),
             allow_plaintext: !self.plan.encrypted,
+            // Calls of the benches are not repeated, and a busy machine delays their handshakes.
+            connect_timeout: ELECTION_TIMEOUT,
             ..Config::default()
         };
         if !self.plan.snapshots {

@@ -90,10 +90,10 @@ impl Disk {
         Ok(if bytes > 0 && seconds > 0.0 { bytes as f64 / seconds } else { 0.0 })
     }
 
-    /// Returns the offset of the next write, in bytes.
+    /// Uses a file as it is, without allocating its blocks.
     #[cfg(test)]
-    pub(crate) fn offset(&self) -> u64 {
-        self.at
+    pub(crate) fn of(file: File) -> Disk {
+        Disk { file, at: 0 }
     }
 
     /// Appends `bytes` the given number of times, one after the other.

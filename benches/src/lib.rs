@@ -60,7 +60,7 @@ pub use median::median;
 pub use people::{Person, Town};
 pub use population::{Population, entries};
 pub use process::{Process, signal};
-pub use samples::{SAMPLES, Samples};
+pub use samples::{SAMPLES, Samples, is_measured};
 pub use summary::{Bound, Summary};
 pub use timings::{Timings, at_once};
 pub use usage::{Usage, bytes_read, forget_peak};

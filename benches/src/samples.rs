@@ -8,6 +8,12 @@ use crate::timings::Timings;
 /// calls the same function first.
 pub const SAMPLES: usize = 10;
 
+/// Returns false in a trial run, which lacks cargo's `--bench`.
+#[must_use]
+pub fn is_measured() -> bool {
+    std::env::args().any(|argument| argument == "--bench")
+}
+
 /// The last [`SAMPLES`] calls of a bench.
 #[derive(Debug, Default)]
 pub struct Samples {
