@@ -162,7 +162,7 @@ pub fn dump(disk: &dyn Disk, dir: &Path, visit: &mut Visit<'_>) -> Result<(), Wa
     numbers.sort_unstable();
     for number in numbers {
         let path = segment::path(dir, number);
-        let bytes = read_whole(disk, &path)?;
+        let bytes = read_whole(disk, &path, Vec::new())?;
         visit(&path, 0, RawLogItem::Segment { number, bytes: bytes.len() as u64 });
         let Ok(head) = Head::decode(&bytes) else {
             let why = "the segment's head is unreadable".into();

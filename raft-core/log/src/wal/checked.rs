@@ -52,10 +52,11 @@ pub(crate) fn examine(disk: &dyn Disk, dir: &Path) -> Result<CheckedLog, WalErro
     let mut rebuilt = Rebuilt::default();
     let mut before: Option<Loaded> = None;
     let mut unfinished = None;
+    let mut buffer = Vec::new();
     for (position, number) in numbers.iter().enumerate() {
         let newest = position + 1 == numbers.len();
         let path = segment::path(dir, *number);
-        let bytes = read_whole(disk, &path)?;
+        let bytes = read_whole(disk, &path, buffer)?;
         if newest && is_unfinished(&path, &bytes, *number, before.as_ref())? {
             unfinished = Some(path);
             break;
@@ -68,7 +69,7 @@ pub(crate) fn examine(disk: &dyn Disk, dir: &Path) -> Result<CheckedLog, WalErro
         if !found.opened {
             return Err(found.corrupt(HEAD_BYTES, "the opening group is unreadable"));
         }
-        before = Some(Loaded { bytes, found });
+        buffer = before.replace(Loaded { bytes, found }).map(|old| old.bytes).unwrap_or_default();
     }
     let Some(last) = before else {
         return Ok(CheckedLog { rebuilt, last: None, unfinished, torn_tail: None, zeros: 0 });
@@ -120,11 +121,18 @@ fn segment_numbers(disk: &dyn Disk, dir: &Path) -> Result<Vec<u64>, WalError> {
     Ok(numbers)
 }
 
-pub(crate) fn read_whole(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, WalError> {
+/// Reads a file into the allocation of `bytes`, whose content is replaced. Fresh memory for each
+/// segment can cost more than reading it from the page cache.
+pub(crate) fn read_whole(
+    disk: &dyn Disk,
+    path: &Path,
+    mut bytes: Vec<u8>,
+) -> Result<Vec<u8>, WalError> {
     let read = || {
         let file = disk.open(path)?;
         let length = usize::try_from(file.length()?).map_err(std::io::Error::other)?;
-        let mut bytes = vec![0; length];
+        bytes.try_reserve_exact(length.saturating_sub(bytes.len()))?;
+        bytes.resize(length, 0);
         let filled = read_full(&*file, &mut bytes, 0)?;
         bytes.truncate(filled);
         Ok(bytes)

@@ -116,6 +116,7 @@ pub(crate) fn checksums(mut records: &[u8]) -> impl Iterator<Item = [u8; 4]> {
 ///
 /// # Errors
 /// A description of the defect: too few bytes, a wrong checksum, or an unknown kind.
+#[inline]
 pub(crate) fn decode(bytes: &[u8]) -> Result<Frame<'_>, &'static str> {
     let total = claimed_bytes(bytes)?;
     let record = bytes.get(..total).ok_or("a record is cut short")?;

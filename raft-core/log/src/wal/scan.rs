@@ -8,7 +8,7 @@ use crate::log_store::LogPosition;
 use crate::wal::error::WalError;
 use crate::wal::group::{GROUP_HEADER_BYTES, GroupHeader, GroupKind, body_check};
 use crate::wal::index::{LogIndex, Run, SegmentRun};
-use crate::wal::record::{self, Frame, Kind};
+use crate::wal::record::{self, Frame, Kind, RECORD_HEADER_BYTES};
 use crate::wal::segment::{Carried, HEAD_BYTES, Head, Purge};
 use crate::wal::tail::is_expected;
 
@@ -184,6 +184,7 @@ fn read_group<'a>(
     }
     let end = usize::try_from(header.total_bytes()).map_err(|_| "a group is too long")?;
     let group = rest.get(..end).ok_or("a group is cut short")?;
+    frames.reserve((header.records as usize).min(group.len() / RECORD_HEADER_BYTES));
     let mut inside = GROUP_HEADER_BYTES;
     while let Some(body) = group.get(inside..).filter(|body| !body.is_empty()) {
         let frame = record::decode(body)?;
