@@ -14,24 +14,43 @@ use crate::growth::Figures;
 /// Number of entries in one append.
 const BATCH: u64 = 1000;
 
-/// Writes a log of entries of 256 bytes, and opens it three times.
-pub(crate) fn measure(parent: &Path, entries: u64) -> Result<Figures, Box<dyn Error>> {
-    let directory = tempfile::tempdir_in(parent)?;
-    let open = || Environment::default().logs.open(directory.path(), &Config::default());
-    let log = open()?.log;
+/// Number of times that each log is opened.
+const ROUNDS: usize = 5;
+
+/// Returns the figures of a log for each number of entries. The logs are opened in turns, so that
+/// drift of the machine does not look like growth.
+pub(crate) fn measure(parent: &Path, sizes: &[u64]) -> Result<Vec<Figures>, Box<dyn Error>> {
+    let mut logs = Vec::new();
+    for &entries in sizes {
+        let directory = tempfile::tempdir_in(parent)?;
+        fill(directory.path(), entries)?;
+        logs.push((directory, entries, Vec::new()));
+    }
+    for _ in 0..ROUNDS {
+        for (directory, entries, seconds) in &mut logs {
+            seconds.push(seconds_to_open(directory.path(), *entries)?);
+        }
+    }
+    let medians = logs.iter().map(|(_, _, seconds)| median(seconds).unwrap_or_default());
+    Ok(medians.map(|seconds| vec![("log of ten entries each opened, s".into(), seconds)]).collect())
+}
+
+/// Writes a log of entries of 256 bytes.
+fn fill(directory: &Path, entries: u64) -> Result<(), Box<dyn Error>> {
+    let log = Environment::default().logs.open(directory, &Config::default())?.log;
     for first in (1..=entries).step_by(BATCH as usize) {
         let record = |index| Record { index, term: 1, payload: Bytes::from_static(&[7; 256]) };
         let records = (first..=entries.min(first + BATCH - 1)).map(record).collect();
         log.append(records, Box::new(drop));
     }
+    Ok(log.close()?)
+}
+
+fn seconds_to_open(directory: &Path, entries: u64) -> Result<f64, Box<dyn Error>> {
+    let began = Instant::now();
+    let log = Environment::default().logs.open(directory, &Config::default())?.log;
+    let seconds = began.elapsed().as_secs_f64();
+    assert_eq!(log.durable_last().map(|last| last.index), Some(entries));
     log.close()?;
-    let mut seconds = Vec::new();
-    for _ in 0..3 {
-        let began = Instant::now();
-        let log = open()?.log;
-        seconds.push(began.elapsed().as_secs_f64());
-        assert_eq!(log.durable_last().map(|last| last.index), Some(entries));
-        log.close()?;
-    }
-    Ok(vec![("log of ten entries each opened, s".into(), median(&seconds).unwrap_or_default())])
+    Ok(seconds)
 }

@@ -52,9 +52,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let parent = telegraph_benches::build_folder()?;
     std::fs::create_dir_all(&parent)?;
     let mut growth = Growth::default();
-    for accounts in SIZES.map(|hundredths| options.accounts * hundredths / 100) {
+    let sizes = SIZES.map(|hundredths| options.accounts * hundredths / 100);
+    let logs = log::measure(&parent, &sizes.map(|accounts| accounts * ENTRIES))?;
+    for (accounts, mut figures) in sizes.into_iter().zip(logs) {
         writeln!(io::stderr(), "{accounts} accounts")?;
-        let mut figures = log::measure(&parent, accounts * ENTRIES)?;
         if !options.only_log {
             figures.extend(Box::pin(accounts::measure(&parent, accounts)).await?);
         }
