@@ -63,7 +63,7 @@ pub use process::{Process, signal};
 pub use samples::{SAMPLES, Samples, is_measured};
 pub use summary::{Bound, Summary};
 pub use timings::{Timings, at_once};
-pub use usage::{Usage, bytes_read, forget_peak};
+pub use usage::{Usage, bytes_fetched, bytes_read, forget_peak};
 
 /// Allocator of the managers, used by all benches and programs here.
 #[global_allocator]

@@ -25,8 +25,22 @@ pub struct Usage {
 ///
 /// If the kernel does not count them.
 pub fn bytes_read() -> anyhow::Result<u64> {
+    io_counter("rchar:")
+}
+
+/// Returns the number of bytes that were fetched from a disk for this process, because they were
+/// not in the page cache. It includes what the kernel has read ahead.
+///
+/// # Errors
+///
+/// If the kernel does not count them.
+pub fn bytes_fetched() -> anyhow::Result<u64> {
+    io_counter("read_bytes:")
+}
+
+fn io_counter(name: &str) -> anyhow::Result<u64> {
     const PATH: &str = "/proc/self/io";
-    field(&fs::read_to_string(PATH).context(PATH)?, "rchar:").context(PATH)
+    field(&fs::read_to_string(PATH).context(PATH)?, name).context(PATH)
 }
 
 impl Usage {

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use plotters::prelude::*;
-use telegraph_benches::bytes_read;
+use telegraph_benches::{bytes_fetched, bytes_read};
 
 /// Measured values with their names, each of which ends in its unit.
 pub(crate) type Figures = Vec<(String, f64)>;
@@ -15,17 +15,27 @@ pub(crate) type Figures = Vec<(String, f64)>;
 pub(crate) struct Step {
     began: Instant,
     read_before: u64,
+    fetched_before: u64,
 }
 
 impl Step {
     pub(crate) fn begin() -> anyhow::Result<Step> {
-        Ok(Step { read_before: bytes_read()?, began: Instant::now() })
+        Ok(Step {
+            read_before: bytes_read()?,
+            fetched_before: bytes_fetched()?,
+            began: Instant::now(),
+        })
     }
 
     pub(crate) fn end(self, name: &str) -> anyhow::Result<Figures> {
         let seconds = self.began.elapsed().as_secs_f64();
         let read = (bytes_read()? - self.read_before) as f64 / 1e6;
-        Ok(vec![(format!("{name}, s"), seconds), ("read for that, MB".into(), read)])
+        let fetched = (bytes_fetched()? - self.fetched_before) as f64 / 1e6;
+        Ok(vec![
+            (format!("{name}, s"), seconds),
+            ("read for that, MB".into(), read),
+            ("from the disk, MB".into(), fetched),
+        ])
     }
 }
 
@@ -47,7 +57,8 @@ impl Growth {
         writeln!(to, "| accounts |{sizes} exponent |\n|{}", "---|".repeat(self.0.len() + 2))?;
         for (name, curve) in self.curves() {
             let cells: String = curve.iter().map(|(_, value)| format!(" {value:.2} |")).collect();
-            writeln!(to, "| {name} |{cells} {:.2} |", exponent(&curve))?;
+            let exponent = exponent(&curve).map(|exponent| format!(" {exponent:.2}"));
+            writeln!(to, "| {name} |{cells}{} |", exponent.unwrap_or_default())?;
         }
         Ok(())
     }
@@ -91,10 +102,10 @@ impl Growth {
 }
 
 /// Returns the exponent of the growth from the middle size to the largest. Fixed costs would hide
-/// it among the small ones.
-fn exponent(curve: &Curve) -> f64 {
-    let ends = curve.get(curve.len() / 2).zip(curve.last());
-    ends.map_or(0.0, |(middle, last)| (last.1 / middle.1).log(last.0 / middle.0))
+/// it among the small ones. There is none if either value is 0.
+fn exponent(curve: &Curve) -> Option<f64> {
+    let (middle, last) = curve.get(curve.len() / 2).zip(curve.last())?;
+    Some((last.1 / middle.1).log(last.0 / middle.0)).filter(|exponent| exponent.is_finite())
 }
 
 #[cfg(test)]
@@ -105,7 +116,8 @@ mod tests {
     fn the_exponent_separates_linear_from_quadratic_growth() {
         let curve = |power| [1.0, 10.0, 100.0].map(|size: f64| (size, 3.0 * size.powi(power)));
         for power in 0..3 {
-            assert!((exponent(&curve(power).to_vec()) - f64::from(power)).abs() < 1e-9);
+            assert!((exponent(&curve(power).to_vec()).unwrap() - f64::from(power)).abs() < 1e-9);
         }
+        assert_eq!(exponent(&vec![(1.0, 0.0), (10.0, 0.0), (100.0, 5.0)]), None);
     }
 }

@@ -14,7 +14,7 @@ use crate::growth::Figures;
 /// Number of entries in one append.
 const BATCH: u64 = 1000;
 
-/// Number of times that each log is opened.
+/// Number of times that each log is timed.
 const ROUNDS: usize = 5;
 
 /// Returns the figures of a log for each number of entries. The logs are opened in turns, so that
@@ -28,6 +28,8 @@ pub(crate) fn measure(parent: &Path, sizes: &[u64]) -> Result<Vec<Figures>, Box<
     }
     for _ in 0..ROUNDS {
         for (directory, entries, seconds) in &mut logs {
+            // Some systems drop idle files from the page cache although memory is free.
+            seconds_to_open(directory.path(), *entries)?;
             seconds.push(seconds_to_open(directory.path(), *entries)?);
         }
     }

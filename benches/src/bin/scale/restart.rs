@@ -57,7 +57,7 @@ pub(crate) async fn measure(stopped: &Stopped) -> Result<Figures, Box<dyn Error>
 
     let step = Step::begin()?;
     let (mut store, reader) = IdentityStore::open(&stopped.view, id)?;
-    figures.extend(step.end("view opened from the page cache")?);
+    figures.extend(step.end("view opened again")?);
     let full = reader.size()?;
     Population::delete(&mut store, stopped.accounts / 2)?;
     let half = reader.size()?;
