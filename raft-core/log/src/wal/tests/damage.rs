@@ -372,10 +372,12 @@ fn a_group_that_lies_about_its_records_is_refused() {
     let nonce = segment::Head::decode(&bytes).unwrap().nonce;
     let start = after[4].0;
     let mut header = group::GroupHeader::decode(&bytes[start..], nonce).unwrap();
-    header.records += 1;
-    bytes[start..start + 48].copy_from_slice(&header.encode(nonce));
-    let result = open_with(&disk, &path, bytes);
-    assert!(matches!(result, Err(WalError::Corrupt { .. })), "{result:?}");
+    for records in [header.records + 1, u32::MAX] {
+        header.records = records;
+        bytes[start..start + 48].copy_from_slice(&header.encode(nonce));
+        let result = open_with(&disk, &path, bytes.clone());
+        assert!(matches!(result, Err(WalError::Corrupt { .. })), "{result:?}");
+    }
 }
 
 #[test]
