@@ -68,7 +68,7 @@ impl Summary {
         self.rate(what, things as f64 / took.as_secs_f64(), took, limit);
     }
 
-    /// Adds a line for a ratio that has no target.
+    /// Adds a line for a ratio or a quantity that has no target.
     pub fn ratio(&mut self, what: &str, seen: f64) {
         self.line(&format!("{what:58} {seen:8.2}"));
     }
