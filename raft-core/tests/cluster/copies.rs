@@ -1,8 +1,9 @@
 //! Data directories that were copied, restored from a copy, or lost part of their content.
 
-use std::fs;
-use std::path::Path;
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use raft_core::error::{StartError, StopReason};
 use raft_core::membership::NodeId;
@@ -33,21 +34,39 @@ impl Backup {
     }
 }
 
-fn place(cluster: &Cluster, of: NodeId) -> std::path::PathBuf {
+fn place(cluster: &Cluster, of: NodeId) -> PathBuf {
     cluster.scratch(&format!("backup-{of}"))
 }
 
+/// Copies a directory as it was at one moment. Even an idle node replaces files, by renaming
+/// temporary ones, so the directory is read until it is the same twice.
 fn copy_dir(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let target = to.join(entry.file_name());
-        if entry.file_type().unwrap().is_dir() {
-            copy_dir(&entry.path(), &target);
-        } else {
-            fs::copy(entry.path(), target).unwrap();
+    let began = Instant::now();
+    let tree = loop {
+        match (read_tree(from), read_tree(from)) {
+            (Ok(first), Ok(second)) if first == second => break first,
+            (_, last) => assert!(began.elapsed() < TIMEOUT, "never at rest: {:?}", last.err()),
+        }
+    };
+    for (path, content) in tree {
+        let target = to.join(path.strip_prefix(from).unwrap());
+        match content {
+            Some(bytes) => fs::write(&target, bytes).unwrap(),
+            None => fs::create_dir_all(&target).unwrap(),
         }
     }
+}
+
+/// Returns `path` and all paths below it, with the content of those that are files.
+fn read_tree(path: &Path) -> io::Result<BTreeMap<PathBuf, Option<Vec<u8>>>> {
+    if !path.is_dir() {
+        return Ok([(path.to_owned(), Some(fs::read(path)?))].into());
+    }
+    let mut tree = BTreeMap::from([(path.to_owned(), None)]);
+    for entry in fs::read_dir(path)? {
+        tree.extend(read_tree(&entry?.path())?);
+    }
+    Ok(tree)
 }
 
 /// Waits until node `by` has recorded start number `starts` of node `of`.
