@@ -20,6 +20,8 @@ let showing;
 let isAtEnd = true;
 /** Scroll position that is accounted for. Any other is the work of the user. */
 let knownTop = 0;
+/** Place of the view's upper edge in the window that is accounted for. */
+let knownEdge = 0;
 /** Number of conversations that are being fetched in place of this one. */
 export let arriving = 0;
 /** Addresses of the pictures in memory, by the numbers of their messages. */
@@ -85,6 +87,14 @@ function render(parts) {
 function scrollTo(top) {
   $('#scroller').scrollTop = top;
   knownTop = $('#scroller').scrollTop;
+  knownEdge = box($('#scroller')).top;
+}
+
+/** Keeps the messages in their place when a banner above them has come or gone. */
+function offsetBanners() {
+  if (isAtEnd || !$('#scroller').clientHeight) return;
+  const moved = box($('#scroller')).top - knownEdge;
+  if (moved) scrollTo($('#scroller').scrollTop + moved);
 }
 
 function readPosition(isForced = false) {
@@ -97,6 +107,7 @@ function readPosition(isForced = false) {
 /** Acts on what is in view: buttons, pictures and read marks. */
 function settle() {
   if (!$('#scroller')) return;
+  offsetBanners();
   if (isAtEnd) scrollTo($('#scroller').scrollHeight);
   const visible = visibleRows();
   $('#jumps').classList.toggle('scrolled', !isAtEnd);
@@ -123,6 +134,7 @@ export const refresh = coalesce(async () => {
   const parts = await fetchPart('conversation', { whom, query, reveal, at });
   if (own !== turn) return;
   readPosition();
+  offsetBanners();
   // The bubble stays, since the space above it depends on the message before.
   const anchors = visibleRows().map((row) => $('.bubble', row)).map((it) => [it, box(it).top]);
   const hadUnread = open.firstUnread;
@@ -156,7 +168,7 @@ export function show({ whom, at, query, reveal }) {
     signal('opened');
     const target = $(at ? `#m${at}` : '#new');
     if (target) target.scrollIntoView({ block: at ? 'center' : 'start' });
-    else scrollTo($('#scroller').scrollHeight);
+    scrollTo(target ? $('#scroller').scrollTop : $('#scroller').scrollHeight);
     readPosition(true);
     ((at && target) || $(open.canWrite ? '#text' : '#heading h2')).focus({ preventScroll: true });
     settle();

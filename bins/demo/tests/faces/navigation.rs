@@ -6,7 +6,7 @@ use crate::site::Site;
 #[test]
 #[ignore = "needs Chromium: faces.sh"]
 fn history_scrolls_both_ways_without_moving_the_view() {
-    let site = Site::start(&[]);
+    let mut site = Site::start(&[]);
     site.fill(&[260]);
     let (_user, mut program) = (site.online("user0"), site.web("alice"));
     let page = Browser::open(&mut program);
@@ -20,10 +20,7 @@ fn history_scrolls_both_ways_without_moving_the_view() {
         .check("search")
         .keys("\n")
         .see(".target:focus mark", "n77x");
-    page.eval("location.hash = 'm30'");
-    let top = || page.eval("Math.round($('#m30').getBoundingClientRect().top)");
-    page.see("#m30.target:focus", "").eval("frame()");
-    let before = top();
+    let unmoved = go_to(&page, 30);
     for text in ["Are you there?", "The train is late"] {
         site.ok("user0", &["send", "alice", text]);
     }
@@ -31,11 +28,27 @@ fn history_scrolls_both_ways_without_moving_the_view() {
         .see("#list .badge", "2")
         .until("document.title == '(2) Telegraph'")
         .check("unread");
-    assert_eq!(top(), before);
-    page.press("Latest message")
+    page.until(&unmoved)
+        .press("Latest message")
         .until("document.title == 'Telegraph'")
         .see("#new + .message", "Are you there?");
     page.until("$$('.day').length >= 2 && $('#m262 time').title").keys("<up>").check("days");
+
+    let unmoved = go_to(&page, 130);
+    site.system.managers.iter_mut().for_each(|it| it.kill());
+    page.see("#outage", "").until(&unmoved);
+    let unmoved = go_to(&page, 140);
+    program.kill();
+    page.see("#disconnected", "").until(&unmoved);
+}
+
+/// Shows a message, and returns the condition that it still has its place in the window.
+fn go_to(page: &Browser, number: u64) -> String {
+    page.eval(&format!("location.hash = 'm{number}'"));
+    page.see(&format!("#m{number}.target:focus"), "");
+    let top = format!("$('#m{number}').getBoundingClientRect().top");
+    let before = page.eval(&format!("(await (await import('/history.js')).refresh(), {top})"));
+    format!("Math.abs({top} - {before}) <= 1")
 }
 
 #[test]

@@ -5,6 +5,7 @@
   const [scroller, seen, last] = [$('#scroller'), new Set(), $$('.message').at(-1).id];
   const top = (it) => it.getBoundingClientRect().top;
   let [held, shift] = [0, 0];
+  await history.refresh();
   for (const [step, goal] of [[-1500, '#beginning'], [1500, `#${last}`]]) {
     for (let steps = 0; !$(goal); steps++) {
       if (steps > 5000) throw new Error(`${goal} is never loaded`);
