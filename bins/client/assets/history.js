@@ -94,7 +94,10 @@ function scrollTo(top) {
 function offsetBanners() {
   if (isAtEnd || !$('#scroller').clientHeight) return;
   const moved = box($('#scroller')).top - knownEdge;
-  if (moved) scrollTo($('#scroller').scrollTop + moved);
+  if (!moved) return;
+  // A view that has grown may have reached the end, and then stays there.
+  readPosition();
+  if (!isAtEnd) scrollTo($('#scroller').scrollTop + moved);
 }
 
 function readPosition(isForced = false) {

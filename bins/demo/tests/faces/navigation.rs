@@ -34,12 +34,15 @@ fn history_scrolls_both_ways_without_moving_the_view() {
         .see("#new + .message", "Are you there?");
     page.until("$$('.day').length >= 2 && $('#m262 time').title").keys("<up>").check("days");
 
-    let unmoved = go_to(&page, 130);
+    let unmoved = go_to(page.gone("#outage"), 130);
     site.system.managers.iter_mut().for_each(|it| it.kill());
     page.see("#outage", "").until(&unmoved);
     let unmoved = go_to(&page, 140);
     program.kill();
     page.see("#disconnected", "").until(&unmoved);
+    // No refresh can restore the position now.
+    page.eval("$('#outage').remove()");
+    page.until(&unmoved);
 }
 
 /// Shows a message, and returns the condition that it still has its place in the window.
