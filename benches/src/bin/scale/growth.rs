@@ -1,19 +1,21 @@
 //! Figures by size: as a table, and as a plot.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::io::{self, Write};
 use std::path::Path;
 use std::time::Instant;
 
 use plotters::prelude::*;
-use telegraph_benches::{bytes_fetched, bytes_read};
+use telegraph_benches::{Usage, bytes_fetched, bytes_read, median};
 
 /// Measured values with their names, each of which ends in its unit.
 pub(crate) type Figures = Vec<(String, f64)>;
 
-/// Measures the duration of a step, and how much this process reads meanwhile.
+/// Measures the duration of a step, and how much this process computes and reads meanwhile.
 pub(crate) struct Step {
     began: Instant,
+    cpu_s_before: f64,
     read_before: u64,
     fetched_before: u64,
 }
@@ -21,6 +23,7 @@ pub(crate) struct Step {
 impl Step {
     pub(crate) fn begin() -> anyhow::Result<Step> {
         Ok(Step {
+            cpu_s_before: cpu_s()?,
             read_before: bytes_read()?,
             fetched_before: bytes_fetched()?,
             began: Instant::now(),
@@ -33,27 +36,32 @@ impl Step {
         let fetched = (bytes_fetched()? - self.fetched_before) as f64 / 1e6;
         Ok(vec![
             (format!("{name}, s"), seconds),
+            ("processor for that, core-seconds".into(), cpu_s()? - self.cpu_s_before),
             ("read for that, MB".into(), read),
             ("from the disk, MB".into(), fetched),
         ])
     }
 }
 
-/// Results of all sizes. Each size has the same figures, in the same order.
-#[derive(Debug, Default)]
-pub(crate) struct Growth(Vec<(u64, Figures)>);
+fn cpu_s() -> anyhow::Result<f64> {
+    Ok(Usage::of(&[std::process::id()])?.cpu_s)
+}
 
-/// Values of one figure, each with its number of accounts.
+/// Results of all rounds, by number of accounts. All have the same figures, in the same order.
+#[derive(Debug, Default)]
+pub(crate) struct Growth(BTreeMap<u64, Vec<Figures>>);
+
+/// Medians of one figure, each with its number of accounts.
 type Curve = Vec<(f64, f64)>;
 
 impl Growth {
     pub(crate) fn add(&mut self, accounts: u64, figures: Figures) {
-        self.0.push((accounts, figures));
+        self.0.entry(accounts).or_default().push(figures);
     }
 
     /// Prints a table in Markdown. Its last column is 1 for linear growth, and 0 for none.
     pub(crate) fn print(&self, to: &mut impl Write) -> io::Result<()> {
-        let sizes: String = self.0.iter().map(|(accounts, _)| format!(" {accounts} |")).collect();
+        let sizes: String = self.0.keys().map(|accounts| format!(" {accounts} |")).collect();
         writeln!(to, "| accounts |{sizes} exponent |\n|{}", "---|".repeat(self.0.len() + 2))?;
         for (name, curve) in self.curves() {
             let cells: String = curve.iter().map(|(_, value)| format!(" {value:.2} |")).collect();
@@ -65,7 +73,7 @@ impl Growth {
 
     /// Draws the durations, with both axes logarithmic.
     pub(crate) fn draw(&self, path: &Path) -> Result<(), Box<dyn Error>> {
-        let sizes = || self.0.iter().map(|(accounts, _)| *accounts as f64);
+        let sizes = || self.0.keys().map(|accounts| *accounts as f64);
         let sizes = sizes().fold(f64::MAX, f64::min)..sizes().fold(0.0, f64::max);
         let canvas = SVGBackend::new(path, (900, 560)).into_drawing_area();
         canvas.fill(&WHITE)?;
@@ -92,10 +100,12 @@ impl Growth {
     }
 
     fn curves(&self) -> impl Iterator<Item = (&str, Curve)> {
-        let names = self.0.first().into_iter().flat_map(|(_, figures)| figures);
+        let names = self.0.values().flatten().take(1).flatten();
         names.enumerate().map(|(row, (name, _))| {
-            let points =
-                self.0.iter().map(|(accounts, figures)| (*accounts as f64, figures[row].1));
+            let points = self.0.iter().map(|(accounts, rounds)| {
+                let values: Vec<f64> = rounds.iter().map(|figures| figures[row].1).collect();
+                (*accounts as f64, median(&values).unwrap_or_default())
+            });
             (name.as_str(), points.collect())
         })
     }
@@ -111,6 +121,15 @@ fn exponent(curve: &Curve) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_slow_round_does_not_bend_a_curve() {
+        let mut growth = Growth::default();
+        for (accounts, seconds) in [(1, 9.0), (2, 2.0), (1, 1.0), (2, 2.0), (1, 1.0), (2, 9.0)] {
+            growth.add(accounts, vec![("step".into(), seconds)]);
+        }
+        assert_eq!(growth.curves().collect::<Vec<_>>(), [("step", vec![(1.0, 1.0), (2.0, 2.0)])]);
+    }
 
     #[test]
     fn the_exponent_separates_linear_from_quadratic_growth() {

@@ -31,6 +31,10 @@ struct Options {
     /// Number of accounts of the largest size.
     #[arg(long, default_value = "1000000", value_parser = clap::value_parser!(u64).range(1000..))]
     accounts: u64,
+    /// Number of times that the sizes take turns, for medians. The logs always have five turns.
+    #[arg(conflicts_with = "only_log")]
+    #[arg(long, default_value = "1", value_parser = clap::value_parser!(u64).range(1..))]
+    rounds: u64,
     /// Measure only the log.
     #[arg(long)]
     only_log: bool,
@@ -54,12 +58,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut growth = Growth::default();
     let sizes = SIZES.map(|hundredths| options.accounts * hundredths / 100);
     let logs = log::measure(&parent, &sizes.map(|accounts| accounts * ENTRIES))?;
-    for (accounts, mut figures) in sizes.into_iter().zip(logs) {
-        writeln!(io::stderr(), "{accounts} accounts")?;
-        if !options.only_log {
-            figures.extend(Box::pin(accounts::measure(&parent, accounts)).await?);
+    for round in 1..=options.rounds {
+        for (accounts, mut figures) in sizes.into_iter().zip(logs.clone()) {
+            if !options.only_log {
+                figures.extend(Box::pin(accounts::measure(&parent, accounts)).await?);
+            }
+            writeln!(io::stderr(), "round {round}, {accounts} accounts: {figures:.2?}")?;
+            growth.add(accounts, figures);
         }
-        growth.add(accounts, figures);
     }
     growth.print(&mut io::stdout().lock())?;
     options.svg.map_or(Ok(()), |path| growth.draw(&path))
