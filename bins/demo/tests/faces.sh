@@ -25,5 +25,4 @@ fi
 cargo test --locked --workspace --no-run --test client --test cli --test faces
 tests=(cargo test --locked --workspace --test faces --)
 if (($#)); then exec "${tests[@]}" --include-ignored --nocapture "$@"; fi
-# Ends a hang. The tests should take less than half of this, and the gate prints their time.
-timeout --verbose 480 "${tests[@]}" --ignored --skip speed::
+timeout --verbose 240 "${tests[@]}" --ignored --skip speed::

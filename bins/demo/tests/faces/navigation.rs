@@ -20,7 +20,10 @@ fn history_scrolls_both_ways_without_moving_the_view() {
         .check("search")
         .keys("\n")
         .see(".target:focus mark", "n77x");
-    let unmoved = go_to(&page, 30);
+    page.eval("location.hash = 'm30'");
+    let top = || page.eval("Math.round($('#m30').getBoundingClientRect().top)");
+    page.see("#m30.target:focus", "").eval("frame()");
+    let before = top();
     for text in ["Are you there?", "The train is late"] {
         site.ok("user0", &["send", "alice", text]);
     }
@@ -28,8 +31,8 @@ fn history_scrolls_both_ways_without_moving_the_view() {
         .see("#list .badge", "2")
         .until("document.title == '(2) Telegraph'")
         .check("unread");
-    page.until(&unmoved)
-        .press("Latest message")
+    assert_eq!(top(), before);
+    page.press("Latest message")
         .until("document.title == 'Telegraph'")
         .see("#new + .message", "Are you there?");
     page.until("$$('.day').length >= 2 && $('#m262 time').title").keys("<up>").check("days");
