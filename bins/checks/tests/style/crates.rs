@@ -18,7 +18,9 @@ struct Rule {
     not_at_all: &'static [&'static str],
 }
 
-const RULES: [Rule; 19] = [
+const RULES: [Rule; 21] = [
+    Rule { name: "telegraph-checks", uses: &[], not_itself: &[], not_at_all: &[] },
+    Rule { name: "telegraph-compatibility", uses: &[], not_itself: &[], not_at_all: &[] },
     Rule {
         name: "telegraph-web",
         uses: &["raft-core-net"],
@@ -170,15 +172,15 @@ const RULES: [Rule; 19] = [
     },
 ];
 
-/// Metadata of the workspace from cargo, without network access: hence only of what is built for
-/// this machine, for the rest need never have been fetched.
+/// Metadata of the workspace from cargo, only of what is built for this machine. Cargo fetches
+/// the dependencies of the benches for it, if no build has.
 pub(crate) fn metadata(root: &Path) -> Value {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let version = Command::new(&cargo).arg("-vV").output().unwrap();
     let version = String::from_utf8(version.stdout).unwrap();
     let host = version.lines().find_map(|line| line.strip_prefix("host: ")).unwrap();
     let output = Command::new(cargo)
-        .args(["metadata", "--format-version", "1", "--offline", "--locked"])
+        .args(["metadata", "--format-version", "1", "--locked"])
         .args(["--filter-platform", host])
         .current_dir(root)
         .output()

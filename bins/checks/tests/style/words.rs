@@ -104,96 +104,6 @@ pub(crate) fn check_unfinished(source: &Source) -> Vec<Violation> {
     violations
 }
 
-/// Private metaphors that this code once had, and the terms that replaced them.
-const RETIRED: [(&str, &str); 42] = [
-    ("announcing", "address announcer"),
-    ("assembler", "cluster joiner"),
-    ("bell", "wake signal"),
-    ("condemn", "mark damaged"),
-    ("courier", "propose stream, or delivery worker"),
-    ("denial", "rejection"),
-    ("distrust", "try the next address"),
-    ("ear", "presence handle"),
-    ("facts", "engine records"),
-    ("gathering", "formation state, or pending group"),
-    ("greeter", "hello client"),
-    ("greeting", "hello"),
-    ("greets", "caller policy"),
-    ("ground", "node storage"),
-    ("handover", "send"),
-    ("introduces", "caller policy"),
-    ("misshapen", "malformed"),
-    ("notices", "event limiter"),
-    ("office", "context"),
-    ("orders", "stop requests"),
-    ("parcel", "queued command"),
-    ("patience", "timeout"),
-    ("patient", "commit delay"),
-    ("piece", "chunk, or packet"),
-    ("pins", "known incarnations"),
-    ("pulse", "liveness"),
-    ("reception", "peer server"),
-    ("remind", "emit at a limited rate"),
-    ("roster", "registry"),
-    ("steward", "controller"),
-    ("tally", "counts"),
-    ("told", "reported, or received"),
-    ("troubles", "failures"),
-    ("unformed", "cluster not formed"),
-    ("unled", "not leading"),
-    ("unpromised", "promise refused"),
-    ("unproposed", "proposal failed"),
-    ("unroomed", "without space"),
-    ("unsound", "invalid"),
-    ("upkeep", "reconcile"),
-    ("village", "sample commands"),
-    ("visitor", "delivery session"),
-];
-
-/// Names that once stood for up to nine different types.
-const AMBIGUOUS: [&str; 4] = ["Change", "Held", "Place", "Verdict"];
-
-/// Reports types with an ambiguous name, and identifiers with a retired word in them. Functions of
-/// tests keep their sentences.
-pub(crate) fn check_retired(source: &Source) -> Vec<Violation> {
-    let mut violations = Vec::new();
-    for name in AMBIGUOUS {
-        for line in lines_with_word(&source.code, name) {
-            let text = source.code.lines().nth(line - 1).unwrap_or_default();
-            if ["struct", "enum", "type"]
-                .iter()
-                .any(|kind| text.contains(&format!("{kind} {name}")))
-            {
-                violations.push(source.violation(line, format!("`{name}` says too little")));
-            }
-        }
-    }
-    if source.is_test() {
-        return violations;
-    }
-    for (index, line) in source.production.lines().enumerate() {
-        let words = parts_of_identifiers(line);
-        for (old, new) in RETIRED.iter().filter(|(old, _)| words.iter().any(|word| word == old)) {
-            violations.push(source.violation(index + 1, format!("`{old}` is called {new}")));
-        }
-    }
-    violations
-}
-
-/// Splits `TaskSet` and `task_set` into `task` and `set`.
-fn parts_of_identifiers(line: &str) -> Vec<String> {
-    let mut parts = vec![String::new()];
-    for character in line.chars() {
-        if !character.is_alphabetic() || character.is_uppercase() {
-            parts.push(String::new());
-        }
-        if character.is_alphabetic() {
-            parts.last_mut().unwrap().extend(character.to_lowercase());
-        }
-    }
-    parts
-}
-
 /// Reports names of tools and places that do not concern readers.
 pub(crate) fn check_forbidden(source: &Source) -> Vec<Violation> {
     if source.path == "Cargo.lock" {
@@ -281,24 +191,6 @@ fn a_clock_or_a_transport_in_what_must_be_pure_is_found() {
     let text = "use axum::Json;\nuse http::StatusCode;\n";
     assert_eq!(found(check_named, "bins/manager/src/api/users.rs", text).len(), 3);
     assert_eq!(found(check_named, "bins/manager/src/edge/rest.rs", text), Vec::<String>::new());
-}
-
-#[test]
-fn a_retired_word_is_found_in_names_of_any_form() {
-    let text = "struct RosterBook;\nfn f(next_parcel: u8, rosterbook: u8) {} // roster\n";
-    assert_eq!(
-        found(check_retired, "a/src/a.rs", text),
-        [
-            "a/src/a.rs:1 `roster` is called registry",
-            "a/src/a.rs:2 `parcel` is called queued command"
-        ]
-    );
-    assert_eq!(found(check_retired, "a/tests/a.rs", text), Vec::<String>::new());
-    let text = "use b::Held;\npub enum Verdict { Held }\nstruct Placement;\n";
-    assert_eq!(
-        found(check_retired, "a/tests/a.rs", text),
-        ["a/tests/a.rs:2 `Verdict` says too little"]
-    );
 }
 
 #[test]

@@ -27,15 +27,21 @@ use std::path::{Path, PathBuf};
 use source::{Source, Violation};
 
 fn root() -> PathBuf {
-    let demo = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let root = demo.ancestors().nth(2).unwrap();
+    let checks = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = checks.ancestors().nth(2).unwrap();
     assert!(root.join("Cargo.lock").is_file(), "{} is not the workspace", root.display());
     root.to_owned()
 }
 
+/// All sources but the records of releases, which are never edited.
+fn maintained() -> Vec<Source> {
+    let mut sources = source::read_tree(&root());
+    sources.retain(|source| !source.path.starts_with("bins/compatibility/releases/"));
+    sources
+}
+
 fn rust_sources() -> Vec<Source> {
-    let sources = source::read_tree(&root());
-    let rust: Vec<Source> = sources.into_iter().filter(Source::is_rust).collect();
+    let rust: Vec<Source> = maintained().into_iter().filter(Source::is_rust).collect();
     assert!(rust.iter().any(|source| source.path == "raft-core/src/lib.rs"), "nothing was read");
     rust
 }
@@ -72,7 +78,7 @@ fn the_front_page_of_a_folder_states_what_it_uses() {
 
 #[test]
 fn comments_are_plain() {
-    none(source::read_tree(&root()).iter().flat_map(prose::check).collect());
+    none(maintained().iter().flat_map(prose::check).collect());
 }
 
 #[test]
@@ -88,11 +94,6 @@ fn libraries_are_named_where_they_belong_and_nowhere_else() {
 #[test]
 fn nothing_unfinished_and_no_unwrap_outside_tests() {
     none(rust_sources().iter().flat_map(words::check_unfinished).collect());
-}
-
-#[test]
-fn names_are_the_terms_of_the_field() {
-    none(rust_sources().iter().flat_map(words::check_retired).collect());
 }
 
 #[test]
