@@ -4,7 +4,7 @@
 #   deploy/up.sh [--stack FILE] [--no-people]
 #
 # Creates what is missing: a Swarm, the images, a certificate authority. If there are several hosts,
-# first join them, give them zones (README.md), and choose a stack file for them. `deploy/down.sh`
+# first join them, give them zones (docs/deploy.md), and choose a stack file for them. `deploy/down.sh`
 # removes everything again.
 set -euo pipefail
 source "$(dirname "$0")/common.sh"

@@ -1,5 +1,5 @@
 # Alerts for Telegraph's managers. Each says what to do, or where that is written: "runbook" is
-# bins/manager/README.md. alerts_test.yml tests every one of them.
+# a section of docs/runbook.md. alerts_test.yml tests every one of them.
 groups:
   - name: telegraph
     rules:
@@ -61,7 +61,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The newest backup is {{ $value | humanizeDuration }} old."
-          runbook: "\"Every day\""
+          runbook: "\"Backups\""
       - alert: ReplicaDiffers
         expr: raft_replica_differs == 1
         labels: {severity: critical}
@@ -74,4 +74,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Managers refuse requests because there are too many.
-          runbook: LIMITS.md
+          runbook: docs/limits.md

@@ -1,4 +1,4 @@
-//! `telegraph chat`: conversations on the whole terminal (`docs/screen.md`).
+//! `telegraph chat`: conversations on the whole terminal (`docs/tui.md`).
 //!
 //! Each round takes input (`chat/input.rs`, `chat/commands.rs`) or a change, stores the draft,
 //! draws the state (`chat/state.rs`, `chat/draw.rs`), and marks what was drawn as read. So text

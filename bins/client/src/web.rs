@@ -1,4 +1,4 @@
-//! `telegraph web`: the page in the browser (`docs/page.md`).
+//! `telegraph web`: the page in the browser (`docs/web-ui.md`).
 //!
 //! The page posts requests of the local interface (`web/routes.rs`). When an event says that
 //! something has changed, it fetches what it shows again, as HTML (`web/view.rs`). Its scripts in

@@ -1,4 +1,4 @@
-//! One libFuzzer program for all targets; `fuzz.sh` builds and runs it. See `README.md`.
+//! One libFuzzer program for all targets; `fuzz.sh` builds and runs it. See `docs/fuzzing.md`.
 //!
 //! | variable | meaning |
 //! |---|---|

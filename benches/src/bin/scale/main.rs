@@ -1,4 +1,4 @@
-//! Growth of time, memory and disk space with the size of the state. The README of this crate
+//! Growth of time, memory and disk space with the size of the state. `docs/benchmarks.md`
 //! explains the figures.
 //!
 //! For each of five sizes, `accounts.rs` fills a member, writes its snapshot and lets an empty node

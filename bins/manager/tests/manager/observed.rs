@@ -39,7 +39,7 @@ async fn the_documented_metrics_are_those_of_the_page() {
     }
     all[0].wait_until_ready().await;
     TestUser::new("alice", all[0].manager.node().cluster_id()).register(&all[0]).await;
-    let documented = include_str!("../../docs/metrics.md").lines();
+    let documented = include_str!("../../../../docs/metrics.md").lines();
     let documented: BTreeSet<&str> = documented.filter(|line| line.starts_with("| `")).collect();
     // Some appear only at a leader, or with the first backup.
     let mut missing = documented.clone();
