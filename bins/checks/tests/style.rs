@@ -9,8 +9,13 @@
 mod crates;
 #[path = "style/documents.rs"]
 mod documents;
+#[cfg(target_os = "linux")]
+#[path = "style/gate.rs"]
+mod gate;
 #[path = "style/imports.rs"]
 mod imports;
+#[path = "style/links.rs"]
+mod links;
 #[path = "style/prose.rs"]
 mod prose;
 #[path = "style/rooms.rs"]
@@ -84,6 +89,11 @@ fn comments_are_plain() {
 #[test]
 fn documents_name_files_that_exist() {
     none(documents::check(&source::read_tree(&root())));
+}
+
+#[test]
+fn links_lead_to_files_and_headings() {
+    none(maintained().iter().flat_map(|source| links::check(&root(), source)).collect());
 }
 
 #[test]
