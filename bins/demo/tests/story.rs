@@ -1,5 +1,11 @@
 //! Tests of the demo as a user runs it: the program, its output and its exit code.
 
+#[allow(dead_code, reason = "shared with other tests")]
+#[path = "kills/process.rs"]
+mod process;
+#[path = "story/walkthrough.rs"]
+mod walkthrough;
+
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
