@@ -118,7 +118,6 @@ impl NodeBuilder {
 
     /// Adds the application's own gRPC services. They are served at the same address and, with TLS,
     /// only to members. Use [`Node::channel`] to call them.
-    #[cfg(feature = "services")]
     pub fn services(mut self, services: Routes) -> NodeBuilder {
         self.services = services;
         self

@@ -46,7 +46,8 @@ pub struct Config {
     pub allow_plaintext: bool,
 
     /// Interval between the leader's heartbeats; default 100 ms. Longer than a round trip, shorter
-    /// than `election_timeout_min`, and at most a third of `election_timeout_max` (paper §5.6).
+    /// than `election_timeout_min` (paper §5.6). The node shortens it to a third of
+    /// `election_timeout_max` if it is longer, so that one lost packet does not hide the leader.
     pub heartbeat_interval: Duration,
     /// Minimum election timeout, on top of the leader lease of `election_timeout_max`. The lease
     /// protects a leader that is merely slow. A wider range between minimum and maximum lets the
@@ -226,6 +227,11 @@ impl Config {
         self.validate_limits()
     }
 
+    /// Returns the interval at which heartbeats are really sent.
+    pub(crate) fn effective_heartbeat_interval(&self) -> Duration {
+        self.heartbeat_interval.min(self.election_timeout_max / 3)
+    }
+
     fn validate_members(&self) -> Result<(), ConfigError> {
         require(!self.data_dir.as_os_str().is_empty(), "data_dir", "must be given")?;
         require(
@@ -272,11 +278,6 @@ impl Config {
             self.election_timeout_max > self.election_timeout_min,
             "election_timeout_max",
             "must exceed election_timeout_min, or votes split for ever",
-        )?;
-        require(
-            self.election_timeout_max >= self.heartbeat_interval * 3,
-            "election_timeout_max",
-            "at least three heartbeats, or a lost packet hides the leader",
         )?;
         require(
             self.quorum_loss_probe_interval >= self.election_timeout_max * 2,

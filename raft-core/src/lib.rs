@@ -332,6 +332,7 @@ mod builder;
 pub mod command;
 mod config;
 mod consensus;
+mod deprecated;
 pub mod error;
 mod formation;
 #[cfg(feature = "fuzzing")]
@@ -356,6 +357,8 @@ mod types;
 
 pub use builder::NodeBuilder;
 pub use config::Config;
+#[doc(hidden)]
+pub use deprecated::*;
 pub use node::Node;
 pub use raft_core_types::answer::Answer;
 pub use raft_core_types::applied::Applied;
@@ -370,6 +373,5 @@ pub use types::read_level::ReadLevel;
 pub use types::status::Status;
 
 /// The gRPC library of [`NodeBuilder::services`] and [`Node::channel`], in the version they take.
-#[cfg(feature = "services")]
 #[doc(no_inline)]
 pub use tonic;

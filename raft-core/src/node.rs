@@ -48,7 +48,6 @@ use raft_core_types::stop_reason::StopReason;
 use raft_core_types::tls::Tls;
 use tokio::sync::{broadcast, watch};
 use tonic::service::Routes;
-#[cfg(feature = "services")]
 use tonic::transport::Channel;
 use tracing::Instrument as _;
 
@@ -215,7 +214,6 @@ impl Node {
 
     /// Shared connection for the application's own calls to another member, mutually authenticated
     /// if TLS is on. `None` for an unknown node and for this node itself.
-    #[cfg(feature = "services")]
     #[must_use]
     pub fn channel(&self, to: NodeId) -> Option<Channel> {
         Some(self.running.members.channels.get(to)?.application)

@@ -9,7 +9,7 @@
 //! 3. Members make the call with `MemberClient` (`src/membership/client.rs`); votes, appends and
 //!    snapshots, with `PeerClient` (`src/consensus/replication/peer.rs`).
 //! 4. Add a row for strangers in `tests/cluster/bad_input.rs`, and the method to the scripted
-//!    member of the client's tests (`client/tests/calls/member.rs`).
+//!    member of the client's tests (`client/tests/remote/calls/member.rs`).
 //!
 //! The folder contains:
 //!
@@ -38,9 +38,10 @@ use raft_core_types::member::NodeId;
 use telegraph_proto::raft::raft_service_server::RaftService;
 use telegraph_proto::raft::{
     AppendReply, AppendRequest, Caller, HelloReply, HelloRequest, JoinReply, JoinRequest,
-    PromiseReply, PromiseRequest, ProposeStreamReply, ProposeStreamRequest, ReadIndexReply,
-    ReadIndexRequest, SnapshotChunk, SnapshotOffsetReply, SnapshotOffsetRequest, SnapshotReply,
-    TransferLeaderReply, TransferLeaderRequest, VoteReply, VoteRequest,
+    PromiseReply, PromiseRequest, ProposeReply, ProposeRequest, ProposeStreamReply,
+    ProposeStreamRequest, ReadIndexReply, ReadIndexRequest, SnapshotChunk, SnapshotOffsetReply,
+    SnapshotOffsetRequest, SnapshotReply, TransferLeaderReply, TransferLeaderRequest, VoteReply,
+    VoteRequest,
 };
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status, Streaming};
@@ -228,6 +229,13 @@ impl RaftService for Service {
         request: Request<Streaming<ProposeStreamRequest>>,
     ) -> Result<Response<Self::ProposeStreamStream>, Status> {
         self.answer_propose_stream(remote(&request), request.into_inner()).await.map(Response::new)
+    }
+
+    async fn propose(
+        &self,
+        request: Request<ProposeRequest>,
+    ) -> Result<Response<ProposeReply>, Status> {
+        self.answer_propose(remote(&request), request.into_inner()).await.map(Response::new)
     }
 
     async fn promise(

@@ -22,8 +22,8 @@
 //! The test tools panic with an explanation if a test cannot continue. This module may change
 //! between versions more freely than the rest of the crate.
 
-// May use `config`, `error`, `node`, `runtime`, `state_machine`, `storage`, `transport`, `typed`,
-// `types`.
+// May use `config`, `deprecated`, `error`, `node`, `runtime`, `state_machine`, `storage`,
+// `transport`, `typed`, `types`.
 
 mod cluster;
 mod history;
@@ -34,6 +34,8 @@ mod seeded;
 mod simulated;
 mod suite;
 
+#[doc(hidden)]
+pub use crate::deprecated::testing::*;
 pub use crate::node::environment::Environment;
 pub use crate::runtime::clock::{SystemClock, WallClock};
 #[cfg(feature = "planted-bugs")]

@@ -88,6 +88,7 @@ mod caller;
 mod client;
 mod config;
 mod connection;
+mod deprecated;
 mod error;
 mod route;
 mod search;
@@ -96,6 +97,8 @@ mod typed;
 
 pub use client::{Client, Session};
 pub use config::ClientConfig;
+#[doc(hidden)]
+pub use deprecated::*;
 pub use error::ConnectError;
 pub use raft_core_rpc::tls::TlsError;
 pub use raft_core_types::answer::{Answer, ReplyError};

@@ -24,6 +24,7 @@
 mod cache;
 mod candidate;
 mod datagram;
+mod deprecated;
 mod discovery;
 mod dns;
 mod error;
@@ -37,6 +38,8 @@ mod sweep;
 
 pub use candidate::{Candidate, Source};
 pub use datagram::DiscoveryReply;
+#[doc(hidden)]
+pub use deprecated::*;
 pub use discovery::{Discovery, Stages};
 pub use dns::DnsAlias;
 pub use error::DiscoveryError;

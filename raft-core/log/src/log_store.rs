@@ -178,8 +178,8 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     fn failed(&self) -> Option<Arc<io::Error>>;
 
     /// Frees disk space that is held only for speed, shortly after the call. May block like an
-    /// append.
-    fn release_space(&self);
+    /// append. Does nothing by default.
+    fn release_space(&self) {}
 
     /// Returns counters and sizes, for metrics.
     fn stats(&self) -> LogStats;

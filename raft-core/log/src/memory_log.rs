@@ -184,8 +184,6 @@ impl LogStore for MemoryLog {
         self.lock().stats.clone()
     }
 
-    fn release_space(&self) {}
-
     fn abandon(&self) {
         self.ended.store(true, Ordering::Release);
     }

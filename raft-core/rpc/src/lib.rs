@@ -18,6 +18,7 @@
 //! It neither finds the leader nor connects to it, and it links no consensus engine.
 
 pub mod certificate;
+mod deprecated;
 pub mod propose;
 pub mod propose_stream;
 pub mod reply;

@@ -49,7 +49,7 @@ pub(crate) fn assembling(parts: &NodeParts) -> Option<FormationService> {
             expect: usize::try_from(settings.bootstrap_expect).unwrap_or(usize::MAX),
             promote_after: parts.config.promote_after,
             replace_after: settings.replace_after,
-            dead_after: settings.dead_after,
+            dead_after: settings.dead_after.max(settings.replace_after),
         },
         max_lag: parts.config.promote_max_lag,
         leading: Arc::default(),

@@ -48,7 +48,7 @@ pub(crate) async fn start(
     environment: Environment,
 ) -> Result<Running, StartError> {
     config.validate()?;
-    let mut config = config;
+    let mut config = Config { heartbeat_interval: config.effective_heartbeat_interval(), ..config };
     let prepared = {
         let (config, environment, node) = (config.clone(), environment.clone(), Span::current());
         let prepare = move || node.in_scope(|| NodeStorage::prepare(&config, &environment));

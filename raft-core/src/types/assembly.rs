@@ -39,8 +39,9 @@ pub struct Assembly {
     /// least 1 s, default 5 s. It should be longer than a restart takes.
     pub replace_after: Duration,
     /// Time for which a voter must be silent before a standby, a member beyond `bootstrap_expect`,
-    /// gets its vote; at least `replace_after`, default 5 minutes. The silent member is a standby
-    /// itself when it returns. `Duration::MAX` leaves it its vote forever.
+    /// gets its vote; at least `replace_after`. The default, 5 minutes, counts as `replace_after`
+    /// if that is longer. The silent member is a standby itself when it returns. `Duration::MAX`
+    /// leaves it its vote forever.
     pub dead_after: Duration,
 }
 
@@ -82,7 +83,8 @@ impl Assembly {
         sound(within, "assembly.round_pause", "between 10 ms and 60 s")?;
         let long = self.replace_after >= Duration::from_secs(1);
         sound(long, "assembly.replace_after", "at least 1 s")?;
-        let long = self.dead_after >= self.replace_after;
+        let is_default = self.dead_after == Assembly::default().dead_after;
+        let long = is_default || self.dead_after >= self.replace_after;
         sound(long, "assembly.dead_after", "at least as long as replace_after")
     }
 }

@@ -158,6 +158,8 @@ async fn give_up(call: &str) {
                 timeout(TIMEOUT, lost).await.unwrap().unwrap_err();
             }
         }
+        // Members answer this call, but never make it.
+        "Propose" => {}
         "Promise" => swallow_promises().await,
         "Join" => swallow_joins().await,
         other => panic!("nobody knows what {other} does when it is not answered"),

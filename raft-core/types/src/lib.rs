@@ -24,6 +24,7 @@ pub mod answer;
 pub mod applied;
 pub mod codec;
 pub mod command;
+mod deprecated;
 pub mod error;
 pub mod id;
 pub mod key;

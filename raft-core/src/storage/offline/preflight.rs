@@ -43,7 +43,7 @@ pub fn certificate_expiry(tls: &Tls) -> Result<Duration, StartError> {
 pub fn disk_speed(directory: &Path, config: &Config) -> Result<DiskSpeed, OfflineError> {
     let check = DiskCheck::run(&RealDisk, directory);
     let check = check.map_err(|source| OfflineError::io(directory, source))?;
-    let advice = check.advice(config.heartbeat_interval, config.election_timeout_min);
+    let advice = check.advice(config.effective_heartbeat_interval(), config.election_timeout_min);
     Ok(DiskSpeed {
         median: check.median,
         slow: check.slow,

@@ -124,7 +124,6 @@ impl ClusterPlan {
     }
 
     /// Sets the application's own gRPC services at each member; none by default.
-    #[cfg(feature = "services")]
     #[must_use]
     pub fn services(
         self,
