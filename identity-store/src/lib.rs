@@ -42,6 +42,7 @@ mod command;
 mod compaction;
 mod data_dir;
 mod database;
+mod deprecated;
 mod digest;
 mod error;
 mod generation;
@@ -72,6 +73,8 @@ pub use command::{
 };
 #[cfg(any(test, feature = "memory"))]
 pub use database::memory::MemoryDatabase;
+#[doc(hidden)]
+pub use deprecated::*;
 pub use error::{SnapshotError, StoreError};
 pub use lookup::Counts;
 pub use password_hash::PasswordHash;

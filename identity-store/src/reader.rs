@@ -17,7 +17,7 @@ use crate::session_cache::SessionOwner;
 use crate::view::View;
 
 /// Accounts per read when all accounts online are listed. Commits wait for each read.
-const PAGE: usize = 256;
+pub(crate) const PAGE: usize = 256;
 
 /// Size of the view on disk, and of the data in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -29,6 +29,7 @@ pub mod certs;
 mod clock;
 mod compaction;
 mod config;
+mod deprecated;
 mod edge;
 mod fair_queue;
 #[cfg(feature = "fuzzing")]
@@ -48,6 +49,8 @@ pub mod troubleshooting;
 
 pub use clock::unix_ms;
 pub use config::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy};
+#[doc(hidden)]
+pub use deprecated::*;
 pub use edge::problem::ProblemKind;
 pub use edge::route::{Access, Route};
 pub use edge::routes::routes;

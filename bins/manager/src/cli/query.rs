@@ -18,6 +18,9 @@ use crate::cli::{overview, print, status_page};
 /// Exit code when the manager is not ready.
 const NOT_READY: u8 = 3;
 
+/// Manager that is asked if only `--ca` is given.
+const DEFAULT_MANAGER: &str = "127.0.0.1:8000";
+
 /// Pause between two looks of `status --watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(2);
 
@@ -26,7 +29,8 @@ pub(crate) struct QueryArgs {
     /// Data directory of the manager to ask, on this machine.
     #[arg(long, env = "TELEGRAPH_DATA_DIR", value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Address of the manager to ask over the network, instead of --data-dir.
+    /// Address of the manager to ask over the network, instead of --data-dir. With --ca alone:
+    /// 127.0.0.1:8000.
     #[arg(long, env = "TELEGRAPH_MANAGER", value_name = "HOST:PORT")]
     manager: Option<String>,
     /// Certificate of the authority to trust, for --manager.
@@ -71,10 +75,13 @@ impl QueryArgs {
         }
         let missing = "name a manager: with --data-dir, or with --manager and --ca";
         let ca = self.ca.as_ref().ok_or_else(|| anyhow::anyhow!(missing))?;
-        let manager = self.manager.as_ref().ok_or_else(|| anyhow::anyhow!(missing))?;
         let pem =
             std::fs::read(ca).map_err(|error| anyhow::anyhow!("{}: {error}", ca.display()))?;
-        Ok(Target::Network(Box::new(Probe::new(manager, &pem, self.timeout.0).await?)))
+        Ok(Target::Network(Box::new(Probe::new(self.address(), &pem, self.timeout.0).await?)))
+    }
+
+    fn address(&self) -> &str {
+        self.manager.as_deref().unwrap_or(DEFAULT_MANAGER)
     }
 }
 
@@ -184,4 +191,23 @@ async fn print_remote(probe: &Probe, as_json: bool) -> anyhow::Result<bool> {
     });
     print::line(&format!("managers  {}", cluster.managers.join(", ")));
     Ok(readiness.is_ready)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_authority_alone_names_the_manager_on_this_machine() {
+        let ca = tempfile::NamedTempFile::new().unwrap();
+        let authority = telegraph_manager::certs::generate_authority().unwrap();
+        std::fs::write(&ca, authority.ca_pem()).unwrap();
+        let (ca, timeout) = (Some(ca.path().into()), DurationFlag(Duration::from_secs(60)));
+        let query = QueryArgs { data_dir: None, manager: None, ca, timeout };
+        assert!(matches!(query.target().await.unwrap(), Target::Network(_)));
+        assert_eq!(query.address(), "127.0.0.1:8000");
+
+        let query = QueryArgs { data_dir: Some("data".into()), ..query };
+        assert!(matches!(query.target().await.unwrap(), Target::Socket(_)));
+    }
 }
