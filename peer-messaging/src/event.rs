@@ -1,7 +1,8 @@
 //! Events that a messenger reports to its program.
 
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use telegraph_proto::account::{AccountId, Username};
 use tokio::sync::mpsc;
@@ -64,6 +65,12 @@ pub enum Event {
     /// The subscriber fell behind by 65,536 events, and this number of later events was lost. The
     /// store contains the changes that they reported.
     Missed(u64),
+    /// The program of a known user speaks peer protocol 1. Messages in both directions stay pending
+    /// until it is updated. Sent once to each subscriber, including later ones while it holds.
+    ContactOutdated {
+        /// Contact whose program needs an update.
+        with: Correspondent,
+    },
 }
 
 /// Events since the call of [`crate::Messenger::events`], in order.
@@ -83,7 +90,11 @@ struct SubscriberState {
 
 /// Sending side of all event streams.
 #[derive(Debug, Default)]
-pub(crate) struct Events(Mutex<Vec<Subscriber>>);
+pub(crate) struct Events {
+    subscribers: Mutex<Vec<Subscriber>>,
+    /// Known users who speak peer protocol 1. Locked before `subscribers`.
+    outdated: Mutex<HashMap<AccountId, Correspondent>>,
+}
 
 #[derive(Debug)]
 struct Subscriber {
@@ -125,7 +136,7 @@ impl EventStream {
 impl Events {
     /// Sends an event to every subscriber. It is not an error if there is none.
     pub(crate) fn send(&self, event: &Event) {
-        let mut subscribers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut subscribers = self.subscribers.lock().unwrap_or_else(PoisonError::into_inner);
         subscribers.retain(|subscriber| subscriber.send(event));
     }
 
@@ -133,8 +144,33 @@ impl Events {
         let (sender, queue) = mpsc::channel(CAPACITY);
         let state = Arc::new(SubscriberState::default());
         let subscriber = Subscriber { queue: sender, state: state.clone() };
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(subscriber);
+        // Deliveries begin before a program can subscribe.
+        let outdated = self.outdated();
+        for with in outdated.values().cloned() {
+            subscriber.send(&Event::ContactOutdated { with });
+        }
+        self.subscribers.lock().unwrap_or_else(PoisonError::into_inner).push(subscriber);
         EventStream { queue, state }
+    }
+
+    /// Records that a known user speaks peer protocol 1, and reports it if that is new.
+    pub(crate) fn set_outdated(&self, with: Correspondent) {
+        let mut outdated = self.outdated();
+        if outdated.insert(with.account_id, with.clone()).is_none() {
+            self.send(&Event::ContactOutdated { with });
+        }
+    }
+
+    pub(crate) fn clear_outdated(&self, account: &AccountId) {
+        self.outdated().remove(account);
+    }
+
+    pub(crate) fn is_outdated(&self, account: &AccountId) -> bool {
+        self.outdated().contains_key(account)
+    }
+
+    fn outdated(&self) -> MutexGuard<'_, HashMap<AccountId, Correspondent>> {
+        self.outdated.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -50,6 +50,7 @@ pub mod content;
 mod context;
 pub mod conversation;
 mod delivery;
+mod deprecated;
 mod directory;
 mod envelope;
 mod event;
@@ -76,6 +77,8 @@ mod transfer;
 pub use clock::Clock;
 pub use config::MessengerConfig;
 pub use content::MAX_TEXT_BYTES;
+#[doc(hidden)]
+pub use deprecated::*;
 pub use directory::{Contact, Directory, DirectoryError};
 pub use event::{Event, EventStream};
 pub use key::AccountKey;

@@ -163,7 +163,9 @@ impl Listener {
                 let Ok(slot) = self.known.admit(from) else { return };
                 stream.get_mut().0.move_to(slot);
             }
-            if waits {
+            // An outdated program also answers a connection with an attempt, so that the two would
+            // never pause. Once it is updated, its first call wakes the delivery.
+            if waits && !self.context.events.is_outdated(&account) {
                 // The caller is online, so messages that wait for it can be sent now.
                 self.delivery.wake(peer.number, WakeReason::PeerOnline);
             }

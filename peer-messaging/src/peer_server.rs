@@ -18,7 +18,7 @@ use tonic::{Request, Response, Status};
 use crate::context::MessengerContext;
 use crate::delivery::Delivery;
 use crate::delivery::wake::WakeReason;
-use crate::envelope::{self, Checked, MAX_ENVELOPES, PROTOCOL_VERSION, Refusal};
+use crate::envelope::{self, Checked, MAX_ENVELOPES, OUTDATED_VERSION, PROTOCOL_VERSION, Refusal};
 use crate::event::Event;
 use crate::message::DeliveryStage;
 use crate::store::error::StoreError;
@@ -253,7 +253,15 @@ impl PeerService for PeerServer {
 
     async fn knock(&self, request: Request<KnockRequest>) -> Result<Response<KnockReply>, Status> {
         let KnockRequest { protocol_version, address, has_accepted } = request.into_inner();
+        // Keys cost nothing, so a stranger's call must not cause a notice.
+        if protocol_version == OUTDATED_VERSION
+            && let Ok(Some(peer)) = self.peer()
+            && peer.is_known
+        {
+            self.context.events.set_outdated(peer.correspondent());
+        }
         check_version(protocol_version)?;
+        self.context.events.clear_outdated(&self.account);
         let announcement =
             address.map(|statement| self.context.verify_address(&statement, &self.caller));
         let announcement =

@@ -35,6 +35,7 @@ mod cli;
 pub mod client;
 mod command_error;
 mod control;
+mod deprecated;
 mod directory;
 pub mod error;
 mod escape;

@@ -20,7 +20,9 @@ use crate::row::is_request;
 pub(crate) async fn perform(client: &Client, request: Request) -> Result<Response, ClientError> {
     match request {
         Request::Send(outgoing) => messages::send(client, outgoing).await,
-        Request::Read { with, page, limit } => messages::read(client, with, page, limit).await,
+        Request::Read { with, page, limit, peek } => {
+            messages::read(client, with, page, limit, peek).await
+        }
         Request::Search(search) => messages::search(client, search).await,
         Request::Showing { numbers } => {
             client.messenger().await?.mark_showing(&numbers).await?;

@@ -226,7 +226,7 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
                 all.then_some(HistoryPage::From(0)),
             ];
             let page = pages.into_iter().flatten().next().unwrap_or_default();
-            Request::Read { with: username, page, limit: Some(limit) }
+            Request::Read { with: username, page, limit: Some(limit), peek: None }
         }
         Command::Sessions { action: None } => Request::Sessions,
         Command::Sessions { action: Some(SessionsAction::Revoke { id }) } => {
@@ -312,6 +312,7 @@ fn exit_code(response: &Response) -> u8 {
     let Response::Sent(SendStatus { done: false, progress, .. }) = response else { return 0 };
     match &progress.cause {
         Some(cause) if cause.code == "not-accepted" => error::NOT_ACCEPTED,
+        Some(cause) if cause.code == "contact-outdated" => error::TEMPORARY,
         None if progress.stage != "cancelled" => error::TEMPORARY,
         _ => error::ERROR,
     }

@@ -182,6 +182,10 @@ pub(crate) enum Request {
         page: HistoryPage,
         /// Maximum number of messages: 50 unless given, 1,000 at most.
         limit: Option<u32>,
+        /// Deprecated: use `page` and `shown`. If given, the default page is the newest; if false,
+        /// its messages are marked as shown at once.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        peek: Option<bool>,
     },
     /// Announces that these messages are about to be shown. Until `shown`, they are then
     /// `repeated`.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::client::WhoAmI;
 use crate::language::Phrase;
@@ -131,7 +131,7 @@ pub(crate) struct SendStatus {
     pub(crate) number: Option<u64>,
     pub(crate) message_id: String,
     pub(crate) to: String,
-    #[serde(flatten)]
+    #[serde(flatten, serialize_with = "with_reason")]
     pub(crate) progress: Progress,
     /// True if the message offers a file.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -166,4 +166,16 @@ impl From<Phrase> for Response {
     fn from(phrase: Phrase) -> Self {
         Self::Done { message: phrase.english(), phrase }
     }
+}
+
+/// Writes the key `reason` even if there is none, as null.
+fn with_reason<S: Serializer>(progress: &Progress, serializer: S) -> Result<S::Ok, S::Error> {
+    #[derive(Serialize)]
+    struct WithReason<'a> {
+        #[serde(flatten)]
+        rest: Progress,
+        reason: &'a Option<String>,
+    }
+    let rest = Progress { reason: None, ..progress.clone() };
+    WithReason { rest, reason: &progress.reason }.serialize(serializer)
 }

@@ -5,7 +5,7 @@ mod account;
 use peer_messaging::conversation::{ContactStanding, Conversation};
 use peer_messaging::file::{Transfer, TransferState, safe_name};
 use peer_messaging::message::{HoldReason, IMPORTED_UNSENT, MessageKind};
-use peer_messaging::{DeliveryStage, Direction, Message};
+use peer_messaging::{Correspondent, DeliveryStage, Direction, Message, Messenger};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -130,8 +130,8 @@ pub(crate) struct Progress {
     /// Reason in English.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<String>,
-    /// Reason with the code `not-accepted`, `held-blocked`, `held-key-changed`, `imported-unsent`
-    /// or `refused`.
+    /// Reason with the code `not-accepted`, `held-blocked`, `held-key-changed`, `imported-unsent`,
+    /// `contact-outdated` or `refused`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cause: Option<Phrase>,
 }
@@ -295,6 +295,12 @@ pub(crate) fn is_request(conversation: &Conversation) -> bool {
 }
 
 impl MessageRow {
+    /// Describes a message, with what only the running messenger knows about its delay.
+    pub(crate) fn explained(messenger: &Messenger, message: &Message) -> Self {
+        let row = Self::from(message);
+        Self { progress: row.progress.explained(messenger, &message.with), ..row }
+    }
+
     pub(crate) fn is_own(&self) -> bool {
         self.direction == "out"
     }
@@ -364,5 +370,14 @@ impl Progress {
             DeliveryStage::Failed(why) => ("failed", Some(phrase!("refused", who, why))),
         };
         Self { stage: stage.to_owned(), reason: cause.as_ref().map(Phrase::english), cause }
+    }
+
+    /// Adds the reason of a message that is pending because the program of `who` is outdated.
+    pub(crate) fn explained(self, messenger: &Messenger, who: &Correspondent) -> Self {
+        if self.stage != "pending" || !messenger.is_outdated(&who.account_id) {
+            return self;
+        }
+        let cause = phrase!("contact-outdated", who);
+        Self { reason: Some(cause.english()), cause: Some(cause), ..self }
     }
 }

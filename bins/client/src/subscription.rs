@@ -24,7 +24,7 @@ const RETRY: Duration = Duration::from_millis(500);
 pub(crate) struct EventRow {
     /// With a cursor: `added`, `stage`, `edited`, `deleted`, `reacted`, `removed`, `file` or
     /// `conversation`. Without: `typing`, `transfer` (progress of a file), `store-waiting`,
-    /// `store-well`, or a state of the client such as `managers-away`.
+    /// `store-well`, `contact-outdated`, or a state of the client such as `managers-away`.
     event: &'static str,
     /// Position from which `subscribe` resumes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -38,7 +38,7 @@ pub(crate) struct EventRow {
     /// Conversation as it is now.
     #[serde(skip_serializing_if = "Option::is_none")]
     conversation: Option<ConversationRow>,
-    /// Contact who is typing.
+    /// Contact who is typing, or whose program is outdated.
     #[serde(skip_serializing_if = "Option::is_none")]
     with: Option<String>,
     /// Description of a state of the client, in English.
@@ -74,6 +74,11 @@ pub(crate) fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'stat
                 let row = match events.recv().await? {
                     Event::Typing { with } => EventRow {
                         event: "typing",
+                        with: Some(with.to_string()),
+                        ..EventRow::default()
+                    },
+                    Event::ContactOutdated { with } => EventRow {
+                        event: "contact-outdated",
                         with: Some(with.to_string()),
                         ..EventRow::default()
                     },

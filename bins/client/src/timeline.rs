@@ -40,6 +40,8 @@ pub(crate) struct Timeline {
     pub(crate) has_newer: bool,
     /// Whether messages are left out, because their sender is not accepted.
     pub(crate) is_concealed: bool,
+    /// Whether the program of the other user is too old to exchange messages with.
+    pub(crate) is_outdated: bool,
 }
 
 impl Timeline {
@@ -49,8 +51,10 @@ impl Timeline {
         position: Position,
         reveals: bool,
     ) -> Result<Self, MessengerError> {
+        let conversation = messenger.conversation(whom).await?;
+        let is_outdated = messenger.is_outdated(&conversation.with.account_id);
         let (conversation, scope) =
-            (ConversationRow::from(&messenger.conversation(whom).await?), Scope::With(whom.into()));
+            (ConversationRow::from(&conversation), Scope::With(whom.into()));
         let first_unread = messenger.count_unread(&scope).await?.1;
         let middle = match position {
             Position::Unread => first_unread.unwrap_or(u64::MAX),
@@ -85,6 +89,7 @@ impl Timeline {
             has_older,
             has_newer,
             is_concealed,
+            is_outdated,
         })
     }
 
@@ -114,7 +119,7 @@ impl Timeline {
             _ if count == 0 || with.new_account_id.is_some() || !with.is_accepted() => return None,
             Availability::Offline { .. } => t!("ui-peer-offline", who),
             _ if !self.is_stalled() => return None,
-            _ if with.awaits_acceptance => String::new(),
+            _ if with.awaits_acceptance || self.is_outdated => String::new(),
             _ => t!("ui-peer-unreachable", who),
         };
         Some(format!("{} {why}", t!("ui-waiting", count)))

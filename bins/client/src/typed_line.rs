@@ -71,6 +71,7 @@ impl<'a> TypedLine<'a> {
                 with: rest.map(Into::into),
                 page: HistoryPage::Next,
                 limit: Some(READ_LIMIT),
+                peek: None,
             }),
             ("reply", _, Some((MessageRef::Number(number), text))) => Self::Reply(number, text),
             ("edit", _, Some((message, text))) => {

@@ -12,7 +12,7 @@ use crate::context::{LookupError, MessengerContext};
 use crate::delivery::error::{AttemptOutcome, DeliveryError};
 use crate::delivery::wake::{WakeReason, WakeReasons};
 use crate::directory::DirectoryError;
-use crate::envelope::PROTOCOL_VERSION;
+use crate::envelope::{OUTDATED_REFUSAL, PROTOCOL_VERSION};
 use crate::store::peer::{Peer, PinResult};
 
 /// Maximum silence on a connection that is used for messages without a check. After a longer
@@ -207,7 +207,15 @@ impl DeliverySession {
             has_accepted: peer.is_known,
         };
         let reply =
-            self.call(context, |mut client| async move { client.knock(request).await }).await?;
+            self.call(context, |mut client| async move { client.knock(request).await }).await;
+        if let Err(DeliveryError::CallFailed(status)) = &reply
+            && status.message() == OUTDATED_REFUSAL
+            && peer.is_known
+        {
+            context.events.set_outdated(peer.correspondent());
+        }
+        let reply = reply?;
+        context.events.clear_outdated(&peer.account_id());
         self.needs_announcement = false;
         context.receive_from(peer.number);
         context.record_acceptance(peer, reply.has_accepted).await?;

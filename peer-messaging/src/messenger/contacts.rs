@@ -1,7 +1,7 @@
 //! Control over who can leave messages here, and how many: known users, strangers and blocked
 //! users.
 
-use telegraph_proto::account::Username;
+use telegraph_proto::account::{AccountId, Username};
 
 use crate::content::{ContentError, MAX_TEXT_BYTES, check_label};
 use crate::context::LookupError;
@@ -47,8 +47,13 @@ impl Messenger {
     /// Returns `true` if the user `who` was written to or accepted. A message received from a user
     /// does not make the user known.
     pub fn is_known(&self, who: &Username) -> bool {
-        let peer = self.inner.context.store.read_now(|view| view.peer_named(who));
-        matches!(peer, Ok(Some(peer)) if peer.is_known)
+        matches!(self.peer_named(who), Ok(Some(peer)) if peer.is_known)
+    }
+
+    /// Returns `true` if a known user's program spoke peer protocol 1 at the last contact since
+    /// this messenger started. See [`Event::ContactOutdated`].
+    pub fn is_outdated(&self, account: &AccountId) -> bool {
+        self.inner.context.events.is_outdated(account)
     }
 
     /// Allows a user to continue writing, as an answer does, and unblocks the user. `whom` is a
@@ -216,6 +221,10 @@ impl Messenger {
         match self.inner.context.look_up(&name).await.map_err(|error| not_found(error, whom))? {
             PinResult::Pinned { peer, .. } | PinResult::KeyChanged { peer, .. } => Ok(peer),
         }
+    }
+
+    pub(crate) fn peer_named(&self, who: &Username) -> Result<Option<Peer>, StoreError> {
+        self.inner.context.store.read_now(|view| view.peer_named(who))
     }
 
     /// Finds the user with this name, or whose account id begins with these digits.

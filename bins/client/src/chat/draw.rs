@@ -179,6 +179,7 @@ impl Chat {
                 .then(|| t!("ui-request", who) + " /read /accept /ignore /block"),
             (with.standing == "blocked").then(|| t!("ui-blocked", who) + " /unblock"),
             with.new_account_id.as_ref().map(|_| t!("ui-new-key", who) + " /verify"),
+            timeline.is_outdated.then(|| t!("contact-outdated", who)),
             with.awaits_acceptance.then(|| t!("not-accepted", who)),
             self.online.outage().map(|it| retry(it.to_string(), Some(it.next_try_unix_ms))),
             timeline

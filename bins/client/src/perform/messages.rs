@@ -67,16 +67,20 @@ pub(super) async fn send(client: &Client, outgoing: Outgoing) -> Result<Response
         }
         refused => refused,
     })?;
-    let number = messenger.own_message(id).await.ok().map(|message| message.number);
+    let stored = messenger.own_message(id).await.ok();
     let timeout = Duration::from_millis(timeout_ms.unwrap_or(WAIT_MS).min(MAX_WAIT_MS));
     let reached = messenger.wait_unless_request(id, wait.stage(), timeout).await;
     // The message is stored: an error from here on does not mean that it was rejected.
     let (stage, is_request) = reached.unwrap_or((DeliveryStage::Pending, false));
+    let mut progress = Progress::new(to.as_str(), &stage, is_request);
+    if let Some(message) = &stored {
+        progress = progress.explained(&messenger, &message.with);
+    }
     Ok(Response::Sent(SendStatus {
-        number,
+        number: stored.map(|message| message.number),
         message_id: id.to_string(),
         to: to.to_string(),
-        progress: Progress::new(to.as_str(), &stage, is_request),
+        progress,
         done: stage >= wait.stage(),
         has_file,
         message: None,
@@ -89,14 +93,15 @@ pub(super) async fn status(
     wait: TargetStage,
 ) -> Result<Response, ClientError> {
     let message = find(client, message).await?;
+    let row = MessageRow::explained(&client.messenger().await?, &message);
     Ok(Response::Sent(SendStatus {
         number: Some(message.number),
         message_id: message.id.to_string(),
         to: message.with.to_string(),
-        progress: Progress::of(&message),
+        progress: row.progress.clone(),
         done: message.stage >= wait.stage(),
         has_file: message.transfer.is_some(),
-        message: Some(MessageRow::from(&message).into()),
+        message: Some(row.into()),
     }))
 }
 
@@ -105,6 +110,7 @@ pub(super) async fn read(
     with: Option<String>,
     page: HistoryPage,
     limit: Option<u32>,
+    peek: Option<bool>,
 ) -> Result<Response, ClientError> {
     let (messenger, limit) = (client.messenger().await?, bounded(limit));
     let mut scope = with.map_or(Scope::Contacts, Scope::With);
@@ -127,11 +133,15 @@ pub(super) async fn read(
     let mut messages = messenger.page(&scope, wanted, limit).await?;
     if let (HistoryPage::Next, Some(oldest), Some(first)) = (page, oldest, messages.first())
         && oldest < first.number
+        && peek.is_none()
     {
         messages = messenger.page(&scope, Page::From(oldest), limit).await?;
     }
     let here = messages.iter().filter(|message| is_unread(message)).count() as u64;
-    let messages = messages.iter().map(MessageRow::from).collect();
+    if peek == Some(false) {
+        messenger.mark_shown(messages.iter().map(|it| it.number).collect::<Vec<_>>()).await?;
+    }
+    let messages = messages.iter().map(|it| MessageRow::explained(&messenger, it)).collect();
     Ok(Response::Messages { messages, more_unread: unread.saturating_sub(here) })
 }
 

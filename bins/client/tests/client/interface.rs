@@ -8,16 +8,16 @@ use serde_json::{Value, json};
 use crate::harness::{Site, TIMEOUT};
 use crate::program::{self, Person, code, person};
 
-struct Socket(BufReader<UnixStream>);
+pub(crate) struct Socket(BufReader<UnixStream>);
 
 impl Socket {
-    fn of(person: &Person) -> Self {
+    pub(crate) fn of(person: &Person) -> Self {
         let stream = UnixStream::connect(person.profile.join("control.sock")).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         Self(BufReader::new(stream))
     }
 
-    fn ask(&mut self, request: impl std::fmt::Display) -> Value {
+    pub(crate) fn ask(&mut self, request: impl std::fmt::Display) -> Value {
         self.0.get_mut().write_all(format!("{request}\n").as_bytes()).unwrap();
         self.next()
     }
@@ -26,13 +26,13 @@ impl Socket {
         serde_json::from_str(&(&mut self.0).lines().next().unwrap().unwrap()).unwrap()
     }
 
-    fn until(&mut self, event: &str) -> Value {
+    pub(crate) fn until(&mut self, event: &str) -> Value {
         std::iter::repeat_with(|| self.next()).find(|line| line["event"] == event).unwrap()
     }
 }
 
 /// Returns alice and bob. Bob has added the link of alice.
-fn two(site: &Site) -> (Person, Person) {
+pub(crate) fn two(site: &Site) -> (Person, Person) {
     let (alice, bob) = (person(site, "alice"), person(site, "bob"));
     alice.register("alice");
     bob.register("bob");

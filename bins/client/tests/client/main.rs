@@ -3,10 +3,12 @@
 
 mod account;
 mod diagnostics;
+mod earlier_release;
 mod faults;
 mod harness;
 mod interface;
 mod messaging;
+mod outdated_contact;
 mod port_mapping;
 mod presence;
 mod profile;

@@ -69,7 +69,14 @@ impl Person {
     }
 
     /// Starts a `telegraph run --json`, and waits until it is online.
-    pub(crate) fn start(mut command: Command) -> Running {
+    pub(crate) fn start(command: Command) -> Running {
+        let running = Self::spawn(command);
+        running.until("online");
+        running
+    }
+
+    /// Starts a command that prints events as JSON.
+    pub(crate) fn spawn(mut command: Command) -> Running {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
         let (said, lines) = channel();
@@ -81,9 +88,7 @@ impl Person {
                 }
             }
         });
-        let running = Running { child, lines };
-        running.until("online");
-        running
+        Running { child, lines }
     }
 }
 
@@ -115,8 +120,8 @@ impl Running {
 
     pub(crate) fn signal(&self, name: &str) {
         assert!(
-            Command::new("kill")
-                .args([name, &self.child.id().to_string()])
+            Command::new("sh")
+                .args(["-c", &format!("kill {name} {}", self.child.id())])
                 .status()
                 .unwrap()
                 .success()

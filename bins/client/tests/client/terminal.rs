@@ -18,7 +18,7 @@ const ERASE: &str = "\x1b[J";
 const PASTE: [&str; 2] = ["\x1b[200~", "\x1b[201~"];
 
 /// Other end of a terminal at which a program runs.
-struct Terminal {
+pub(crate) struct Terminal {
     child: Child,
     keys: File,
     /// The program's end, through which its modes are read.
@@ -38,7 +38,7 @@ impl Terminal {
         terminal
     }
 
-    fn start(program: &Command) -> Self {
+    pub(crate) fn start(program: &Command) -> Self {
         let keys = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
         grantpt(&keys).unwrap();
         unlockpt(&keys).unwrap();
@@ -74,7 +74,7 @@ impl Terminal {
     }
 
     /// Reads output until `words` appear.
-    fn until(&mut self, words: &str) {
+    pub(crate) fn until(&mut self, words: &str) {
         let end = Instant::now() + TIMEOUT;
         loop {
             let new = &self.seen[self.read..];

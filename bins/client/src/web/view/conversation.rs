@@ -111,6 +111,8 @@ fn standing(timeline: &Timeline) -> Markup {
                 p role="alert" { (t!("ui-new-key", who)) }
                 button data-do="verify" { (t!("ui-compare")) }
             }
+        } @else if timeline.is_outdated {
+            p #outdated .banner role="status" { (t!("contact-outdated", who)) }
         } @else if with.awaits_acceptance {
             p .banner { (t!("not-accepted", who)) }
         }
