@@ -56,6 +56,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use openraft::LinearizerOption;
 use openraft::errors::{LinearizableReadError, RaftError};
 use raft_core_log::LogStore;
@@ -149,7 +150,17 @@ impl fmt::Debug for Engine {
 
 impl Engine {
     /// Brings the state machine in line with the log, then starts consensus.
-    pub(crate) async fn start(config: &Config, parts: EngineParts) -> Result<Engine, StartError> {
+    ///
+    /// Boxed, so that openraft is compiled once, here. The body of an `async fn` is compiled in
+    /// each program that awaits it.
+    pub(crate) fn start(
+        config: &Config,
+        parts: EngineParts,
+    ) -> BoxFuture<'_, Result<Engine, StartError>> {
+        Box::pin(Self::recover_and_start(config, parts))
+    }
+
+    async fn recover_and_start(config: &Config, parts: EngineParts) -> Result<Engine, StartError> {
         let snapshots = parts.snapshots.clone();
         let path = snapshots.path().to_owned();
         let newest = spawn_blocking(move || snapshots.newest())
