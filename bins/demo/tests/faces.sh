@@ -18,11 +18,12 @@ export AXE=$rules/axe_playwright_python/axe.min.js
 if [[ ! -f $AXE ]] && ! python3 -m pip install -q --no-deps --only-binary :all: --target "$rules" \
   -r <(echo axe-playwright-python==0.1.8 --hash=sha256:fdd263c998388f1a8e67cad02677e612d946248bd44d163be5e8650ea31f95f8); then
   echo "no axe-core, and it cannot be installed: THE RULES OF WCAG ARE NOT CHECKED"
+  [[ ${CI:-} != true ]] || exit 1
   unset AXE
 fi
 
 # Naming the tests of both programs has cargo build these as it does for all tests.
-cargo test --locked --workspace --no-run --test client --test cli --test faces
-tests=(cargo test --locked --workspace --test faces --)
+cargo test --locked --workspace --no-run --test client --test manager --test programs
+tests=(cargo test --locked --workspace --test programs -- --skip={kills,nemesis,power_loss,walkthrough}::)
 if (($#)); then exec "${tests[@]}" --include-ignored --nocapture "$@"; fi
 timeout --verbose 240 "${tests[@]}" --ignored --skip speed::

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs real managers and clients under faults. Needs Linux, root, loop devices, and Debian's iproute2,
-# nftables, e2fsprogs, procps and libfaketime. nemesis.rs lists the variables.
+# nftables, e2fsprogs, procps and libfaketime. nemesis/suite.rs lists the variables.
 #
 #   nemesis.sh [--release] [PART OF A TEST'S NAME]    without a name: all but the soak
 set -euo pipefail
@@ -13,5 +13,5 @@ if [[ ${1:-} == --release ]]; then
 fi
 (($#)) || set -- --skip soak
 # A test of one package does not rebuild the programs of others.
-cargo build "${build[@]}" --bin telegraph --bin telegraph-manager --test nemesis
-cargo test "${build[@]}" --test nemesis -- --ignored --nocapture "$@"
+cargo build "${build[@]}" --bin telegraph --bin telegraph-manager --test programs
+cargo test "${build[@]}" --test programs -- --ignored --nocapture --skip={faces,power_loss}:: "$@"

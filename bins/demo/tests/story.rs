@@ -1,11 +1,5 @@
 //! Tests of the demo as a user runs it: the program, its output and its exit code.
 
-#[allow(dead_code, reason = "shared with other tests")]
-#[path = "kills/process.rs"]
-mod process;
-#[path = "story/walkthrough.rs"]
-mod walkthrough;
-
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -74,7 +68,7 @@ fn kept_managers_say_how_to_reach_them_and_stop_at_an_interrupt() {
     let address = hint.split("--manager ").nth(1).and_then(|rest| rest.split(' ').next());
     let address = address.expect("an address");
     std::net::TcpStream::connect(address).expect("the manager still listens");
-    let interrupted = Command::new("kill").args(["-INT", &demo.id().to_string()]).status();
+    let interrupted = Command::new("sh").args(["-c", &format!("kill -INT {}", demo.id())]).status();
     assert!(interrupted.is_ok_and(|status| status.success()), "SIGINT was sent");
     while lines.next().is_some() {}
     let ended = demo.wait().expect("the demo ends");

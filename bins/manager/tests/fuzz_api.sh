@@ -11,7 +11,6 @@ if [[ ! -x $SCHEMATHESIS ]]; then
   "$tools/bin/pip" install -q --disable-pip-version-check schemathesis==4.32.5 hypothesis==6.177.3
 fi
 
-# Naming a test of the demo has cargo build as it does for all tests.
-tests=(cargo test --locked --workspace --test manager --test style)
+tests=(cargo test --locked --workspace --test manager)
 "${tests[@]}" --no-run
 timeout --verbose 120 "${tests[@]}" -- --ignored --nocapture the_openapi_document

@@ -106,12 +106,12 @@ impl StoreBuilder<TypeConfig, Log, Applier, TempDir> for Builder {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn openrafts_suite_passes_on_the_write_ahead_log() {
     Suite::test_all(Builder { on_disk: true }).await.unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn openrafts_suite_passes_on_the_memory_log() {
     Suite::test_all(Builder { on_disk: false }).await.unwrap();
 }

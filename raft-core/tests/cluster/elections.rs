@@ -168,9 +168,9 @@ async fn leadership_is_handed_over_on_request_and_at_shutdown() {
 
 /// Once asked to hand over, openraft's leader proposes nothing more, even if the target is
 /// unavailable.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_leader_that_hands_over_to_a_member_that_is_down_does_not_leave_a_cluster_without_one() {
-    let cluster = Cluster::formed(|_| {}).await;
+    let cluster = Cluster::simulated(|_| {}).await;
     let leader = cluster.leader().await;
     let mut commands = cluster.propose_many(leader, "before", 5).await;
     cluster.agree_on(&commands).await;

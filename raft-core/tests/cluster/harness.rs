@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use raft_core::error::{BootstrapError, StartError};
 use raft_core::membership::{ClusterId, Member, NodeId, Role, cluster_id};
-use raft_core::testing::{self, Tcp};
+use raft_core::testing::{self, LogKind, Tcp};
 use raft_core::{Applied, Config, Event, Node};
 use tokio::sync::broadcast;
 use tokio::task::JoinHandle;
@@ -60,7 +60,7 @@ impl Cluster {
         size: u64,
         adjust: impl Fn(&mut Config) + Send + Sync + 'static,
     ) -> Cluster {
-        Cluster::plan(size, Box::new(adjust), Vec::new())
+        Cluster::plan(size, Box::new(adjust), Vec::new(), LogKind::Real)
     }
 
     /// The same on TCP, each member behind a proxy.
@@ -72,13 +72,14 @@ impl Cluster {
         for _ in 0..size {
             proxies.push(Proxy::start().await);
         }
-        Cluster::plan(size, Box::new(adjust), proxies)
+        Cluster::plan(size, Box::new(adjust), proxies, LogKind::Real)
     }
 
     fn plan(
         size: u64,
         adjust: Box<dyn Fn(&mut Config) + Send + Sync>,
         proxies: Vec<Proxy>,
+        log: LogKind,
     ) -> Cluster {
         log_to_test();
         let kept: Arc<Vec<Kept>> =
@@ -86,6 +87,7 @@ impl Cluster {
         let (machines, tcp) = (Arc::clone(&kept), !proxies.is_empty());
         let cluster = testing::Cluster::of(size)
             .reserves(NEWCOMERS)
+            .log(log)
             .environment(move |_, environment| {
                 if tcp {
                     environment.transport = Arc::new(Tcp);
@@ -103,7 +105,12 @@ impl Cluster {
         &self,
         adjust: impl Fn(&mut Config) + Send + Sync + 'static,
     ) -> Cluster {
-        Cluster::plan(self.members.len() as u64, Box::new(adjust), self.proxies.clone())
+        Cluster::plan(
+            self.members.len() as u64,
+            Box::new(adjust),
+            self.proxies.clone(),
+            LogKind::Real,
+        )
     }
 
     /// Starts three members on the in-memory network and forms their cluster.
@@ -118,6 +125,14 @@ impl Cluster {
         adjust: impl Fn(&mut Config) + Send + Sync + 'static,
     ) -> Cluster {
         let cluster = Cluster::prepare_on_tcp(3, adjust).await;
+        cluster.form().await;
+        cluster
+    }
+
+    /// The same without threads, sockets or files, for a test with paused time.
+    pub(crate) async fn simulated(adjust: impl Fn(&mut Config) + Send + Sync + 'static) -> Cluster {
+        testing::simulate_on_this_thread();
+        let cluster = Cluster::plan(3, Box::new(adjust), Vec::new(), LogKind::Simulated);
         cluster.form().await;
         cluster
     }

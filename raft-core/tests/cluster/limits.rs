@@ -75,9 +75,9 @@ async fn overload(cluster: Cluster) {
     cluster.propose(leader, "larger than the limit, and alone").await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn without_a_quorum_nothing_is_acknowledged_and_the_leader_steps_down() {
-    let cluster = Cluster::formed(|_| {}).await;
+    let cluster = Cluster::simulated(|_| {}).await;
     let leader = cluster.leader().await;
     for id in cluster.running().into_iter().filter(|id| *id != leader) {
         cluster.halt(id).await;

@@ -139,9 +139,9 @@ async fn a_node_that_hears_of_its_leader_but_lacks_entries_does_not_call_its_sta
     assert!(cluster.kept(behind).contains("missed"));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn stale_reads_share_confirmations_and_renew_them_ahead_of_time() {
-    let cluster = Cluster::formed(steady).await;
+    let cluster = Cluster::simulated(steady).await;
     let reader = cluster.follower().await;
     let max_age = Duration::from_secs(2);
     let level = ReadLevel::Stale { max_age };

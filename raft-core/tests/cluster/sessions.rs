@@ -217,9 +217,9 @@ async fn a_key_names_one_command_whoever_proposes_it_and_wherever() {
     cluster.agree_on(&["one of thirty".into()]).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_refusal_in_a_session_says_whether_it_is_certain() {
-    let cluster = Cluster::formed(|config| config.max_entry_bytes = 100).await;
+    let cluster = Cluster::simulated(|config| config.max_entry_bytes = 100).await;
     let session = cluster.node(1).open_session(TIMEOUT).await.unwrap();
     let large = session.propose(vec![0; 101], TIMEOUT).await.unwrap_err();
     assert!(matches!(large, ProposeError::TooLarge { bytes: 101, limit: 100 }), "{large:?}");

@@ -13,7 +13,7 @@ static BUILDING: Mutex<()> = Mutex::new(());
 /// unless it runs a single test file. In that case the program is built here if it is missing or
 /// outdated.
 pub(crate) fn path(name: &str) -> PathBuf {
-    // The path of this test is target/<profile>/deps/examples-<hash>.
+    // The path of this test is target/<profile>/deps/nodes-<hash>.
     let test = std::env::current_exe().unwrap();
     let profile = test.parent().and_then(|deps| deps.parent()).unwrap();
     let path = profile.join("examples").join(name).with_extension(std::env::consts::EXE_EXTENSION);

@@ -131,9 +131,9 @@ fn who_starts_before_the_network_is_there_is_announced_once_it_is() {
         unshare.args(["--map-root-user", "--net", command]);
         unshare
     };
-    if !apart("true").status().is_ok_and(|status| status.success()) {
-        // This system does not allow a separate network. The tests in `presence/address.rs` check
-        // the rules.
+    if !apart("ip").arg("link").output().is_ok_and(|output| output.status.success()) {
+        // This system lacks `ip`, or does not allow a separate network. The tests in
+        // `presence/address.rs` check the rules.
         return;
     }
     let program = std::env::current_exe().unwrap();

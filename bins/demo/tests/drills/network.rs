@@ -32,6 +32,8 @@ pub(crate) fn isolated(test: &str) -> bool {
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     // The root of a user namespace cannot mount loop devices.
     let is_root = fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0);
+    // With a wrong name, no test would run there, and this one would pass.
+    assert_eq!(thread::current().name().filter(|name| *name != "main").unwrap_or(test), test);
     let drill = Command::new("unshare")
         .args((!is_root).then_some("--map-root-user"))
         .args(["--net", "--mount"])

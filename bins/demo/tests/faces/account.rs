@@ -4,9 +4,9 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::browser::Browser;
+use super::browser::Browser;
+use super::site::{Site, link, password};
 use crate::process::run;
-use crate::site::{Site, link, password};
 use crate::system::text;
 
 fn confirm_code(page: &Browser) -> String {

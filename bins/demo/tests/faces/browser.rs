@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
+use super::site::{eventually, link};
 use crate::process::Process;
-use crate::site::{eventually, link};
 
 /// Keys of WebDriver. A modifier is held until the end of the text.
 const KEYS: [(&str, &str); 8] = [

@@ -6,8 +6,8 @@ use serde_json::json;
 use telegraph_client::messaging::AccountKey;
 use telegraph_client::messaging::link::ContactLink;
 
-use crate::browser::Browser;
-use crate::site::Site;
+use super::browser::Browser;
+use super::site::Site;
 use crate::system::text;
 
 #[test]
@@ -47,7 +47,7 @@ fn two_people_write_reply_edit_react_and_delete() {
         .see("dl code", site.ok("bob", &["whoami"])["account_id"].as_str().unwrap())
         .check("details")
         .keys("<esc>");
-    assert!(crate::site::eventually(|| {
+    assert!(super::site::eventually(|| {
         bob.click("#text", "").keys("a");
         alice.text("#heading").contains("typing…")
     }));

@@ -1,7 +1,7 @@
 //! The pages while contacts, managers and their own programs are killed.
 
-use crate::browser::Browser;
-use crate::site::{Site, eventually, link};
+use super::browser::Browser;
+use super::site::{Site, eventually, link};
 use crate::system::text;
 
 #[test]

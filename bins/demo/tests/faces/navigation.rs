@@ -1,7 +1,7 @@
 //! Long histories, the keyboard and screen readers.
 
-use crate::browser::Browser;
-use crate::site::Site;
+use super::browser::Browser;
+use super::site::Site;
 
 #[test]
 #[ignore = "needs Chromium: faces.sh"]

@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::json;
 
-use crate::browser::Browser;
-use crate::site::{Site, eventually, link, password};
+use super::browser::Browser;
+use super::site::{Site, eventually, link, password};
 
 /// Answers every request with an empty page. Returns its port, and the heads of the requests.
 fn other_server(port: u64) -> (u16, Arc<Mutex<String>>) {

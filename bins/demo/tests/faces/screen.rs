@@ -4,9 +4,9 @@ use std::fs;
 
 use vt100::{Color, MouseProtocolMode};
 
-use crate::site::{Site, eventually};
+use super::site::{Site, eventually};
+use super::terminal::Terminal;
 use crate::system::text;
-use crate::terminal::Terminal;
 
 #[test]
 fn a_request_becomes_a_conversation_with_replies_files_and_verification() {

@@ -1,8 +1,8 @@
 //! Times of the page, measured in the browser. They depend on the machine, so the gate leaves them
 //! out.
 
-use crate::browser::Browser;
-use crate::site::Site;
+use super::browser::Browser;
+use super::site::Site;
 
 #[test]
 #[ignore = "a measurement: faces.sh speed"]

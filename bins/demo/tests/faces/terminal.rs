@@ -10,8 +10,8 @@ use regex::Regex;
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 
+use super::site::{Site, eventually};
 use crate::process::built;
-use crate::site::{Site, eventually};
 
 pub(crate) struct Terminal {
     pub(crate) child: Child,

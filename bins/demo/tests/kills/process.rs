@@ -51,7 +51,7 @@ impl Process {
     /// Sends SIGTERM and returns the exit status.
     pub(crate) fn terminate(&mut self) -> ExitStatus {
         let mut child = self.child.take().expect("the program is running");
-        let killed = Command::new("kill").arg(child.id().to_string()).status();
+        let killed = Command::new("sh").args(["-c", &format!("kill {}", child.id())]).status();
         assert!(killed.is_ok_and(|status| status.success()), "SIGTERM was sent");
         let deadline = Instant::now() + STOPPING;
         loop {

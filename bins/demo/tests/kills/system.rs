@@ -171,7 +171,7 @@ impl System {
         arguments
     }
 
-    fn person_arguments(&self, name: &str) -> Vec<String> {
+    pub(crate) fn person_arguments(&self, name: &str) -> Vec<String> {
         let mut arguments: Vec<String> = vec!["--json".into()];
         let mut flag = |name: &str, value: String| {
             arguments.extend([name.to_owned(), value]);
@@ -253,7 +253,7 @@ pub(crate) fn text(path: &Path) -> &str {
 
 /// Returns a free port that this process has not returned before. It is below those that the system
 /// gives to connections, so that it stays free while its manager is down.
-fn free_port() -> u16 {
+pub(crate) fn free_port() -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let next = || (std::process::id() * 100 + NEXT.fetch_add(1, Ordering::Relaxed)) % 20_000;
     let mut ports = (0..20_000).map(|_| 10_000 + next() as u16);

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::supervisor::RECOVERY;
+use super::supervisor::RECOVERY;
 
 /// Local interface of a client that may be killed at any time.
 pub(crate) struct Interface {

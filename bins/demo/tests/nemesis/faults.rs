@@ -10,10 +10,10 @@ use std::{fs, io};
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, prlimit};
 
-use crate::firewall::{self, Rule};
+use super::firewall::{self, Rule};
+use super::site::{CLIENTS, MANAGERS, SNAPSHOT_AFTER, Site};
+use super::supervisor::{FAILED, RETIRED};
 use crate::network::{address, run};
-use crate::site::{CLIENTS, MANAGERS, SNAPSHOT_AFTER, Site};
-use crate::supervisor::{FAILED, RETIRED};
 
 /// A fault with its name.
 pub(crate) type Fault = (&'static str, fn(&mut Site) -> Duration);

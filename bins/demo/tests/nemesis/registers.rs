@@ -17,10 +17,10 @@ use telegraph_client::proto::rest::{Base64, Cluster, LoggedIn, OwnAccount, Recon
 use telegraph_client::proto::statement::sign;
 use tokio::time::sleep;
 
-use crate::history::{History, Outcome};
+use super::history::{History, Outcome};
+use super::rest::{Rest, send};
+use super::supervisor::RECOVERY;
 use crate::registration::{key_of, registration};
-use crate::rest::{Rest, send};
-use crate::supervisor::RECOVERY;
 
 const REGISTERS: usize = 32;
 const READS_PER_WRITE: usize = 4;

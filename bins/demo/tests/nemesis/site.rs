@@ -13,14 +13,14 @@ use telegraph_client::proto::rest::Cluster;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
-use crate::chat::{self, Interface, Sender};
+use super::chat::{self, Interface, Sender};
+use super::registers::Registers;
+use super::rest::{Rest, send};
+use super::supervisor::{RECOVERY, Supervisor};
+use super::volume::Volume;
 use crate::managers::Managers;
 use crate::network::{address, run};
 use crate::process::{Process, built};
-use crate::registers::Registers;
-use crate::rest::{Rest, send};
-use crate::supervisor::{RECOVERY, Supervisor};
-use crate::volume::Volume;
 
 /// Hosts of the managers, which have the same numbers.
 pub(crate) const MANAGERS: [u8; 5] = [1, 2, 3, 4, 5];

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::{Duration, Instant};
 
-use crate::faults::PASSING;
-use crate::site::{CLIENTS, MANAGERS, Site};
+use super::faults::PASSING;
+use super::site::{CLIENTS, MANAGERS, Site};
 
 /// Resources with their units, and the growth that is noise beyond a tenth.
 const RESOURCES: [(&str, u64); 4] =

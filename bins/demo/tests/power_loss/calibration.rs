@@ -7,7 +7,7 @@ use std::path::Path;
 
 use raft_core_disk::sim::Crash;
 
-use crate::mount::Mount;
+use super::mount::Mount;
 
 fn sync(path: &Path) {
     File::open(path).unwrap().sync_all().unwrap();

@@ -8,14 +8,15 @@ use raft_core_disk::sim::{Crash, Random};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::conversation::Conversation;
-use crate::mount::Mount;
+use super::conversation::Conversation;
+use super::mount::Mount;
+use super::registrar::register_until;
+use super::remains::{self, Reported};
+use super::volume::Trap;
+use super::{seed, setting};
 use crate::process::{Process, run, wait_until};
-use crate::registrar::register_until;
-use crate::remains::{self, Reported};
 use crate::system::{RECOVERY, System, machine, text};
-use crate::volume::Trap;
-use crate::{seed, setting, views};
+use crate::views;
 
 const MACHINES: [&str; 5] = ["manager-1", "manager-2", "manager-3", "alice", "bob"];
 const ALICE: usize = 3;

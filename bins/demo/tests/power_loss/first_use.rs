@@ -4,11 +4,11 @@ use std::path::Path;
 
 use raft_core_disk::sim::{Crash, Random};
 
-use crate::mount::Mount;
+use super::mount::Mount;
+use super::volume::Trap;
+use super::{seed, setting};
 use crate::process::wait_until;
 use crate::system::{RECOVERY, System, machine, shown};
-use crate::volume::Trap;
-use crate::{seed, setting};
 
 /// Number of changes in which a file comes to exist.
 const FIRST: u64 = 6;

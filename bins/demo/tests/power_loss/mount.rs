@@ -14,7 +14,7 @@ use fuser::{
     WriteFlags,
 };
 
-use crate::volume::Volume;
+use super::volume::Volume;
 
 /// The kernel keeps neither names nor attributes, and drops its pages of a file when that is
 /// opened. So it remembers nothing that a power loss has taken away.

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use raft_core_disk::sim::Crash;
 use raft_core_disk::{Disk as _, RealDisk, replace};
 
-use crate::first_use::sweep;
-use crate::mount::Mount;
+use super::first_use::sweep;
+use super::mount::Mount;
 use crate::process::run;
 use crate::system::{System, machine, shown, text};
 

@@ -5,6 +5,7 @@ mod administration;
 mod backup_restore;
 mod cases;
 mod certificate;
+mod cli;
 mod cluster;
 mod credentials;
 mod faults;

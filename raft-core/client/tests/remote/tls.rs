@@ -1,7 +1,5 @@
 //! Authentication of clients and members over TLS.
 
-#![allow(clippy::unwrap_used)] // In tests and their shared code.
-
 use std::sync::Arc;
 use std::time::Duration;
 

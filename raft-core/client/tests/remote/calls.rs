@@ -1,9 +1,6 @@
 //! Tests of the client against members that speak the real protocol over real sockets and return
 //! scripted replies.
 
-#![allow(clippy::unwrap_used)] // In tests and their shared code.
-
-#[path = "calls/member.rs"]
 mod member;
 
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,6 +1,6 @@
 //! Runs the example unchanged.
 
-#[path = "../examples/stock.rs"]
+#[path = "../../examples/stock.rs"]
 mod stock;
 
 #[test]

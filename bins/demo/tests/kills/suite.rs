@@ -6,20 +6,13 @@
 //! is in the recipient's history exactly once, the managers have the same state, and no file
 //! contains a password or a message in plain text.
 
-#[path = "kills/process.rs"]
-mod process;
-#[path = "kills/system.rs"]
-mod system;
-#[path = "kills/views.rs"]
-mod views;
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use system::{CANARY_PASSWORD, System, files_with, shown};
+use crate::system::{CANARY_PASSWORD, System, files_with, shown};
 
 /// Number of kills, in turn over all processes: managers 1 to 3, alice, bob.
 const KILLS: usize = 25;
@@ -56,7 +49,7 @@ fn killing_any_process_at_any_time_loses_nothing_that_was_acknowledged() {
     for person in &mut system.people {
         assert!(person.terminate().success(), "a person's program stops cleanly");
     }
-    views::check(&mut system, &accepted.accounts);
+    crate::views::check(&mut system, &accepted.accounts);
     check_secrets(&system, root.path());
 }
 

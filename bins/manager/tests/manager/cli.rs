@@ -1,5 +1,4 @@
 //! Tests of the program, as an operator runs it.
-#![allow(clippy::unwrap_used, reason = "what a test cannot go on without")]
 
 mod administering;
 mod assembling;

@@ -1,7 +1,5 @@
 //! Tests of the client against a real member, over mutual TLS.
 
-#![allow(clippy::unwrap_used)] // In tests and their shared code.
-
 use std::io::Read;
 use std::net::TcpListener;
 use std::path::Path;

@@ -1,7 +1,5 @@
 //! Tests of the sweep and the responder with real sockets on the loopback network.
 
-#![allow(clippy::unwrap_used)] // In tests and their shared code.
-
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 

@@ -14,40 +14,15 @@
 //! | `NEMESIS_SOAK_MINUTES` | duration of the soak | 120 |
 //! | `NEMESIS_SEED` | repeats the choices of a run, but not its timing | random |
 
-#![cfg(target_os = "linux")]
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
-#![allow(clippy::print_stdout, reason = "a failure is explained by the faults before it")]
-
-#[path = "nemesis/chat.rs"]
 mod chat;
-#[path = "nemesis/faults.rs"]
 mod faults;
-#[path = "nemesis/firewall.rs"]
 mod firewall;
-#[path = "nemesis/history.rs"]
 mod history;
-#[allow(dead_code, reason = "the drills use the rest")]
-#[path = "drills/managers.rs"]
-mod managers;
-#[allow(dead_code, reason = "the drills use the rest")]
-#[path = "drills/network.rs"]
-mod network;
-#[allow(dead_code, reason = "the test of kills uses the rest")]
-#[path = "kills/process.rs"]
-mod process;
-#[path = "nemesis/registers.rs"]
 mod registers;
-#[path = "kills/registration.rs"]
-mod registration;
-#[path = "nemesis/rest.rs"]
 mod rest;
-#[path = "nemesis/site.rs"]
 mod site;
-#[path = "nemesis/soak.rs"]
 mod soak;
-#[path = "nemesis/supervisor.rs"]
 mod supervisor;
-#[path = "nemesis/volume.rs"]
 mod volume;
 
 use std::collections::BTreeMap;
@@ -56,8 +31,9 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::time::{Duration, Instant};
 
 use faults::{Fault, HARMFUL, KILLS, PASSING};
-use network::isolated;
 use site::{MANAGERS, Pace, Site};
+
+use crate::network::isolated;
 
 fn setting(name: &str) -> Option<u64> {
     env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is no number")))
@@ -82,7 +58,7 @@ fn chosen_faults() -> Vec<Fault> {
 #[test]
 #[ignore = "needs root"]
 fn faults_lose_nothing_and_stop_no_connected_majority() {
-    if !isolated("faults_lose_nothing_and_stop_no_connected_majority") {
+    if !isolated("nemesis::faults_lose_nothing_and_stop_no_connected_majority") {
         return;
     }
     let (mut faults, mut site) = (chosen_faults(), Site::new(seed(), Pace::FULL));
@@ -112,7 +88,7 @@ fn faults_lose_nothing_and_stop_no_connected_majority() {
 #[test]
 #[ignore = "needs root, and takes hours"]
 fn a_soak_leaves_memory_descriptors_and_disks_flat() {
-    if isolated("a_soak_leaves_memory_descriptors_and_disks_flat") {
+    if isolated("nemesis::a_soak_leaves_memory_descriptors_and_disks_flat") {
         let minutes = setting("NEMESIS_SOAK_MINUTES").unwrap_or(120);
         soak::run(Site::new(seed(), Pace::STEADY), Duration::from_secs(minutes * 60));
     }
@@ -122,7 +98,7 @@ fn a_soak_leaves_memory_descriptors_and_disks_flat() {
 #[test]
 #[ignore = "needs root"]
 fn writes_that_all_managers_have_lost_are_found() {
-    if isolated("writes_that_all_managers_have_lost_are_found") {
+    if isolated("nemesis::writes_that_all_managers_have_lost_are_found") {
         let mut site = Site::new(seed(), Pace::GENTLE);
         faults::take_copies(&mut site, &MANAGERS);
         site.await_recovery();

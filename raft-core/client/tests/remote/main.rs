@@ -1,0 +1,8 @@
+//! Tests of the remote client, with scripted members and with real ones.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
+
+mod calls;
+mod examples;
+mod real_member;
+mod tls;

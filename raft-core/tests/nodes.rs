@@ -1,0 +1,89 @@
+//! Tests of raft-core through its public API. They are one program, so that their waits overlap.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
+
+#[path = "../examples/kv_service/command.rs"]
+mod command;
+#[path = "shared/mounted.rs"]
+mod mounted;
+#[path = "../examples/kv_service/recent.rs"]
+mod recent;
+#[path = "../examples/kv_service/store.rs"]
+mod store;
+
+/// Tests of complete nodes with real sockets, disks and TLS.
+mod cluster {
+    pub(crate) mod certificates;
+    pub(crate) mod fleet;
+    pub(crate) mod gate;
+    pub(crate) mod harness;
+    pub(crate) mod journal;
+    pub(crate) mod proxy;
+    pub(crate) mod room;
+    pub(crate) mod unanswered;
+
+    mod assembly;
+    mod bad_input;
+    mod black_holes;
+    mod copies;
+    mod dead_links;
+    mod elections;
+    mod events;
+    mod identities;
+    mod inline;
+    mod limits;
+    mod logged;
+    mod low_disk;
+    mod membership;
+    mod metrics;
+    mod no_space;
+    mod operator;
+    mod promises;
+    mod reads;
+    mod rejoining;
+    mod restarts;
+    mod sessions;
+    mod settings;
+    mod snapshot_builds;
+    mod snapshot_transfers;
+    mod snapshots;
+    mod strangers;
+    mod streams;
+    mod subscriptions;
+    mod tls;
+    mod typed;
+}
+
+/// Tests of complete nodes on a simulated network with one chosen fault each.
+/// `raft-core/sim` simulates random faults under load.
+mod chaos {
+    #[allow(dead_code, reason = "the simulation uses the rest")]
+    pub(crate) mod ledger;
+    #[allow(dead_code, reason = "the simulation uses the rest")]
+    pub(crate) mod witness;
+
+    mod changing;
+    mod clocks;
+    mod failover;
+    mod hanging;
+    mod overlap;
+    mod partitions;
+}
+
+/// Tests that run the examples as a new user would.
+mod examples {
+    mod counter;
+    mod kv_service;
+    mod program;
+    mod redb_store;
+    mod upgrade;
+}
+
+/// Tests of the suite that every state machine must pass, with one correct machine and many flawed
+/// ones.
+mod laws {
+    pub(crate) mod shelf;
+
+    mod broken;
+    mod typed;
+}
