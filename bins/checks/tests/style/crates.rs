@@ -172,15 +172,15 @@ const RULES: [Rule; 21] = [
     },
 ];
 
-/// Metadata of the workspace from cargo, only of what is built for this machine. Cargo fetches
-/// the dependencies of the benches for it, if no build has.
+/// Metadata of the workspace from cargo, without network access: hence only of what is built for
+/// this machine, for the rest need never have been fetched.
 pub(crate) fn metadata(root: &Path) -> Value {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let version = Command::new(&cargo).arg("-vV").output().unwrap();
     let version = String::from_utf8(version.stdout).unwrap();
     let host = version.lines().find_map(|line| line.strip_prefix("host: ")).unwrap();
     let output = Command::new(cargo)
-        .args(["metadata", "--format-version", "1", "--locked"])
+        .args(["metadata", "--format-version", "1", "--offline", "--locked"])
         .args(["--filter-platform", host])
         .current_dir(root)
         .output()

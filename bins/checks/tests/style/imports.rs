@@ -47,7 +47,8 @@ pub(crate) fn check_form(source: &Source) -> Vec<Violation> {
     violations
 }
 
-/// Production files of each crate, by the folder in which its `lib.rs` or `main.rs` lies.
+/// Production files of each crate, by the folder in which its `lib.rs` or `main.rs` lies. A
+/// crate's `deprecated.rs` is left out: it holds old names for all of its layers.
 pub(crate) fn crates(sources: &[Source]) -> BTreeMap<&str, BTreeMap<Module, &Source>> {
     let production = || sources.iter().filter(|source| !source.is_test());
     let roots: BTreeSet<&str> = production()
@@ -55,7 +56,7 @@ pub(crate) fn crates(sources: &[Source]) -> BTreeMap<&str, BTreeMap<Module, &Sou
         .filter_map(|(folder, name)| ["lib.rs", "main.rs"].contains(&name).then_some(folder))
         .collect();
     let mut crates: BTreeMap<&str, BTreeMap<Module, &Source>> = BTreeMap::new();
-    for source in production() {
+    for source in production().filter(|source| !source.path.ends_with("/src/deprecated.rs")) {
         let inside = |root: &str| source.path.strip_prefix(root)?.strip_prefix('/');
         // A program below a library's folder is a crate of its own.
         let root = roots.iter().filter(|root| inside(root).is_some()).max_by_key(|root| root.len());

@@ -29,7 +29,11 @@ const NAMED: [Named; 15] = [
     Named {
         word: "redb",
         below: "",
-        allowed: &["peer-messaging/src/store", "raft-core/examples/kv_service"],
+        allowed: &[
+            "peer-messaging/src/store",
+            "raft-core/examples/kv_service",
+            "bins/compatibility/tests/compatibility/stored/formats.rs",
+        ],
         why: "the store, and an example of one",
     },
     Named { word: "openraft", below: "", allowed: &["raft-core/src/consensus"], why: "consensus" },

@@ -1,0 +1,167 @@
+# shellcheck shell=bash
+# The commands of the stages that `.ci/run` lists. As root on Debian, each installs what it needs.
+
+# Each crate is built once and no debugger follows, so both would only cost time. A panic still names
+# its line.
+export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
+tools=$PWD/target/tmp
+
+# Cargo passes /dev/null to rustc as a program to read. If it is missing, the first redirection of
+# root creates an ordinary file, which then fills with the error messages of compiler probes.
+if [[ ! -c /dev/null ]]; then
+  rm -f /dev/null && mknod -m 666 /dev/null c 1 3
+fi
+
+# All stages share the build of `lint`.
+if clippy-driver --version >/dev/null 2>&1; then export RUSTC_WORKSPACE_WRAPPER=$PWD/.ci/clippy; fi
+
+stage_format() {
+  cargo fmt --version >/dev/null || missing rustfmt
+  cargo fmt --all --check
+}
+
+stage_lint() {
+  need_compiler
+  [[ ${RUSTC_WORKSPACE_WRAPPER:-} == "$PWD/.ci/clippy" ]] || missing clippy
+  cargo build --locked --all-targets
+  need shellcheck shellcheck
+  linted '*.sh' .ci/run .ci/clippy | xargs shellcheck --external-sources
+  need mypy mypy
+  linted '*.py' | xargs --no-run-if-empty mypy --strict --cache-dir "$tools/mypy"
+}
+
+stage_tests() {
+  need_compiler
+  # The tests that use these pass without them, and show nothing.
+  local lacking=()
+  have strace strace || lacking+=(strace)
+  have ip iproute2 || lacking+=(ip)
+  cargo test --locked
+  ((${#lacking[@]} == 0)) || missing "${lacking[*]} for a few tests; the others have passed"
+}
+
+stage_alerts() {
+  unpack prometheus
+  "$tools/prometheus/usr/bin/promtool" test rules deploy/monitoring/alerts_test.yml
+}
+
+# Lints the code behind optional features, which the tests do not build.
+stage_features() {
+  need_compiler
+  cargo clippy --version >/dev/null || missing clippy
+  cargo clippy --locked --workspace --all-targets --all-features -- -D warnings
+}
+
+stage_full_disks() {
+  need_compiler
+  need_namespaces
+  unshare --mount cargo test --locked --test client -- --ignored a_full_disk
+}
+
+stage_port_mapping() {
+  need_compiler
+  need_namespaces
+  need ip iproute2
+  need nft nftables
+  unpack miniupnpd-nftables
+  MINIUPNPD=$tools/miniupnpd-nftables/usr/sbin/miniupnpd \
+    cargo test --locked --test client -- --ignored port_mapping::
+}
+
+# The real programs, on disks that lose what was not synced. Broken syncs have to be found.
+stage_power_losses() {
+  need_compiler
+  [[ -w /dev/fuse ]] || missing "access to /dev/fuse"
+  ((EUID == 0)) || need fusermount3 fuse3
+  POWER_LOSS_SEED=1 timeout --kill-after 60 1200 bins/demo/tests/power_loss.sh
+}
+
+# Clusters under faults, in virtual time. A run has to be the same when it is repeated, and a planted
+# bug has to be found.
+stage_simulation() {
+  need_compiler
+  # Clippy turns some optimisations off.
+  unset RUSTC_WORKSPACE_WRAPPER
+  cargo test --locked --test simulation --config raft-core/sim/optimised.toml -- --ignored --skip a_hundred
+}
+
+# The OpenAPI document against a real manager.
+stage_api_fuzzing() {
+  need_compiler
+  python3 -c 'import ensurepip' || install_packages python3-venv || missing "Python with venv"
+  SEED=1 bins/manager/tests/fuzz_api.sh
+}
+
+stage_browser() {
+  need_compiler
+  need chromedriver chromium chromium-driver fonts-dejavu-core fonts-noto-color-emoji
+  python3 -m pip --version >/dev/null || install_packages python3-pip || missing "pip, for axe-core"
+  bins/demo/tests/faces.sh
+}
+
+# Five managers and two clients under each fault of processes, clocks, disks and network, once.
+stage_real_faults() {
+  need_compiler
+  need_namespaces
+  losetup --find >/dev/null || missing "loop devices"
+  local packages=(iproute2 nftables e2fsprogs procps libfaketime)
+  install_packages "${packages[@]}" || missing "Debian's ${packages[*]}"
+  NEMESIS_SEED=1 timeout --kill-after 60 1500 bins/demo/tests/nemesis.sh
+}
+
+stage_containers() {
+  need_compiler
+  docker info >/dev/null 2>&1 || missing "a Docker engine"
+  # Builds the programs as the tests do.
+  cargo test --locked --no-run --test client --test manager
+  timeout --kill-after 60 600 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
+}
+
+# The last release beside the present code.
+stage_releases() {
+  need_compiler
+  [[ $(git rev-parse --is-shallow-repository) == false ]] || missing "the history: git fetch --unshallow"
+  bins/compatibility/mixed.sh
+}
+
+stage_rustdoc() {
+  need_compiler
+  RUSTDOCFLAGS="-D warnings" cargo doc --locked --workspace --no-deps --document-private-items
+}
+
+# What a program outside of this workspace gets: the public crates as packages, built from these. They
+# use the crate that the workspace replaces (`[patch.crates-io]`).
+stage_packages() {
+  need_compiler
+  unset RUSTC_WORKSPACE_WRAPPER
+  local public=(telegraph-proto raft-core{,-client,-discovery,-disk,-log,-metrics,-net,-rpc,-types})
+  cargo package --quiet "${public[@]/#/--package=}"
+  rm -r "${CARGO_TARGET_DIR:-target}/package"
+}
+
+# Prints the files that match, but for those that are older than their lint.
+linted() {
+  git ls-files --cached --others --exclude-standard -- "$@" | grep -vxFf .ci/unlinted
+}
+
+install_packages() {
+  local command=(apt-get install -y -qq --no-install-recommends "$@")
+  ((EUID == 0)) && { "${command[@]}" || { apt-get update -qq && "${command[@]}"; }; } >/dev/null
+}
+
+# Both take a program, and the packages that bring it.
+have() { command -v "$1" >/dev/null || install_packages "${@:2}"; }
+need() { have "$@" || missing "$1 (Debian: ${*:2})"; }
+
+need_compiler() { need cc gcc libc6-dev; }
+need_namespaces() { unshare --net --mount true || missing "root, for network and mount namespaces"; }
+
+# Unpacks a package below the tools. Installing it would start its service.
+unpack() (
+  rm -rf "${tools:?}/$1"
+  mkdir -p "$tools/$1"
+  cd "$tools/$1" || exit
+  apt-get download -qq "$1" || { apt-get update -qq && apt-get download -qq "$1"; } ||
+    missing "Debian's package $1"
+  dpkg -x ./*.deb .
+)
