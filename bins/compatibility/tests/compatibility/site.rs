@@ -1,0 +1,185 @@
+//! Three managers and their users, each a process of a release or of the present code.
+//!
+//! A script has one step on a line:
+//!
+//! | step | meaning |
+//! |---|---|
+//! | `alice send bob 'see you'` | a command of `telegraph` in that profile, which must succeed |
+//! | `operator account list` | a command of `telegraph-manager` for manager 1 |
+//! | `! STEP` | a command that must fail |
+//! | `STEP => TEXT` | a command that is repeated until its JSON contains the text |
+//! | `alice online`, `alice offline`, `alice killed` | `telegraph run --peek`, SIGTERM, SIGKILL |
+//!
+//! `~/` is the directory of the site, and `#word` the newest message that contains the word. The
+//! profile `alice/laptop` is another device with the password of `alice`.
+
+pub(crate) mod programs;
+pub(crate) mod request;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::process::{Process, wait_until};
+use crate::site::programs::{Programs, printed};
+use crate::system::{System, free_port, shown, text};
+
+/// Maximum time for one step, even on a busy machine.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
+
+pub(crate) struct Site {
+    pub(crate) root: PathBuf,
+    pub(crate) system: System,
+    /// Programs of the users that differ from those of the site.
+    pub(crate) clients: BTreeMap<&'static str, Programs>,
+    programs: Programs,
+    online: BTreeMap<String, Process>,
+}
+
+impl Site {
+    /// Makes certificates and chooses ports, and starts nothing.
+    pub(crate) fn prepare(root: &Path, programs: Programs) -> Self {
+        let (clients, online) = Default::default();
+        Self { root: root.into(), system: System::prepare(root, 3), clients, programs, online }
+    }
+
+    /// Starts all managers and waits for them. `settings` replace or add flags of `serve`.
+    pub(crate) fn start(&mut self, settings: &[[&str; 2]]) {
+        self.system.managers =
+            (1..=3).map(|it| self.manager(it, self.programs, settings)).collect();
+        self.system.managers.iter_mut().for_each(Process::start);
+        (0..3).for_each(|index| self.system.await_manager(index));
+    }
+
+    /// Returns a manager that is not started yet.
+    pub(crate) fn manager(&self, number: usize, of: Programs, settings: &[[&str; 2]]) -> Process {
+        let mut dropped: Vec<&str> = settings.iter().map(|[flag, _]| *flag).collect();
+        dropped.extend(of.is_first_release().then_some("--attempts-per-network"));
+        let usual = self.system.manager_arguments(number);
+        let mut arguments = usual[..1].to_vec();
+        let kept = usual[1..].chunks(2).filter(|pair| !dropped.contains(&pair[0].as_str()));
+        arguments.extend(kept.flatten().cloned());
+        arguments.extend(settings.concat().into_iter().map(String::from));
+        let log = self.system.log(&format!("manager-{number}"));
+        Process::new(&of.path("telegraph-manager"), arguments, log)
+    }
+
+    pub(crate) fn play(&mut self, script: &str) {
+        for step in steps(script) {
+            if let Some((command, awaited)) = step.split_once(" => ") {
+                wait_until(step, PATIENCE, || self.ask(command).to_string().contains(awaited));
+                continue;
+            }
+            match step.split_once(' ').unwrap() {
+                (name, "online") => self.bring_online(name),
+                (name, "offline") => {
+                    assert!(self.online.remove(name).unwrap().terminate().success(), "{step}");
+                }
+                (name, "killed") => self.online.remove(name).unwrap().kill(),
+                _ => drop(self.ask(step)),
+            }
+        }
+    }
+
+    /// Runs a command, and returns its JSON, or the exit code of one that must fail.
+    pub(crate) fn ask(&self, step: &str) -> Value {
+        let failing = step.strip_prefix("! ");
+        let (name, command) = failing.unwrap_or(step).split_once(' ').unwrap();
+        let mut words = Vec::new();
+        for (part, is_quoted) in command.split('\'').zip([false, true].into_iter().cycle()) {
+            match is_quoted {
+                true => words.push(part.replace("\\n", "\n")),
+                false => words.extend(part.split_whitespace().map(|it| self.expand(name, it))),
+            }
+        }
+        let output = if name == "operator" {
+            words.extend(["--json", "--data-dir", text(&self.system.data(1))].map(String::from));
+            self.programs_of(name).run("telegraph-manager", &words)
+        } else {
+            self.programs_of(name).run("telegraph", &[self.arguments(name), words].concat())
+        };
+        assert_eq!(output.status.success(), failing.is_none(), "{step}: {}", shown(&output));
+        failing.map_or_else(|| printed(&output), |_| json!({ "exit": output.status.code() }))
+    }
+
+    /// Calls a route of one manager, by POST if there is a body. Returns status and content.
+    pub(crate) fn rest(
+        &self,
+        number: usize,
+        path: &str,
+        token: &str,
+        body: Option<Value>,
+    ) -> Value {
+        let url = format!("https://{}{path}", self.system.addresses()[number - 1]);
+        let (status, reply) = eventually(&url, || {
+            request::send(Some(&self.system.authority()), |client| match &body {
+                Some(body) => client.post(&url).json(body),
+                None => client.get(&url).bearer_auth(token),
+            })
+        });
+        let reply: Value = serde_json::from_str(&reply).unwrap();
+        json!({ "status": status, "content": reply[if status < 400 { "message" } else { "type" }] })
+    }
+
+    fn bring_online(&mut self, name: &str) {
+        let mut arguments = self.arguments(name);
+        let address = format!("127.0.0.1:{}", free_port());
+        arguments.extend(["run", "--peek", "--listen", &address].map(String::from));
+        let program = self.programs_of(name).path("telegraph");
+        let mut process = Process::new(&program, arguments, self.system.log(name));
+        // An earlier command would take the profile for itself.
+        let socket = self.system.profile(name).join("control.sock");
+        process.start();
+        wait_until(&format!("{name} holds the profile"), PATIENCE, || {
+            process.assert_running();
+            UnixStream::connect(&socket).is_ok()
+        });
+        self.online.insert(name.into(), process);
+        self.play(&format!("{name} peers => {address}"));
+    }
+
+    fn arguments(&self, device: &str) -> Vec<String> {
+        let (user, profile) = (device.split('/').next().unwrap(), device.replace('/', "-"));
+        if !self.system.password_file(user).exists() {
+            self.system.write_password(user);
+        }
+        let password = fs::read(self.system.password_file(user)).unwrap();
+        fs::write(self.system.password_file(&profile), password).unwrap();
+        self.system.person_arguments(&profile)
+    }
+
+    fn programs_of(&self, name: &str) -> Programs {
+        *self.clients.get(name).unwrap_or(&self.programs)
+    }
+
+    fn expand(&self, name: &str, word: &str) -> String {
+        if let Some(path) = word.strip_prefix("~/") {
+            return text(&self.root.join(path)).into();
+        }
+        let Some(part) = word.strip_prefix('#') else { return word.into() };
+        eventually(&format!("{name} has the message {word}"), || {
+            let history = self.ask(&format!("{name} read --peek"));
+            let mut messages = history["messages"].as_array().unwrap().iter();
+            let found = messages.rfind(|it| it["text"].as_str().unwrap().contains(part));
+            found.map(|message| message["number"].to_string())
+        })
+    }
+}
+
+pub(crate) fn steps(script: &str) -> impl Iterator<Item = &str> {
+    script.lines().map(str::trim).filter(|line| !line.is_empty())
+}
+
+/// Repeats `attempt` until it has a result.
+pub(crate) fn eventually<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
+    let mut result = None;
+    wait_until(what, PATIENCE, || {
+        result = attempt();
+        result.is_some()
+    });
+    result.unwrap()
+}

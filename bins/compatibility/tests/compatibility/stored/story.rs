@@ -1,0 +1,137 @@
+//! Scripts (`site.rs`) with which a release writes its data, and the questions about that data.
+//!
+//! Each has two parts: for every release, and for those after the first. A feature that stores
+//! something new adds its steps and questions here. Earlier records keep their own questions.
+
+pub(super) type Script = [&'static str; 2];
+
+/// Changes of accounts. They are made twice: `%` is 1 in the snapshot, and 2 in the log behind it.
+pub(super) const ACCOUNTS: Script = [
+    "changed% register changed%
+    changed% passwd --new-password-file ~/secret
+    moved% register moved%
+    moved%/laptop login moved%
+    left% register left%
+    left% logout
+    deleted% register deleted%
+    deleted% delete-account --yes",
+    "disabled% register disabled%
+    operator account disable disabled% --reason spam
+    forgetful% recover --code-file ~/forgetful%.code --new-password-file ~/secret",
+];
+
+pub(super) const ACCOUNT_QUESTIONS: Script = [
+    "GET /users/changed%
+    GET /users/moved%
+    GET /users/left%
+    GET /users/deleted%
+    GET /users/forgetful%
+    moved%/laptop sessions
+    ! moved% sessions
+    ! changed%/new login changed%
+    changed%/new login changed% --password-file ~/secret
+    ! deleted%/new register deleted%",
+    "operator account show left%
+    operator account show disabled%
+    moved%/laptop devices
+    ! disabled% login
+    forgetful%/new login forgetful% --password-file ~/secret",
+];
+
+/// Questions that are asked once, before the others change anything.
+pub(super) const DIRECTORY_QUESTIONS: Script = [
+    "GET /sessions
+    GET /account
+    GET /users/alice
+    GET /users/bob
+    GET /users/carol
+    alice sessions
+    bob sessions",
+    "operator account list",
+];
+
+pub(super) const CONVERSATION: Script = [
+    r#"alice online
+    bob online
+    carol online
+    alice send bob 'café at five? ☕\nsecond line'
+    bob send alice 'да, 好的'
+    bob read alice
+    alice read bob
+    alice read bob --peek => read_unix_ms
+    carol send alice 'from a stranger'
+    carol send bob 'from the same stranger'
+    carol offline"#,
+    r#"alice name 'Alice L.'
+    alice send bob 'a **bold** reply' --markdown --reply #好的
+    alice send bob 'a mistkae'
+    alice edit #mistkae 'a correction'
+    bob react #correction 👍
+    alice read bob => their_reaction
+    alice send bob regretted
+    alice delete #regretted --for-both
+    bob send alice 'kept by one'
+    alice delete #kept
+    alice send alice 'a note'
+    alice send bob --forward #note
+    alice files send bob ~/attachment --caption fetched
+    bob files accept #fetched
+    bob files send alice ~/attachment --caption offered
+    alice timer bob 4w
+    alice send bob disappearing
+    bob read alice
+    alice status #disappearing => "stage":"read"
+    alice conversation bob --nickname Bobby --draft 'and then' --pin on --mute on
+    alice verify bob --confirm
+    alice retention --messages 52w --files 30d
+    bob block carol"#,
+];
+
+pub(super) const PARTING: Script = [
+    "bob send alice unseen
+    bob offline
+    alice send bob 'waiting in the outbox' --wait pending",
+    "alice backup ~/alice.backup --passphrase-file ~/secret
+    alice export ~/alice.export --passphrase-file ~/secret
+    bob conversation alice --archive on
+    alice send alice 'just before the kill'",
+];
+
+pub(super) const PROFILE_QUESTIONS: Script = [
+    "alice whoami
+    alice read bob --peek
+    alice read carol --peek
+    bob whoami
+    bob read alice --peek
+    bob read carol --peek
+    carol read --peek",
+    "alice read alice --peek
+    alice status
+    alice conversations
+    alice requests
+    alice verify bob
+    alice retention
+    alice search correction
+    alice files save #fetched ~/sent
+    SHA256 sent
+    bob status
+    bob conversations --archived
+    bob block
+    bob files save #fetched ~/received
+    SHA256 received",
+];
+
+pub(super) const ARCHIVE_QUESTIONS: &str = "
+    alice/restored restore ~/alice.backup --passphrase-file ~/secret
+    alice/restored login
+    alice/restored read --peek
+    alice/restored conversations
+    alice/restored requests
+    alice/restored files save #fetched ~/restored
+    SHA256 restored
+    alice/imported login alice
+    alice/imported import ~/alice.export --passphrase-file ~/secret
+    alice/imported read --peek
+    alice/imported contacts
+    alice/imported files save #fetched ~/imported
+    SHA256 imported";
