@@ -1,0 +1,153 @@
+//! A release beside the present code. `mixed.sh` builds the release and runs these tests.
+//!
+//! A case for clients is a script (`site.rs`) for [`in_every_mix`].
+
+use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use crate::process::wait_until;
+use crate::registrar::register_until;
+use crate::site::programs::Programs::{self, New, Old};
+use crate::site::{PATIENCE, Site};
+use crate::system::text;
+use crate::views;
+
+#[test]
+#[ignore = "needs a release: mixed.sh"]
+fn texts_receipts_and_edits_pass_between_releases() {
+    in_every_mix(|site| {
+        site.play(
+            r#"alice send bob 'café at five'
+            bob read alice --peek => "text":"café at five"
+            alice status #five => "stage":"delivered"
+            bob read alice
+            alice status #five => "stage":"read"
+            alice edit #five 'café at six'
+            bob read alice => "text":"café at six"
+            bob react #six 👍
+            alice read bob => "their_reaction":"👍"
+            bob killed
+            alice send bob later --wait pending
+            bob online
+            alice status #later => "stage":"delivered"
+            bob read alice => "text":"later""#,
+        );
+    });
+}
+
+#[test]
+#[ignore = "needs a release: mixed.sh"]
+fn a_file_passes_between_releases() {
+    let content: Vec<u8> = (0..600_000_u32).flat_map(u32::to_le_bytes).collect();
+    in_every_mix(|site| {
+        fs::write(site.root.join("sent"), &content).unwrap();
+        site.play(
+            "alice files send bob ~/sent --caption numbers
+            bob files accept #numbers
+            bob files save #numbers ~/received",
+        );
+        assert!(fs::read(site.root.join("received")).unwrap() == content);
+    });
+}
+
+#[test]
+#[ignore = "needs a release: mixed.sh"]
+fn managers_are_upgraded_one_by_one_under_load() {
+    with_contacts(Old, [Old, New], |site| {
+        let mut accounts = Vec::new();
+        for number in 1..=3 {
+            lead(site, number);
+            let mut old = site.system.managers.remove(number - 1);
+            let mut new = site.manager(number, New, &[]);
+            accounts.extend(under_load(site, &format!("upgrade{number}"), || {
+                // A leader hands over, or else is lost without warning.
+                match number {
+                    2 => old.kill(),
+                    _ => assert!(old.terminate().success()),
+                }
+                // More than the log keeps, so that the new manager needs a snapshot.
+                let prefix = format!("away{number}");
+                let missed = register_until(&site.system, &prefix, 80, &AtomicBool::new(false));
+                assert_eq!(missed.len(), 80);
+                new.start();
+                wait_until("the new manager is ready", PATIENCE, || {
+                    new.assert_running();
+                    site.system.is_ready(number - 1)
+                });
+                missed
+            }));
+            site.system.managers.insert(number - 1, new);
+            // The new manager leads, and then an old one, as long as there is one.
+            for leader in [number, number % 3 + 1] {
+                let name = format!("step{number}-leader{leader}");
+                accounts.extend(under_load(site, &name, || {
+                    lead(site, leader);
+                    site.ask(&format!("{name} register {name}"));
+                    vec![name.clone()]
+                }));
+                site.play(&format!(
+                    "alice peers => bob
+                    bob peers => alice
+                    alice send bob {name}
+                    bob read => {name}"
+                ));
+            }
+        }
+        site.play("alice offline \n bob offline");
+        views::check(&mut site.system, &accounts);
+    });
+}
+
+/// Runs a case with an old alice and a new bob, and the reverse, at old and at new managers.
+fn in_every_mix(case: impl Fn(&mut Site)) {
+    for managers in [Old, New] {
+        with_contacts(managers, [Old, New], &case);
+        with_contacts(managers, [New, Old], &case);
+    }
+}
+
+/// Runs a case in which alice and bob are online and have accepted each other.
+#[allow(clippy::print_stdout, reason = "the output of a failed test names the mix")]
+fn with_contacts(managers: Programs, [alice, bob]: [Programs; 2], case: impl Fn(&mut Site)) {
+    println!("managers: {managers:?}, alice: {alice:?}, bob: {bob:?}");
+    let root = tempfile::tempdir().unwrap();
+    let mut site = Site::prepare(root.path(), managers);
+    site.clients.extend([("alice", alice), ("bob", bob)]);
+    site.start(&[]);
+    site.play(
+        "alice register alice
+        bob register bob
+        alice online
+        bob online
+        alice send bob hello
+        bob requests => alice
+        bob send alice welcome",
+    );
+    case(&mut site);
+}
+
+/// Registers accounts without pause during `work`. Returns the names that were acknowledged, with
+/// those that `work` returns.
+fn under_load(site: &Site, prefix: &str, work: impl FnOnce() -> Vec<String>) -> Vec<String> {
+    let stop = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let load = scope.spawn(|| register_until(&site.system, prefix, u64::MAX, &stop));
+        let worked = catch_unwind(AssertUnwindSafe(|| {
+            let is_registered = || site.ask("operator account list").to_string().contains(prefix);
+            wait_until("the load has begun", PATIENCE, is_registered);
+            work()
+        }));
+        stop.store(true, Ordering::Relaxed);
+        [worked.unwrap_or_else(|panic| resume_unwind(panic)), load.join().unwrap()].concat()
+    })
+}
+
+/// Makes a manager the leader, and waits until all follow it.
+fn lead(site: &Site, leader: usize) {
+    let (name, data) = (leader.to_string(), site.system.data(leader));
+    wait_until(&format!("manager {leader} leads"), PATIENCE, || {
+        New.run("telegraph-manager", &["transfer", &name, "--data-dir", text(&data)]);
+        (1..=3).all(|number| site.rest(number, "/cluster", "", None)["content"]["leader"] == leader)
+    });
+}
