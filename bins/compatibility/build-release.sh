@@ -33,7 +33,7 @@ build() {
   export RUSTC_WORKSPACE_WRAPPER='' CARGO_INCREMENTAL=0
   copy_dependencies
   # With examples, the dependencies have the same features as in `cargo test`.
-  cargo build --locked --bins --examples
+  cargo build --locked --bin 'telegraph*' --bin 'raft-core*' --examples
   find target/debug -maxdepth 1 -type f -executable -exec mv -t ../unfinished {} +
   find target/debug/examples -type f -executable -exec mv -t ../unfinished/examples {} +
   rm -r target
