@@ -14,14 +14,18 @@ missing() {
   exit 1
 }
 
+# Prints the files of the work tree that match, but for those that git ignores.
+files() {
+  git -c core.quotePath=false ls-files --cached --others --exclude-standard -- "$@" | LC_ALL=C sort -u |
+    while IFS= read -r file; do [[ ! -f $file ]] || echo "$file"; done
+}
+
 # Prints a stage's line for `.ci/passed`: a hash of its commands and of its files in the work tree,
 # but for documents. It needs no history, so it holds in a shallow clone and after a rebase.
 fingerprint() {
   local paths files
   read -ra paths <<<"${subjects[$1]}"
-  files=$(git -c core.quotePath=false ls-files --cached --others --exclude-standard -- \
-    "${paths[@]}" ':!*.md' ':!*.csv' | LC_ALL=C sort -u |
-    while IFS= read -r file; do [[ ! -f $file ]] || echo "$file"; done) || return
+  files=$(files "${paths[@]}" ':!*.md' ':!*.csv') || return
   [[ -n $files ]] || return
   printf '%s ' "$1"
   { declare -f "stage_${1//-/_}"; echo "$files"; git hash-object --stdin-paths <<<"$files"; } |
@@ -37,7 +41,7 @@ is_due() {
 reason_to_leave_out() {
   if [[ ${kinds[$1]} == full ]]; then
     echo "only with --full"
-  elif [[ ${kinds[$1]} == always ]]; then
+  elif [[ ${kinds[$1]} == always ]] || grep -qsx "$1 failed" .ci/passed; then
     return
   elif ! is_due "$1"; then
     echo "unchanged since it passed"
@@ -59,9 +63,14 @@ run_stage() {
   rm -f "$scratch/missing"
   # No `if` or `||` here: within these, a failed command would not end the stage.
   set +e
-  (set -e; "stage_${1//-/_}") 2>&1 | tee -a "$scratch/output"
+  (set -e; "stage_${1//-/_}") 2>&1 | tee "$scratch/stage"
   status=$?
   set -e
+  if grep -a '^test result:' "$scratch/stage" >>"$scratch/output" &&
+    ! grep -aqE '^test result:.* [1-9][0-9]* (passed|failed)' "$scratch/stage"; then
+    echo "the filter matches no test"
+    status=1
+  fi
   if ((status == 0)); then
     report "$1" "passed in $((SECONDS - begun)) s"
     [[ -z $line ]] || record "$1" "$line"

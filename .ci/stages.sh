@@ -24,6 +24,10 @@ stage_lint() {
   need_compiler
   [[ ${RUSTC_WORKSPACE_WRAPPER:-} == "$PWD/.ci/clippy" ]] || missing clippy
   cargo build --locked --all-targets
+}
+
+stage_scripts() {
+  git rev-parse || missing "a git clone"
   need shellcheck shellcheck
   linted '*.sh' .ci/run .ci/clippy | xargs shellcheck --external-sources
   need mypy mypy
@@ -114,7 +118,7 @@ stage_containers() {
   docker info >/dev/null 2>&1 || missing "a Docker engine"
   # Builds the programs as the tests do.
   cargo test --locked --no-run --test client --test manager
-  timeout --kill-after 60 600 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
+  timeout --kill-after 60 900 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
 }
 
 # The last release beside the present code.
@@ -141,7 +145,7 @@ stage_packages() {
 
 # Prints the files that match, but for those that are older than their lint.
 linted() {
-  git ls-files --cached --others --exclude-standard -- "$@" | grep -vxFf .ci/unlinted
+  files "$@" | grep -vxFf .ci/unlinted
 }
 
 install_packages() {

@@ -102,7 +102,17 @@ fn the_first_failed_command_ends_the_gate_and_makes_its_stage_due() {
     let Some(repository) = Repository::new() else { return };
     repository.expect("gate", 0, "quick long short");
     assert!(repository.expect("touch broken && gate --full", 1, "quick").contains("--from long"));
-    repository.expect("rm broken && gate", 0, "quick long");
+    repository.expect("rm broken && GATE_BUDGET=0 gate", 0, "quick long");
+}
+
+#[test]
+fn a_stage_whose_filter_matches_no_test_fails() {
+    let Some(repository) = Repository::new() else { return };
+    for (count, code) in [(0, 1), (10, 0)] {
+        let stage = format!("echo 'test result: ok. {count} passed; 0 failed'; echo rare");
+        repository.write(".ci/run", &RUN.replace("echo rare", &stage));
+        repository.expect("gate rare", code, "rare");
+    }
 }
 
 #[test]
@@ -120,6 +130,7 @@ fn every_crate_is_the_subject_of_a_slow_stage_and_every_subject_exists() {
     let root = crate::root();
     let list = fs::read_to_string(root.join(".ci/run")).unwrap();
     let list = list.replace(r#"gate "$@""#, r#"echo "${subjects[@]}""#);
+    let list = list.replace("source .ci/stages.sh", "");
     let output = Command::new("bash").args(["-c", &list]).arg(root.join(".ci/run")).output();
     let output = String::from_utf8(output.unwrap().stdout).unwrap();
     let subjects: Vec<&str> = output.split_whitespace().chain(WITHOUT).collect();
