@@ -48,7 +48,7 @@ pub(crate) async fn start(
     environment: Environment,
 ) -> Result<Running, StartError> {
     config.validate()?;
-    let mut config = Config { heartbeat_interval: config.effective_heartbeat_interval(), ..config };
+    let mut config = with_effective_heartbeat(config);
     let prepared = {
         let (config, environment, node) = (config.clone(), environment.clone(), Span::current());
         let prepare = move || node.in_scope(|| NodeStorage::prepare(&config, &environment));
@@ -139,6 +139,14 @@ pub(crate) async fn start(
         status: status_seen,
     };
     Ok(open(parts, status, sockets, services))
+}
+
+fn with_effective_heartbeat(config: Config) -> Config {
+    let heartbeat_interval = config.effective_heartbeat_interval();
+    if heartbeat_interval < config.heartbeat_interval {
+        tracing::info!(?heartbeat_interval, "shortened to a third of election_timeout_max");
+    }
+    Config { heartbeat_interval, ..config }
 }
 
 /// Starts the service and the background tasks once consensus runs. Cannot fail.

@@ -481,7 +481,9 @@ async fn no_message_whatever_it_lacks_or_is_changes_anything_or_stops_a_node() {
                 varint(&mut tag);
                 let mut changed = field[..field.len() - tag.len()].to_vec();
                 changed.push(0);
-                (kind == 2).then_some(changed)
+                // An empty command is a valid one.
+                let proposes = row.rpc == "Propose" && changed[0] >> 3 == 2;
+                (kind == 2 && !proposes).then_some(changed)
             });
             let all = cut.chain(garbage).chain(lacking).chain(extreme).chain(emptied);
             for message in all {
