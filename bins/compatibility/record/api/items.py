@@ -45,7 +45,8 @@ class Unnameable(Exception):
 
 def tagged(value: Json) -> tuple[str, Json]:
     """Splits a serialized enum into its variant and its content."""
-    return (value, None) if isinstance(value, str) else next(iter(value.items()))
+    variant, content = (value, None) if isinstance(value, str) else next(iter(value.items()))
+    return variant, content
 
 
 @dataclass(frozen=True)
@@ -106,7 +107,8 @@ class Libraries:
         place = "::".join([crate, *modules, ""])
         known = [module for module in FOREIGN_MODULES if place.startswith(f"{module}::")]
         usual = f"std::{modules[0]}" if crate == "std" else crate
-        return FOREIGN_ITEMS.get(place + name, f"{max(known, key=len, default=usual)}::{name}")
+        longest: str = max(known or [usual], key=len)
+        return FOREIGN_ITEMS.get(place + name, f"{longest}::{name}")
 
     def read(self, file: Path) -> Item:
         document = json.loads(file.read_text())

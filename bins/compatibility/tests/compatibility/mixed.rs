@@ -139,7 +139,12 @@ fn under_load(site: &Site, prefix: &str, work: impl FnOnce() -> Vec<String>) -> 
             work()
         }));
         stop.store(true, Ordering::Relaxed);
-        [worked.unwrap_or_else(|panic| resume_unwind(panic)), load.join().unwrap()].concat()
+        let worked = worked.unwrap_or_else(|panic| resume_unwind(panic));
+        let acknowledged = load.join().unwrap();
+        for (number, name) in acknowledged.iter().enumerate() {
+            assert_eq!(*name, format!("{prefix}-{number}"), "no registration fails");
+        }
+        [worked, acknowledged].concat()
     })
 }
 
