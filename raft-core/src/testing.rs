@@ -22,7 +22,7 @@
 //! The test tools panic with an explanation if a test cannot continue. This module may change
 //! between versions more freely than the rest of the crate.
 
-// May use `config`, `deprecated`, `error`, `node`, `runtime`, `state_machine`, `storage`,
+// May use `config`, `error`, `node`, `runtime`, `state_machine`, `storage`,
 // `transport`, `typed`, `types`.
 
 mod cluster;
