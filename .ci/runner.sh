@@ -25,8 +25,8 @@ files() {
 fingerprint() {
   local paths files
   read -ra paths <<<"${subjects[$1]}"
-  files=$(files "${paths[@]}" ':!*.md' ':!*.csv') || return
-  [[ -n $files ]] || return
+  # Git's own exclusions, such as `:!*.md`, exclude everything beside a single nested folder.
+  files=$(files "${paths[@]}" | grep -vE '\.(md|csv)$') || return
   printf '%s ' "$1"
   { declare -f "stage_${1//-/_}"; echo "$files"; git hash-object --stdin-paths <<<"$files"; } |
     git hash-object --stdin

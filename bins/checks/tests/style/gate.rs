@@ -13,7 +13,7 @@ stage_long() { [[ ! -e broken ]]; echo long >>trace; }
 stage_short() { [[ ! -e bare ]] || missing "a tool"; echo short >>trace; }
 stage_rare() { echo rare >>trace; }
 always quick
-changed long 100000 a
+changed long 100000 deploy/a
 changed short 1 b
 full rare
 gate "$@"
@@ -31,7 +31,7 @@ impl Repository {
             return None;
         };
         assert!(created.status.success(), "{created:?}");
-        for (path, text) in [(".ci/run", RUN), ("a/code", "1"), ("b/code", "1")] {
+        for (path, text) in [(".ci/run", RUN), ("deploy/a/code", "1"), ("b/code", "1")] {
             repository.write(path, text);
         }
         Some(repository)
@@ -68,9 +68,9 @@ impl Repository {
 fn a_slow_stage_runs_when_its_files_or_its_commands_have_changed() {
     let Some(repository) = Repository::new() else { return };
     assert!(repository.expect("gate", 0, "quick long short").contains("left out: only with"));
-    repository.write("a/README.md", "text");
+    repository.write("deploy/a/README.md", "text");
     assert!(repository.expect("git add . && gate", 0, "quick").contains("left out: unchanged"));
-    repository.write("a/code", "2");
+    repository.write("deploy/a/code", "2");
     repository.expect("gate", 0, "quick long");
     repository.expect("mv b/code 'b/other name' && gate", 0, "quick short");
     repository.write(".ci/run", &RUN.replace("echo long", "echo longer"));
