@@ -246,7 +246,7 @@
 //!
 //! When a leader is lost, `proposals/forward.rs` holds back commands until there is another one. It
 //! sends those again that certainly were not proposed. The others fail with
-//! [`ProposeError::Timeout`](error::ProposeError::Timeout), because they
+//! [`error::ProposeError::Timeout`], because they
 //! [may have happened](error::ProposeError::may_have_happened): when their stream to the leader
 //! breaks (`rpc/src/propose_stream.rs`), when another leader replaces their entries
 //! (`consensus/propose.rs`), or at their deadline. Reads wait in the same way (`reads.rs`). A
