@@ -140,7 +140,9 @@ impl Drop for Process {
 ///
 /// If the process does not exist any more.
 pub fn signal(name: &str, process: u32) -> anyhow::Result<()> {
-    let status = Command::new("kill").arg(format!("-{name}")).arg(process.to_string()).status();
+    // The shell's own `kill`: a small system has no program of that name.
+    let kill = ["-c", r#"kill -s "$0" "$1""#, name, &process.to_string()];
+    let status = Command::new("sh").args(kill).status();
     match status.context("kill")?.success() {
         true => Ok(()),
         false => bail!("no signal could be sent to process {process}"),
