@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft_core_types::member::NodeId;
 use tokio::sync::{Notify, watch};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 /// Last message from a leader.
 #[derive(Clone, Copy, Debug)]
@@ -105,9 +105,21 @@ impl LeaderContact {
         }
     }
 
-    /// Notifies the receivers that the leader has been silent for too long.
-    pub(crate) fn lapse(&self) {
-        self.last.send_modify(|_| {});
+    /// Notifies the receivers whenever a leader has been silent for too long. Never returns.
+    pub(crate) async fn report_silence(&self) {
+        let mut heard = self.subscribe();
+        loop {
+            let silent_at = heard.borrow_and_update().map(|last| last.at + self.silence);
+            match silent_at {
+                Some(at) if at > Instant::now() => sleep_until(at).await,
+                _ => {
+                    self.last.send_modify(|_| {});
+                    let is_recent = |last: Contact| last.at.elapsed() < self.silence;
+                    // Cannot fail: `self` has the sender.
+                    let _ = heard.wait_for(|last| last.is_some_and(is_recent)).await;
+                }
+            }
+        }
     }
 }
 

@@ -33,7 +33,9 @@ impl Engine {
             Ok(()) => Ok(()),
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(FormError::Exists),
             // This cannot happen: the configuration was checked to contain this node.
-            Err(RaftError::APIError(InitializeError::NotInMembers(_))) => Err(FormError::Exists),
+            Err(RaftError::APIError(
+                InitializeError::NotInMembers(_) | InitializeError::InvalidMembership(_),
+            )) => Err(FormError::Exists),
             Err(RaftError::Fatal(_)) => Err(FormError::Stopped),
         }
     }

@@ -3,10 +3,6 @@
 //! openraft spawns tasks, sleeps and draws election timeouts through this type, which must be fixed
 //! at compile time.
 
-// openraft exports its tokio runtime through an alias that is deprecated in favour of a separate
-// crate. Using the alias avoids another dependency with an exactly pinned version.
-#![allow(deprecated, reason = "see above")]
-
 use std::future::Future;
 use std::time::Duration;
 
@@ -17,7 +13,7 @@ use tracing::instrument::WithSubscriber as _;
 use crate::consensus::log_filter;
 
 /// Runtime that performs the work.
-type Tokio = openraft::impls::TokioRuntime;
+type Tokio = openraft_rt_tokio::TokioRuntime;
 
 /// Provides openraft with tasks, timers, channels and random numbers.
 #[derive(Debug)]

@@ -134,11 +134,6 @@ impl EngineView {
         server.state == ServerState::Leader && server.vote.leader_id.term == term
     }
 
-    /// Returns whether openraft considers this node a leader, even if no other member answers.
-    pub(crate) fn is_openraft_leader(&self) -> bool {
-        self.server.borrow_watched().state == ServerState::Leader
-    }
-
     fn since_heard(&self, leader: NodeId) -> Option<Duration> {
         let heard = *self.heard.borrow();
         heard.filter(|last| last.leader == leader).map(|last| last.at.elapsed())
@@ -265,28 +260,6 @@ impl EngineView {
         let running = self.stopped();
         // The core ended without reporting a reason, so it panicked.
         if lost { running.and(Err(Fatal::Panicked)) } else { running }
-    }
-
-    /// Returns the time after which the last leader counts as silent, and whether it has a lease,
-    /// so that no election can be due earlier. `None` if it is silent already.
-    pub(crate) fn silent_after(&mut self) -> Option<(Duration, bool)> {
-        let last = (*self.heard.borrow_and_update())?;
-        let left = self.silence.checked_sub(last.at.elapsed()).filter(|left| !left.is_zero())?;
-        Some((left, last.has_lease))
-    }
-
-    /// Waits until this node leads, or until a leader is heard after a silence. Fails if openraft
-    /// has stopped.
-    pub(crate) async fn leader_found(&mut self) -> Result<(), Fatal<TypeConfig>> {
-        loop {
-            tokio::select! {
-                changed = self.server.changed() => changed.map_err(|_| Fatal::Stopped)?,
-                heard = self.heard.changed() => return heard.map_err(|_| Fatal::Stopped),
-            }
-            if self.is_openraft_leader() {
-                return Ok(());
-            }
-        }
     }
 
     /// Returns the highest command version that was applied on this node.

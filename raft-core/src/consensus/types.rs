@@ -36,6 +36,8 @@ impl RaftTypeConfig for TypeConfig {
     type Term = u64;
     type LeaderId = leader_id_std::LeaderId<u64, u64>;
     type Vote = openraft::impls::Vote<Self::LeaderId>;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<NodeId, MemberInfo>;
     type Payload = Payload;
     type Entry = LogEntry;
     type AsyncRuntime = Runtime;
@@ -65,7 +67,7 @@ pub(crate) type SnapshotMeta = SnapshotMetaOf<TypeConfig>;
 /// Snapshot as openraft handles it: metadata and file.
 pub(crate) type Snapshot = SnapshotOf<TypeConfig, SnapshotFile>;
 /// Payload of an entry.
-pub(crate) type Payload = openraft::EntryPayload<Proposal, NodeId, MemberInfo>;
+pub(crate) type Payload = openraft::EntryPayload<Proposal, Membership>;
 
 /// Description of a member in the membership. Its `node_id` is 0, because openraft stores the id
 /// separately.
@@ -94,8 +96,7 @@ impl fmt::Display for Proposal {
 
 /// Log entry, together with its encoding.
 ///
-/// Invariant: `encoded` is empty or decodes to `id` and `payload`. Code that changes either field
-/// clears it.
+/// Invariant: `encoded` is empty or decodes to `id` and `payload`.
 #[derive(Clone, Debug)]
 pub(crate) struct LogEntry {
     /// Position in the log.
@@ -128,11 +129,6 @@ impl RaftEntry for LogEntry {
 
     fn log_id_parts(&self) -> (&CommittedLeader, u64) {
         (&self.id.leader_id, self.id.index)
-    }
-
-    fn set_log_id(&mut self, new: LogId) {
-        self.id = new;
-        self.encoded = Bytes::new();
     }
 
     fn get_membership(&self) -> Option<Membership> {

@@ -14,7 +14,7 @@ use futures_util::stream::{self, Stream, StreamExt as _};
 use openraft::RaftLogReader as _;
 use openraft::errors::{Fatal, RaftError};
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest, VoteRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest,
 };
 use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
@@ -85,7 +85,14 @@ impl InboundCalls {
             });
         }
         let mut asked = VoteRequest::new(vote, last_log);
-        asked.leadership_transfer = request.leader_transfer && !pre;
+        if request.leader_transfer && !pre {
+            // A successor campaigns in the term after that of the leader who asked it, and a term
+            // has one leader. So the request need not name the leader whose lease it overrides.
+            let ours =
+                self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(stopped)?;
+            let is_predecessor = ours.leader_id.term + 1 == vote.leader_id.term;
+            asked.leadership_transfer_from = is_predecessor.then_some(ours);
+        }
         let reply = match pre {
             true => self.log_scope.wrap(self.raft.pre_vote(asked)).await,
             false => self.log_scope.wrap(self.raft.vote(asked)).await,
@@ -188,7 +195,7 @@ impl InboundCalls {
         Ok(())
     }
 
-    fn answer(&self, answer: StreamAppendResult<TypeConfig>) -> proto::AppendReply {
+    fn answer(&self, answer: AppendResult<TypeConfig>) -> proto::AppendReply {
         proto::AppendReply {
             result: Some(wire_answer(answer)),
             low_disk: self.observer.low_disk.is_low(),
@@ -250,13 +257,13 @@ fn read_entries(
     Ok(entries)
 }
 
-fn wire_answer(answer: StreamAppendResult<TypeConfig>) -> Reply {
+fn wire_answer(answer: AppendResult<TypeConfig>) -> Reply {
     match answer {
         Ok(matched) => Reply::Matched(proto::Matched { position: matched.map(wire_log_id) }),
-        Err(StreamAppendError::Conflict(expected)) => {
+        Err(AppendError::Conflict { log_id: expected, .. }) => {
             Reply::Conflict(proto::Conflict { expected: Some(wire_log_id(expected)) })
         }
-        Err(StreamAppendError::HigherVote(vote)) => Reply::HigherVote(wire_vote(&vote)),
+        Err(AppendError::HigherVote(vote)) => Reply::HigherVote(wire_vote(&vote)),
     }
 }
 

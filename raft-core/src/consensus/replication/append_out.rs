@@ -8,7 +8,7 @@ use futures_util::Stream;
 use futures_util::stream::{self, StreamExt as _};
 use openraft::RPCTypes;
 use openraft::base::BoxStream;
-use openraft::raft::StreamAppendResult;
+use openraft::raft::AppendResult;
 use tokio::time::Instant;
 
 use crate::consensus::replication::append_stream::{AppendStream, Request};
@@ -17,7 +17,7 @@ use crate::consensus::replication::peer::{CallError, PeerClient};
 use crate::consensus::types::TypeConfig;
 use crate::runtime::planted::PlantedBug;
 
-type AppendResult = Result<StreamAppendResult<TypeConfig>, CallError>;
+type Answer = Result<AppendResult<TypeConfig>, CallError>;
 
 /// Sends the requests of `input` and returns their replies in order. The stream ends after the
 /// first error, or when `input` has ended and all requests are answered. `heartbeats` is the stream
@@ -26,14 +26,16 @@ pub(crate) async fn stream<'s, S>(
     peer: &'s PeerClient,
     heartbeats: &'s mut Option<AppendStream>,
     mut input: S,
-) -> Result<BoxStream<'s, AppendResult>, CallError>
+) -> Result<BoxStream<'s, Answer>, CallError>
 where
     S: Stream<Item = Request> + Send + Unpin + 'static,
 {
     let is_single = input.size_hint() == (1, Some(1));
     let Some(first) = input.next().await else { return Ok(Box::pin(stream::empty())) };
     if is_single {
-        let reply = heartbeat(peer, heartbeats, &first).await?;
+        let stall = peer.outbound.append_stall;
+        let reply = tokio::time::timeout(stall, heartbeat(peer, heartbeats, &first)).await;
+        let reply = reply.map_err(|_| peer.late(RPCTypes::AppendEntries, stall))??;
         return Ok(Box::pin(stream::iter([Ok(reply)])));
     }
     let window = peer.outbound.append_window;
@@ -69,7 +71,7 @@ async fn heartbeat(
     peer: &PeerClient,
     kept: &mut Option<AppendStream>,
     request: &Request,
-) -> Result<StreamAppendResult<TypeConfig>, CallError> {
+) -> Result<AppendResult<TypeConfig>, CallError> {
     // A cancelled call drops the stream, and with it a reply that no later call expects.
     if let Some(mut open) = kept.take().filter(|open| open.is_for(request))
         && open.send(peer, request).is_ok()
@@ -104,7 +106,7 @@ impl<S> AppendPipeline<'_, S> {
         self.peer.metrics.under_way.set(self.under_way.len() as u64);
     }
 
-    fn answered(&mut self, reply: &StreamAppendResult<TypeConfig>) {
+    fn answered(&mut self, reply: &AppendResult<TypeConfig>) {
         let sent = self.under_way.pop_front();
         self.peer.metrics.under_way.set(self.under_way.len() as u64);
         if let (Some(sent), Ok(_)) = (sent, reply) {
@@ -120,7 +122,7 @@ impl<S> Drop for AppendPipeline<'_, S> {
 }
 
 impl<S: Stream<Item = Request> + Send + Unpin> AppendPipeline<'_, S> {
-    async fn next_answer(&mut self) -> Result<Option<StreamAppendResult<TypeConfig>>, CallError> {
+    async fn next_answer(&mut self) -> Result<Option<AppendResult<TypeConfig>>, CallError> {
         loop {
             if self.under_way.is_empty() && self.input.is_none() {
                 return Ok(None);

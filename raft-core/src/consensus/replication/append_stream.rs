@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use openraft::RPCTypes;
 use openraft::errors::NetworkError;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::append_reply::Result as Reply;
 use tokio::sync::mpsc;
@@ -60,11 +60,11 @@ impl Span {
 
     /// Checks that a reply is about this request, which openraft assumes: a member has all of it,
     /// or lacks the entry before it.
-    fn check(self, reply: &StreamAppendResult<TypeConfig>) -> Result<(), Malformed> {
+    fn check(self, reply: &AppendResult<TypeConfig>) -> Result<(), Malformed> {
         let fits = match reply {
             Ok(matched) => *matched == self.last,
-            Err(StreamAppendError::Conflict(lacks)) => Some(*lacks) == self.previous,
-            Err(StreamAppendError::HigherVote(_)) => true,
+            Err(AppendError::Conflict { log_id: lacks, .. }) => Some(*lacks) == self.previous,
+            Err(AppendError::HigherVote(_)) => true,
         };
         fits.then_some(()).ok_or_else(|| Malformed("it answers another request".into()))
     }
@@ -120,7 +120,7 @@ impl AppendStream {
     pub(crate) async fn reply(
         &mut self,
         peer: &PeerClient,
-    ) -> Result<StreamAppendResult<TypeConfig>, CallError> {
+    ) -> Result<AppendResult<TypeConfig>, CallError> {
         let reply = self.replies.message().await.map_err(|status| peer.failed(status))?;
         let Some(reply) = reply else {
             return Err(NetworkError::from_string("the member closed the stream").into());
@@ -136,7 +136,7 @@ impl AppendStream {
         peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);
         match result {
             Ok(Some(matched)) => peer.metrics.record_acknowledged(self.term, position(matched)),
-            Err(StreamAppendError::Conflict(lacks)) => self.report_lost(peer, lacks),
+            Err(AppendError::Conflict { log_id: lacks, .. }) => self.report_lost(peer, lacks),
             _ => {}
         }
         Ok(result)
@@ -181,16 +181,14 @@ pub(crate) fn wire_request(request: &Request) -> proto::AppendRequest {
     }
 }
 
-pub(crate) fn read_reply(
-    reply: proto::AppendReply,
-) -> Result<StreamAppendResult<TypeConfig>, Malformed> {
+pub(crate) fn read_reply(reply: proto::AppendReply) -> Result<AppendResult<TypeConfig>, Malformed> {
     Ok(match reply.result {
         Some(Reply::Matched(matched)) => Ok(read_log_id_option(matched.position)?),
         Some(Reply::Conflict(conflict)) => {
             let expected = conflict.expected.ok_or_else(|| missing("the conflict's place"))?;
-            Err(StreamAppendError::Conflict(read_log_id(expected)?))
+            Err(AppendError::Conflict { log_id: read_log_id(expected)?, hint: None })
         }
-        Some(Reply::HigherVote(vote)) => Err(StreamAppendError::HigherVote(read_vote(Some(vote))?)),
+        Some(Reply::HigherVote(vote)) => Err(AppendError::HigherVote(read_vote(Some(vote))?)),
         None => return Err(missing("the result")),
     })
 }
@@ -210,7 +208,7 @@ mod tests {
     fn a_reply_must_name_an_end_of_its_request() {
         let at = |term, index| log_id(Position { term, index });
         let span = Span { previous: Some(at(1, 4)), last: Some(at(2, 6)) };
-        let conflict = |lacks| Err(StreamAppendError::Conflict(lacks));
+        let conflict = |log_id| Err(AppendError::Conflict { log_id, hint: None });
         for fitting in [Ok(span.last), conflict(at(1, 4))] {
             assert_eq!(span.check(&fitting), Ok(()));
         }

@@ -14,7 +14,7 @@ use openraft::network::{
     Backoff, NetBackoff, NetSnapshot, NetStreamAppend, NetTransferLeader, NetVote, RPCOption,
 };
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderError,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderError,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory};
@@ -65,19 +65,19 @@ impl NetVote<TypeConfig> for MemberNetwork {
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, CallError> {
         let call = ask_vote(&self.peer, request, false);
-        self.peer.within(option.soft_ttl(), RPCTypes::Vote, call).await
+        self.peer.within(self.peer.outbound.append_stall, RPCTypes::Vote, call).await
     }
 
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, CallError> {
         let call = ask_vote(&self.peer, request, true);
-        self.peer.within(option.soft_ttl(), RPCTypes::Vote, call).await
+        self.peer.within(self.peer.outbound.append_stall, RPCTypes::Vote, call).await
     }
 }
 
@@ -85,7 +85,7 @@ impl NetTransferLeader<TypeConfig> for MemberNetwork {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, CallError> {
         let (last_log, from) = (request.last_log_id().copied(), *request.from_leader());
         let call = async {
@@ -98,7 +98,10 @@ impl NetTransferLeader<TypeConfig> for MemberNetwork {
             };
             client.transfer_leader(wire).await.map_err(|status| self.peer.failed(status))
         };
-        let reply = self.peer.within(option.hard_ttl(), RPCTypes::TransferLeader, call).await?;
+        let reply = self
+            .peer
+            .within(self.peer.outbound.append_stall, RPCTypes::TransferLeader, call)
+            .await?;
         Ok(match reply.into_inner().accepted {
             true => Ok(()),
             false => Err(TransferLeaderError::LogNotFlushed { expected: last_log, actual: None }),
@@ -111,10 +114,7 @@ impl NetStreamAppend<TypeConfig> for MemberNetwork {
         &'s mut self,
         input: S,
         _: RPCOption,
-    ) -> BoxFuture<
-        's,
-        Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, CallError>>, CallError>,
-    >
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, CallError>>, CallError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -149,7 +149,7 @@ async fn ask_vote(
         caller: peer.caller(),
         vote: Some(wire_vote(&request.vote)),
         last_log: request.last_log_id.map(wire_log_id),
-        leader_transfer: request.leadership_transfer,
+        leader_transfer: request.leadership_transfer_from.is_some(),
     };
     let reply = match pre {
         true => client.pre_vote(request).await,

@@ -186,7 +186,7 @@ impl PeerClient {
 
 fn rpc_of(action: RPCTypes) -> Rpc {
     match action {
-        RPCTypes::Vote => Rpc::Vote,
+        RPCTypes::Vote | RPCTypes::PreVote => Rpc::Vote,
         RPCTypes::AppendEntries => Rpc::Append,
         RPCTypes::InstallSnapshot => Rpc::Snapshot,
         RPCTypes::TransferLeader => Rpc::Transfer,
