@@ -2,12 +2,13 @@
 
 use std::collections::HashSet;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use tracing::{debug, warn};
 
 use crate::cache;
 use crate::candidate::{self, Candidate, Source};
-use crate::dns::DnsAlias;
+use crate::dns::{DnsAlias, LAST_PATIENCE, STAGE_PATIENCE};
 use crate::error::DiscoveryError;
 use crate::sweep::Sweep;
 
@@ -16,7 +17,7 @@ use crate::sweep::Sweep;
 pub struct Discovery {
     /// Addresses from the operator, as `host:port`, tried in this order.
     pub static_list: Vec<String>,
-    /// DNS name of all members. It is resolved once, with a timeout of one second.
+    /// DNS name of all members. While name servers are slow or fail, its last addresses are used.
     pub dns: Option<DnsAlias>,
     /// File for the addresses that worked. Only one process may use it.
     pub cache_file: Option<PathBuf>,
@@ -51,11 +52,19 @@ impl Discovery {
 
     /// Starts a search that runs one stage at a time, on demand.
     pub fn stages(&self) -> Stages {
-        Stages { discovery: self.clone(), next: Some(Source::Static), seen: HashSet::new() }
+        let (next, seen) = (Some(Source::Static), HashSet::new());
+        Stages { discovery: self.clone(), next, seen, is_dns_late: false }
+    }
+
+    /// Returns the reason, for a human, if the lookup of the DNS alias has failed or has not ended.
+    #[must_use]
+    pub fn lookup_problem(&self) -> Option<String> {
+        raft_core_net::lookup_problem(&self.dns.as_ref()?.address())
     }
 
     /// Returns all candidates from the list, DNS and the cache, in this order. The sweep runs only
-    /// if these have none. Takes at most one second plus the budget of the sweep.
+    /// if these have none. Takes at most one second plus the budget of the sweep. If that finds
+    /// nothing, the first lookup of the alias in this process is awaited for another 15 seconds.
     pub async fn find(&self) -> Vec<Candidate> {
         let mut stages = self.stages();
         let mut found = Vec::new();
@@ -113,6 +122,8 @@ pub struct Stages {
     /// Next stage to run; `None` after the last one.
     next: Option<Source>,
     seen: HashSet<String>,
+    /// True if the lookup outlasted its stage.
+    is_dns_late: bool,
 }
 
 impl Stages {
@@ -129,10 +140,17 @@ impl Stages {
 
     /// Runs one stage, which may have no candidates. Returns `None` after the last one.
     async fn run_next(&mut self) -> Option<Vec<Candidate>> {
-        let stage = self.next?;
-        let mut candidates = match stage {
+        let Some(stage) = self.next else {
+            if !(self.is_dns_late && self.seen.is_empty()) {
+                return None;
+            }
+            let found = self.resolved(LAST_PATIENCE).await;
+            self.is_dns_late = false;
+            return Some(self.unseen(found));
+        };
+        let candidates = match stage {
             Source::Static => self.listed(),
-            Source::Dns => self.resolved().await,
+            Source::Dns => self.resolved(STAGE_PATIENCE).await,
             Source::Cache => self.cached().await,
             Source::Sweep => self.swept().await,
         };
@@ -142,9 +160,14 @@ impl Stages {
             Source::Cache => Some(Source::Sweep),
             Source::Sweep => None,
         };
-        candidates.retain(|candidate| self.seen.insert(candidate.address.clone()));
+        let candidates = self.unseen(candidates);
         debug!(%stage, found = candidates.len(), "discovery stage done");
         Some(candidates)
+    }
+
+    fn unseen(&mut self, mut candidates: Vec<Candidate>) -> Vec<Candidate> {
+        candidates.retain(|candidate| self.seen.insert(candidate.address.clone()));
+        candidates
     }
 
     fn listed(&self) -> Vec<Candidate> {
@@ -152,11 +175,11 @@ impl Stages {
         addresses.map(|address| Candidate::new(address, Source::Static)).collect()
     }
 
-    async fn resolved(&self) -> Vec<Candidate> {
-        match &self.discovery.dns {
-            Some(alias) => alias.resolve().await,
-            None => Vec::new(),
-        }
+    async fn resolved(&mut self, patience: Duration) -> Vec<Candidate> {
+        let Some(alias) = &self.discovery.dns else { return Vec::new() };
+        let found = alias.resolve(patience).await;
+        self.is_dns_late = found.is_none();
+        found.unwrap_or_default()
     }
 
     async fn cached(&self) -> Vec<Candidate> {

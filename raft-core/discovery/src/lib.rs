@@ -5,8 +5,8 @@
 //! 1. A program fills a [`Discovery`] (`discovery.rs`) and requests [`Stages`], or all results at
 //!    once with [`Discovery::find`].
 //! 2. The first stage returns the operator's list, in its order.
-//! 3. The second stage resolves a DNS alias of all members, in one attempt with a timeout of one
-//!    second (`dns.rs`).
+//! 3. The second stage resolves a DNS alias of all members (`dns.rs`). After a second, the search
+//!    moves on, and returns to the lookup if it finds nothing else.
 //! 4. The third stage reads the addresses that worked last time (`cache.rs`), as stored by
 //!    [`Discovery::remember`].
 //! 5. The last stage queries every address of a configured range by UDP (`sweep.rs`; `range.rs`
@@ -18,8 +18,8 @@
 //! # What this crate does not do
 //!
 //! It establishes no trust. Any host on the network can announce a candidate; only the TLS
-//! handshake distinguishes a member from an impostor. The crate opens no connections, runs no
-//! background task on the client's side, and is independent of consensus and of any service.
+//! handshake distinguishes a member from an impostor. The crate opens no connections, and is
+//! independent of consensus and of any service.
 
 mod cache;
 mod candidate;

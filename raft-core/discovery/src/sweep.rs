@@ -32,7 +32,8 @@ const CHUNK_PAUSE: Duration = Duration::from_millis(5);
 const SOCKET_ADDRESSES: usize = 64;
 /// Number of replies that wait to be read.
 const REPLIES_WAITING: usize = 64;
-/// Minimum and maximum duration of a sweep.
+/// Minimum and maximum duration of a sweep: a shorter one misses busy members, and a longer one
+/// outlasts the callers of a search.
 const BUDGET_BOUNDS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(10));
 
 /// Configuration of a sweep.
@@ -53,7 +54,8 @@ impl Sweep {
     /// desktop.
     pub const DEFAULT_PORT: u16 = 5353;
 
-    /// Creates a sweep of `range` with the default port and a budget of 600 ms.
+    /// Creates a sweep of `range` with the default port and a budget of 600 ms: two rounds on a
+    /// local network. A distant range needs a budget above its round trip.
     pub fn new(range: AddressRange, service_port: u16) -> Sweep {
         let budget = Duration::from_millis(600);
         Sweep { range, port: Sweep::DEFAULT_PORT, service_port, budget }

@@ -6,23 +6,22 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 use tokio::time::sleep;
+
+use crate::resolve::resolve;
 
 /// Delay before the next address is tried in parallel (RFC 8305, section 5).
 const STAGGER: Duration = Duration::from_millis(250);
 
-/// Connects to `host:port` and resolves a host name anew each time.
+/// Connects to `host:port`, at the addresses that [`resolve`] returns.
 ///
 /// All addresses are tried, alternating between IPv6 and IPv4. Each starts 250 ms after the
 /// previous one, or as soon as an attempt fails; the first connection wins. There is no overall
 /// timeout: the caller sets one and drops the future when it expires. The connection has
 /// `TCP_NODELAY` set.
 pub async fn dial(address: &str) -> io::Result<TcpStream> {
-    let found = match address.parse() {
-        Ok(address) => vec![address],
-        Err(_) => lookup_host(address).await?.collect(),
-    };
+    let found = resolve(address).await?;
     let stream = first(in_turns(found), TcpStream::connect).await?;
     stream.set_nodelay(true)?;
     Ok(stream)

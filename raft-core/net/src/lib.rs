@@ -6,6 +6,8 @@
 //!   side accepts no data for too long.
 //! - [`listen()`] binds to IPv4 and IPv6 at once, and a [`Listener`] accepts connections while
 //!   there are slots. [`dial()`] tries all addresses of a host name.
+//! - [`resolve()`] looks names up in the background, so that a slow name server delays only the
+//!   first lookup.
 //! - [`listen_local`] and [`connect_local`] use a socket file that only its owner can open.
 //! - [`descriptors`] raises the limit of open files and reserves some for files that must not fail
 //!   to open.
@@ -31,6 +33,7 @@ mod dial;
 mod limits;
 mod listen;
 mod local;
+mod resolve;
 mod stream;
 
 pub use admission::{Admission, Busy, Counts, Full, Slot};
@@ -39,4 +42,5 @@ pub use limits::{Caller, Counting, Limits, OwnNetwork, OwnNetworkError};
 pub use listen::{Listener, accept_with, canonical, everywhere, listen};
 pub use local::{connect_local, listen_local};
 pub use raft_core_disk::descriptors;
+pub use resolve::{lookup_problem, resolve};
 pub use stream::Admitted;

@@ -35,7 +35,7 @@ const RULES: [Rule; 21] = [
     },
     Rule {
         name: "raft-core-discovery",
-        uses: &["raft-core-disk"],
+        uses: &["raft-core-disk", "raft-core-net"],
         not_itself: &["tonic", "axum", "rustls"],
         not_at_all: &["openraft", "sled", "redb", "tonic"],
     },
