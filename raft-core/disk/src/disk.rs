@@ -10,7 +10,7 @@
 //!   retries one (ATC'20, "Can Applications Recover from fsync Failures?").
 
 use std::any::Any;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, io};
 
@@ -68,6 +68,16 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     fn list(&self, dir: &Path) -> io::Result<Vec<DiskEntry>>;
     /// Creates an empty file; fails if it exists.
     fn create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>>;
+    /// Works like [`Disk::create`], with the owner, group and permissions of `model` if it exists.
+    /// Logs a warning for each that this process cannot give.
+    fn create_like(&self, path: &Path, _model: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        self.create(path)
+    }
+    /// Returns the name to which a symbolic link leads, and any other name as it is. Fails for
+    /// another user's link to a file that is not that user's.
+    fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
+        Ok(path.to_owned())
+    }
     /// Opens a file for reading.
     fn open(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>>;
     /// Opens a file for reading and writing.

@@ -7,6 +7,8 @@
 //!   and fails on demand, as determined by a seed.
 //! - [`read`], [`replace`] and their like handle small files as a whole, [`FileReader`] and
 //!   [`FileWriter`] large ones from the beginning to the end.
+//! - [`Replacement`] replaces a file of any size, and keeps its owner, group, mode and links.
+//! - [`text`] reads settings, passwords and certificates as editors save them.
 //! - [`FileLock`] is an exclusive lock on a file.
 //! - [`descriptors`] reserves file descriptors for files that must not fail to open.
 //!
@@ -26,19 +28,23 @@
 //! # Ok::<(), std::io::Error>(())
 //! ```
 
+mod attributes;
 pub mod descriptors;
 mod disk;
 mod file_lock;
 mod private;
 mod read_only;
 mod real;
+mod replacement;
 pub mod sim;
 mod stream;
+pub mod text;
 mod whole;
 
 pub use disk::{Disk, DiskEntry, DiskFile, DiskLock, Space, read_full};
 pub use file_lock::FileLock;
 pub use read_only::ReadOnlyDisk;
 pub use real::RealDisk;
+pub use replacement::Replacement;
 pub use stream::{FileReader, FileWriter};
 pub use whole::{exists, read, remove, remove_unsynced, replace, replace_unsynced};

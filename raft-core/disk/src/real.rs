@@ -4,12 +4,12 @@ use std::fs::{self, File, OpenOptions};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::disk::{Disk, DiskEntry, DiskFile, DiskLock, Space};
 use crate::file_lock::FileLock;
-use crate::private;
+use crate::{attributes, private};
 
 /// The machine's disk.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,9 +49,17 @@ impl Disk for RealDisk {
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        let mut options = OpenOptions::new();
-        let file = private::open_as(options.read(true).write(true).create_new(true), path)?;
+        Ok(Arc::new(RealFile(create(path)?)))
+    }
+
+    fn create_like(&self, path: &Path, model: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        let file = create(path)?;
+        attributes::copy(model, &file).inspect_err(|_| _ = fs::remove_file(path))?;
         Ok(Arc::new(RealFile(file)))
+    }
+
+    fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
+        attributes::resolve(path)
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
@@ -93,6 +101,10 @@ impl Disk for RealDisk {
         // against accidents and against payloads that imitate headers.
         RandomState::new().hash_one(std::process::id())
     }
+}
+
+fn create(path: &Path) -> io::Result<File> {
+    private::open_as(OpenOptions::new().read(true).write(true).create_new(true), path)
 }
 
 #[derive(Debug)]

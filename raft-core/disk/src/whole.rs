@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use crate::disk::{Disk, read_full};
+use crate::replacement::Replacement;
 
 /// Reads a whole file. Fails with [`io::ErrorKind::NotFound`] if it does not exist, and with
 /// [`io::ErrorKind::InvalidData`] if it has more than `max_bytes`.
@@ -26,7 +27,7 @@ pub fn exists(disk: &dyn Disk, path: &Path) -> bool {
 }
 
 /// Replaces or creates a file, durably. A crash leaves either the old or the new content, and
-/// possibly a part of the new one in a file beside it, with `.new` after its name.
+/// possibly a part of the new one in a file beside it. See [`Replacement`] for what is kept.
 pub fn replace(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     replace_with(disk, path, bytes, true)
 }
@@ -53,15 +54,13 @@ pub fn remove(disk: &dyn Disk, path: &Path) -> io::Result<()> {
 }
 
 fn replace_with(disk: &dyn Disk, path: &Path, bytes: &[u8], synced: bool) -> io::Result<()> {
-    let aside = path.with_added_extension("new");
-    remove_unsynced(disk, &aside)?;
-    let file = disk.create(&aside)?;
-    file.write_at(bytes, 0)?;
-    if synced {
-        file.sync_data()?;
+    let new = Replacement::begin(disk, path)?;
+    new.file().write_at(bytes, 0)?;
+    if !synced {
+        return new.commit_unsynced();
     }
-    disk.rename(&aside, path)?;
-    if synced { sync_parent(disk, path) } else { Ok(()) }
+    new.file().sync_data()?;
+    new.commit()
 }
 
 fn sync_parent(disk: &dyn Disk, path: &Path) -> io::Result<()> {
@@ -157,10 +156,34 @@ mod tests {
         assert_eq!(std::fs::read_dir(keep.path()).unwrap().count(), 1);
         assert!(exists(&RealDisk, &path));
         // The new content cannot be written when a directory has the name beside the file.
-        std::fs::create_dir(path.with_added_extension("new")).unwrap();
+        std::fs::create_dir(path.with_added_extension(Replacement::EXTENSION)).unwrap();
         replace(&RealDisk, &path, b"newer").unwrap_err();
         assert_eq!(read(&RealDisk, &path, MAX).unwrap(), b"new");
         remove(&RealDisk, &path).unwrap();
         assert!(!exists(&RealDisk, &path));
+    }
+
+    #[test]
+    fn a_replaced_file_stays_what_it_was_and_its_neighbours_are_left_alone() {
+        use std::fs;
+        use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};
+        let keep = tempfile::tempdir().unwrap();
+        let [link, file, draft] = ["link", "file", "file.new"].map(|name| keep.path().join(name));
+        symlink("file", &link).unwrap();
+        fs::write(&draft, "draft").unwrap();
+        replace(&RealDisk, &link, b"old").unwrap();
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
+        let is_root = lchown(&file, Some(65_531), Some(65_532)).is_ok();
+        let attributes = || file.metadata().map(|it| (it.uid(), it.gid(), it.mode())).unwrap();
+        let before = attributes();
+        replace(&RealDisk, &link, b"new").unwrap();
+        drop(Replacement::begin(&RealDisk, &link).unwrap());
+        if is_root {
+            lchown(&link, Some(65_530), None).unwrap();
+            replace(&RealDisk, &link, b"through a stranger's link").unwrap_err();
+        }
+        assert_eq!((attributes(), fs::read(&file).unwrap()), (before, b"new".into()));
+        assert!(link.is_symlink() && draft.exists());
+        assert_eq!(fs::read_dir(keep.path()).unwrap().count(), 3);
     }
 }

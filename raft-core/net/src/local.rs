@@ -3,7 +3,7 @@
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, FileTypeExt as _, PermissionsExt as _};
 use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -19,12 +19,18 @@ pub fn listen_local(path: &Path) -> io::Result<UnixListener> {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(".new");
     let private = path.with_file_name(name);
-    match fs::remove_dir_all(&private) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+    let made = private.join("socket");
+    // An interrupted call leaves nothing but its socket there.
+    if made.symlink_metadata().is_ok_and(|found| found.file_type().is_socket()) {
+        fs::remove_file(&made)?;
+    }
+    match fs::remove_dir(&private) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            return Err(io::Error::new(error.kind(), format!("{}: {error}", private.display())));
+        }
         _ => {}
     }
     DirBuilder::new().mode(0o700).create(&private)?;
-    let made = private.join("socket");
     let listener = UnixListener::bind(ShortPath::of(&made)?.path)?;
     fs::set_permissions(&made, Permissions::from_mode(0o600))?;
     fs::rename(&made, path)?;

@@ -131,7 +131,9 @@ fn what_an_interrupted_replacement_left_aside_changes_nothing_wherever_it_is_cut
     data.incarnations().unwrap().check(2, [5; 16], None).unwrap();
     let identity = data.identity;
     drop(data);
-    for (name, aside) in [("identity", "identity.new"), ("peers", "peers.new")] {
+    for (name, aside) in
+        [("identity", "identity.unfinished-write"), ("peers", "peers.unfinished-write")]
+    {
         let mut newer = fs::read(config.data_dir.join(name)).unwrap();
         newer.reverse();
         for length in 0..=newer.len() {
