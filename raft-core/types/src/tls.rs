@@ -1,7 +1,7 @@
 //! TLS credentials of members and clients.
 
 use std::path::{Path, PathBuf};
-use std::{fmt, fs, io};
+use std::{fmt, io};
 
 /// TLS credentials of a member or a client. A peer is trusted if this authority signed its
 /// certificate.
@@ -58,11 +58,13 @@ impl fmt::Debug for Tls {
 fn read(path: &Path) -> io::Result<Vec<u8>> {
     let named =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-    fs::read(path).map_err(named)
+    raft_core_disk::text::read_pem(path).map_err(named)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -41,7 +41,7 @@ const RULES: [Rule; 21] = [
     },
     Rule {
         name: "raft-core-types",
-        uses: &[],
+        uses: &["raft-core-disk"],
         not_itself: &["serde_json"],
         not_at_all: &["openraft", "tokio", "tonic", "rustls", "sled", "redb"],
     },
