@@ -145,7 +145,11 @@ impl MembershipController {
                     let (member, detail) = (peer.member.clone(), detail.clone());
                     self.events.emit_lasting(Event::JoinRefused { member, reason, detail });
                 }
-                Reply::Refused(proto::JoinRefused { reason: reason.into(), detail })
+                Reply::Refused(proto::JoinRefused {
+                    reason: reason.into(),
+                    detail,
+                    is_replaced: false,
+                })
             }
         };
         proto::JoinReply { result: Some(result) }

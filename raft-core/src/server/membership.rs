@@ -70,7 +70,7 @@ impl Service {
             _ => return Err(refusal),
         };
         let detail = refusal.message().to_owned();
-        let refused = JoinRefused { reason: reason.into(), detail };
+        let refused = JoinRefused { reason: reason.into(), detail, is_replaced: false };
         Ok(JoinReply { result: Some(Reply::Refused(refused)) })
     }
 }

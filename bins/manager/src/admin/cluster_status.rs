@@ -49,6 +49,7 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
         stop_requested: edge.is_stop_requested(),
         requests: Some(timing(count, seconds)),
         syncs: syncs(node),
+        ..ManagerStatus::default()
     }
 }
 
