@@ -16,8 +16,11 @@ use rustls::pki_types::UnixTime;
 use rustls::sign::CertifiedKey;
 use rustls::{AlertDescription, CertificateError, Error as TlsError, SignatureScheme};
 
-/// Description of the right port, in the terms of the manager's command line.
-const RIGHT_PORT: &str = "clients use the second address of a manager's `--member`";
+/// End of every [`Failure::Stranger`] that is about a wrong port.
+pub const RIGHT_PORT: &str = "use the manager's port for clients, which is 8000 by default";
+/// Text of the [`Failure::Stranger`] for a certificate of another authority.
+pub const OTHER_AUTHORITY: &str = "is not a manager of the trusted authority: give the \
+    authority's certificate (or fingerprint) of this very cluster";
 
 /// Formats an error and its causes, on one line unless a cause has several. Omits a cause that the
 /// error above it already contains.
@@ -118,9 +121,7 @@ fn certificate_problem(reason: &CertificateError) -> String {
             date(time),
         ),
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            "is not a manager of the trusted authority: give the authority's certificate (or \
-             fingerprint) of this very cluster"
-                .to_owned()
+            OTHER_AUTHORITY.to_owned()
         }
         other => {
             format!("is not a manager of the trusted authority: {}", TlsError::from(other.clone()))
