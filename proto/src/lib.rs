@@ -36,6 +36,7 @@ pub mod diagnosis;
 pub mod rest;
 #[cfg(feature = "identity")]
 pub mod statement;
+pub mod text;
 #[cfg(feature = "identity")]
 pub mod verifier;
 
