@@ -287,6 +287,7 @@ mod tests {
             time_unix_ms: 5,
             session: Some(proto::Session { client_id: vec![1; 16].into(), ..Default::default() }),
             payload: Bytes::from_static(b"command"),
+            decodable: None,
         };
         vec![
             LogEntry::new(at(1), Payload::Blank),

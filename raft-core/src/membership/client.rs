@@ -117,6 +117,7 @@ impl MemberClient {
             member: Some(self.registry.own().into()),
             oldest_readable_version: FORMAT,
             newest_readable_version: FORMAT,
+            schema: Default::default(),
         }
     }
 

@@ -113,6 +113,7 @@ impl World {
             member: self.member(),
             oldest_readable_version: 1,
             newest_readable_version: 1,
+            schema: Default::default(),
         }
     }
 

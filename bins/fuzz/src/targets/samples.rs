@@ -37,7 +37,13 @@ pub(crate) fn command(sequence: u64) -> proto::Command {
     let session =
         proto::Session { client_id: vec![7; 16].into(), sequence, lowest_unacknowledged: 1 };
     let payload = Bytes::from_static(b"\x00\x01k\x01v");
-    proto::Command { version: 1, time_unix_ms: 1000, session: Some(session), payload }
+    proto::Command {
+        version: 1,
+        time_unix_ms: 1000,
+        session: Some(session),
+        payload,
+        decodable: None,
+    }
 }
 
 /// Returns five entries from `first` on: a membership, a blank, and a session with a repetition.

@@ -103,6 +103,7 @@ fn entries() -> [(&'static str, LogEntry); 4] {
         time_unix_ms: 1_700_000_000_000,
         session: Some(session),
         payload: Bytes::from_static(b"command"),
+        decodable: None,
     };
     [
         (BLANK, LogEntry::new(at(300), Payload::Blank)),

@@ -292,6 +292,7 @@ fn head_of(identity: Identity, source: &BackupContent<'_>) -> io::Result<BackupH
         last: Some(source.last),
         term: source.term,
         lineage_id: identity.restored.map(Into::into).unwrap_or_default(),
+        schema: Default::default(),
     })
 }
 

@@ -12,7 +12,8 @@ fn command(index: u64, time: u64, sequence: Option<u64>) -> LogEntry {
         lowest_unacknowledged: 1,
     });
     let payload = Bytes::from(format!("command {index}"));
-    let command = proto::Command { version: 1, time_unix_ms: time, session, payload };
+    let command =
+        proto::Command { version: 1, time_unix_ms: time, session, payload, decodable: None };
     let id = log_id(Position { term: 1, index });
     LogEntry::new(id, Payload::Normal(Proposal::new(&command)))
 }
