@@ -12,11 +12,9 @@ use crate::runtime::planted::PlantedBug;
 /// and keeps the framing of small entries small.
 const APPEND_ENTRIES: u64 = 4096;
 
-/// Room in the applier's queue for jobs other than proposals: snapshots and membership changes.
-const SPARE_JOBS: u64 = 1024;
-
-/// Largest queue that tokio accepts on every system. Unused room takes no memory.
-const JOBS_MAX: usize = 1 << 28;
+/// Size of the applier's queue. Each commit adds a job, and a full queue holds up heartbeats and
+/// votes. `max_pending_proposals` does not bound it on a follower. Unused room takes no memory.
+const APPLY_JOBS: u64 = 1 << 24;
 
 /// Returns openraft's configuration. Fails if openraft rejects the values.
 pub(crate) fn settings(config: &Config) -> Result<openraft::Config, StartError> {
@@ -31,10 +29,7 @@ pub(crate) fn settings(config: &Config) -> Result<openraft::Config, StartError> 
         // openraft never purges on its own: `snapshot/compaction.rs` does it.
         max_in_snapshot_log_to_keep: u64::MAX,
         quorum_loss_probe_interval: Some(millis(config.quorum_loss_probe_interval)),
-        // Each commit queues a job for the applier, and a full queue holds up heartbeats.
-        state_machine_channel_size: Some(
-            config.max_pending_proposals.min(JOBS_MAX) as u64 + SPARE_JOBS,
-        ),
+        state_machine_channel_size: Some(APPLY_JOBS),
         enable_pre_vote: Some(true),
         // A leader that restarts does not know what happened meanwhile, so it has to win an
         // election. In its old term, it could also give a new entry the position of one that it

@@ -247,7 +247,10 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         of(
             "Append",
             6,
-            appended(append_reply::Result::Conflict(proto::Conflict { expected: at(1) })),
+            appended(append_reply::Result::Conflict(proto::Conflict {
+                expected: at(1),
+                last_log: at(0),
+            })),
         ),
         of("Append", 6, appended(append_reply::Result::HigherVote(vote().unwrap_or_default()))),
         of("SnapshotOffset", 0, proto::SnapshotOffsetReply { vote: vote(), offset: 1 }),

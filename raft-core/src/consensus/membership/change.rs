@@ -364,6 +364,7 @@ impl PendingChange {
                 ChangeMembershipError::LearnerNotFound(lacking) => {
                     ChangeError::Unsuitable { id: lacking.node_id, why: Unsuitable::NotMember }
                 }
+                ChangeMembershipError::UncommittedLeaderLog(_) => ChangeError::NotNow,
                 _ => ChangeError::Busy,
             },
         }

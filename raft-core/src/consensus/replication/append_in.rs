@@ -260,8 +260,9 @@ fn read_entries(
 fn wire_answer(answer: AppendResult<TypeConfig>) -> Reply {
     match answer {
         Ok(matched) => Reply::Matched(proto::Matched { position: matched.map(wire_log_id) }),
-        Err(AppendError::Conflict { log_id: expected, .. }) => {
-            Reply::Conflict(proto::Conflict { expected: Some(wire_log_id(expected)) })
+        Err(AppendError::Conflict { log_id: expected, hint }) => {
+            let last_log = hint.and_then(|hint| hint.log_ids.last().copied()).map(wire_log_id);
+            Reply::Conflict(proto::Conflict { expected: Some(wire_log_id(expected)), last_log })
         }
         Err(AppendError::HigherVote(vote)) => Reply::HigherVote(wire_vote(&vote)),
     }

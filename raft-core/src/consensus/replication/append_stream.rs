@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use openraft::RPCTypes;
 use openraft::errors::NetworkError;
-use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, ConflictHint};
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::append_reply::Result as Reply;
 use tokio::sync::mpsc;
@@ -186,7 +186,9 @@ pub(crate) fn read_reply(reply: proto::AppendReply) -> Result<AppendResult<TypeC
         Some(Reply::Matched(matched)) => Ok(read_log_id_option(matched.position)?),
         Some(Reply::Conflict(conflict)) => {
             let expected = conflict.expected.ok_or_else(|| missing("the conflict's place"))?;
-            Err(AppendError::Conflict { log_id: read_log_id(expected)?, hint: None })
+            let hint =
+                read_log_id_option(conflict.last_log)?.map(|last| ConflictHint::new(vec![last]));
+            Err(AppendError::Conflict { log_id: read_log_id(expected)?, hint })
         }
         Some(Reply::HigherVote(vote)) => Err(AppendError::HigherVote(read_vote(Some(vote))?)),
         None => return Err(missing("the result")),
