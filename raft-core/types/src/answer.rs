@@ -23,8 +23,8 @@ pub struct Answer<T> {
 #[non_exhaustive]
 pub enum ReplyError {
     /// The members could not decode the command, so it changed nothing. It was written in another
-    /// format than theirs, under the same version.
-    #[error("the command at {position} cannot be decoded")]
+    /// format than theirs, under the same version, or its type needs a self-describing format.
+    #[error("the command at {position} cannot be decoded; the log output of the members says why")]
     Undecodable {
         /// Position of the command in the log.
         position: Position,
@@ -59,7 +59,9 @@ impl Applied {
         let source = match TypedReply::decode(&self.reply) {
             Ok(TypedReply::Reply(value)) => return Ok(Answer { position, value }),
             Ok(TypedReply::Undecodable) => return Err(ReplyError::Undecodable { position }),
-            Ok(TypedReply::Unencodable) => Undecodable::new("it has no encoding"),
+            Ok(TypedReply::Unencodable) => {
+                Undecodable::new("it has no encoding, as with `flatten` or `skip_serializing_if`")
+            }
             Err(source) => source,
         };
         Err(ReplyError::Unreadable { position, source })

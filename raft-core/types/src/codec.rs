@@ -5,13 +5,24 @@
 //! added at the end of an enum; any other change of a type is a new version of it
 //! (`StateMachine::VERSION`).
 
+mod encoder;
+mod sinks;
+
 use std::io::Write;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// Error of a value that cannot be encoded: its own `Serialize` failed, or it contains a sequence
-/// of unknown length.
+#[doc(hidden)]
+pub use crate::codec::sinks::Outline;
+use crate::codec::sinks::{InMemory, Outlined};
+
+/// Advice for a type that needs a self-describing format.
+#[doc(hidden)]
+pub const REMEDY: &str = "store that part as JSON text (\"Storing JSON\" in raft-core's recipes)";
+
+/// Error of a value that cannot be encoded: its own `Serialize` failed, it contains a sequence of
+/// unknown length, or `skip_serializing_if` leaves out a field that other data follows.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("it cannot be encoded: {0}")]
 pub struct Unencodable(String);
@@ -31,7 +42,7 @@ impl Undecodable {
 /// Encodes a value. Equal values have equal encodings if their collections are ordered: `BTreeMap`
 /// is, `HashMap` is not.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Unencodable> {
-    postcard::to_stdvec(value).map_err(|error| Unencodable(error.to_string()))
+    encoder::encode(value, InMemory(Vec::new()), REMEDY).map_err(Unencodable)
 }
 
 /// Decodes a value, which may borrow from `bytes`. Trailing bytes are an error. Memory use is
@@ -41,13 +52,24 @@ pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Undecodable>
     match postcard::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),
         Ok((_, rest)) => Err(Undecodable(format!("{} bytes are left over", rest.len()))),
+        Err(postcard::Error::WontImplement) => Err(Undecodable(format!(
+            "a part needs a self-describing format, as `serde_json::Value` and enums with \
+             `untagged` or `tag` do; {REMEDY}"
+        ))),
         Err(error) => Err(Undecodable(error.to_string())),
     }
 }
 
 /// Encodes a value straight into `to`, without holding the encoding in memory.
 pub fn encode_to<T: Serialize>(value: &T, to: impl Write) -> Result<(), Unencodable> {
-    postcard::to_io(value, to).map(drop).map_err(|error| Unencodable(error.to_string()))
+    encode_outlined(value, to).map(drop)
+}
+
+/// Works like [`encode_to`], and returns a summary by which a decoded copy can be checked.
+#[doc(hidden)]
+pub fn encode_outlined<T: Serialize>(value: &T, to: impl Write) -> Result<Outline, Unencodable> {
+    let sink = Outlined { to, outline: Outline::default() };
+    encoder::encode(value, sink, REMEDY).map_err(Unencodable)
 }
 
 #[cfg(test)]
@@ -63,6 +85,43 @@ mod tests {
         let mut written = Vec::new();
         encode_to(&value, &mut written).unwrap();
         assert_eq!(written, bytes);
+    }
+
+    #[test]
+    fn every_kind_of_value_is_encoded_as_postcard_does() {
+        #[derive(Serialize)]
+        struct Unit;
+        #[derive(Serialize)]
+        struct Pair(i8, i16);
+        #[derive(Serialize)]
+        struct Wrapped(u16);
+        #[derive(Serialize)]
+        enum Kind {
+            Unit,
+            One(Wrapped),
+            Two(Pair, Unit),
+            Named { range: std::ops::Range<i32> },
+        }
+        let (one, two) = (Kind::One(Wrapped(999)), Kind::Two(Pair(-3, -999), Unit));
+        let kinds = vec![Kind::Unit, one, two, Kind::Named { range: -70..70 }];
+        let map = std::collections::BTreeMap::from([('é', None), ('a', Some(true))]);
+        let numbers = (u64::MAX, u128::MAX, i128::MIN, 0.1_f32, -0.1_f64);
+        let address = std::net::Ipv4Addr::LOCALHOST;
+        let value = (kinds, map, numbers, (), c"bytes", address, format_args!("text"));
+        assert_eq!(encode(&value).unwrap(), postcard::to_stdvec(&value).unwrap());
+    }
+
+    #[test]
+    fn a_field_may_be_left_out_only_at_the_end() {
+        #[derive(Serialize)]
+        struct Sparse {
+            #[serde(skip_serializing_if = "Option::is_none")]
+            note: Option<u8>,
+        }
+        assert_eq!(encode(&(7_u8, Sparse { note: None })).unwrap(), [7]);
+        assert_eq!(encode(&(Sparse { note: Some(3) }, 7_u8)).unwrap(), [1, 3, 7]);
+        let error = encode(&(Sparse { note: None }, 7_u8)).unwrap_err();
+        assert!(error.to_string().contains("`note` is left out"), "{error}");
     }
 
     #[test]
