@@ -161,7 +161,9 @@ impl NodeBuilder {
         self.config.readable_version = M::VERSION;
         let (adapter, state) = Adapter::<M>::new();
         let node = self.start_on_disk(adapter).await?;
-        Ok(TypedNode::new(node, state))
+        let node = TypedNode::new(node, state);
+        node.try_empty_image().await;
+        Ok(node)
     }
 
     /// Starts the node with a state machine that stores its own state; otherwise like

@@ -87,7 +87,6 @@ use crate::error::StartError;
 use crate::identity::high_water::LostEntries;
 use crate::identity::retired::Retirement;
 use crate::membership::client::MemberClient;
-use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::clock::WallClock;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::offer::SnapshotOffers;
@@ -161,16 +160,10 @@ impl Engine {
     }
 
     async fn recover_and_start(config: &Config, parts: EngineParts) -> Result<Engine, StartError> {
-        let snapshots = parts.snapshots.clone();
-        let path = snapshots.path().to_owned();
-        let newest = spawn_blocking(move || snapshots.newest())
-            .await
-            .unwrap_or_else(|error| Err(std::io::Error::other(error)))
-            .map_err(|source| StartError::Io { path, source })?;
         let readable = config.readable_version;
-        let recovered =
-            recovery::recover(&parts.machine, parts.log.as_ref(), newest.as_ref(), readable)
-                .await?;
+        let EngineParts { snapshots, machine, log, observer, .. } = &parts;
+        let (recovered, newest) =
+            recovery::recover_from(snapshots, machine, log, readable, observer).await?;
         let progress = Arc::new(Progress::new(config.snapshot_after_bytes, parts.history));
         let applied = recovered.engine_state.records.applied.map(position);
         let changes = LogFollower::new(Arc::clone(&parts.log), Arc::clone(&progress), applied)
@@ -179,6 +172,7 @@ impl Engine {
             Log::new(parts.log, config.max_append_bytes, config.node_id, &parts.observer.metrics)
                 .guarded(recovered.engine_state.records.applied, parts.retirement);
         let offers = SnapshotOffers::new(newest);
+        let config = &progress.volume.pace(config, recovered.is_volatile, &offers);
         let applier = Applier::new(
             parts.machine,
             Some(log.clone()),

@@ -179,6 +179,12 @@ pub enum OperatorError {
     /// A snapshot would be empty, because nothing was applied yet.
     #[error("nothing was applied yet")]
     NothingApplied,
+    /// The snapshot was discarded; see [`Event::SnapshotUnreadable`](crate::Event).
+    #[error("the snapshot cannot be read back: {why}")]
+    SnapshotUnreadable {
+        /// Cause and remedy.
+        why: String,
+    },
     /// The requested successor is this node or no voter, or there is no other voter.
     #[error("there is no such other voter")]
     NoOtherVoter,

@@ -131,6 +131,16 @@ impl Entry {
     }
 }
 
+/// Error of an image from which a typed state cannot be restored. The log has to stand in for it.
+#[derive(Debug, thiserror::Error)]
+#[error("{why}")]
+pub(crate) struct UnreadableImage {
+    /// Cause and remedy.
+    pub(crate) why: String,
+    /// Returns whether the machine can decode a command of this version.
+    pub(crate) reads_command: fn(u32, &[u8]) -> bool,
+}
+
 /// Error that prevents a state machine from continuing.
 pub struct MachineError(Box<dyn Error + Send + Sync>);
 
@@ -138,6 +148,11 @@ impl MachineError {
     /// Wraps the cause of the error.
     pub fn new(source: impl Into<Box<dyn Error + Send + Sync>>) -> MachineError {
         MachineError(source.into())
+    }
+
+    /// Returns the cause if it is an unreadable image.
+    pub(crate) fn unreadable_image(&self) -> Option<&UnreadableImage> {
+        self.0.downcast_ref()
     }
 }
 

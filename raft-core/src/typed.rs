@@ -3,27 +3,35 @@
 //! - `state_machine.rs`: the trait that an application implements.
 //! - `adapter.rs`: presents it to the engine as an
 //!   [`OnDiskStateMachine`](crate::state_machine::OnDiskStateMachine); `replies.rs` keeps recent
-//!   replies.
+//!   replies, `shared.rs` the state, and `image.rs` writes and checks its snapshots.
 //! - `proposals.rs`, `subscription.rs`: calls.
 //!
-//! May use `error`, `node`, `reads`, `state_machine`, `types`.
+//! May use `consensus`, `error`, `node`, `reads`, `runtime`, `state_machine`, `telemetry`, `types`.
 
 pub(crate) mod adapter;
+mod image;
 pub(crate) mod proposals;
 mod replies;
+pub(crate) mod shared;
 pub(crate) mod state_machine;
 pub(crate) mod subscription;
 
-use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
+use raft_core_rpc::propose::deadline;
 use raft_core_types::answer::Answer;
 use raft_core_types::position::Position;
 use raft_core_types::stop_reason::StopReason;
+use tokio::time::timeout_at;
 
 use crate::error::{BootstrapError, ReadError};
 use crate::node::Node;
-use crate::typed::adapter::Shared;
+use crate::runtime::blocking::spawn_blocking;
+use crate::telemetry::event::Event;
+use crate::typed::shared::Shared;
 use crate::typed::state_machine::StateMachine;
 use crate::typed::subscription::TypedSubscription;
 use crate::types::read_level::ReadLevel;
@@ -42,7 +50,18 @@ pub struct TypedNode<M> {
 impl<M: StateMachine> TypedNode<M> {
     /// Wraps a node that runs this state.
     pub(crate) fn new(node: Node, state: Shared<M>) -> TypedNode<M> {
+        state.report_to(&node.observer().metrics);
         TypedNode { node, state }
+    }
+
+    /// Reports if not even the empty state can be read back, long before the first snapshot is due.
+    pub(crate) async fn try_empty_image(&self) {
+        let tried = spawn_blocking(|| image::write(Arc::new(M::default()), &mut io::sink())).await;
+        if let Ok(Err(error)) = tried
+            && let Some(image) = error.unreadable_image()
+        {
+            self.node.observer().events.emit(Event::SnapshotUnreadable { why: image.why.clone() });
+        }
     }
 
     /// Forms the cluster, or returns immediately if it is already formed; see [`Node::bootstrap`].
@@ -54,7 +73,8 @@ impl<M: StateMachine> TypedNode<M> {
     /// the call. Works on every member. Fails unless a quorum confirms the leader within `timeout`.
     ///
     /// No commands are applied while `look` runs, and `look` waits while a command is being
-    /// applied. It should therefore only copy the data needed and leave further work to the caller.
+    /// applied. It runs on the calling task, so it should only copy the data needed. Use
+    /// [`read_long`](TypedNode::read_long) if it may take more than a millisecond.
     pub async fn read<T>(
         &self,
         timeout: Duration,
@@ -80,6 +100,30 @@ impl<M: StateMachine> TypedNode<M> {
     /// limit its age.
     pub async fn read_local<T>(&self, look: impl FnOnce(&M) -> T) -> Result<Answer<T>, ReadError> {
         self.look(self.node.applied(), look).await
+    }
+
+    /// Reads like [`read_at`](TypedNode::read_at), but runs `look` on the state machine's thread.
+    /// A slow `look` then delays neither heartbeats nor other tasks. This member applies no command
+    /// meanwhile, so prefer a follower.
+    ///
+    /// Such reads take turns with each other and with commands. `timeout` includes the wait for
+    /// other long reads, but not `look` itself. A panic of `look` reaches the caller.
+    pub async fn read_long<T: Send + 'static>(
+        &self,
+        level: ReadLevel,
+        timeout: Duration,
+        look: impl FnOnce(&M) -> T + Send + 'static,
+    ) -> Result<Answer<T>, ReadError> {
+        let deadline = deadline(timeout);
+        let at_least = self.node.wait_for_read(level, timeout).await?;
+        let turn = timeout_at(deadline, self.state.long_turn()).await;
+        let (turn, state) = (turn.map_err(|_| ReadError::Timeout)?, self.state.clone());
+        let seen = self.node.machine().run(move |_| {
+            let _turn = turn;
+            catch_unwind(AssertUnwindSafe(|| state.look(look)))
+        });
+        let seen = seen.await.unwrap_or(Ok(None)).unwrap_or_else(|panic| resume_unwind(panic));
+        self.answer(at_least, seen).await
     }
 
     /// Subscribes to commands as this node applies them, like [`Node::subscribe`], but with typed
@@ -120,7 +164,15 @@ impl<M: StateMachine> TypedNode<M> {
         // Read before the state. If the state contains later entries, the last one is a command,
         // and the answer carries its position.
         let at_least = at_least.max(self.node.applied());
-        match self.state.look(look) {
+        self.answer(at_least, self.state.look_when_free(look).await).await
+    }
+
+    async fn answer<T>(
+        &self,
+        at_least: Position,
+        seen: Option<Answer<T>>,
+    ) -> Result<Answer<T>, ReadError> {
+        match seen {
             Some(Answer { position, value }) => {
                 Ok(Answer { position: at_least.max(position), value })
             }

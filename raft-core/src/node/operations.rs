@@ -6,7 +6,7 @@ use raft_core_rpc::propose::deadline;
 use raft_core_types::member::{Member, NodeId};
 use raft_core_types::position::Position;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::error::OperatorError;
 use crate::node::Node;
@@ -16,27 +16,44 @@ use crate::types::status::{Role, Status};
 /// many minutes.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(1800);
 
+/// Interval between requests after a discarded snapshot. Consensus ignores them until it has
+/// noticed the end of that one, which no status shows.
+const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
+
 impl Node {
     /// Writes a snapshot and returns the position of the last entry it contains. Snapshots yield to
     /// commands according to
     /// [`Config::snapshot_share_percent`](crate::Config::snapshot_share_percent). Fails if nothing
-    /// was applied yet, and after half an hour.
+    /// was applied yet, if the snapshot cannot be read back, and after half an hour.
     pub async fn take_snapshot(&self) -> Result<Position, OperatorError> {
         let wanted = *self.running.engine.applied().borrow();
         let Some(wanted) = wanted else {
             return Err(OperatorError::NothingApplied);
         };
         let deadline = deadline(SNAPSHOT_TIMEOUT);
+        let mut discarded = self.running.observer.discarded_snapshot.subscribe();
         let mut status = self.watch_status();
         loop {
             let contained = status.borrow_and_update().snapshot;
             if let Some(contained) = contained.filter(|contained| *contained >= wanted) {
                 return Ok(contained);
             }
+            let follows_discarded = match discarded.borrow_and_update().clone() {
+                Some((at, why)) if at >= wanted => {
+                    return Err(OperatorError::SnapshotUnreadable { why });
+                }
+                earlier => earlier.is_some(),
+            };
             if !self.running.engine.want_snapshot().await {
                 return Err(self.reason().into());
             }
-            self.changed(&mut status, deadline, |status| status.snapshot != contained).await?;
+            let built = self.changed(&mut status, deadline, |status| status.snapshot != contained);
+            tokio::select! {
+                biased;
+                built = built => built?,
+                _ = discarded.changed() => {}
+                () = sleep(REQUEST_INTERVAL), if follows_discarded => {}
+            }
         }
     }
 

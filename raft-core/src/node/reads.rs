@@ -6,9 +6,11 @@ use raft_core_rpc::propose::deadline;
 use raft_core_types::position::Position;
 use tokio::time::Instant;
 
+use crate::consensus::apply::machine::Machine;
 use crate::error::ReadError;
 use crate::node::Node;
 use crate::reads::subscription::Subscription;
+use crate::telemetry::observer::Observer;
 use crate::types::read_level::ReadLevel;
 
 impl Node {
@@ -41,5 +43,15 @@ impl Node {
     #[must_use]
     pub fn subscribe(&self, from: Option<Position>) -> Subscription {
         Subscription::begin(self.running.engine.changes(), from, self.running.ended.clone())
+    }
+
+    /// Returns the thread of the state machine, on which long reads run.
+    pub(crate) fn machine(&self) -> &Machine {
+        &self.running.machine
+    }
+
+    /// Returns the receiver of measurements and events.
+    pub(crate) fn observer(&self) -> &Observer {
+        &self.running.observer
     }
 }

@@ -161,6 +161,13 @@ pub enum Event {
     /// then the log keeps growing if the snapshot is its own, or the node stays behind if it comes
     /// from the leader. Reported once, until there is enough space.
     SnapshotDelayed,
+    /// The typed state cannot be restored from a snapshot, so none is kept. The node goes on and
+    /// loses nothing, but its log grows until the types are corrected. Reported for each attempt,
+    /// and at start if the types already show it.
+    SnapshotUnreadable {
+        /// Cause and remedy.
+        why: String,
+    },
     /// A member answers calls, for the first time or again.
     MemberConnected {
         /// Id of the member.

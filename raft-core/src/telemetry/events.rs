@@ -135,6 +135,9 @@ impl Events {
             Event::Stopping { failure: Some(why) } => error!(why, "the node stops"),
             Event::Removed => warn!("this node was removed from the cluster"),
             Event::SnapshotDelayed => warn!("there is no room for a snapshot"),
+            Event::SnapshotUnreadable { why } => {
+                error!(why, "snapshots cannot be read back: the log is kept, and grows");
+            }
             others => self.log_further(others),
         }
     }
@@ -207,6 +210,7 @@ impl Events {
             | Event::Refused { .. }
             | Event::Stopping { .. }
             | Event::Removed
+            | Event::SnapshotUnreadable { .. }
             | Event::SnapshotDelayed => {}
         }
     }

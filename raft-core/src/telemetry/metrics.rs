@@ -170,6 +170,12 @@ metrics! {
     snapshot_install: Histogram = Histogram::new(&LONG);
         "snapshot_install_seconds"
         "Time to put a received snapshot in place of the state machine's state."
+    snapshot_unreadable: Gauge = Gauge::default();
+        "snapshot_unreadable"
+        "1 while snapshots are discarded because they cannot be read back; the log grows."
+    state_clone: Histogram = Histogram::new(&LONG);
+        "state_clone_seconds"
+        "Time for which commands waited for a copy of a typed state during a snapshot."
     snapshot_built_bytes: Counter = Counter::default();
         "snapshot_built_bytes_total"
         "Bytes of snapshots written."

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use raft_core_disk::Space;
 use raft_core_types::position::Position;
+use tokio::sync::watch;
 
 use crate::runtime::fatal_error::FatalError;
 use crate::storage::disk_space::{LowDisk, WaterMarks};
@@ -27,6 +28,8 @@ pub(crate) struct Observer {
     pub(crate) misses_leader: Arc<AtomicBool>,
     /// Id of the leader that answers this node's calls; 0 if there is none.
     pub(crate) reached_leader: Arc<AtomicU64>,
+    /// Position of the last snapshot and the reason, if it was discarded as unreadable.
+    pub(crate) discarded_snapshot: watch::Sender<Option<(Position, String)>>,
     /// Fatal error that stops the node, once a part of it has failed.
     pub(crate) fatal_error: FatalError,
 }
@@ -40,6 +43,7 @@ impl Default for Observer {
             low_disk: Arc::default(),
             misses_leader: Arc::default(),
             reached_leader: Arc::default(),
+            discarded_snapshot: watch::Sender::new(None),
             fatal_error: FatalError::default(),
         }
     }
@@ -48,9 +52,22 @@ impl Default for Observer {
 impl Observer {
     /// Records that this node has written a snapshot.
     pub(crate) fn snapshot_built(&self, upto: Position, bytes: u64, took: Duration) {
+        self.metrics.snapshot_unreadable.set(0);
+        // Callers wait for the status instead. Woken before it, they would ask again.
+        self.discarded_snapshot.send_if_modified(|last| {
+            *last = None;
+            false
+        });
         self.metrics.snapshot_build.time(took);
         self.metrics.snapshot_built_bytes.add(bytes);
         self.events.emit(Event::SnapshotBuilt { upto, bytes, took });
+    }
+
+    /// Records that a snapshot was discarded, because the state cannot be restored from it.
+    pub(crate) fn snapshot_unreadable(&self, upto: Position, why: &str) {
+        self.metrics.snapshot_unreadable.set(1);
+        self.events.emit(Event::SnapshotUnreadable { why: why.into() });
+        self.discarded_snapshot.send_replace(Some((upto, why.into())));
     }
 
     /// Records that a snapshot from a leader was installed.

@@ -23,8 +23,8 @@ use serde::de::DeserializeOwned;
 ///
 /// The state is kept in memory and rebuilt at every start, from the last snapshot and the log
 /// behind it. A snapshot shares the state while it is written; the first command during that time
-/// waits until the state is cloned. Memory must therefore suffice for two copies of the state.
-/// Restoring a node needs memory for the state and its encoded form.
+/// waits until the state is cloned, which collections with shared structure do at once. Memory must
+/// suffice for two copies of the state and its encoded form.
 ///
 /// If the state is large or must be available immediately after a restart, implement
 /// [`OnDiskStateMachine`](crate::state_machine::OnDiskStateMachine) instead.
@@ -54,6 +54,13 @@ pub trait StateMachine:
     /// Snapshots, and the copies of the state that they cause, stay on other threads.
     const APPLIES_INLINE: bool = false;
 
+    /// Whether each snapshot is decoded and compared with the state before it replaces the log. One
+    /// that fails is discarded ([`Event::SnapshotUnreadable`](crate::Event::SnapshotUnreadable)).
+    ///
+    /// Turning this off saves the memory of the encoded state. **A state that cannot be decoded is
+    /// then lost at the next start**, so leave it on in tests. Members may differ in it.
+    const READS_SNAPSHOTS_BACK: bool = true;
+
     /// Applies a command. The context is the same on every node.
     fn apply(&mut self, command: Self::Command, context: &Context) -> Self::Reply;
 
@@ -76,7 +83,7 @@ pub trait StateMachine:
     }
 
     /// Decodes a state written by a build of any `version` up to
-    /// [`VERSION`](StateMachine::VERSION). An error stops the node.
+    /// [`VERSION`](StateMachine::VERSION). An error stops a node that needs the snapshot.
     fn decode_state(version: u32, bytes: &[u8]) -> Result<Self, Undecodable> {
         let _ = version;
         codec::decode(bytes)

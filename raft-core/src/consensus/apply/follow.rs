@@ -158,7 +158,7 @@ impl LogFollower {
 }
 
 /// Returns the command of an entry, or `None` for entries that only the engine uses.
-fn change(record: Record) -> io::Result<Option<AppliedCommand>> {
+pub(super) fn change(record: Record) -> io::Result<Option<AppliedCommand>> {
     let position = Position { term: record.term, index: record.index };
     let Payload::Normal(proposal) = entry_of(record)?.payload else { return Ok(None) };
     let command = proposal.command().map_err(damaged)?;

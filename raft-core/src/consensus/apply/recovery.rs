@@ -8,6 +8,8 @@
 //! - name an entry that the log does not have, or has with another term: power was lost after the
 //!   entry was applied and before it was written, and it may never have been committed by others.
 //!
+//! A snapshot that a typed state cannot be decoded from is set aside if the log can replace it.
+//!
 //! openraft then applies the remaining entries up to the last one that it knows to be committed.
 
 use std::io;
@@ -18,13 +20,21 @@ use raft_core_types::position::Position;
 
 use crate::consensus::apply::batch::NewerVersion;
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
+use crate::consensus::apply::follow::change;
 use crate::consensus::apply::machine::Machine;
+use crate::consensus::apply::snapshot_build::blocking;
 use crate::consensus::apply::{records_of, restore};
-use crate::consensus::types::{LogId, log_id};
+use crate::consensus::types::{LogId, log_id, position};
 use crate::error::StartError;
 use crate::runtime::fatal_error::Cause;
 use crate::state_machine::MachineError;
+use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::SnapshotFile;
+use crate::telemetry::event::Event;
+use crate::telemetry::observer::Observer;
+
+/// Number of bytes of the log that are checked at a time.
+const CHECKED_BYTES: usize = 1 << 20;
 
 /// Result of the recovery.
 #[derive(Debug)]
@@ -33,6 +43,68 @@ pub(crate) struct Recovered {
     pub(crate) engine_state: EngineState,
     /// Whether the state machine did not match the log although it should have.
     pub(crate) rebuilt: bool,
+    /// Whether the state is lost when the process ends.
+    pub(crate) is_volatile: bool,
+}
+
+/// Works like [`recover`] with the newest usable snapshot, and returns that too.
+pub(crate) async fn recover_from(
+    snapshots: &SnapshotDir,
+    machine: &Machine,
+    log: &Arc<dyn LogStore>,
+    readable: u32,
+    observer: &Observer,
+) -> Result<(Recovered, Option<SnapshotFile>), StartError> {
+    let of_files = |source| StartError::Io { path: snapshots.path().to_owned(), source };
+    loop {
+        let directory = snapshots.clone();
+        let newest = blocking(move || directory.newest()).await.map_err(of_files)?;
+        let (error, file) =
+            match (recover(machine, &**log, newest.as_ref(), readable).await, newest) {
+                (Err(StartError::Machine(error)), Some(file)) => (error, file),
+                (recovered, newest) => return Ok((recovered?, newest)),
+            };
+        let Some(image) = error.unreadable_image() else { return Err(error.into()) };
+        let (log, upto, reads) = (Arc::clone(log), file.upto(), image.reads_command);
+        if !blocking(move || is_replayable(&*log, upto, reads)).await.map_err(damaged)? {
+            return Err(error.into());
+        }
+        // Under its own name, a backup would still take it for the entries that it contains.
+        let directory = snapshots.path().to_owned();
+        let set_aside = move || {
+            file.disk.rename(&file.path, &file.path.with_extension("unreadable"))?;
+            file.disk.sync_dir(&directory)
+        };
+        blocking(set_aside).await.map_err(of_files)?;
+        observer.events.emit(Event::SnapshotUnreadable { why: image.why.clone() });
+    }
+}
+
+/// Returns whether the log has all entries up to `upto`, and `reads` accepts all their commands.
+fn is_replayable(
+    log: &dyn LogStore,
+    upto: Position,
+    reads: fn(u32, &[u8]) -> bool,
+) -> io::Result<bool> {
+    if log.state().purged.is_some() {
+        return Ok(false);
+    }
+    let mut next = 0;
+    loop {
+        let records = log.read(next, upto.index.saturating_add(1), CHECKED_BYTES)?;
+        let Some((term, index)) = records.last().map(|last| (last.term, last.index)) else {
+            return Ok(false);
+        };
+        for record in records {
+            if change(record)?.is_some_and(|command| !reads(command.version, &command.payload)) {
+                return Ok(false);
+            }
+        }
+        if index == upto.index {
+            return Ok(term == upto.term);
+        }
+        next = index + 1;
+    }
 }
 
 /// Brings the state machine in line with the log. Fails if neither the machine nor a snapshot
@@ -46,18 +118,18 @@ pub(crate) async fn recover(
 ) -> Result<Recovered, StartError> {
     let records = machine.run(|machine| machine.records()).await.map_err(stopped)??;
     let snapshot = newest.map(records_of).transpose().map_err(damaged)?.unwrap_or_default();
+    let is_volatile = machine.run(|machine| machine.is_volatile()).await.map_err(stopped)?;
     let misfit = match EngineState::read(&records) {
         Ok(engine_state) => match misfit(log, &engine_state.records, &snapshot).map_err(damaged)? {
             None => {
                 NewerVersion::check_state(&engine_state.records, readable).map_err(too_new)?;
-                return Ok(Recovered { engine_state, rebuilt: false });
+                return Ok(Recovered { engine_state, rebuilt: false, is_volatile });
             }
             Some(why) => why,
         },
         Err(_) => "its records are garbled",
     };
-    let volatile = machine.run(|machine| machine.is_volatile()).await.map_err(stopped)?;
-    if volatile {
+    if is_volatile {
         tracing::info!("the state machine is filled from snapshot and log");
     } else {
         tracing::warn!(why = misfit, "the state machine is rebuilt from snapshot and log");
@@ -70,10 +142,20 @@ pub(crate) async fn recover(
     NewerVersion::check_state(&snapshot, readable).map_err(too_new)?;
     machine.run(|machine| machine.reset()).await.map_err(stopped)??;
     let Some(file) = newest else {
-        return Ok(Recovered { engine_state: EngineState::default(), rebuilt: !volatile });
+        return Ok(Recovered {
+            engine_state: EngineState::default(),
+            rebuilt: !is_volatile,
+            is_volatile,
+        });
     };
     let engine_state = restore(machine, file, snapshot).await.map_err(stopped)??;
-    Ok(Recovered { engine_state, rebuilt: !volatile })
+    Ok(Recovered { engine_state, rebuilt: !is_volatile, is_volatile })
+}
+
+/// Returns the last entry that a state with these records contains.
+pub(crate) fn applied_in(records: &[(Vec<u8>, Vec<u8>)]) -> Position {
+    let applied = EngineRecords::read(records).ok().and_then(|records| records.applied);
+    applied.map(position).unwrap_or_default()
 }
 
 /// Returns the reason why consensus did not start. `cause` is the fatal error recorded by its

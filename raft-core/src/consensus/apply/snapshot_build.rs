@@ -94,6 +94,10 @@ impl SnapshotBuild {
             image(&mut to)
         };
         let written = blocking(move || Ok(snapshots.build(meta, body))).await?;
+        if let Some(image) = written.as_ref().err().and_then(MachineError::unreadable_image) {
+            self.observer.snapshot_unreadable(at, &image.why);
+            return Ok(self.no_snapshot());
+        }
         let file = written.map_err(|error| match root_kind(&error) {
             Some(kind) if is_full(&kind.into()) => kind.into(),
             _ => failed(&self.fatal_error, error),
@@ -104,6 +108,13 @@ impl SnapshotBuild {
         let (snapshots, offers) = (self.snapshots.clone(), self.offers.clone());
         blocking(move || snapshots.retain_served(&offers)).await?;
         openraft_snapshot(file).map_err(invalid)
+    }
+
+    /// Returns a snapshot of no entries. openraft ignores it, whereas an error would stop the node.
+    fn no_snapshot(&self) -> Snapshot {
+        let (disk, path) = (Arc::clone(self.snapshots.disk()), self.snapshots.path().into());
+        let snapshot = SnapshotFile { disk, path, meta: proto::SnapshotMeta::default(), body: 0 };
+        Snapshot { meta: SnapshotMeta::default(), snapshot }
     }
 }
 

@@ -5,13 +5,16 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
+use crate::config::Config;
+use crate::storage::snapshot::offer::SnapshotOffers;
+
 /// Divides the commands that were applied since the start into stretches of at least
-/// `stretch_bytes`. At the end of each, a snapshot is due.
+/// `stretch_bytes`. At the end of each, a snapshot is due, unless a [`Pace`] postpones it.
 #[derive(Debug)]
 pub(crate) struct Volume {
     stretch_bytes: u64,
     stretches: Mutex<Stretches>,
-    /// Notified at the end of each stretch.
+    /// Notified when a snapshot is due.
     pub(crate) snapshot_due: Notify,
 }
 
@@ -21,6 +24,34 @@ struct Stretches {
     bytes: u64,
     /// Last indexes of the two before it.
     ends: [Option<u64>; 2],
+    pace: Option<Pace>,
+}
+
+/// Postpones a snapshot until the log has grown by half the size of the last one. A large state
+/// would otherwise be copied and written all the time, for a few megabytes of commands.
+#[derive(Debug)]
+struct Pace {
+    offers: SnapshotOffers,
+    after_entries: u64,
+    /// Index at which a threshold was last reached.
+    index: u64,
+    /// Size of the commands since a snapshot was last due.
+    bytes: u64,
+}
+
+impl Pace {
+    fn is_due(&mut self, bytes: u64, index: u64, ends_stretch: bool) -> bool {
+        self.bytes = self.bytes.saturating_add(bytes);
+        if !ends_stretch && index.saturating_sub(self.index) < self.after_entries {
+            return false;
+        }
+        self.index = index;
+        let is_due = self.offers.newest().is_none_or(|last| self.bytes >= last.meta.length / 2);
+        if is_due {
+            self.bytes = 0;
+        }
+        is_due
+    }
 }
 
 impl Volume {
@@ -28,12 +59,34 @@ impl Volume {
         Volume { stretch_bytes, stretches: Mutex::default(), snapshot_due: Notify::new() }
     }
 
+    /// Sets a [`Pace`] for a state in memory, unless the application has chosen thresholds. Returns
+    /// the configuration for openraft, which then no longer counts entries.
+    pub(crate) fn pace(
+        &self,
+        config: &Config,
+        is_volatile: bool,
+        offers: &SnapshotOffers,
+    ) -> Config {
+        let thresholds = |of: &Config| (of.snapshot_after_entries, of.snapshot_after_bytes);
+        let mut config = config.clone();
+        if is_volatile && thresholds(&config) == thresholds(&Config::default()) {
+            let after_entries = std::mem::replace(&mut config.snapshot_after_entries, u64::MAX);
+            let index = offers.newest().map_or(0, |last| last.upto().index);
+            self.stretches().pace =
+                Some(Pace { offers: offers.clone(), after_entries, index, bytes: 0 });
+        }
+        config
+    }
+
     /// Counts commands of that size, which were applied up to `index`.
     pub(crate) fn add(&self, bytes: u64, index: u64) {
         let mut stretches = self.stretches();
         stretches.bytes = stretches.bytes.saturating_add(bytes);
-        if stretches.bytes >= self.stretch_bytes {
-            *stretches = Stretches { bytes: 0, ends: [stretches.ends[1], Some(index)] };
+        let ends = stretches.bytes >= self.stretch_bytes;
+        if ends {
+            (stretches.bytes, stretches.ends) = (0, [stretches.ends[1], Some(index)]);
+        }
+        if stretches.pace.as_mut().map_or(ends, |pace| pace.is_due(bytes, index, ends)) {
             self.snapshot_due.notify_one();
         }
     }
@@ -51,8 +104,32 @@ impl Volume {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt as _;
+    use telegraph_proto::raft::SnapshotMeta;
 
     use super::*;
+    use crate::storage::snapshot::file::SnapshotFile;
+
+    #[test]
+    fn snapshots_of_a_state_in_memory_take_at_most_twice_the_bytes_of_the_log() {
+        // Counts the snapshots for 2 GiB of commands in 2,048,000 entries.
+        let count = |config: &Config, is_volatile, length| {
+            let meta = SnapshotMeta { length, ..SnapshotMeta::default() };
+            let offers = SnapshotOffers::new(Some(SnapshotFile::unread("last".into(), meta)));
+            let volume = Volume::new(config.snapshot_after_bytes);
+            let left = volume.pace(config, is_volatile, &offers).snapshot_after_entries;
+            let due = (1..=2048).filter(|batch| {
+                volume.add(1 << 20, batch * 1000);
+                volume.snapshot_due.notified().now_or_never().is_some()
+            });
+            (due.count(), left)
+        };
+        let default = Config::default();
+        assert_eq!(count(&default, true, 1 << 30), (4, u64::MAX));
+        assert_eq!(count(&default, true, 1000), (64, u64::MAX));
+        assert_eq!(count(&default, false, 1 << 30), (32, 50_000));
+        let chosen = Config { snapshot_after_entries: 70, ..default };
+        assert_eq!(count(&chosen, true, 1 << 30), (32, 70));
+    }
 
     #[test]
     fn a_snapshot_is_due_after_each_stretch_and_a_whole_one_stays() {

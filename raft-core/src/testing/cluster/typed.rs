@@ -10,7 +10,8 @@ use raft_core_types::member::NodeId;
 use crate::testing::cluster::Cluster;
 use crate::testing::cluster::plan::ClusterPlan;
 use crate::typed::TypedNode;
-use crate::typed::adapter::{Adapter, Shared};
+use crate::typed::adapter::Adapter;
+use crate::typed::shared::Shared;
 use crate::typed::state_machine::StateMachine;
 
 type States<S> = Arc<Mutex<BTreeMap<NodeId, Shared<S>>>>;

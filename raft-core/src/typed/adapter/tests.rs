@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 
+use raft_core_types::codec;
 use serde::{Deserialize, Serialize};
 
 use super::*;

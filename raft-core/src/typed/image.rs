@@ -1,0 +1,89 @@
+//! Writes and reads the image of a typed state, its part of a snapshot.
+
+use std::fmt::Display;
+use std::io::{self, BufWriter, Read, Write};
+use std::panic::catch_unwind;
+use std::sync::Arc;
+
+use raft_core_types::codec::{self, Outline};
+
+use crate::state_machine::{MachineError, UnreadableImage};
+use crate::typed::state_machine::StateMachine;
+
+/// First byte of an image. It is followed by the state machine's version in 4 bytes, big-endian,
+/// and the encoded state.
+const FORMAT: u8 = 1;
+
+/// Size of the header, in bytes.
+const HEAD_BYTES: usize = 5;
+
+/// Size of the write buffer, in bytes.
+const BUFFER_BYTES: usize = 64 << 10;
+
+/// Advice for a state that decodes to an error or to another value.
+const ADVICE: &str = "`decode_state` must read exactly what `Serialize` writes, so no field may \
+                      have `skip_serializing_if`, `skip_serializing` or `skip_deserializing`";
+
+/// Writes an image. Fails with an [`UnreadableImage`] if it would not restore the state.
+pub(super) fn write<M: StateMachine>(
+    state: Arc<M>,
+    to: &mut dyn Write,
+) -> Result<(), MachineError> {
+    let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
+    to.write_all(&[FORMAT])?;
+    to.write_all(&M::VERSION.to_be_bytes())?;
+    let written = codec::encode_outlined(&*state, to).map_err(unreadable::<M>)?;
+    if M::READS_SNAPSHOTS_BACK { read_back(state, written) } else { Ok(()) }
+}
+
+/// Decodes the encoding of a state, and compares the result. Of state, encoding and result, two are
+/// in memory at a time.
+fn read_back<M: StateMachine>(state: Arc<M>, written: Outline) -> Result<(), MachineError> {
+    // Encoded again now that the length is known: a buffer that grows needs up to twice as much.
+    let mut body = Vec::with_capacity(usize::try_from(written.bytes).unwrap_or_default());
+    codec::encode_to(&*state, &mut body).map_err(unreadable::<M>)?;
+    drop(state);
+    let copy = catch_unwind(move || M::decode_state(M::VERSION, &body))
+        .map_err(|_| unreadable::<M>("decoding it panics"))?
+        .map_err(|error| match error.to_string() {
+            why if why.ends_with(codec::REMEDY) => unreadable::<M>(why),
+            why => unreadable::<M>(format!("{why}; {ADVICE}")),
+        })?;
+    match codec::encode_outlined(&copy, io::sink()) {
+        Ok(read) if read.sum == written.sum => Ok(()),
+        _ => Err(unreadable::<M>(format!("it decodes to another value; {ADVICE}"))),
+    }
+}
+
+/// Reads an image.
+pub(super) fn read<M: StateMachine>(from: &mut dyn Read) -> Result<M, MachineError> {
+    let mut head = [0; HEAD_BYTES];
+    from.read_exact(&mut head)?;
+    let [format, version @ ..] = head;
+    if format != FORMAT {
+        return Err(MachineError::new(format!("a snapshot of format {format}")));
+    }
+    let version = readable::<M>(u32::from_be_bytes(version), "snapshot")?;
+    let mut body = Vec::new();
+    from.read_to_end(&mut body)?;
+    M::decode_state(version, &body).map_err(unreadable::<M>)
+}
+
+/// Returns the version of a command or snapshot, unless it is too new for this build.
+pub(super) fn readable<M: StateMachine>(version: u32, what: &str) -> Result<u32, MachineError> {
+    if version <= M::VERSION {
+        return Ok(version);
+    }
+    let newest = M::VERSION;
+    let why = format!("a {what} of version {version}; this build reads up to version {newest}");
+    Err(MachineError::new(why))
+}
+
+fn unreadable<M: StateMachine>(why: impl Display) -> MachineError {
+    MachineError::new(UnreadableImage {
+        why: format!("the state `{}`: {why}", std::any::type_name::<M>()),
+        reads_command: |version, bytes| {
+            version <= M::VERSION && M::decode_command(version, bytes).is_ok()
+        },
+    })
+}

@@ -1,0 +1,157 @@
+//! The typed state, which the adapter changes and readers look at.
+
+use std::sync::{Arc, OnceLock, PoisonError, RwLock, TryLockError};
+
+use raft_core_types::answer::Answer;
+use raft_core_types::position::Position;
+use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
+use tokio::time::Instant;
+
+use crate::state_machine::MachineError;
+use crate::telemetry::metrics::Metrics;
+use crate::typed::replies::Replies;
+
+/// State and recent replies. Only the adapter changes them; readers have shared access. Cheap to
+/// clone.
+///
+/// - Only snapshots hold further references to the state itself. Readers access it under the lock.
+/// - Tasks never block on the lock: a few that wait for a slow command would halt the runtime. Nor
+///   do they queue for it, because one that is not polled would then hold up all commands.
+#[derive(Debug)]
+pub(crate) struct Shared<M> {
+    inner: Arc<Inner<M>>,
+    pub(crate) replies: Replies,
+}
+
+#[derive(Debug)]
+struct Inner<M> {
+    held: RwLock<AppliedState<M>>,
+    /// Notified when a [`Writer`] is dropped.
+    released: Notify,
+    long_turn: Arc<Mutex<()>>,
+    metrics: OnceLock<Arc<Metrics>>,
+}
+
+#[derive(Debug)]
+struct AppliedState<M> {
+    state: Arc<M>,
+    /// Last command applied, or the last entry of the snapshot that was restored since.
+    upto: Position,
+}
+
+impl<M> Clone for Shared<M> {
+    fn clone(&self) -> Shared<M> {
+        Shared { inner: Arc::clone(&self.inner), replies: self.replies.clone() }
+    }
+}
+
+impl<M> Shared<M> {
+    pub(super) fn new(state: M) -> Shared<M> {
+        let held = RwLock::new(AppliedState { state: Arc::new(state), upto: Position::default() });
+        let inner = Inner {
+            held,
+            released: Notify::new(),
+            long_turn: Arc::default(),
+            metrics: OnceLock::new(),
+        };
+        Shared { inner: Arc::new(inner), replies: Replies::default() }
+    }
+
+    /// Sets the metrics of the node that runs this state.
+    pub(super) fn report_to(&self, metrics: &Arc<Metrics>) {
+        self.inner.metrics.get_or_init(|| Arc::clone(metrics));
+    }
+
+    /// Blocks until no command is being applied, and reads the state. Returns `None` after a
+    /// command has panicked: the state may then be partly changed, and the node stops.
+    pub(crate) fn look<T>(&self, look: impl FnOnce(&M) -> T) -> Option<Answer<T>> {
+        let held = self.inner.held.read().ok()?;
+        Some(Answer { position: held.upto, value: look(&held.state) })
+    }
+
+    /// Works like [`look`](Shared::look) without blocking.
+    pub(super) async fn look_when_free<T>(&self, look: impl FnOnce(&M) -> T) -> Option<Answer<T>> {
+        loop {
+            // Created first, so that no release is missed.
+            let released = self.inner.released.notified();
+            match self.inner.held.try_read() {
+                Ok(held) => return Some(Answer { position: held.upto, value: look(&held.state) }),
+                Err(TryLockError::Poisoned(_)) => return None,
+                Err(TryLockError::WouldBlock) => {}
+            }
+            released.await;
+        }
+    }
+
+    /// Waits until no other long read runs or is queued, so that commands wait for at most one.
+    pub(super) async fn long_turn(&self) -> OwnedMutexGuard<()> {
+        Arc::clone(&self.inner.long_turn).lock_owned().await
+    }
+
+    /// Returns the present state, for a snapshot.
+    pub(super) fn capture(&self) -> Result<Arc<M>, MachineError> {
+        Ok(Arc::clone(&self.inner.held.read().map_err(|_| panicked())?.state))
+    }
+
+    pub(super) fn writer(&self) -> Writer<'_, M> {
+        Writer(self)
+    }
+}
+
+/// Access for changes. Wakes the waiting readers when it is dropped, also by a panic.
+pub(super) struct Writer<'a, M>(&'a Shared<M>);
+
+impl<M: Clone> Writer<'_, M> {
+    /// Returns whether a change would wait neither for a reader nor for a copy.
+    pub(super) fn is_free(&self) -> bool {
+        self.0.inner.held.try_write().is_ok_and(|held| Arc::strong_count(&held.state) == 1)
+    }
+
+    /// Replaces the state with a copy if a snapshot still shares it. Readers are not blocked during
+    /// the copy.
+    pub(super) fn unshare(&self) -> Result<(), MachineError> {
+        let held = self.0.inner.held.read().map_err(|_| panicked())?;
+        if Arc::strong_count(&held.state) == 1 {
+            return Ok(());
+        }
+        let began = Instant::now();
+        let (copy, upto) = (M::clone(&held.state), held.upto);
+        drop(held);
+        self.0.writer().replace(copy, upto);
+        if let Some(metrics) = self.0.inner.metrics.get() {
+            metrics.state_clone.time(began.elapsed());
+        }
+        Ok(())
+    }
+
+    /// Changes the state by the command at `position`.
+    pub(super) fn change<T>(
+        &self,
+        position: Position,
+        change: impl FnOnce(&mut M) -> T,
+    ) -> Result<T, MachineError> {
+        let mut held = self.0.inner.held.write().map_err(|_| panicked())?;
+        held.upto = position;
+        Ok(change(Arc::make_mut(&mut held.state)))
+    }
+
+    /// Replaces the state. Readers do not wait until the former one is freed.
+    pub(super) fn replace(self, state: M, upto: Position) {
+        let lock = &self.0.inner.held;
+        let mut held = lock.write().unwrap_or_else(PoisonError::into_inner);
+        let former = std::mem::replace(&mut *held, AppliedState { state: Arc::new(state), upto });
+        lock.clear_poison();
+        drop((held, self));
+        drop(former);
+    }
+}
+
+impl<M> Drop for Writer<'_, M> {
+    fn drop(&mut self) {
+        self.0.inner.released.notify_waiters();
+    }
+}
+
+fn panicked() -> MachineError {
+    MachineError::new("it panicked while it applied a command")
+}
