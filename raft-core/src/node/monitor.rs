@@ -7,6 +7,7 @@ mod member_list;
 pub(crate) mod membership;
 mod reachability;
 mod reconcile;
+mod stalled_apply;
 mod stalled_disk;
 mod status;
 
@@ -60,6 +61,7 @@ pub(crate) fn start(
     let (regaining, registry) = (engine.clone(), Arc::clone(&members.registry));
     tasks.spawn(async move { regaining.see_entries_regained(|| registry.has_met_others()).await });
     tasks.spawn(StallWatch::new(config, engine, &storage.log).run());
+    tasks.spawn(stalled_apply::run(engine.clone(), status.clone()));
     tasks.spawn(end_with_log(Arc::clone(&storage.log), tasks.clone()));
     let first = StatusSummary::from(&*status.borrow());
     tasks.spawn(StatusMonitor::new(first, observer.clone()).run(engine.summary()));

@@ -200,6 +200,7 @@ impl InboundCalls {
             result: Some(wire_answer(answer)),
             low_disk: self.observer.low_disk.is_low(),
             time_unix_ms: self.clock.now_unix_ms(),
+            applied_index: self.progress.applied.borrow().map_or(0, |applied| applied.index),
             leader_unreachable: self.observer.misses_leader.load(Ordering::Relaxed),
         }
     }

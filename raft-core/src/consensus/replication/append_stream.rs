@@ -133,6 +133,7 @@ impl AppendStream {
         peer.answered();
         peer.outbound.clocks.record(peer.id, reply.time_unix_ms);
         peer.metrics.low_disk.store(reply.low_disk, Ordering::Relaxed);
+        peer.metrics.applied.set(reply.applied_index);
         peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);
         match result {
             Ok(Some(matched)) => peer.metrics.record_acknowledged(self.term, position(matched)),

@@ -23,6 +23,8 @@ pub(crate) struct PeerMetrics {
     pub(crate) low_disk: AtomicBool,
     /// True if the member last reported that its calls reach a quorum but not this node.
     pub(crate) misses_us: AtomicBool,
+    /// Index of the last entry that the member reported as applied.
+    pub(crate) applied: Gauge,
     /// Term and position of the last entry that the member acknowledged to this node.
     acknowledged: Mutex<Option<(u64, Position)>>,
 }
@@ -35,6 +37,7 @@ impl Default for PeerMetrics {
             contacts: ReachabilityReports::default(),
             low_disk: AtomicBool::new(false),
             misses_us: AtomicBool::new(false),
+            applied: Gauge::default(),
             acknowledged: Mutex::default(),
         }
     }
