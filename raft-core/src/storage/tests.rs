@@ -163,6 +163,9 @@ fn a_snapshot_cut_anywhere_while_it_was_written_or_received_is_no_snapshot() {
     let whole = fs::read(&part).unwrap();
     let head = whole.len() - announced.length as usize;
     drop(incoming);
+    for foreign in ["notes.tmp", "2026-01.part", "before-upgrade.snap"] {
+        fs::write(path.join(foreign), "").unwrap();
+    }
     for length in 0..=whole.len() {
         fs::write(&part, &whole[..length]).unwrap();
         fs::write(path.join("building-1.tmp"), &whole[..length]).unwrap();
@@ -172,5 +175,6 @@ fn a_snapshot_cut_anywhere_while_it_was_written_or_received_is_no_snapshot() {
         assert_eq!(received, length.saturating_sub(head) as u64, "cut to {length}");
     }
     let names = fs::read_dir(&path).unwrap().count();
-    assert_eq!(names, 2, "the snapshot and the part; what was being built is gone");
+    assert_eq!(names, 5, "only what was being built is gone");
+    assert!(path.join("before-upgrade.snap").exists());
 }

@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use clap::Args;
 use raft_core::membership::Member;
 use raft_core::offline::log::verify_log;
-use raft_core::offline::recover::recover;
+use raft_core::offline::recover::recover_only;
 use raft_core::offline::restore::{Restore, Restored, restore};
 use rustix::process::geteuid;
 use telegraph_manager::admin::Act;
@@ -102,7 +102,7 @@ pub(crate) async fn from_backup(args: RestoreArgs) -> anyhow::Result<ExitCode> {
     let is_alone = wanted.members.len() == 1;
     let restored = tokio::task::spawn_blocking(move || {
         let restored = restore(&file, &wanted)?;
-        finish(&wanted.data_dir, "restore", file.display().to_string())?;
+        finish(&wanted.data_dir, "restore", file.display().to_string(), &[])?;
         anyhow::Ok(restored)
     });
     let restored = restored.await??;
@@ -161,8 +161,10 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
     }
     let is_alone = wanted.members.len() == 1;
     let recovered = tokio::task::spawn_blocking(move || {
-        let recovered = recover(&wanted)?;
-        finish(&wanted.data_dir, "recover", String::new())?;
+        let mut recovered = recover_only(&wanted, &["view", "admin.sock"])?;
+        // It goes on in the new cluster.
+        recovered.left.retain(|path| !path.ends_with("audit.log"));
+        finish(&wanted.data_dir, "recover", String::new(), &recovered.left)?;
         anyhow::Ok(recovered)
     });
     let recovered = recovered.await??;
@@ -170,6 +172,14 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
     let others = format!("restore the others from {kept}/recovery.backup, with the same list");
     explain(&recovered.restored, is_alone, &others);
     print::line(&format!("old files   {kept}: delete them when nothing is missed"));
+    for path in &recovered.left {
+        print::line(&format!("left alone  {}", path.display()));
+    }
+    for name in ["log", "snapshots", "view"] {
+        if recovered.kept.join(name).is_symlink() {
+            print::warning(&format!("{name} was a link; the new one lies in the data directory"));
+        }
+    }
     Ok(ExitCode::SUCCESS)
 }
 
@@ -177,25 +187,30 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Records the act that has made a data directory, and leaves that to its owner.
-fn finish(data_dir: &Path, act: &'static str, subject: String) -> anyhow::Result<()> {
+fn finish(
+    data_dir: &Path,
+    act: &'static str,
+    subject: String,
+    foreign: &[PathBuf],
+) -> anyhow::Result<()> {
     let act = Act::new(act, subject, Some(geteuid().as_raw()), Some(std::process::id()));
     if let Err(error) = act.record(data_dir, "done") {
         print::warning(&format!("this is missing from audit.log: {error}"));
     }
-    give_to_owner(data_dir)
+    give_to_owner(data_dir, foreign)
 }
 
 /// Gives everything that root has written in a directory to its owner, because the manager may run
 /// as that user. What other users write is theirs already.
-fn give_to_owner(directory: &Path) -> anyhow::Result<()> {
+fn give_to_owner(directory: &Path, foreign: &[PathBuf]) -> anyhow::Result<()> {
     if !geteuid().is_root() {
         return Ok(());
     }
     let owner = fs::metadata(directory)?;
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        // Belongs to the file system, which may begin in this directory.
-        if entry.file_name() == "lost+found" {
+        // The first belongs to the file system, which may begin in this directory.
+        if entry.file_name() == "lost+found" || foreign.contains(&entry.path()) {
             continue;
         }
         let (path, own) = (entry.path(), entry.metadata()?);
@@ -204,7 +219,7 @@ fn give_to_owner(directory: &Path) -> anyhow::Result<()> {
                 .with_context(|| path.display().to_string())?;
         }
         if own.is_dir() {
-            give_to_owner(&path)?;
+            give_to_owner(&path, foreign)?;
         }
     }
     Ok(())
@@ -237,7 +252,7 @@ mod tests {
         let before = owner(&foreign);
         // Only root can make this user the owner; for others, nothing changes.
         let _ = lchown(directory.path(), Some(65_532), Some(65_532));
-        give_to_owner(directory.path()).unwrap();
+        give_to_owner(directory.path(), &[]).unwrap();
         assert_eq!(owner(directory.path()), owner(&inner));
         assert_eq!(owner(&foreign), before);
     }

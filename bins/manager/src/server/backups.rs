@@ -1,14 +1,17 @@
-//! Backups at intervals, of which the newest are kept.
+//! Backups at intervals, of which the newest are kept. Only intact backups of this cluster are
+//! counted or deleted: those of a lost cluster may be the only copy of its accounts.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
+use raft_core::offline::backup::verify_backup;
 use raft_core::{Node, ReadLevel};
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_disk::{Disk as _, RealDisk, Replacement};
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::clock;
 use crate::config::BackupSchedule;
@@ -20,8 +23,8 @@ const NAME: (&str, &str) = ("telegraph-", ".backup");
 /// Form of the time, with a 0 for each digit.
 const TIME_FORM: &str = "00000000T000000Z";
 
-/// End of the name of an unfinished backup.
-const UNFINISHED: &str = ".partial";
+/// Extensions of an unfinished backup, in this version and in earlier ones.
+const UNFINISHED: [&str; 2] = [Replacement::EXTENSION, "partial"];
 
 /// Age at which an unfinished backup counts as abandoned.
 const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
@@ -32,6 +35,17 @@ const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause before a failed backup is tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
+/// Pause between two looks at the members while this manager is not listed completely.
+const LISTED_PAUSE: Duration = Duration::from_millis(100);
+
+/// Findings about the files of the directory, so that each is read or reported only once.
+#[derive(Default)]
+struct Checked {
+    /// Intact backups of this cluster, with the times of their last changes.
+    own: HashSet<(PathBuf, SystemTime)>,
+    reported: HashSet<PathBuf>,
+}
+
 /// Makes backups until the manager stops. A restart does not change when the next one is due.
 pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metrics>) {
     let (mut is_reported, mut status) = (false, node.watch_status());
@@ -39,8 +53,16 @@ pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metri
     if status.wait_for(|status| status.applied.index > 0).await.is_err() {
         return;
     }
+    // A backup is recognised by the incarnations in it, which a restored cluster has yet to list.
+    let listed = async {
+        while node.members().iter().all(|it| it.incarnation.is_none()) || node.members().changing {
+            sleep(LISTED_PAUSE).await;
+        }
+    };
+    let _ = timeout(READ_TIMEOUT, listed).await;
+    let mut checked = Checked::default();
     loop {
-        match make_if_due(&schedule, &node, &metrics).await {
+        match make_if_due(&schedule, &node, &metrics, &mut checked).await {
             Ok(pause) => {
                 is_reported = false;
                 sleep(pause).await;
@@ -61,10 +83,13 @@ async fn make_if_due(
     schedule: &BackupSchedule,
     node: &Node,
     metrics: &Metrics,
+    checked: &mut Checked,
 ) -> Result<Duration, String> {
-    let directory = schedule.directory.clone();
-    let existing = spawn_blocking(move || backups_in(&directory)).await;
-    let existing = existing.map_err(|error| error.to_string())?;
+    let (directory, owner, mut known) =
+        (schedule.directory.clone(), node.clone(), std::mem::take(checked));
+    let listing = spawn_blocking(move || (backups_in(&directory, &owner, &mut known), known));
+    let (existing, known) = listing.await.map_err(|error| error.to_string())?;
+    *checked = known;
     let existing = existing.map_err(|error| error.to_string())?;
     if let Some((_, made)) = existing.last() {
         metrics.last_backup.set(made.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
@@ -92,66 +117,59 @@ async fn make_if_due(
 /// Returns the backups in a directory with their times, oldest first. Those from the future come
 /// before all others: the clock was ahead when they were made, and they are older. Creates the
 /// directory if it is missing, and deletes abandoned backups.
-fn backups_in(directory: &Path) -> io::Result<Vec<(PathBuf, SystemTime)>> {
+fn backups_in(
+    directory: &Path,
+    node: &Node,
+    checked: &mut Checked,
+) -> io::Result<Vec<(PathBuf, SystemTime)>> {
     RealDisk.create_dir(directory)?;
     let mut found = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name();
         let name = name.to_string_lossy();
-        let finished = name.strip_suffix(UNFINISHED);
-        if !is_backup(finished.unwrap_or(&name)) {
+        let begun = name.rsplit_once('.').filter(|(_, end)| UNFINISHED.contains(end));
+        if !is_backup(begun.map_or(&name, |(name, _)| name)) {
             continue;
         }
-        let modified = entry.metadata()?.modified()?;
-        if finished.is_none() {
-            found.push((entry.path(), modified));
-        } else if modified.elapsed().is_ok_and(|age| age > ABANDONED_AFTER) {
-            fs::remove_file(entry.path())?;
+        let (path, metadata) = (entry.path(), entry.metadata()?);
+        let file = (path.clone(), metadata.modified()?);
+        if begun.is_some() {
+            let is_abandoned = file.1.elapsed().is_ok_and(|age| age > ABANDONED_AFTER);
+            let is_own = || metadata.len() == 0 || node.owns_backup(&path).unwrap_or(false);
+            if is_abandoned && metadata.is_file() && is_own() {
+                fs::remove_file(path)?;
+            }
+        } else if !checked.own.contains(&file)
+            && let Err(why) = check(&path, &metadata, node)
+        {
+            if checked.reported.insert(path.clone()) {
+                let path = path.display();
+                tracing::warn!(%path, why, "a file among the backups is not counted or deleted");
+            }
+        } else {
+            found.push(file);
         }
     }
+    checked.own = found.iter().cloned().collect();
     let now = SystemTime::now();
     found.sort_by_cached_key(|(path, made)| (*made <= now, path.clone()));
     Ok(found)
+}
+
+/// Fails with the reason if a file is not an intact backup of this cluster.
+fn check(path: &Path, metadata: &fs::Metadata, node: &Node) -> Result<(), String> {
+    if !metadata.is_file() {
+        return Err("it is not an ordinary file".into());
+    }
+    if !node.owns_backup(path).map_err(|error| error.to_string())? {
+        return Err("it is of another cluster, or of members that have all been replaced".into());
+    }
+    verify_backup(path).map(drop).map_err(|error| error.to_string())
 }
 
 /// Returns `true` if a file has a name that [`run`] gives. Others are not deleted.
 fn is_backup(name: &str) -> bool {
     let time = name.strip_prefix(NAME.0).and_then(|name| name.strip_suffix(NAME.1));
     time.is_some_and(|time| time.replace(|digit: char| digit.is_ascii_digit(), "0") == TIME_FORM)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_abandoned_backups_of_the_schedule_are_deleted() {
-        let directory = tempfile::tempdir().unwrap();
-        let create = |name: &str, age: Duration| {
-            let file = fs::File::create(directory.path().join(name)).unwrap();
-            file.set_modified(SystemTime::now() - age).unwrap();
-        };
-        let day = Duration::from_secs(24 * 3600);
-        for (name, age) in [
-            ("telegraph-20260102T030405Z.backup", day * 7),
-            ("telegraph-20260103T030405Z.backup", day),
-            ("telegraph-before-upgrade.backup", day * 9),
-            ("telegraph-20260104T030405Z.backup.partial", day * 2),
-            ("telegraph-20260105T030405Z.backup.partial", Duration::ZERO),
-            ("notes.partial", day * 9),
-        ] {
-            create(name, age);
-        }
-        let found = backups_in(directory.path()).unwrap();
-        let names: Vec<_> = found.iter().filter_map(|(path, _)| path.file_name()).collect();
-        let kept = ["telegraph-20260102T030405Z.backup", "telegraph-20260103T030405Z.backup"];
-        assert_eq!(names, kept);
-        // Made while the clock was ahead.
-        let future = fs::File::create(directory.path().join("telegraph-20990101T000000Z.backup"));
-        future.unwrap().set_modified(SystemTime::now() + day).unwrap();
-        let found = backups_in(directory.path()).unwrap();
-        assert!(found[0].0.ends_with("telegraph-20990101T000000Z.backup"), "deleted first");
-        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 6);
-    }
 }

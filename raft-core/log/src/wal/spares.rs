@@ -15,6 +15,7 @@ use raft_core_disk::{Disk, remove_unsynced};
 
 use crate::wal::config::WalConfig;
 use crate::wal::group::GROUP_HEADER_BYTES;
+use crate::wal::segment::number_of;
 
 const EXTENSION: &str = "spare";
 
@@ -67,7 +68,8 @@ impl Spares {
 
 /// Removes the spare files of a log that was not closed.
 pub(crate) fn remove_leftovers(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-    let paths = disk.list(dir)?.into_iter().map(|entry| dir.join(entry.name));
-    let mut spares = paths.filter(|path| path.extension().is_some_and(|it| it == EXTENSION));
-    spares.try_for_each(|path| disk.remove(&path))
+    let was_segment = |stem: &str| number_of(&format!("{stem}wal")).is_some();
+    let names = disk.list(dir)?.into_iter().map(|entry| entry.name);
+    let mut spares = names.filter(|name| name.strip_suffix(EXTENSION).is_some_and(was_segment));
+    spares.try_for_each(|name| disk.remove(&dir.join(name)))
 }

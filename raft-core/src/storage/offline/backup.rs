@@ -1,11 +1,10 @@
 //! Creates a backup of a stopped node, and verifies backups.
 
-use std::fs;
 use std::io::{self, BufWriter, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_core_disk::{Disk as _, FileWriter, ReadOnlyDisk, RealDisk};
+use raft_core_disk::{FileWriter, ReadOnlyDisk, RealDisk, Replacement};
 use raft_core_log::read_only::ReadOnlyLog;
 use raft_core_types::member::{ClusterId, NodeId};
 use raft_core_types::position::Position;
@@ -106,6 +105,11 @@ pub fn verify_backup(file: &Path) -> Result<BackupSummary, OfflineError> {
     let mut reader = BackupReader::open(file)?;
     while reader.next()?.is_some() {}
     Ok(summary_of(&reader.head))
+}
+
+/// Reads only the head of a backup.
+pub(crate) fn read_head(file: &Path) -> Result<BackupHead, OfflineError> {
+    Ok(BackupReader::open(file)?.head)
 }
 
 /// Backs up a node that may be running: copies its newest snapshot to a new file, which is durable
@@ -326,20 +330,8 @@ fn write_aside(
         return Err(OfflineError::refused(to, "exists already"));
     }
     let wrong = |source| OfflineError::io(to, source);
-    let mut name = to.as_os_str().to_owned();
-    name.push(".partial");
-    let aside = PathBuf::from(name);
-    // An earlier attempt may have been interrupted.
-    let _ = fs::remove_file(&aside);
-    let written = RealDisk.create(&aside).map_err(wrong).and_then(|file| {
-        write(FileWriter::new(Arc::clone(&file), 0))?;
-        file.sync_data().and_then(|()| RealDisk.rename(&aside, to)).map_err(wrong)
-    });
-    if let Err(error) = written {
-        // The partial file is useless. A failure to remove it adds nothing to the first error.
-        let _ = fs::remove_file(&aside);
-        return Err(error);
-    }
-    let parent = to.parent().filter(|parent| !parent.as_os_str().is_empty());
-    RealDisk.sync_dir(parent.unwrap_or(Path::new("."))).map_err(wrong)
+    let new = Replacement::begin(&RealDisk, to).map_err(wrong)?;
+    write(FileWriter::new(Arc::clone(new.file()), 0))?;
+    new.file().sync_data().map_err(wrong)?;
+    new.commit().map_err(wrong)
 }

@@ -23,6 +23,10 @@ const NEWER_BACKUP: &str = "recovery.backup.new";
 /// Beginning of the name of the directory that keeps the old files.
 const KEPT: &str = "before-recovery-";
 
+/// Names that a node gives in its data directory, besides its lock and identity (`identity.rs`).
+const NODE_FILES: &str = "log log.restoring snapshots signing-key promise seen starts retired reached lost peers \
+     addresses reserve";
+
 /// Result of a recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -33,6 +37,8 @@ pub struct Recovered {
     /// [`restore`](crate::offline::restore::restore) creates further members. Delete it once the
     /// new cluster has everything that it should have.
     pub kept: PathBuf,
+    /// Files and folders that [`recover_only`] has left in their places.
+    pub left: Vec<PathBuf>,
 }
 
 /// Replaces the content of the data directory of a stopped node by that of a member of a **new**
@@ -45,11 +51,29 @@ pub struct Recovered {
 /// cluster's member or the new one's, or else no node starts from it; repeating the call is always
 /// possible.
 ///
+/// Every file in the directory counts as old, because it may be the state machine's. Prefer
+/// [`recover_only`] if the directory may hold anything else.
+///
 /// # Errors
 /// [`OfflineError::InUse`] while the node runs; [`OfflineError::Damaged`] if its log is damaged;
 /// [`OfflineError::Refused`] if the members are invalid, or no node was ever started there. Nothing
 /// is changed in these cases.
 pub fn recover(restore: &Restore) -> Result<Recovered, OfflineError> {
+    recover_with(restore, &|_| true)
+}
+
+/// Works like [`recover`], but sets only the node's own files aside, and the files or folders of
+/// the state machine, which `machine` names. Backups, certificates and all else stay in place.
+pub fn recover_only(restore: &Restore, machine: &[&str]) -> Result<Recovered, OfflineError> {
+    recover_with(restore, &|name| {
+        machine.contains(&name) || NODE_FILES.split(' ').any(|own| own == name)
+    })
+}
+
+fn recover_with(
+    restore: &Restore,
+    is_old: &dyn Fn(&str) -> bool,
+) -> Result<Recovered, OfflineError> {
     check_members(restore)?;
     let data_dir = &restore.data_dir;
     let saved = data_dir.join(BACKUP);
@@ -68,20 +92,25 @@ pub fn recover(restore: &Restore) -> Result<Recovered, OfflineError> {
     }
     let content = verify_backup(&saved)?;
     let kept = data_dir.join(format!("{KEPT}{}", content.time_unix_ms));
-    set_aside(data_dir, &kept)?;
+    let left = set_aside(data_dir, &kept, is_old)?;
     let restored = restore_into(&saved, restore)?;
     let moved = RealDisk.rename(&saved, &kept.join(BACKUP));
     let moved =
         moved.and_then(|()| RealDisk.sync_dir(&kept)).and_then(|()| RealDisk.sync_dir(data_dir));
     moved.map_err(|source| OfflineError::io(&saved, source))?;
-    Ok(Recovered { restored, kept })
+    Ok(Recovered { restored, kept, left })
 }
 
 /// Moves the old files to `kept`, the log first, and copies the identity. Files that are there
 /// already were moved by an earlier attempt, so their successors are remains of that attempt.
-fn set_aside(data_dir: &Path, kept: &Path) -> Result<(), OfflineError> {
+/// Returns the files that are not old.
+fn set_aside(
+    data_dir: &Path,
+    kept: &Path,
+    is_old: &dyn Fn(&str) -> bool,
+) -> Result<Vec<PathBuf>, OfflineError> {
     let _lock = lock_data_dir(data_dir)?;
-    let move_all = || -> io::Result<()> {
+    let move_all = || -> io::Result<Vec<PathBuf>> {
         RealDisk.create_dir(kept)?;
         let mut names = Vec::new();
         for entry in fs::read_dir(data_dir)? {
@@ -91,6 +120,8 @@ fn set_aside(data_dir: &Path, kept: &Path) -> Result<(), OfflineError> {
             let name = name.to_string_lossy();
             !["lock", "identity", BACKUP, "lost+found"].contains(&&*name) && !name.starts_with(KEPT)
         });
+        let left = names.extract_if(.., |name| !is_old(&name.to_string_lossy()));
+        let left = left.map(|name| data_dir.join(name)).collect();
         names.sort_by_key(|name| name != "log");
         let copy = kept.join("identity");
         if !copy.exists() {
@@ -106,7 +137,7 @@ fn set_aside(data_dir: &Path, kept: &Path) -> Result<(), OfflineError> {
             RealDisk.sync_dir(kept)?;
             RealDisk.sync_dir(data_dir)?;
         }
-        Ok(())
+        Ok(left)
     };
     move_all().map_err(|source| OfflineError::io(data_dir, source))
 }

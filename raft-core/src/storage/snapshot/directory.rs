@@ -1,7 +1,6 @@
 //! Manages the directory of snapshots: builds snapshots, finds the newest one, and removes the
 //! others.
 
-use std::ffi::OsStr;
 use std::fmt;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -201,14 +200,23 @@ impl SnapshotDir {
     }
 }
 
-/// Returns the files of a directory with this extension.
+/// Returns the files of a directory with this extension, and with a name that a node gives.
 pub(crate) fn files_in(
     disk: &dyn Disk,
     directory: &Path,
     extension: &str,
 ) -> io::Result<Vec<PathBuf>> {
-    let paths = disk.list(directory)?.into_iter().map(|entry| directory.join(entry.name));
-    Ok(paths.filter(|path| path.extension() == Some(OsStr::new(extension))).collect())
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|it| it.is_ascii_hexdigit());
+    let is_own = |name: &str| {
+        let (first, second) = name.strip_suffix(extension)?.strip_suffix('.')?.split_once('-')?;
+        let is_position = first.len() == 20 && is_number(first);
+        Some(
+            (is_position || ["building", "copying", "incoming"].contains(&first))
+                && is_number(second),
+        )
+    };
+    let own = disk.list(directory)?.into_iter().filter(|entry| is_own(&entry.name) == Some(true));
+    Ok(own.map(|entry| directory.join(entry.name)).collect())
 }
 
 fn is_damage(error: &io::Error) -> bool {

@@ -167,19 +167,52 @@ fn a_manager_of_a_fixed_list_is_admitted_and_takes_the_place_of_another() {
 }
 
 #[test]
-fn backups_are_made_by_schedule_and_replace_older_ones() {
-    let backups = tempfile::tempdir().unwrap();
-    let old = backups.path().join("telegraph-20260102T030405Z.backup");
-    let long_ago = SystemTime::now() - Duration::from_secs(3600);
-    fs::File::create(&old).unwrap().set_modified(long_ago).unwrap();
-    let directory = backups.path().to_str().unwrap();
-    let schedule = ["--backup-dir", directory, "--backup-every=1h", "--backup-keep=1"];
-    let _manager = Development::start(&schedule);
-    wait_until("a new backup in place of the old one", || {
-        let names = fs::read_dir(backups.path()).unwrap().map(|entry| entry.unwrap().file_name());
-        let names: Vec<_> = names.collect();
-        !old.exists() && names.len() == 1 && names[0].to_str().unwrap().ends_with("Z.backup")
-    });
+fn backups_are_made_by_schedule_and_replace_only_intact_ones_of_their_own_cluster() {
+    let root = tempfile::tempdir().unwrap();
+    let (data, backups) = (root.path().join("data"), root.path().join("backups"));
+    let places = ["--data-dir", data.to_str().unwrap(), "--backup-dir", backups.to_str().unwrap()];
+    let start = || Development::start(&[&places[..], &["--backup-keep=1"]].concat());
+    let take_first = || {
+        let _manager = start();
+        let all = || fs::read_dir(&backups).into_iter().flatten().map(|it| it.unwrap().path());
+        let made = || all().find(|path| path.extension().unwrap() == "backup");
+        wait_until("a backup", || made().is_some());
+        let bytes = fs::read(made().unwrap()).unwrap();
+        fs::remove_dir_all(&backups).unwrap();
+        bytes
+    };
+    let lost = take_first();
+    // With the same certificates, the empty cluster has the id of the lost one.
+    fs::rename(&data, root.path().join("lost")).unwrap();
+    fs::create_dir(&data).unwrap();
+    fs::rename(root.path().join("lost/certs"), data.join("certs")).unwrap();
+    let own = take_first();
+
+    fs::create_dir(&backups).unwrap();
+    let (now, days) = (SystemTime::now(), Duration::from_secs(2 * 24 * 3600));
+    let put = |name: &str, bytes: &[u8], time| {
+        let path = backups.join(format!("telegraph-{name}"));
+        fs::write(&path, bytes).unwrap();
+        fs::File::open(&path).unwrap().set_modified(time).unwrap();
+        path
+    };
+    let kept = [
+        put("20260101T000000Z.backup", &lost, now - days),
+        put("20260102T000000Z.backup", &own[..own.len() - 1], now - days),
+        put("20260103T000000Z.backup.partial", &lost, now - days),
+        put("20260104T000000Z.backup.partial", &own, now),
+        put("20260109T000000Z.backup", &lost, now),
+        put("before-upgrade.backup", &own, now - days),
+    ];
+    let deleted = [
+        put("20260105T000000Z.backup.unfinished-write", &own, now - days),
+        put("20260106T000000Z.backup", &own, now - days),
+        put("20990101T000000Z.backup", &own, now + days),
+    ];
+    let _manager = start();
+    wait_until("the end of the old backups", || !deleted.iter().any(|path| path.exists()));
+    assert!(kept.iter().all(|path| path.exists()));
+    assert_eq!(fs::read_dir(&backups).unwrap().count(), kept.len() + 1);
 }
 
 #[test]
@@ -232,8 +265,17 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
     let refused = output(&[&["recover"], settings.as_slice()].concat());
     assert_eq!(refused.status.code(), Some(1));
     assert!(text(&refused.stdout).contains("Nothing was changed"), "{refused:?}");
+    let inside = fleet.path("manager-1/saved");
+    fs::copy(&saved, &inside).unwrap();
     let recovered = output(&[&["recover", "--accept-loss"], settings.as_slice()].concat());
     assert!(recovered.status.success(), "{recovered:?}");
+    let said = text(&recovered.stdout);
+    let left: Vec<_> = said
+        .lines()
+        .filter_map(|line| line.strip_prefix("left alone  "))
+        .filter(|path| !path.ends_with(".unfinished-write"))
+        .collect();
+    assert!(left == [&inside] && fs::exists(&inside).unwrap(), "{said}");
     for (name, host) in managers {
         fleet.start(name, host);
     }
