@@ -5,21 +5,20 @@
 
 pub(crate) mod names;
 pub mod rotation;
+mod writing;
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use raft_core::Tls;
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_disk::{Disk as _, RealDisk, text};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
 };
-use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use sha2::{Digest, Sha256};
 
 use crate::{clock, tls};
@@ -27,6 +26,8 @@ use crate::{clock, tls};
 /// Name in every manager's certificate, regardless of its address. Clients and managers check it.
 pub const SERVER_NAME: &str = "telegraph-manager";
 
+/// Name of every authority that this program makes.
+const AUTHORITY_NAME: &str = "Telegraph cluster authority";
 /// Years until the authority expires.
 const AUTHORITY_YEARS: u64 = 20;
 /// Years until a certificate expires. Long enough not to surprise operators, because there is no
@@ -113,7 +114,7 @@ pub fn generate_authority() -> Result<Authority, CertificateError> {
 
 fn authority_params() -> CertificateParams {
     let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, "Telegraph cluster authority");
+    params.distinguished_name.push(DnType::CommonName, AUTHORITY_NAME);
     // It signs managers' certificates, never another authority's.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -124,7 +125,13 @@ fn authority_params() -> CertificateParams {
 impl Authority {
     /// Reads an authority from its files. It must have been created by [`generate_authority`].
     fn read(files: &Files) -> Result<Authority, CertificateError> {
-        let key = KeyPair::from_pem(&String::from_utf8_lossy(&read(&files.ca_key)?))?;
+        let key = PrivateKeyDer::from_pem_slice(&read(&files.ca_key)?).ok();
+        let key = key.and_then(|key| KeyPair::try_from(&key).ok());
+        let key = key.ok_or_else(|| unfit(&files.ca_key, "it holds no usable private key"))?;
+        if !certificates(&files.ca)?.iter().any(|it| contains(it, key.public_key_raw())) {
+            let why = format!("it is not the key of an authority in {}", files.ca.display());
+            return Err(unfit(&files.ca_key, &why));
+        }
         let cert_pem = String::from_utf8_lossy(&read(&files.ca)?).into_owned();
         Ok(Authority { cert_pem, issuer: Issuer::new(authority_params(), key) })
     }
@@ -198,7 +205,7 @@ impl Files {
     /// owner can read the keys. Fails with [`CertificateError::Exists`] if any of the files exists.
     pub fn initialise(&self, hosts: &[String]) -> Result<(), CertificateError> {
         for path in [&self.ca, &self.ca_key, &self.cert, &self.key] {
-            if path.exists() {
+            if path.symlink_metadata().is_ok() {
                 return Err(CertificateError::Exists(path.clone()));
             }
         }
@@ -208,10 +215,13 @@ impl Files {
             let made = RealDisk.create_dir(directory);
             made.map_err(|source| CertificateError::Io { path: directory.into(), source })?;
         }
-        replace(&self.key, &credentials.key_pem, 0o600)?;
-        replace(&self.cert, &credentials.cert_pem, 0o644)?;
-        replace(&self.unfinished_ca(), &credentials.ca_pem, 0o644)?;
-        replace(&self.ca_key, authority.issuer.key().serialize_pem().as_bytes(), 0o600)?;
+        // In this order, each file is shown to be this call's by the one before it.
+        replace(&[
+            (&self.unfinished_ca(), &credentials.ca_pem),
+            (&self.cert, &credentials.cert_pem),
+            (&self.key, &credentials.key_pem),
+            (&self.ca_key, authority.issuer.key().serialize_pem().as_bytes()),
+        ])?;
         rename(&self.unfinished_ca(), &self.ca)
     }
 
@@ -223,19 +233,31 @@ impl Files {
     /// Works like [`Files::initialise`], but keeps the files that managers need if they exist. What
     /// an interrupted call has left is completed, or replaced if it has no authority yet.
     pub fn initialise_if_missing(&self, hosts: &[String]) -> Result<(), CertificateError> {
-        if !self.ca.exists() && self.ca_key.exists() && self.unfinished_ca().exists() {
+        let begun = Files { ca: self.unfinished_ca(), ..self.clone() };
+        if !self.ca.exists() && Authority::read(&begun).is_ok() {
             rename(&self.unfinished_ca(), &self.ca)?;
         }
         if self.ca.exists() && self.cert.exists() && self.key.exists() {
             return Ok(());
         }
         if !self.ca.exists() && !self.ca_key.exists() {
-            for path in [&self.cert, &self.key].into_iter().filter(|path| path.exists()) {
-                let removed = fs::remove_file(path);
-                removed.map_err(|source| CertificateError::Io { path: path.clone(), source })?;
+            let is_pair = || begun.read().is_ok_and(|all| tls::server_config(&all).is_ok());
+            let is_own = begun.is_issued().unwrap_or(false) && (!self.key.exists() || is_pair());
+            for path in [&self.key, &self.cert].into_iter().filter(|path| path.exists()) {
+                if !is_own {
+                    let why = format!("it is missing: supply it, or move {} away", path.display());
+                    return Err(unfit(&self.ca, &why));
+                }
+                remove(path)?;
             }
         }
         self.initialise(hosts)
+    }
+
+    /// Returns `true` if the authority has issued the managers' certificate.
+    fn is_issued(&self) -> Result<bool, CertificateError> {
+        let (ca_pem, cert_pem) = (read(&self.ca)?, read(&self.cert)?);
+        Ok(tls::is_trusted(&Credentials { ca_pem, cert_pem, key_pem: Vec::new() }.into()))
     }
 
     /// Replaces the managers' certificate and its key. The new certificate is valid for all names
@@ -254,8 +276,7 @@ impl Files {
         if !tls::is_trusted(&renewed) {
             return Err(CertificateError::Foreign(self.ca.clone()));
         }
-        replace(&self.key, &renewed.key_pem, 0o600)?;
-        replace(&self.cert, &renewed.cert_pem, 0o644)
+        replace(&[(&self.cert, &renewed.cert_pem), (&self.key, &renewed.key_pem)])
     }
 
     /// Reads the files that a manager needs, but not the authority's key. The manager will also
@@ -316,26 +337,33 @@ fn valid_for(params: &mut CertificateParams, years: u64) {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, CertificateError> {
-    fs::read(path).map_err(|source| CertificateError::Io { path: path.into(), source })
+    text::read_pem(path).map_err(at(path))
 }
 
-fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), CertificateError> {
-    let failed = |source| CertificateError::Io { path: path.into(), source };
-    let mut options = OpenOptions::new();
-    let mut file = options.write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
-    file.write_all(bytes).and_then(|()| file.sync_all()).map_err(failed)
+/// Returns the certificates in a file: at least one.
+fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read(path)?).collect();
+    all.ok().filter(|all| !all.is_empty()).ok_or_else(|| unfit(path, "not a PEM certificate"))
 }
 
-/// Replaces a file by renaming a new one, so that readers never see half of it. Durable when this
-/// returns.
-fn replace(path: &Path, bytes: &[u8], mode: u32) -> Result<(), CertificateError> {
-    let new = path.with_added_extension("new");
-    let failed = |source| CertificateError::Io { path: new.clone(), source };
-    match fs::remove_file(&new) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(failed(error)),
-        _ => write(&new, bytes, mode)?,
-    }
-    rename(&new, path)
+fn contains(certificate: &[u8], part: &[u8]) -> bool {
+    certificate.windows(part.len()).any(|found| found == part)
+}
+
+fn replace(files: &[(&Path, &[u8])]) -> Result<(), CertificateError> {
+    writing::replace_all(files).map_err(|(path, source)| at(path)(source))
+}
+
+fn remove(path: &Path) -> Result<(), CertificateError> {
+    raft_core_disk::remove(&RealDisk, path).map_err(at(path))
+}
+
+fn at(path: &Path) -> impl Fn(io::Error) -> CertificateError {
+    |source| CertificateError::Io { path: path.into(), source }
+}
+
+fn unfit(path: &Path, why: &str) -> CertificateError {
+    at(path)(io::Error::new(io::ErrorKind::InvalidInput, why))
 }
 
 /// Renames a file within its directory, durably.
@@ -365,11 +393,15 @@ mod tests {
         let before = files.read().unwrap();
         files.initialise_if_missing(&[]).unwrap();
         assert!(files.read().unwrap() == before);
-        // As if the first call had been interrupted.
         fs::remove_file(&files.ca).unwrap();
         let kept = files.initialise_if_missing(&[]);
         assert!(matches!(kept, Err(CertificateError::Exists(_))), "an authority is lost");
         fs::remove_file(&files.ca_key).unwrap();
+        let supplied = files.initialise_if_missing(&[]).unwrap_err().to_string();
+        assert!(supplied.contains("ca.pem: it is missing"), "{supplied}");
+        assert_eq!(fs::read(&files.key).unwrap(), before.key_pem);
+        // As if the first call had been interrupted.
+        fs::write(files.unfinished_ca(), before.ca_pem).unwrap();
         files.initialise_if_missing(&[]).unwrap();
         assert!(tls::is_trusted(&files.read().unwrap()));
     }
@@ -434,5 +466,37 @@ mod tests {
             let issued = authority.issue(&[host.into()]);
             assert!(matches!(issued, Err(CertificateError::Host(_))), "{host:?}");
         }
+    }
+
+    #[test]
+    fn files_from_windows_are_renewed_and_rotated_and_stay_what_they_were() {
+        let directory = tempfile::tempdir().unwrap();
+        let files = Files::of(directory.path());
+        files.initialise(&[]).unwrap();
+        let all = [&files.ca, &files.ca_key, &files.cert, &files.key];
+        for path in all {
+            let text = format!("\u{feff}{}fin ñ", fs::read_to_string(path).unwrap());
+            let saved: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let target = path.with_added_extension("new");
+            fs::write(&target, saved).unwrap();
+            fs::set_permissions(&target, fs::Permissions::from_mode(0o640)).unwrap();
+            fs::remove_file(path).unwrap();
+            std::os::unix::fs::symlink(target, path).unwrap();
+        }
+        let former = Files { ca_key: directory.path().join("safe.key"), ..files.clone() };
+        fs::copy(&files.ca_key, &former.ca_key).unwrap();
+        files.renew(&[]).unwrap();
+        for _ in 0..3 {
+            files.rotate().unwrap();
+        }
+        for path in all {
+            assert!(path.is_symlink());
+            assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o640);
+        }
+        let before = files.read().unwrap();
+        let refused = former.renew(&[]).unwrap_err().to_string();
+        assert!(refused.contains("safe.key: it is not the key"), "{refused}");
+        Files { key: directory.path().join("no/key"), ..files.clone() }.renew(&[]).unwrap_err();
+        assert!(files.read().unwrap() == before && tls::is_trusted(&before));
     }
 }

@@ -245,6 +245,10 @@ fn innermost_arguments() -> ArgMatches {
 }
 
 fn run_certs(command: CertsCommand) -> anyhow::Result<ExitCode> {
+    const MOUNTS: &str = "a container that mounts single files sees the new ones after a restart";
+    // Shows what a replaced file cannot keep.
+    let log = tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false);
+    let _log = tracing::subscriber::set_default(log.with_writer(std::io::stderr).finish());
     match command {
         CertsCommand::Init { issue, if_missing } => init(issue, if_missing),
         CertsCommand::Renew(IssueArgs { files, host }) => {
@@ -252,6 +256,7 @@ fn run_certs(command: CertsCommand) -> anyhow::Result<ExitCode> {
             files.renew(&host)?;
             print::line(&format!("{}  for managers, new", files.cert.display()));
             print::line(&format!("{}  for managers, new", files.key.display()));
+            print::line(MOUNTS);
             Ok(ExitCode::SUCCESS)
         }
         CertsCommand::Rotate(files) => {
@@ -266,7 +271,8 @@ fn run_certs(command: CertsCommand) -> anyhow::Result<ExitCode> {
                 ),
                 RotationStep::Switched => {
                     format!(
-                        "step 2 of 3: copy {cert} and {key} to all managers, then call this again"
+                        "step 2 of 3: copy {cert} and {key} to all managers, then call this \
+                         again, which leaves only the new authority in {ca}"
                     )
                 }
                 RotationStep::Completed => {
@@ -276,12 +282,13 @@ fn run_certs(command: CertsCommand) -> anyhow::Result<ExitCode> {
                     )
                 }
             });
+            print::line(MOUNTS);
             Ok(ExitCode::SUCCESS)
         }
         CertsCommand::Fingerprint { file, ca } => {
             let path = file.or(ca).unwrap_or_default();
             let at = || path.display().to_string();
-            let pem = std::fs::read(&path).with_context(at)?;
+            let pem = raft_core_disk::text::read_pem(&path).with_context(at)?;
             print::line(&certs::fingerprint(&pem).with_context(at)?);
             Ok(ExitCode::SUCCESS)
         }

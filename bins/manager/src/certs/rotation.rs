@@ -1,11 +1,9 @@
 //! Change of the authority, without a moment in which managers or clients do not trust each other:
 //! first everyone trusts both authorities, then the new one signs, then the old one is dropped.
 
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
-
 use crate::certs::{
-    Authority, CertificateError, Files, generate_authority, names_in, read, rename, replace,
+    AUTHORITY_NAME, Authority, CertificateError, Files, certificates, contains, generate_authority,
+    names_in, read, remove, replace, unfit,
 };
 
 /// Step that was taken.
@@ -24,42 +22,51 @@ impl Files {
     /// have to reach all managers, and after the first one `ca.pem` also the clients. A step that
     /// was interrupted is repeated.
     pub fn rotate(&self) -> Result<RotationStep, CertificateError> {
-        let next = self.ca.with_file_name("next-ca.pem");
-        let next_key = self.ca_key.with_file_name("next-ca.key");
-        let trusted = read(&self.ca)?;
-        let is_announced = count(&trusted)? > 1;
-        let step = match (next_key.exists(), is_announced) {
-            (_, false) => {
-                if !next_key.exists() {
-                    let authority = generate_authority()?;
-                    replace(&next, authority.ca_pem(), 0o644)?;
-                    replace(&next_key, authority.issuer.key().serialize_pem().as_bytes(), 0o600)?;
-                }
-                replace(&self.ca, &[trusted, read(&next)?].concat(), 0o644)?;
-                RotationStep::Announced
-            }
-            (true, true) => {
-                let names = names_in(&read(&self.cert)?)?;
-                let authority =
-                    Files { ca: next.clone(), ca_key: next_key.clone(), ..self.clone() };
-                let issued = Authority::read(&authority)?.issue(&names)?;
-                replace(&self.key, &issued.key_pem, 0o600)?;
-                replace(&self.cert, &issued.cert_pem, 0o644)?;
-                rename(&next_key, &self.ca_key)?;
-                RotationStep::Switched
-            }
-            (false, true) => {
-                rename(&next, &self.ca)?;
-                RotationStep::Completed
-            }
+        let next = Files {
+            ca: self.ca.with_file_name("next-ca.pem"),
+            ca_key: self.ca_key.with_file_name("next-ca.key"),
+            ..self.clone()
         };
-        Ok(step)
+        let trusted = certificates(&self.ca)?;
+        let coming = if next.ca.exists() { certificates(&next.ca)? } else { Vec::new() };
+        if !coming.iter().all(|it| contains(it, AUTHORITY_NAME.as_bytes())) {
+            return Err(CertificateError::Foreign(next.ca));
+        }
+        if !coming.iter().any(|it| trusted.contains(it)) {
+            self.announce(&next).map(|()| RotationStep::Announced)
+        } else if next.ca_key.exists() {
+            self.switch(&next).map(|()| RotationStep::Switched)
+        } else if next.is_issued()? {
+            replace(&[(&self.ca, &read(&next.ca)?)])?;
+            remove(&next.ca).map(|()| RotationStep::Completed)
+        } else {
+            Err(unfit(&next.ca_key, "it is missing: step 1 has put it beside the authority's key"))
+        }
     }
-}
 
-fn count(pem: &[u8]) -> Result<usize, CertificateError> {
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    all.map(|all| all.len()).map_err(|_| CertificateError::NotACertificate)
+    fn announce(&self, next: &Files) -> Result<(), CertificateError> {
+        if !next.ca_key.exists() {
+            let authority = generate_authority()?;
+            let key = authority.issuer.key().serialize_pem();
+            replace(&[(&next.ca, authority.ca_pem()), (&next.ca_key, key.as_bytes())])?;
+        }
+        let (old, new) = (read(&self.ca)?, Authority::read(next)?);
+        replace(&[(&self.ca, &[old.trim_ascii_end(), b"\n", new.ca_pem()].concat())])
+    }
+
+    fn switch(&self, next: &Files) -> Result<(), CertificateError> {
+        if self.ca_key.exists() {
+            // Only the key of a trusted authority is overwritten.
+            Authority::read(self)?;
+        }
+        let issued = Authority::read(next)?.issue(&names_in(&read(&self.cert)?)?)?;
+        replace(&[
+            (&self.cert, &issued.cert_pem),
+            (&self.key, &issued.key_pem),
+            (&self.ca_key, &read(&next.ca_key)?),
+        ])?;
+        remove(&next.ca_key)
+    }
 }
 
 #[cfg(test)]
@@ -90,9 +97,25 @@ mod tests {
         }
         let last = before.unwrap();
         assert_ne!(certs::fingerprint(&last.ca_pem).unwrap(), first);
-        assert_eq!(count(&last.ca_pem).unwrap(), 1);
+        assert_eq!(certificates(&files.ca).unwrap().len(), 1);
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 4, "nothing is left behind");
         // The new authority can issue certificates, too.
         files.renew(&[]).unwrap();
+    }
+
+    #[test]
+    fn neither_a_second_authority_nor_a_mistyped_key_skips_a_step() {
+        let directory = tempfile::tempdir().unwrap();
+        let files = Files::of(directory.path());
+        files.initialise(&[]).unwrap();
+        let other = generate_authority().unwrap();
+        fs::write(&files.ca, [&read(&files.ca).unwrap(), other.ca_pem()].concat()).unwrap();
+        assert_eq!(files.rotate().unwrap(), RotationStep::Announced);
+        for mistyped in ["elsewhere/ca.key", "manager.key"] {
+            Files { ca_key: directory.path().join(mistyped), ..files.clone() }
+                .rotate()
+                .unwrap_err();
+        }
+        assert_eq!(files.rotate().unwrap(), RotationStep::Switched);
     }
 }

@@ -39,7 +39,7 @@ const EXAMPLE: &str = "One of three managers, for example: `telegraph-manager se
 
 /// Reads a TOML file. An error names the line.
 pub(crate) fn read_toml<T: DeserializeOwned>(path: &Path) -> Result<T, SettingsError> {
-    let text = std::fs::read_to_string(path)
+    let text = raft_core_disk::text::read(path)
         .map_err(|source| SettingsError::Read { path: path.into(), source })?;
     toml::from_str(&text)
         .map_err(|source| SettingsError::Toml { path: path.into(), source: Box::new(source) })
