@@ -7,7 +7,7 @@ use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, put};
+use axum::routing::{any, get, put};
 use axum::{Json, Router};
 use raft_core::error::{ChangeError, ProposeError, ReadError, Unsuitable};
 use raft_core::membership::{Member, NodeId};
@@ -47,7 +47,8 @@ pub(crate) struct Service {
 /// Creates the router.
 pub(crate) fn routes(service: Service) -> Router {
     Router::new()
-        .route("/kv/{key}", get(read).put(write).delete(delete))
+        .route("/kv/{*key}", get(read).put(write).delete(delete))
+        .route("/kv/", any((StatusCode::BAD_REQUEST, "the key is empty\n")))
         .route("/members/{id}", put(join).delete(leave))
         .route("/status", get(status))
         .layer(DefaultBodyLimit::max(VALUE_MAX_BYTES))
@@ -149,13 +150,15 @@ fn session(name: &HeaderValue, command: &[u8]) -> [u8; 16] {
 }
 
 /// Adds a node, if this member is the leader. The node receives the state, and gets a vote once it
-/// keeps up. May be repeated when a reply was lost (RFC 9110, section 9.2.2).
+/// keeps up. May be repeated when a reply was lost (RFC 9110, section 9.2.2), and to correct the
+/// address of a node that has never answered.
 async fn join(
     State(service): State<Service>,
     Path(id): Path<NodeId>,
     address: String,
 ) -> Result<StatusCode, Refusal> {
-    if service.node.members().get(id).is_none() {
+    let known = service.node.members().get(id).cloned();
+    if known.is_none_or(|it| it.incarnation.is_none() && it.member.address != address.trim()) {
         service.node.add_learner(Member::new(id, address.trim()), CHANGE_TIMEOUT).await?;
     }
     match service.node.promote(id, CHANGE_TIMEOUT).await {

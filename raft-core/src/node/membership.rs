@@ -61,6 +61,8 @@ impl Node {
     /// Start the node with this cluster's id and with some of its members besides itself
     /// ([`Config::cluster_id`](crate::Config::cluster_id)), before or after this call. Its id must
     /// be new: the id of a removed node is refused forever. Must be called on the leader.
+    ///
+    /// Until the node has answered, another call with its id corrects its addresses and name.
     pub async fn add_learner(
         &self,
         member: Member,

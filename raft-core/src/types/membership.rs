@@ -262,8 +262,10 @@ pub enum ChangeError {
     },
     /// The learner did not stay close enough to the leader's log for long enough. Nothing was
     /// changed.
-    #[error("node {id} lacks {} entries; it must lack at most {limit} for {stable:?}",
-        lag.map_or("unknown many".into(), |lag| lag.to_string()))]
+    #[error("node {id} {}", match lag {
+        Some(lag) => format!("lacks {lag} entries; it must lack at most {limit} for {stable:?}"),
+        None => "does not answer: start it, or add it again if its address is wrong".into(),
+    })]
     Behind {
         /// Id of the learner.
         id: NodeId,

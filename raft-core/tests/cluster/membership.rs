@@ -90,7 +90,9 @@ async fn a_learner_that_does_not_keep_up_or_has_gone_is_not_promoted() {
     let timeout = Duration::from_millis(500);
     let refused = at_leader!(cluster, node => node.promote(9, timeout));
     assert!(matches!(refused, Err(ChangeError::Behind { id: 9, lag: None, .. })), "{refused:?}");
-    // The learner had all entries before it was halted.
+    // The learner had all entries before it was halted. Its first address was mistyped.
+    let mistyped = Member::new(4, "127.0.0.1:2");
+    at_leader!(cluster, node => node.add_learner(mistyped.clone(), TIMEOUT)).unwrap();
     let newcomer = cluster.newcomer(4).await;
     at_leader!(cluster, node => node.add_learner(newcomer.clone(), TIMEOUT)).unwrap();
     let commands = cluster.propose_many(1, "before", 5).await;

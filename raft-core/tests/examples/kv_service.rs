@@ -223,6 +223,9 @@ fn a_killed_leader_is_missed_by_nobody_and_catches_up() {
     assert_eq!(service.insist(1, "PUT", "/kv/key-1", "other").0, 204);
     assert_eq!(service.insist(2, "DELETE", "/kv/key-2", "").0, 204);
     assert_eq!(service.insist(3, "DELETE", "/kv/key-2", "").0, 404);
+    assert_eq!(service.insist(1, "PUT", "/kv/a/b/", "slashes").0, 201);
+    assert_eq!(service.insist(2, "GET", "/kv/a%2Fb%2F", "").1, "slashes");
+    assert_eq!(service.ask(1, "GET", "/kv/", ""), (400, "the key is empty\n".into()));
     // A maximum age of zero is the same as no maximum age.
     assert_eq!(service.insist(3, "GET", "/kv/key-1?max_age_ms=0", "").1, "other");
 

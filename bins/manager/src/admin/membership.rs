@@ -182,8 +182,12 @@ impl Planned {
                 return impossible(format!("{node_id} was removed forever: choose a new number"));
             }
             Change::Add(new) => {
-                let known = members.get(new.node_id).map(|record| &record.member);
-                let is_done = known.is_some_and(|known| known.address == new.address);
+                let is_done = members.get(new.node_id).is_some_and(|known| {
+                    // A manager that has answered announces its address for clients itself.
+                    let is_served = known.incarnation.is_some()
+                        || known.member.service_address == new.service_address;
+                    known.member.address == new.address && is_served
+                });
                 let member = Member {
                     node_id: new.node_id,
                     address: new.address.clone(),

@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::consensus::apply::Raft;
 use crate::consensus::membership::checks::{
-    check_learner, check_member, check_new, check_taken, check_voter,
+    check_learner, check_member, check_new, check_taken, check_voter, is_correction,
 };
 use crate::consensus::membership::versions::{JoiningGuard, Reader, Versions};
 use crate::consensus::runtime::Runtime;
@@ -206,6 +206,10 @@ async fn committed(
 /// Checks a change against the current members, and converts it to openraft's type.
 fn plan(members: &Members, change: &MembershipChange) -> Result<ChangeMembersRequest, ChangeError> {
     match change {
+        MembershipChange::AddLearner(record) if is_correction(members, record) => {
+            check_taken(members, record, None)?;
+            Ok(ChangeMembers::SetNodes(nodes([record])))
+        }
         MembershipChange::AddLearner(record) => {
             check_new(members, record)?;
             Ok(ChangeMembers::AddNodes(nodes([record])))

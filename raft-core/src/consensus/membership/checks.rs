@@ -27,6 +27,16 @@ pub(crate) fn check_new(members: &Members, record: &MemberRecord) -> Result<(), 
     check_taken(members, record, None)
 }
 
+/// Returns `true` if an operator describes a learner anew that has never answered. A node that has
+/// answered announces its addresses itself.
+pub(crate) fn is_correction(members: &Members, record: &MemberRecord) -> bool {
+    let new = &record.member;
+    let known = members.learners.iter().find(|known| known.member.id == new.id);
+    known.is_some_and(|known| known.incarnation.is_none() && known.member != *new)
+        && record.incarnation.is_none()
+        && !new.address.is_empty()
+}
+
 /// Rejects an address or name that another member already has. `was` is the previous state of the
 /// member. It may keep its address and name even if its successor has the same ones.
 pub(crate) fn check_taken(
