@@ -15,7 +15,7 @@ use crate::stream::Admitted;
 /// Maximum number of connections that the system queues until they are accepted.
 const BACKLOG: i32 = 1024;
 
-/// Pause after a failed accept, usually for lack of descriptors.
+/// Pause after a failed accept, usually for lack of descriptors, so that the loop does not spin.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// A TCP listener that assigns a slot to each connection.

@@ -12,7 +12,8 @@ use tokio_util::sync::WaitForCancellationFutureOwned;
 
 use crate::admission::Slot;
 
-/// Maximum time for which the peer may accept no data.
+/// Maximum time for which the peer may accept no data. Any progress restarts it, and it outlasts
+/// three retransmissions of TCP at a round trip of two seconds.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A connection with a slot.

@@ -46,6 +46,12 @@ pub trait Propose: Clone + Send + Sync + 'static {
         in_order(commands.into_iter().map(move |command| self.attempt(command, deadline)))
     }
 
+    /// Returns the round trip to the leader, as far as it was measured. Sessions wait longer by a
+    /// multiple of it before they send a command again.
+    fn round_trip(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Creates a random session id. Fails if the system has no randomness.
     fn random_id(&self) -> Result<SessionId, ProposeError>;
 

@@ -1,11 +1,12 @@
 //! Client sessions: commands that are applied exactly once, however often they are sent.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::join;
+use futures_util::future::{Either, select};
 use raft_core_types::allowance::allowance;
 use raft_core_types::command::Command;
 use raft_core_types::error::ProposeError;
@@ -22,6 +23,14 @@ use crate::reply::Outcome;
 /// Timeout of the first attempt, longer than an election so that a leader that is merely busy does
 /// not receive the command twice. The timeout doubles with each further attempt.
 const FIRST_ATTEMPT: Duration = Duration::from_secs(2);
+
+/// Number of round trips added to [`FIRST_ATTEMPT`]: one to a follower, one to the leader, and as
+/// many for lost packets.
+const FIRST_ATTEMPT_ROUND_TRIPS: u32 = 4;
+
+/// Maximum pause between attempts that are refused as too many. Each refusal by a full table is a
+/// log entry, so the pause doubles.
+const OVERLOADED_PAUSE_MAX: Duration = Duration::from_millis(320);
 
 /// A client session (Raft dissertation §6.3). Each command proposed in it is applied once, however
 /// often it had to be sent, and returns the reply of that one application. This holds also after a
@@ -89,12 +98,27 @@ pub async fn propose_once<P: Propose>(
     timeout: Duration,
 ) -> Outcome {
     let (began, deadline, id) = (Instant::now(), deadline(timeout), key.session_id());
-    let command = stamped(command, id, 1, 1);
-    let both = join(open(proposer, id, 1, deadline), settle(proposer, &command, deadline));
-    let outcome = match both.await {
+    let keyed = |command, sequence| {
+        let mut command = stamped(command, id, sequence, 1);
+        command.session.iter_mut().for_each(|session| session.is_key = true);
+        command
+    };
+    // A leader with a table of keys answers the opening without a log entry.
+    let (opening, command) = (keyed(Command::new(Bytes::new()), 0), keyed(command, 1));
+    let opened = pin!(settle(proposer, &opening, deadline));
+    let outcome = pin!(settle(proposer, &command, deadline));
+    let both = match select(opened, outcome).await {
+        Either::Left((opened, outcome)) => (opened, outcome.await),
+        Either::Right((early @ Err(ProposeError::SessionExpired { .. }), opened)) => {
+            (opened.await, early)
+        }
+        // A known key is answered even while openings are refused.
+        Either::Right((outcome, _)) => return proposer.record(began, outcome),
+    };
+    let outcome = match both {
         // The command arrived before the session was open.
-        (Ok(()), Err(ProposeError::SessionExpired { proposed: false })) => {
-            settle(proposer, &command, deadline).await
+        (Ok(_), Err(ProposeError::SessionExpired { proposed: false })) => {
+            Box::pin(settle(proposer, &command, deadline)).await
         }
         (Err(why), Err(ProposeError::SessionExpired { proposed: false })) => Err(why),
         (_, outcome) => outcome,
@@ -277,12 +301,13 @@ async fn settle<P: Propose>(proposer: &P, command: &raft::Command, deadline: Ins
     let began = Instant::now();
     // The reply to an attempt that starts later would probably miss the deadline.
     let last_start = began + allowance(deadline.saturating_duration_since(began));
-    let mut timeout = FIRST_ATTEMPT;
+    let mut timeout = FIRST_ATTEMPT + proposer.round_trip() * FIRST_ATTEMPT_ROUND_TRIPS;
+    let mut pause = RETRY_PAUSE;
     // Failure of an attempt that may have succeeded; only a later reply settles it.
     let mut unknown = None;
     loop {
         let until = deadline.min(Instant::now() + timeout);
-        timeout = timeout.saturating_mul(2);
+        timeout = timeout.saturating_mul(2).min(deadline.saturating_duration_since(began));
         let error = match proposer.attempt(command.clone(), until).await {
             Ok(applied) => return Ok(applied),
             Err(error) => error,
@@ -294,10 +319,14 @@ async fn settle<P: Propose>(proposer: &P, command: &raft::Command, deadline: Ins
             error,
             ProposeError::Timeout { .. } | ProposeError::NoLeader { .. } | ProposeError::Overloaded
         );
-        if !retry || Instant::now() + RETRY_PAUSE >= last_start {
+        if !retry || Instant::now() + pause >= last_start {
             return Err(honest(error, unknown));
         }
-        sleep(RETRY_PAUSE).await;
+        sleep(pause).await;
+        pause = match error {
+            ProposeError::Overloaded => OVERLOADED_PAUSE_MAX.min(pause * 2),
+            _ => RETRY_PAUSE,
+        };
     }
 }
 
@@ -322,7 +351,8 @@ fn stamped(
     lowest_unacknowledged: u64,
 ) -> raft::Command {
     let client_id = id.into();
-    wire_command(command, Some(raft::Session { client_id, sequence, lowest_unacknowledged }))
+    let session = raft::Session { client_id, sequence, lowest_unacknowledged, ..<_>::default() };
+    wire_command(command, Some(session))
 }
 
 #[cfg(test)]
@@ -429,6 +459,14 @@ mod tests {
         let applied = propose_once(&script, key, Command::new("command"), LONG).await.unwrap();
         assert_eq!(applied.reply, "command");
         assert_eq!(script.sequences(), [0, 1, 0, 1]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_command_that_is_always_refused_is_sent_ever_more_rarely_until_its_deadline() {
+        let script = Script::new(vec![ProposeError::Overloaded; 1000]);
+        let error = Session::open(&script, LONG).await.unwrap_err();
+        assert!(matches!(error, ProposeError::Overloaded), "{error}");
+        assert!((100..200).contains(&script.sequences().len()));
     }
 
     #[test]

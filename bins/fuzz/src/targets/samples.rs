@@ -34,8 +34,12 @@ pub(crate) fn membership() -> proto::Membership {
 }
 
 pub(crate) fn command(sequence: u64) -> proto::Command {
-    let session =
-        proto::Session { client_id: vec![7; 16].into(), sequence, lowest_unacknowledged: 1 };
+    let session = proto::Session {
+        client_id: vec![7; 16].into(),
+        sequence,
+        lowest_unacknowledged: 1,
+        ..Default::default()
+    };
     let payload = Bytes::from_static(b"\x00\x01k\x01v");
     proto::Command {
         version: 1,

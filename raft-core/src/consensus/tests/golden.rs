@@ -97,6 +97,7 @@ fn entries() -> [(&'static str, LogEntry); 4] {
         client_id: (0..16).collect::<Vec<u8>>().into(),
         sequence: 300,
         lowest_unacknowledged: 299,
+        ..Default::default()
     };
     let command = proto::Command {
         version: 3,

@@ -10,6 +10,7 @@ fn command(index: u64, time: u64, sequence: Option<u64>) -> LogEntry {
         client_id: Bytes::from_static(&[7; 16]),
         sequence,
         lowest_unacknowledged: 1,
+        ..Default::default()
     });
     let payload = Bytes::from(format!("command {index}"));
     let command =
