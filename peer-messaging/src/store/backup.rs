@@ -10,7 +10,7 @@ use crate::conversation::Retention;
 use crate::envelope::Sender;
 use crate::store::Store;
 use crate::store::blob::{is_name, name_of};
-use crate::store::database::{Database, Files, failed, for_each_batch};
+use crate::store::database::{Database, Files, RESTORED, failed, for_each_batch};
 use crate::store::error::StoreError;
 use crate::store::memtable::Memtable;
 use crate::store::table::{Table, WritableRows, second};
@@ -18,7 +18,6 @@ use crate::store::view::View;
 
 /// Keys in [`Table::Meta`]: account, device and cluster; and the mark of a restored store.
 const OWNER: &[u8] = b"owner";
-const RESTORED: &[u8] = b"restored";
 
 /// Maximum size of a part with rows in bytes, several times that of any that is written.
 pub const MAX_PART_BYTES: u64 = 64 << 20;

@@ -6,13 +6,13 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_core_disk::{Disk as _, FileLock, RealDisk, remove_unsynced};
+use raft_core_disk::{Disk as _, FileLock, RealDisk, Replacement, remove_unsynced};
 use redb::{
     ReadOnlyTable, ReadableDatabase, ReadableTableMetadata, StorageBackend, TableDefinition,
 };
 
 use crate::store::blob::Blobs;
-use crate::store::error::{StoreError, is_disk_full};
+use crate::store::error::{LOST_LOG, StoreError, is_disk_full};
 use crate::store::memtable::Memtable;
 use crate::store::sealer::Sealer;
 use crate::store::table::{Order, Row, Rows, Table};
@@ -21,11 +21,16 @@ use crate::store::table::{Order, Row, Rows, Table};
 /// programs on a user's computer.
 const CACHE_BYTES: usize = 16 << 20;
 /// Free space, in bytes, that is required before a full disk counts as usable again. It suffices
-/// for a checkpoint.
+/// for a checkpoint. The text of [`StoreError::Full`] names it.
 const MIN_FREE_BYTES: usize = 16 << 20;
 
 /// Size from which a batch of copied rows is complete.
 const BATCH_BYTES: usize = if cfg!(test) { 16 << 10 } else { 4 << 20 };
+
+/// Key in [`Table::Meta`] of the generation of the log that follows the database.
+pub(crate) const GENERATION: &[u8] = b"generation";
+/// Key in [`Table::Meta`] that is present from a restore until a messenger has started.
+pub(crate) const RESTORED: &[u8] = b"restored";
 
 type Definition<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
 type Scanned<'a> = Result<
@@ -39,7 +44,7 @@ pub(crate) struct Files {
     pub(crate) database: LockedFile,
     pub(crate) wal: LockedFile,
     pub(crate) blobs: Blobs,
-    /// Name of the database.
+    /// Name of the database, after following links.
     pub(crate) path: PathBuf,
 }
 
@@ -69,7 +74,14 @@ impl Files {
     /// Opens and locks `path` and `path.wal`. Creates them if necessary, accessible only to this
     /// user. Fails with [`StoreError::InUse`] if another owner has locked it.
     pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
-        let wal = LockedFile::lock(&path.with_added_extension("wal"))?;
+        let wal = path.with_added_extension("wal");
+        if path.exists()
+            && !wal.try_exists().map_err(StoreError::disk)?
+            && Database::open(&LockedFile::lock(path)?)?.had_log()?
+        {
+            return Err(StoreError::Damaged(LOST_LOG));
+        }
+        let wal = LockedFile::lock(&wal)?;
         if path.symlink_metadata().is_err_and(|it| it.kind() == ErrorKind::NotFound) {
             // redb 4.6 refuses for ever a file whose creation was interrupted, so the file gets its
             // name afterwards.
@@ -85,9 +97,17 @@ impl Files {
         // The directory entry must survive a crash, like the contents.
         RealDisk.sync_dir(path.parent().unwrap_or(path)).map_err(StoreError::disk)?;
         // An interrupted compaction has left rows that later deletions would not reach.
-        remove_unsynced(&RealDisk, &path.with_added_extension("new")).map_err(StoreError::disk)?;
+        let target = RealDisk.resolve(path).unwrap_or_else(|_| path.to_owned());
+        for left in
+            [target.with_added_extension(Replacement::EXTENSION), path.with_added_extension("new")]
+        {
+            remove_unsynced(&RealDisk, &left).map_err(StoreError::disk)?;
+        }
+        if target != path {
+            RealDisk.sync_dir(target.parent().unwrap_or(&target)).map_err(StoreError::disk)?;
+        }
         let blobs = Blobs::new(Arc::new(RealDisk), path.with_added_extension("files"));
-        Ok(Self { database, wal, blobs, path: path.to_owned() })
+        Ok(Self { database, wal, blobs, path: target })
     }
 
     /// Writes `rows` into a new database, which takes the name of the old one, and returns the old
@@ -99,20 +119,15 @@ impl Files {
         rows: &impl Rows,
         sealer: &Sealer,
     ) -> Result<LockedFile, StoreError> {
-        let unfinished = self.path.with_added_extension("new");
-        let write = || {
-            let file = LockedFile::lock(&unfinished)?;
-            file.set_len(0).map_err(failed)?;
-            let mut copy = Database::open(&file)?;
-            for_each_batch(rows, sealer, |batch| copy.commit(&[batch], None))?;
-            copy.0.compact().map_err(failed)?;
-            drop(copy);
-            // Opening needs room, and checks every page.
-            drop(Database::open(&file)?);
-            file.sync_data().and_then(|()| fs::rename(&unfinished, &self.path)).map_err(failed)?;
-            Ok(file)
-        };
-        let new = write().inspect_err(|_: &StoreError| _ = fs::remove_file(&unfinished))?;
+        let replacement = Replacement::begin(&RealDisk, &self.path).map_err(failed)?;
+        let new = LockedFile::lock(&replacement.path())?;
+        let mut copy = Database::open(&new)?;
+        for_each_batch(rows, sealer, |batch| copy.commit(&[batch], None))?;
+        copy.0.compact().map_err(failed)?;
+        drop(copy);
+        // Opening needs room, and checks every page.
+        drop(Database::open(&new)?);
+        new.sync_data().and_then(|()| replacement.commit_unsynced()).map_err(failed)?;
         Ok(std::mem::replace(&mut self.database, new))
     }
 
@@ -223,6 +238,14 @@ impl Database {
         }
         transaction.commit().map_err(failed)?;
         Ok(Self(database))
+    }
+
+    /// Returns `false` for a store of format 1, and for one that was just restored.
+    fn had_log(&self) -> Result<bool, StoreError> {
+        let transaction = self.0.begin_read().map_err(failed)?;
+        let meta = transaction.open_table(definition(Table::Meta)).map_err(failed)?;
+        let has = |key: &[u8]| meta.get(key).map(|value| value.is_some()).map_err(failed);
+        Ok(has(GENERATION)? && !has(RESTORED)?)
     }
 
     pub(crate) fn snapshot(&self, sealer: Arc<Sealer>) -> Result<Snapshot, StoreError> {

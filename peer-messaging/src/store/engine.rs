@@ -8,15 +8,12 @@
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
-use crate::store::database::{Database, Files, Snapshot};
+use crate::store::database::{Database, Files, GENERATION, Snapshot};
 use crate::store::error::StoreError;
 use crate::store::memtable::{Memtable, Overlay};
 use crate::store::sealer::Sealer;
 use crate::store::table::{Order, Row, Rows, Table, WritableRows, number};
 use crate::store::wal::Wal;
-
-/// Key in [`Table::Meta`] of the generation of the log that follows the database.
-const GENERATION: &[u8] = b"generation";
 
 /// Number of removed rows from which a checkpoint is made. Until then, every scan has to skip them.
 const MAX_TOMBSTONES: usize = 512;

@@ -5,6 +5,10 @@ use std::sync::Arc;
 
 use crate::cipher::CipherError;
 
+/// Damage of a store that has lost its write-ahead log.
+pub(crate) const LOST_LOG: &str = "its log, the file with .wal after its name, is missing. Put it \
+    back, or create it empty: then the newest changes are lost, unless the store was closed";
+
 /// Reason why the store did not open or an operation failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
@@ -29,7 +33,7 @@ pub enum StoreError {
     Disk(#[source] Arc<dyn Error + Send + Sync>),
     /// The disk is full, or a quota or limit is reached. No data is lost: the caller keeps its data
     /// and has to retry. The store resumes by itself as soon as there is space.
-    #[error("there is no room for the message store to write")]
+    #[error("there is no room for the message store to write, which needs at least 16 MiB free")]
     Full(#[source] Arc<dyn Error + Send + Sync>),
     /// The store was closed.
     #[error("the message store is closed")]
@@ -51,6 +55,11 @@ pub enum StoreHealth {
 }
 
 impl StoreError {
+    /// Returns `true` if the store did not open because its write-ahead log is missing.
+    pub fn is_log_missing(&self) -> bool {
+        matches!(self, Self::Damaged(LOST_LOG))
+    }
+
     /// Returns `true` if the file failed, and not the requested operation.
     pub(crate) fn is_of_file(&self) -> bool {
         matches!(self, Self::Disk(_) | Self::Full(_))
