@@ -104,6 +104,7 @@ no-cluster = ninguno todavía
 label-session = sesión
 label-address = dirección
 not-online = sin conexión
+label-problem = problema
 label-pending = pendientes
 label-managers = gestores
 on = sí
@@ -179,8 +180,8 @@ error-file = no se puede acceder a { $path } ({ $source })
 error-exposed = { $path } debe ser tuyo y estar cerrado a los demás (chmod 700)
 error-profile-damaged = un archivo del perfil está dañado o es de un programa más reciente ({ $error })
 error-no-terminal = no hay terminal donde pedir la contraseña: usa --password-file FILE o TELEGRAPH_PASSWORD_FILE
-error-password-invalid = una contraseña es un texto de 1 a 1024 bytes, sin NUL
-error-password-short = una contraseña nueva tiene al menos 8 caracteres: esta tiene menos
+error-password-invalid = una contraseña es un texto de 1 a 1024 bytes, sin NUL; un archivo en UTF-16 necesita una marca de orden de bytes
+error-password-short = una contraseña nueva tiene al menos 8 bytes: esta tiene menos
 error-password-control = una contraseña nueva no lleva caracteres de control, como tabuladores o saltos de línea
 error-password-mismatch = las dos contraseñas no coinciden
 error-unavailable = ningún gestor puede atender ahora: revisa la red y vuelve a intentarlo ({ $why })
@@ -223,9 +224,10 @@ error-malformed-content = el contenido está mal formado
 error-store-in-use = otro programa está usando el almacén de mensajes
 error-store-foreign = el almacén de mensajes es de otra cuenta, de otro dispositivo o de otro clúster
 error-store-version = el almacén de mensajes es de un programa más reciente: actualiza telegraph
+error-store-log-missing = falta messages.redb.wal en el perfil. Devuélvelo a su sitio o créalo vacío: entonces se pierden los últimos cambios, salvo que el programa terminara con normalidad
 error-store-damaged = el almacén de mensajes está dañado: restaura una copia del perfil
 error-disk = no se puede leer o escribir el almacén de mensajes ({ $why })
-error-disk-full = no queda espacio para el almacén de mensajes
+error-disk-full = no queda espacio para el almacén de mensajes, que necesita al menos 16 MiB libres
 
 ## Running a command
 
@@ -237,7 +239,9 @@ password = Contraseña
 error-less-private = `telegraph run` se inició sin --hidden o sin --receipts off y haría esto a la vista: reinícialo con ese ajuste
 error-not-listening = otro proceso tiene el perfil y no responde ({ $why })
 error-no-response = el proceso que tenía el perfil terminó sin responder, y puede que lo haya hecho ({ $why })
-password-rule = al menos { $count } caracteres
+password-rule = al menos { $count } bytes, como { $count } letras
+password-lines = { $path } tiene varias líneas, y se usan todas
+password-spaces = el texto de { $path } empieza o termina con un espacio, que también se usa
 password-again = Repítela
 not-an-address = no es una dirección como 192.0.2.1:7000
 not-one-machine = nadie puede conectarse a { $ip }: no es la dirección de una máquina
@@ -510,7 +514,11 @@ help-files-send--path = Archivo que se envía, tal cual: también el lugar y la 
 help--caption = Texto que lo acompaña
 help-files-send--id = Id del mensaje, un UUID de versión 7. Repetirlo con el mismo id ofrece el archivo una sola vez
 error-exists = { $path } ya existe y no se sobrescribe: elige otro nombre
-error-not-ordinary = { $path } no es un archivo normal: empaqueta antes la carpeta, por ejemplo con tar
+error-not-ordinary =
+    { $folder ->
+        [true] { $path } no es un archivo normal sino una carpeta: para enviarla, empaquétala antes, por ejemplo con tar
+       *[false] { $path } no es un archivo normal: guarda antes su contenido en uno
+    }
 error-relative = una ruta en una petición debe ser absoluta
 error-not-a-picture = no es una imagen PNG, JPEG, GIF o WebP, o es demasiado grande para dibujarla: usa `files save`
 error-wrong-passphrase = frase de paso incorrecta: es la que se eligió para este archivo

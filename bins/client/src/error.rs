@@ -115,7 +115,10 @@ pub enum ClientError {
     #[error("{0} exists already, and is not overwritten: choose another name")]
     Exists(PathBuf),
     /// The path is not that of an ordinary file.
-    #[error("{0} is not an ordinary file: pack a folder first, for example with tar")]
+    #[error("{0} is not an ordinary file{rest}", rest = match .0.is_dir() {
+        true => " but a folder: to send one, pack it first, for example with tar",
+        false => ": save its content to one first",
+    })]
     NotAFile(PathBuf),
     /// A request has a path that depends on the working directory.
     #[error("a path in a request has to be absolute")]

@@ -1,6 +1,7 @@
 //! Runs a command in this process, or in the one that holds the profile.
 
 use std::io::ErrorKind::TimedOut;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use tokio::sync::broadcast::Receiver;
@@ -16,7 +17,7 @@ use crate::event_text::describe;
 use crate::language::{phrase, t};
 use crate::options::Options;
 use crate::output;
-use crate::password::Password;
+use crate::password::{Password, PasswordError};
 use crate::perform::perform;
 use crate::profile::ProfileError;
 use crate::request::{MessageRef, Outgoing, Request, TargetStage};
@@ -232,9 +233,21 @@ pub(crate) async fn unlock(client: &Client, password: &Password) -> Result<(), C
     client.unlock(password).await.map_err(|error| CommandError::from(&error))
 }
 
+/// Reads a secret, and points out what the user may not have meant to be a part of it.
+pub(crate) fn password_file(path: &Path) -> Result<Password, PasswordError> {
+    let password = Password::from_file(path)?;
+    let text = password.bare();
+    if text.contains(['\r', '\n']) {
+        output::note(&t!("password-lines", path = path.display()));
+    } else if text.trim() != text {
+        output::note(&t!("password-spaces", path = path.display()));
+    }
+    Ok(password)
+}
+
 pub(crate) fn password(global: &Global) -> Result<Password, CommandError> {
     match &global.password_file {
-        Some(path) => Password::from_file(path),
+        Some(path) => password_file(path),
         None => Password::prompt(&format!("{}: ", t!("password"))),
     }
     .map_err(|e| CommandError::from(&e.into()))

@@ -4,11 +4,11 @@
 //! spaces. Secrets are therefore derived from the password as prepared by RFC 8265.
 
 use std::fmt;
-use std::fs::File;
-use std::io::Read;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use icu_normalizer::ComposingNormalizerBorrowed;
+use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
+use raft_core_disk::text;
 use zeroize::Zeroizing;
 
 use crate::language::t;
@@ -45,10 +45,13 @@ pub enum PasswordError {
         source: std::io::Error,
     },
     /// The password is empty, is too long, contains a NUL or is not text.
-    #[error("a password is text of 1 to {MAX_PASSWORD_BYTES} bytes, without a NUL")]
+    #[error(
+        "a password is text of 1 to {MAX_PASSWORD_BYTES} bytes, without a NUL; a file in UTF-16 \
+         needs a byte order mark"
+    )]
     Invalid,
     /// The new password is too short, and could be guessed easily.
-    #[error("a new password has at least {MIN_PASSWORD_BYTES} characters: this one has fewer")]
+    #[error("a new password has at least {MIN_PASSWORD_BYTES} bytes: this one has fewer")]
     TooShort,
     /// The new password has a control character. Not every keyboard can type it, and it may come
     /// from a file with more content than intended.
@@ -63,11 +66,11 @@ impl Password {
     /// Creates a password. Fails with [`PasswordError::Invalid`] when it is empty, is longer than
     /// [`MAX_PASSWORD_BYTES`] or contains a NUL.
     pub fn new(text: &str) -> Result<Self, PasswordError> {
-        let fits = (1..=MAX_PASSWORD_BYTES).contains(&text.len()) && !text.contains('\0');
+        let fits = (1..=MAX_PASSWORD_BYTES).contains(&bare(text).len()) && !text.contains('\0');
         if !fits {
             return Err(PasswordError::Invalid);
         }
-        Ok(Self { typed: Zeroizing::new(text.to_owned()), prepared: prepare(text) })
+        Ok(Self { typed: Zeroizing::new(text.to_owned()), prepared: prepare(bare(text)) })
     }
 
     /// Creates a password as in earlier versions, which derived secrets from the text as typed.
@@ -77,15 +80,17 @@ impl Password {
         Self { prepared: typed.clone(), typed }
     }
 
-    /// Reads a password from a file. One line break at the end is not part of the password.
+    /// Reads a password from a file in UTF-8 or UTF-16. A byte order mark, and line breaks at the
+    /// end, are not part of the password.
     pub fn from_file(path: &Path) -> Result<Self, PasswordError> {
-        let mut text = Zeroizing::new(String::new());
         let unread = |source| PasswordError::File { path: path.to_owned(), source };
-        let file = File::open(path).map_err(unread)?;
-        // Three bytes more than allowed: a line break of two bytes, and one byte to detect a longer
-        // file.
-        let limit = MAX_PASSWORD_BYTES as u64 + 3;
-        file.take(limit).read_to_string(&mut text).map_err(unread)?;
+        let bytes = Zeroizing::new(text::read_bytes(path).map_err(|error| match error.kind() {
+            ErrorKind::InvalidData => PasswordError::Invalid,
+            _ => unread(error),
+        })?);
+        // UTF-8 is kept as it is, because earlier versions derived secrets from all of it.
+        let text = str::from_utf8(&bytes).map(str::to_owned).or_else(|_| text::decode(&bytes));
+        let text = Zeroizing::new(text.map_err(unread)?);
         let line = text.strip_suffix('\n').unwrap_or(&text);
         Self::new(line.strip_suffix('\r').unwrap_or(line))
     }
@@ -136,6 +141,38 @@ impl Password {
     pub fn prepared(&self) -> &str {
         &self.prepared
     }
+
+    /// Returns the text as typed, without what an editor has added. Archives are encrypted under
+    /// it, because `age` prepares nothing.
+    pub(crate) fn bare(&self) -> &str {
+        bare(&self.typed)
+    }
+
+    /// Returns the other texts from which earlier versions derived secrets, the latest first.
+    pub(crate) fn earlier_forms(&self) -> impl Iterator<Item = Zeroizing<String>> + use<> {
+        let bare = self.bare().to_owned().into();
+        distinct([self.prepared.clone(), prepare(&self.typed), self.typed.clone(), bare])
+            .into_iter()
+            .skip(1)
+    }
+
+    /// Returns the texts under which an archive may be encrypted: by this version, by an earlier
+    /// one, or with another keyboard.
+    pub(crate) fn archive_forms(&self) -> Vec<Zeroizing<String>> {
+        let decomposed = DecomposingNormalizerBorrowed::new_nfd().normalize(&self.prepared);
+        let [bare, decomposed] =
+            [self.bare().to_owned(), decomposed.into_owned()].map(Zeroizing::new);
+        distinct([bare, self.prepared.clone(), prepare(&self.typed), decomposed])
+    }
+}
+
+fn bare(text: &str) -> &str {
+    text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n'])
+}
+
+fn distinct(forms: [Zeroizing<String>; 4]) -> Vec<Zeroizing<String>> {
+    let firsts = forms.iter().enumerate().filter(|(at, form)| !forms[..*at].contains(form));
+    firsts.map(|(_, form)| form.clone()).collect()
 }
 
 impl PartialEq for Password {
@@ -187,7 +224,7 @@ mod tests {
             Password::new("short")
         });
         assert!(matches!(short, Err(PasswordError::TooShort)));
-        assert_eq!(asked, ["Password (at least 8 characters): "]);
+        assert_eq!(asked, ["Password (at least 8 bytes, such as 8 letters): "]);
         let mut answers = ["correct horse", "correct house"].into_iter();
         let other =
             Password::prompt_new_with("Password", |_| Password::new(answers.next().unwrap()));
@@ -208,7 +245,7 @@ mod tests {
         assert!(matches!(from(b""), Err(PasswordError::Invalid)));
         assert!(matches!(from(b"\n"), Err(PasswordError::Invalid)));
         assert!(matches!(from(b"a\0b"), Err(PasswordError::Invalid)));
-        assert!(matches!(from(&[0xff, 0xfe]), Err(PasswordError::File { .. })));
+        assert!(matches!(from(b"a\xf1o"), Err(PasswordError::File { .. })));
         assert!(matches!(from(&[b'a'; MAX_PASSWORD_BYTES + 1]), Err(PasswordError::Invalid)));
         assert!(from(&[b'a'; MAX_PASSWORD_BYTES]).is_ok());
         assert!(Password::new("short").unwrap().check_new().is_err());
@@ -229,13 +266,23 @@ mod tests {
 
     #[test]
     fn what_not_every_keyboard_can_type_is_no_new_password_and_opens_an_old_account() {
-        let old = Password::new("correct horse\n").unwrap();
+        let old = Password::new("correct\nhorse").unwrap();
         assert!(matches!(old.check_new(), Err(PasswordError::ControlCharacter)));
-        assert_eq!(old.prepared(), "correct horse\n");
+        assert_eq!(old.prepared(), "correct\nhorse");
     }
 
     #[test]
     fn a_password_is_not_printed() {
         assert!(!format!("{:?}", Password::new("correct horse").unwrap()).contains("horse"));
+    }
+
+    #[test]
+    fn a_file_has_the_same_password_from_every_editor() {
+        let saved = "\u{feff}correct horse\r\n\r\n";
+        let utf16: Vec<u8> = saved.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [saved.as_bytes(), &utf16] {
+            assert_eq!(from(bytes).unwrap().prepared(), "correct horse");
+        }
+        assert_eq!(from(b"correct horse\n").unwrap().earlier_forms().count(), 0);
     }
 }

@@ -6,8 +6,8 @@ mod files;
 pub(crate) mod messages;
 mod storage;
 
-use peer_messaging::MessengerError;
 use peer_messaging::conversation::{ContactStanding, Scope};
+use peer_messaging::{MessengerError, StoreHealth};
 
 use crate::client::Client;
 use crate::error::ClientError;
@@ -96,7 +96,14 @@ async fn subscribe(client: &Client, after: Option<u64>) -> Result<Response, Clie
 async fn status(client: &Client) -> Result<Response, ClientError> {
     let (messenger, who, options) =
         (client.messenger().await?, client.whoami().await?, client.options());
+    let store_error = match messenger.store_health().borrow().clone() {
+        StoreHealth::Healthy => None,
+        StoreHealth::Waiting(why) | StoreHealth::Failed(why) => {
+            Some(Box::new(ClientError::from(why).into()))
+        }
+    };
     Ok(Response::Status(Status {
+        store_error,
         cursor: messenger.last_cursor(),
         username: who.username.unwrap_or_default(),
         display_name: messenger.display_name()?,

@@ -10,7 +10,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use raft_core_disk::{Disk as _, DiskLock, RealDisk, read, remove_unsynced, replace};
+use raft_core_disk::{
+    Disk as _, DiskLock, RealDisk, Replacement, read, remove_unsynced, replace, text,
+};
 use sha2::{Digest, Sha256};
 
 use crate::profile::settings::{Settings, SettingsError};
@@ -29,8 +31,11 @@ pub(crate) const RECOVERY_CODE: &str = "recovery-code";
 const DIRECTORY_MODE: u32 = 0o700;
 /// Beginning of the first line of `ca.pem`.
 const ORIGIN: &str = "Trusted because of ";
+/// Name of the saved authorities, and their name if a file of the user has the first.
+pub(crate) const AUTHORITY: &str = "ca.pem";
+const OTHER_AUTHORITY: &str = "telegraph-trusted-ca.pem";
 /// Maximum number of bytes in a file that is read.
-const FILE_MAX_BYTES: usize = 1 << 20;
+const FILE_MAX_BYTES: usize = 2 * text::MAX_BYTES;
 
 /// Error of a profile.
 #[derive(Debug, thiserror::Error)]
@@ -173,11 +178,30 @@ impl Profile {
             Some(given) => origin_line(given),
             None => self.saved_authority()?.map(|saved| saved.origin).unwrap_or_default(),
         };
-        self.write("ca.pem", &[&origin, pem].concat())
+        self.write(self.authority_name()?, &[&origin, pem].concat())
+    }
+
+    /// Returns the name under which authorities are saved. A `ca.pem` without this program's first
+    /// line is read, but never changed.
+    pub(crate) fn authority_name(&self) -> Result<&'static str, ProfileError> {
+        let is_own = self.read(AUTHORITY)?.is_none_or(|it| it.starts_with(ORIGIN.as_bytes()));
+        Ok(if is_own && self.read(OTHER_AUTHORITY)?.is_none() {
+            AUTHORITY
+        } else {
+            OTHER_AUTHORITY
+        })
+    }
+
+    /// Returns the content of the file of authorities that is in force.
+    pub(crate) fn authority_file(&self) -> Result<Option<Vec<u8>>, ProfileError> {
+        match self.read(OTHER_AUTHORITY)? {
+            None => self.read(AUTHORITY),
+            other => Ok(other.filter(|it| !it.is_empty())),
+        }
     }
 
     fn saved_authority(&self) -> Result<Option<SavedAuthority>, ProfileError> {
-        let Some(mut origin) = self.read("ca.pem")? else { return Ok(None) };
+        let Some(mut origin) = self.authority_file()? else { return Ok(None) };
         let has_origin = origin.starts_with(ORIGIN.as_bytes());
         let line = if has_origin { origin.iter().position(|byte| *byte == b'\n') } else { None };
         let pem = origin.split_off(line.map_or(0, |end| end + 1));
@@ -186,7 +210,10 @@ impl Profile {
 
     /// Removes the saved certificates, because another authority is to be trusted.
     pub(crate) fn forget_authority(&self) -> Result<(), ProfileError> {
-        self.remove("ca.pem")
+        match self.authority_name()? {
+            AUTHORITY => self.remove(AUTHORITY),
+            other => self.write(other, &[]),
+        }
     }
 
     /// Saves the id of the managers' instance. Returns whether another one was saved before.
@@ -228,6 +255,7 @@ impl Profile {
     pub(crate) fn remove_secrets(&self) -> Result<(), ProfileError> {
         for name in [STORE, "messages.redb.wal", "messages.redb.new", RECOVERY_CODE, "vault.json"] {
             self.remove(name)?;
+            self.remove(&format!("{name}.{}", Replacement::EXTENSION))?;
         }
         for path in [STORE_FILES, RESTORING]
             .map(|it| self.directory.join(it))
@@ -267,7 +295,7 @@ impl Profile {
     }
 }
 
-/// Reads a file. Returns `None` when it does not exist. Fails when it is larger than 1 MiB.
+/// Reads a file. Returns `None` when it does not exist. Fails when it is too large.
 fn read_file(path: &Path) -> io::Result<Option<Vec<u8>>> {
     match read(&RealDisk, path, FILE_MAX_BYTES) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -278,8 +306,13 @@ fn read_file(path: &Path) -> io::Result<Option<Vec<u8>>> {
 /// Closes a directory to other users. An existing directory may be open to them; if it cannot be
 /// closed, it is not used.
 fn restrict_access(directory: &Path) -> Result<(), ProfileError> {
-    let exposed = |_| ProfileError::Exposed(directory.to_owned());
-    let mode = fs::metadata(directory).map_err(exposed)?.permissions().mode();
+    let path = || directory.to_owned();
+    let failed = |source| ProfileError::Io { doing: "restrict", path: path(), source };
+    let exposed = |source: io::Error| match source.kind() {
+        io::ErrorKind::PermissionDenied => ProfileError::Exposed(path()),
+        _ => failed(source),
+    };
+    let mode = fs::metadata(directory).map_err(failed)?.permissions().mode();
     if mode & 0o077 != 0 {
         let restricted = fs::Permissions::from_mode(DIRECTORY_MODE);
         fs::set_permissions(directory, restricted).map_err(exposed)?;
@@ -355,5 +388,17 @@ mod tests {
         assert!(matches!(profile.vault(), Err(ProfileError::Damaged { .. })));
         fs::write(root.path().join("profile.toml"), b"colour = \"red\"").unwrap();
         assert!(matches!(profile.settings(), Err(ProfileError::Settings(_))));
+    }
+
+    #[test]
+    fn a_foreign_authority_file_is_neither_overwritten_nor_removed() {
+        let root = tempfile::tempdir().unwrap();
+        fs::write(root.path().join("ca.pem"), "foreign").unwrap();
+        let profile = Profile::open(root.path()).unwrap();
+        profile.save_authority(b"own", Some(&Trust::Fingerprint([1; 32]))).unwrap();
+        assert_eq!(profile.authority(None).unwrap().unwrap(), b"own");
+        profile.forget_authority().unwrap();
+        assert_eq!(profile.authority(None).unwrap(), None);
+        assert_eq!(fs::read(root.path().join("ca.pem")).unwrap(), b"foreign");
     }
 }

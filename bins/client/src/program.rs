@@ -296,12 +296,16 @@ fn secret(password: &Password) -> Secret {
 
 /// Reads a message from stdin. A line break at its end is not part of the message.
 fn read_stdin() -> Result<String, CommandError> {
-    let mut text = String::new();
+    let mut bytes = Vec::new();
     // The limit exceeds the maximum length, so that a longer message is rejected by the check for
     // all messages. The error then names its length, unless the text is longer than this limit.
     let limit = 4 * MAX_TEXT_BYTES as u64;
-    let read = io::stdin().lock().take(limit).read_to_string(&mut text);
-    read.map_err(|error| usage(phrase!("error-stdin", error)))?;
+    let read = io::stdin().lock().take(limit).read_to_end(&mut bytes);
+    let text = read.and_then(|_| match str::from_utf8(&bytes) {
+        Ok(text) if !text.starts_with('\u{feff}') => Ok(text.to_owned()),
+        _ => raft_core_disk::text::decode(&bytes),
+    });
+    let text = text.map_err(|error| usage(phrase!("error-stdin", error)))?;
     let text = text.strip_suffix('\n').unwrap_or(&text);
     Ok(text.strip_suffix('\r').unwrap_or(text).to_owned())
 }
@@ -337,7 +341,7 @@ fn options(global: &Global) -> Result<Options, CommandError> {
     let unfit = |error: TrustError| ClientError::Options(error.into());
     let trust = match (&global.ca, &global.ca_fingerprint) {
         (Some(path), None) => {
-            let pem = std::fs::read(path)
+            let pem = raft_core_disk::text::read_bytes(path)
                 .map_err(|why| usage(phrase!("error-ca", why, path = path.display())))?;
             Some(Trust::Authority(pem))
         }

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::client::WhoAmI;
+use crate::command_error::CommandError;
 use crate::language::Phrase;
 use crate::picture::Thumbnail;
 use crate::presence::port_mapping::PortMapping;
@@ -160,6 +161,9 @@ pub(crate) struct Status {
     pub(crate) requests: u64,
     /// Cursor of the newest event.
     pub(crate) cursor: u64,
+    /// Reason why the message store cannot be written now, so that nothing is received.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) store_error: Option<Box<CommandError>>,
 }
 
 impl From<Phrase> for Response {

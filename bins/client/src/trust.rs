@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use raft_core_disk::text;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -56,7 +57,10 @@ impl Trust {
 
     /// Returns `true` if one of the certificates in `pem` is trusted.
     pub(crate) fn overlaps(&self, pem: &[u8]) -> bool {
-        let read = |pem: &[u8]| CertificateDer::pem_slice_iter(pem).flatten().collect::<Vec<_>>();
+        let read = |pem: &[u8]| {
+            let pem = text::pem(pem).unwrap_or_default();
+            CertificateDer::pem_slice_iter(&pem).flatten().collect::<Vec<_>>()
+        };
         let others = read(pem);
         match self {
             Self::Authority(own) => read(own).iter().any(|own| others.contains(own)),
@@ -89,7 +93,8 @@ impl Trust {
 
 fn roots(pem: &[u8]) -> Result<RootCertStore, TrustError> {
     let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_slice_iter(pem) {
+    let pem = text::pem(pem).map_err(|e| TrustError::Authority(e.to_string()))?;
+    for certificate in CertificateDer::pem_slice_iter(&pem) {
         let certificate = certificate.map_err(|e| TrustError::Authority(e.to_string()))?;
         roots.add(certificate).map_err(|e| TrustError::Authority(e.to_string()))?;
     }

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use peer_messaging::link::ContactLink;
 use peer_messaging::{Messenger, Restore};
-use raft_core_disk::{Disk as _, RealDisk};
+use raft_core_disk::{Disk as _, RealDisk, text};
 
 use crate::archive::container::{self, Purpose, Reader, invalid, read_part};
 use crate::error::ClientError;
@@ -17,11 +17,11 @@ use crate::local_file::failed;
 use crate::password::Password;
 use crate::profile::settings::Settings;
 use crate::profile::vault::Vault;
-use crate::profile::{Profile, ProfileError, RESTORING, STORE, STORE_FILES};
+use crate::profile::{AUTHORITY, Profile, ProfileError, RESTORING, STORE, STORE_FILES};
 use crate::time::precise;
 
 /// Files of the profile besides the store.
-const FILES: [&str; 5] = ["profile.toml", "vault.json", "config.toml", "ca.pem", "managers.json"];
+const FILES: [&str; 5] = ["profile.toml", "vault.json", "config.toml", AUTHORITY, "managers.json"];
 /// Settings that name something of the old machine.
 const LOCAL_SETTINGS: [&str; 4] = ["ca", "password-file", "listen", "advertise"];
 
@@ -34,7 +34,9 @@ pub(crate) fn write(
 ) -> Result<(), ClientError> {
     container::write(path, passphrase, (Purpose::Backup, owner.to_string()), |archive| {
         for name in FILES {
-            profile.read(name)?.map_or(Ok(()), |bytes| archive.add_bytes(name, &bytes))?;
+            let file =
+                if name == AUTHORITY { profile.authority_file() } else { profile.read(name) };
+            file?.map_or(Ok(()), |bytes| archive.add_bytes(name, &bytes))?;
         }
         messenger.back_up(|name, length, part| archive.add(name, length, part))
     })
@@ -62,6 +64,8 @@ pub(crate) fn restore(
     let archive = Reader::open(path, passphrase, Purpose::Backup)?;
     let (profile, when) = (Profile::open(directory)?, precise(archive.manifest.created_unix_ms));
     check_empty(directory)?;
+    // Fails for another program's file of that name.
+    profile.vault()?;
     profile.remove_secrets()?;
     let staging = profile.directory().join(RESTORING);
     RealDisk.create_dir(&staging).map_err(failed(&staging))?;
@@ -93,10 +97,14 @@ pub(super) fn unpack(
     let mut take = |name| files.remove(name).unwrap_or_default();
     let settings = Settings::parse(&take("profile.toml")).map_err(invalid)?;
     let vault: Vault = serde_json::from_slice(&take("vault.json")).map_err(invalid)?;
-    let mut config: toml::Table = toml::from_slice(&take("config.toml")).map_err(invalid)?;
+    let config = text::decode(&take("config.toml")).map_err(invalid)?;
+    let mut config: toml::Table = toml::from_str(&config).map_err(invalid)?;
     config.retain(|key, _| !LOCAL_SETTINGS.contains(&key));
     if !config.is_empty() && profile.read("config.toml")?.is_none() {
         files.insert("config.toml", config.to_string().into_bytes());
+    }
+    if let Some(pem) = files.remove(AUTHORITY) {
+        files.insert(profile.authority_name()?, pem);
     }
     files.iter().try_for_each(|(name, bytes)| profile.write(name, bytes))?;
     profile.save_vault(&vault.for_new_device())?;

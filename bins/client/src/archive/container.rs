@@ -1,6 +1,7 @@
 //! Container of an export or a backup: a tar archive, encrypted by age under a passphrase. Its
 //! first entry is `telegraph.json`. No name in it is ever used as a path.
 
+use std::error::Error;
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, Write};
 use std::path::Path;
@@ -8,6 +9,7 @@ use std::path::Path;
 use age::stream::{StreamReader, StreamWriter};
 use age::{DecryptError, Decryptor, Encryptor, scrypt};
 use peer_messaging::MAX_PART_BYTES;
+use peer_messaging::file::FileError;
 use serde::{Deserialize, Serialize};
 
 use crate::account::unix_ms;
@@ -61,7 +63,7 @@ pub(super) fn write<T>(
 ) -> Result<T, ClientError> {
     passphrase.check_new()?;
     local_file::create(path, 0, |file| {
-        let mut recipient = scrypt::Recipient::new(passphrase.prepared().into());
+        let mut recipient = scrypt::Recipient::new(passphrase.bare().into());
         recipient.set_work_factor(WORK_FACTOR);
         let encryptor =
             Encryptor::with_recipients([&recipient as _].into_iter()).map_err(io::Error::other);
@@ -86,7 +88,8 @@ pub(super) fn read_part(entry: &mut dyn Read) -> Result<Vec<u8>, ClientError> {
     let mut bytes = Vec::new();
     match entry.take(MAX_PART_BYTES).read_to_end(&mut bytes) {
         Ok(length) if (length as u64) < MAX_PART_BYTES => Ok(bytes),
-        _ => Err(ClientError::NotAnArchive),
+        Ok(_) => Err(ClientError::NotAnArchive),
+        Err(error) => Err(invalid(error)),
     }
 }
 
@@ -116,14 +119,7 @@ impl Reader {
         passphrase: &Password,
         purpose: Purpose,
     ) -> Result<Self, ClientError> {
-        let mut identity = scrypt::Identity::new(passphrase.prepared().into());
-        identity.set_max_work_factor(MAX_WORK_FACTOR);
-        let decryptor = Decryptor::new_buffered(BufReader::new(local_file::open(path)?.0));
-        let plain = match decryptor.and_then(|it| it.decrypt([&identity as _].into_iter())) {
-            Err(DecryptError::DecryptionFailed) => return Err(ClientError::WrongPassphrase),
-            plain => plain.map_err(invalid)?,
-        };
-        Self::of_plain(plain, purpose)
+        Self::of_plain(decrypt(path, passphrase)?, purpose)
     }
 }
 
@@ -162,7 +158,29 @@ impl<R: Read + Seek> Reader<R> {
     }
 }
 
-pub(super) fn invalid(error: impl std::error::Error) -> ClientError {
+fn decrypt(
+    path: &Path,
+    passphrase: &Password,
+) -> Result<StreamReader<BufReader<File>>, ClientError> {
+    for form in passphrase.archive_forms() {
+        let mut identity = scrypt::Identity::new(form.as_str().into());
+        identity.set_max_work_factor(MAX_WORK_FACTOR);
+        let decryptor = Decryptor::new_buffered(BufReader::new(local_file::open(path)?.0));
+        match decryptor.and_then(|it| it.decrypt([&identity as _].into_iter())) {
+            Err(DecryptError::DecryptionFailed) => {}
+            Err(DecryptError::Io(error)) => return Err(invalid(error)),
+            plain => return plain.map_err(invalid),
+        }
+    }
+    Err(ClientError::WrongPassphrase)
+}
+
+/// Blames the content of an archive, unless the system has failed to read it.
+pub(super) fn invalid(error: impl Error + 'static) -> ClientError {
+    let any: &(dyn Error + 'static) = &error;
+    if let Some(code) = any.downcast_ref().and_then(io::Error::raw_os_error) {
+        return FileError::Io(io::Error::from_raw_os_error(code)).into();
+    }
     tracing::debug!(%error, "not an archive");
     ClientError::NotAnArchive
 }
@@ -191,5 +209,30 @@ mod tests {
     fn an_entry_with_holes_is_refused() {
         assert!(read_entry_of(tar::EntryType::Regular).is_ok());
         assert!(matches!(read_entry_of(tar::EntryType::GNUSparse), Err(ClientError::NotAnArchive)));
+    }
+
+    #[test]
+    fn an_archive_opens_from_every_keyboard_and_with_the_file_that_it_was_made_with() {
+        let (composed, decomposed, marked) = ("a\u{f1}o", "an\u{303}o", "\u{feff}an\u{303}o");
+        for (made, given) in [
+            (decomposed, composed),
+            (composed, decomposed),
+            (decomposed, marked),
+            ("\u{feff}a\u{f1}o", marked),
+            ("a\u{a0}b", "a\u{a0}b"),
+        ] {
+            let mut recipient = scrypt::Recipient::new(made.into());
+            recipient.set_work_factor(2);
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, age::encrypt(&recipient, b"").unwrap()).unwrap();
+            assert!(decrypt(file.path(), &Password::new(given).unwrap()).is_ok(), "{made:?}");
+        }
+        assert_eq!(Password::new(marked).unwrap().bare(), decomposed);
+    }
+
+    #[test]
+    fn a_failed_read_is_not_called_damage() {
+        let error = Reader::of_plain(File::open("/").unwrap(), Purpose::Backup).err().unwrap();
+        assert!(crate::error::chain(&error).contains("directory"), "{error}");
     }
 }

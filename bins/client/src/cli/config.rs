@@ -41,7 +41,7 @@ impl ConfigFile {
         let unreadable = |why: &dyn std::error::Error| {
             CommandError::usage(phrase!("error-config", why, path = path.display()))
         };
-        let text = match std::fs::read_to_string(&path) {
+        let text = match raft_core_disk::text::read(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
             text => text.map_err(|error| unreadable(&error))?,
         };
@@ -111,7 +111,7 @@ impl Setting {
 /// Changes settings in the file, and keeps the rest of it with its comments.
 pub(crate) fn save(profile: &Path, new: &[(&str, toml_edit::Value)]) -> Result<(), CommandError> {
     let path = profile.join("config.toml");
-    let old = match std::fs::read_to_string(&path) {
+    let old = match raft_core_disk::text::read(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         text => text.map_err(failed(&path))?,
     };

@@ -17,10 +17,13 @@ pub(crate) async fn keys_for_vault(
     let prepared = derive_keys(password, username).await?;
     if let Some(vault) = vault
         && vault.open_by_password(&prepared.store_key).is_err()
-        && let Some(typed) = derive_legacy_keys(password, username).await?
-        && vault.open_by_password(&typed.store_key).is_ok()
     {
-        return Ok(typed);
+        for form in password.earlier_forms() {
+            let earlier = derive_from(&form, username).await?;
+            if vault.open_by_password(&earlier.store_key).is_ok() {
+                return Ok(earlier);
+            }
+        }
     }
     Ok(prepared)
 }
@@ -33,20 +36,8 @@ pub(crate) async fn derive_keys(
     derive_from(password.prepared(), username).await
 }
 
-/// Returns the keys for an account that is older than [`Password::prepared`], or `None` if they are
-/// the same.
-pub(crate) async fn derive_legacy_keys(
-    password: &Password,
-    username: &Username,
-) -> Result<Option<Derived>, ClientError> {
-    if password.expose() == password.prepared() {
-        return Ok(None);
-    }
-    derive_from(password.expose(), username).await.map(Some)
-}
-
 /// Derives the keys off the async threads, as this takes tens of milliseconds and 19 MiB.
-async fn derive_from(text: &str, username: &Username) -> Result<Derived, ClientError> {
+pub(crate) async fn derive_from(text: &str, username: &Username) -> Result<Derived, ClientError> {
     let (text, username) = (Zeroizing::new(text.to_owned()), username.clone());
     let derived = tokio::task::spawn_blocking(move || derive(&text, &username)).await;
     derived.map_err(|_| ClientError::Stopped)
@@ -91,5 +82,16 @@ mod tests {
         client("three").login(Some(&nina), &Password::legacy(composed)).await.unwrap();
         let old = client("four").login(Some(&nina), &Password::legacy(decomposed)).await;
         assert_eq!(old.unwrap_err().exit_code(), 6);
+
+        // A file with a byte order mark keeps working, also for earlier versions.
+        let (mark, saved) = (Username::parse("mark").unwrap(), "\u{feff}correct horse");
+        client("mark").register(&mark, &Password::legacy(saved)).await.unwrap();
+        let file = root.path().join("password");
+        std::fs::write(&file, format!("{saved}\r\n")).unwrap();
+        let password = Password::from_file(&file).unwrap();
+        client("mark").login(None, &password).await.unwrap();
+        client("mark").unlock(&password).await.unwrap();
+        let bare = client("mark").unlock(&Password::new("correct horse").unwrap()).await;
+        assert!(matches!(bare, Err(ClientError::WrongPassword)), "the login has changed it");
     }
 }

@@ -9,7 +9,7 @@ use telegraph_proto::rest::{Base64, LoggedIn, LoginRequest, Secret};
 use zeroize::Zeroizing;
 
 use crate::account::{Account, AccountParts};
-use crate::client::derived_keys::{derive_keys, derive_legacy_keys, keys_for_vault};
+use crate::client::derived_keys::{derive_from, derive_keys, keys_for_vault};
 use crate::client::presence::disconnect;
 use crate::client::registration::registration;
 use crate::client::{Client, State};
@@ -113,13 +113,17 @@ impl Client {
         };
         let mut reply = self.managers().login(&request).await;
         let mut renewed = None;
-        if let Err(ManagerError::WrongCredentials(_)) = &reply
-            && let Some(typed) = derive_legacy_keys(password, &username).await?
+        let mut forms = password.earlier_forms();
+        while let Err(ManagerError::WrongCredentials(_)) = &reply
+            && let Some(form) = forms.next()
         {
-            request.password = Secret(typed.auth.to_string());
+            let earlier = derive_from(&form, &username).await?;
+            request.password = Secret(earlier.auth.to_string());
             reply = self.managers().login(&request).await;
-            renewed = Some(std::mem::replace(&mut derived, typed));
+            renewed.get_or_insert(std::mem::replace(&mut derived, earlier));
         }
+        // Earlier versions could no longer log in with a file whose mark was dropped.
+        let renewed = renewed.filter(|_| password.bare() == password.expose());
         let reply = reply?;
         let token = reply.token.clone();
         let sequence = reply.account.sequence;

@@ -42,7 +42,9 @@ pub(super) fn client(error: &ClientError) -> Phrase {
             phrase!("error-file", source, path = path.display())
         }
         ClientError::Exists(path) => phrase!("error-exists", path = path.display()),
-        ClientError::NotAFile(path) => phrase!("error-not-ordinary", path = path.display()),
+        ClientError::NotAFile(path) => {
+            phrase!("error-not-ordinary", folder = path.is_dir(), path = path.display())
+        }
         ClientError::RelativePath => phrase!("error-relative"),
         ClientError::NotAPicture => phrase!("error-not-a-picture"),
         ClientError::WrongPassphrase => phrase!("error-wrong-passphrase"),
@@ -180,6 +182,7 @@ fn store(error: &StoreError) -> Phrase {
         StoreError::InUse => phrase!("error-store-in-use"),
         StoreError::WrongKey | StoreError::Foreign => phrase!("error-store-foreign"),
         StoreError::Version(_) => phrase!("error-store-version"),
+        StoreError::Damaged(_) if error.is_log_missing() => phrase!("error-store-log-missing"),
         StoreError::Damaged(_) => phrase!("error-store-damaged"),
         StoreError::Disk(why) => phrase!("error-disk", why),
         StoreError::Full(_) => phrase!("error-disk-full"),

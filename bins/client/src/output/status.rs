@@ -31,6 +31,7 @@ pub(super) fn client(status: &Status) -> String {
         PortMapping::Mapped { address, protocol } => format!("{address} ({protocol})"),
         PortMapping::Failed { why } => t!("mapping-failed", why),
     };
+    let problem = status.store_error.as_ref().map(|why| t!("store-waiting", why));
     let nowhere = if status.hidden { t!("hidden") } else { t!("not-online") };
     table(&[
         (t!("label-username"), status.username.clone()),
@@ -43,6 +44,7 @@ pub(super) fn client(status: &Status) -> String {
         (t!("label-unread"), status.unread.to_string()),
         (t!("label-requests"), status.requests.to_string()),
         (t!("label-pending"), status.pending.to_string()),
+        (t!("label-problem"), problem.unwrap_or_default()),
     ])
 }
 

@@ -90,9 +90,10 @@ impl Settings {
     }
 
     pub(crate) fn parse(text: &[u8]) -> Result<Self, SettingsError> {
-        let text = std::str::from_utf8(text).map_err(|e| SettingsError::Syntax(e.to_string()))?;
+        let text =
+            raft_core_disk::text::decode(text).map_err(|e| SettingsError::Syntax(e.to_string()))?;
         let file: File =
-            toml::from_str(text).map_err(|e| SettingsError::Syntax(e.message().to_owned()))?;
+            toml::from_str(&text).map_err(|e| SettingsError::Syntax(e.message().to_owned()))?;
         if file.version != VERSION {
             return Err(SettingsError::Version(file.version));
         }

@@ -67,7 +67,7 @@ pub(super) async fn recover(
     let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
     let typed =
         secrets::existing(arguments.code_file.as_deref(), "--code-file", &t!("recovery-code"))?;
-    let code = RecoveryCode::parse(typed.expose()).map_err(ClientError::from)?;
+    let code = RecoveryCode::parse(typed.bare()).map_err(ClientError::from)?;
     let password = secrets::new_password(arguments.new_password_file.as_deref())?;
     let recovered = client.recover(username.as_ref(), &code, &password).await;
     if let Err(ClientError::Managers(_)) = recovered {

@@ -5,6 +5,7 @@ use std::path::Path;
 use crate::cli::safekeeping::Archive;
 use crate::command_error::CommandError;
 use crate::error::ClientError;
+use crate::executor::password_file;
 use crate::language::{phrase, t};
 use crate::local_file;
 use crate::password::{Password, PasswordError};
@@ -41,7 +42,7 @@ fn read(
     flag: &str,
     prompt: impl FnOnce() -> Result<Password, PasswordError>,
 ) -> Result<Password, CommandError> {
-    file.map_or_else(prompt, Password::from_file).map_err(|error| match error {
+    file.map_or_else(prompt, password_file).map_err(|error| match error {
         PasswordError::NoTerminal(_) => CommandError::usage(phrase!("error-no-prompt", flag)),
         error => ClientError::from(error).into(),
     })

@@ -92,3 +92,10 @@ fn a_file_without_a_certificate_is_no_authority() {
     let good = Trust::Authority(authority().certificate.pem().into_bytes());
     assert_eq!(good.client_config().unwrap().alpn_protocols.len(), 2);
 }
+
+#[test]
+fn an_authority_from_a_windows_editor_is_the_same() {
+    let pem = authority().certificate.pem();
+    let saved = Trust::Authority(format!("\u{feff}{}", pem.replace('\n', "\r\n")).into_bytes());
+    assert!(saved.client_config().is_ok() && saved.overlaps(pem.as_bytes()));
+}

@@ -144,3 +144,26 @@ async fn the_recovery_code_replaces_the_password_once_and_ends_other_sessions() 
     assert_ne!(alice.ok(&recover("second.code"))["recovery_code"], *unseen.recovery_code);
     assert_eq!(alice.history()[0]["text"], "remembered");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_linked_store_is_compacted_in_its_place_and_a_lost_log_is_reported() {
+    let site = Site::new();
+    let _manager = site.manager().await;
+    let alice = person(&site, "alice");
+    alice.register("alice");
+    alice.ok("status");
+    let (store, elsewhere) = (alice.profile.join("messages.redb"), site.file("elsewhere", b""));
+    fs::rename(&store, &elsewhere).unwrap();
+    std::os::unix::fs::symlink(&elsewhere, &store).unwrap();
+    alice.ok("compact");
+    assert!(store.is_symlink() && elsewhere.metadata().unwrap().len() > 0);
+
+    let log = store.with_added_extension("wal");
+    fs::remove_file(&log).unwrap();
+    assert_eq!(alice.error("status"), "error-store-log-missing");
+    fs::File::create_new(log).unwrap();
+    alice.ok("status");
+
+    let refused = json(&alice.line("import /dev/null").output().unwrap());
+    assert!(refused["message"].as_str().unwrap().contains("save its content"), "{refused}");
+}
