@@ -124,7 +124,10 @@ async fn bind(profile: &Path, port: Option<u16>) -> Result<Server, CommandError>
     {
         match Server::bind(port).await {
             Ok(server) => return Ok(server),
-            Err(_) => output::note(&t!("ui-port-taken", port)),
+            Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
+                output::note(&t!("ui-port-taken", port));
+            }
+            Err(error) => tracing::warn!(%error, port, "the page moves to another port"),
         }
     }
     // Outgoing connections get higher ports, and so never take this one meanwhile.

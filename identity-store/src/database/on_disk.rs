@@ -63,7 +63,8 @@ impl Database for Directory {
             return Err(StoreError::Damaged("its pointer, unless it is of an older program"));
         }
         for path in paths {
-            if !path.ends_with(CURRENT) && Some(&path) != kept.as_ref() {
+            let number = path.file_name().and_then(|name| name.to_str()?.parse::<u64>().ok());
+            if (number.is_some() || path.ends_with(NEXT)) && Some(&path) != kept.as_ref() {
                 let removed =
                     if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
                 removed.map_err(io_error)?;
