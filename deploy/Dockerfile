@@ -11,8 +11,10 @@ VOLUME /data
 EXPOSE 7000 8000 5353/udp
 STOPSIGNAL SIGTERM
 # Only whether it lives. Whether it serves clients depends on the others, which find it by a name
-# that Docker makes known when it is healthy.
-HEALTHCHECK --interval=2s --timeout=3s --start-period=10s --retries=5 \
+# that Docker makes known when it is healthy. The start period ends with the first success; until then
+# a rolling update waits. It is far longer than the minutes in which a million accounts are rebuilt.
+# The check is local, so distance does not count.
+HEALTHCHECK --interval=2s --timeout=3s --start-period=60m --retries=5 \
   CMD ["/telegraph-manager", "health", "--live"]
 ENTRYPOINT ["/telegraph-manager"]
 CMD ["serve"]

@@ -23,12 +23,17 @@ quietly() {
   output=$("$@" 2>&1) || { echo "$output" >&2; return 1; }
 }
 
-# Repeats a command until it succeeds, for at most two minutes.
+# Repeats a command until it succeeds, for at most TELEGRAPH_PATIENCE seconds. The default is several
+# times what five managers with few accounts take to restart in turn.
 wait_until() {
-  local what=$1 deadline=$((SECONDS + 120))
+  local what=$1 patience=${TELEGRAPH_PATIENCE:-120} began=$SECONDS
   shift
   until "$@" >/dev/null 2>&1; do
-    ((SECONDS < deadline)) || { echo "waited in vain for $what" >&2; explain >&2; return 1; }
+    if ((SECONDS - began >= patience)); then
+      echo "waited in vain for $what, for $patience s (TELEGRAPH_PATIENCE)" >&2
+      explain >&2
+      return 1
+    fi
     sleep 0.2
   done
 }
@@ -65,6 +70,17 @@ current_image() {
   fi
 }
 
+# Keeps the variables of the stack files that are set, and sets the others as they were last time. An
+# upgrade would otherwise undo them. An empty one stands for the default.
+recall_settings() {
+  local name
+  mkdir -p "$created/settings"
+  for name in TELEGRAPH_{MAX_ROUND_TRIP,DEAD_AFTER,MEMORY,BACKUPS,BACKUP_EVERY,PUBLIC_PORT}; do
+    [[ ! -v $name ]] || echo "${!name}" >"$created/settings/$name"
+    [[ ! -e $created/settings/$name ]] || export "$name=$(<"$created/settings/$name")"
+  done
+}
+
 # Creates the managers of a stack file, or applies changed settings to one manager after the other:
 # `deploy FILE [IMAGE]`. They keep their image unless TELEGRAPH_TAG names another, and their number if
 # the service was scaled. The zones get a new image in turn, and only as long as it starts.
@@ -73,15 +89,26 @@ deploy() {
   if [[ -n $new ]]; then new=$(docker image inspect --format '{{.Id}}' "$new"); else new=$(current_image); fi
   while read -r service running rest; do
     service=${service#"${stack}_"} running=${running#*/}
-    ((running == 0)) || export "TELEGRAPH_REPLICAS_${service//-/_}=$running"
+    [[ $running == 0 && $service != public ]] || export "TELEGRAPH_REPLICAS_${service//-/_}=$running"
+    ((running > 0)) || continue
     [[ $(docker service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Image}}' "${stack}_$service") == "$new" ]] ||
       quietly docker service update --detach=false --no-resolve-image --image "$new" "${stack}_$service" || return 1
   done < <(docker service ls --filter "$of_stack" --format '{{.Name}} {{.Replicas}}')
   files=$(cat "$TELEGRAPH_CERTS"/{ca.pem,manager.pem,manager.key} | sha256sum)
   # Secrets cannot be changed, so that their names follow their contents.
-  TELEGRAPH_TLS_VERSION=${files:0:12} TELEGRAPH_MANAGER_IMAGE=$new \
-    quietly docker stack deploy --resolve-image never --compose-file "$1" "$stack"
+  (recall_settings && TELEGRAPH_TLS_VERSION=${files:0:12} TELEGRAPH_MANAGER_IMAGE=$new \
+    quietly docker stack deploy --resolve-image never --compose-file "$1" "$stack")
 }
+
+# Starts a manager for people outside on each host. The cluster must exist, so that they get no vote.
+publish() {
+  local hosts
+  hosts=$(docker node ls --format '{{.Status}} {{.Availability}}' | grep --count '^Ready Active')
+  quietly docker service scale --detach "${stack}_public=$hosts"
+  wait_until "a manager for people outside on each host" has_public "$hosts"
+}
+
+has_public() { (($(manager status | grep -cE '^public-[0-9]+ +(standby|follower|leader) +0 ') >= $1)); }
 
 # Prints the containers on this host in which a manager answers.
 containers() { docker ps --quiet --filter "$of_stack" --filter health=healthy; }
@@ -103,7 +130,8 @@ delete_data() {
 }
 
 # Runs a command of telegraph-manager with the settings and the volume of a manager that was stopped,
-# for example `stopped_manager manager-1 restore FILE`. It can use files below the working directory.
+# for example `stopped_manager manager-1 restore FILE`. It can use files below the working directory,
+# and the scheduled backups of this host in /backups.
 stopped_manager() {
   local name=$1 file
   local service=${stack}_${name%-*} volume=${stack}_$name settings=()
@@ -114,6 +142,8 @@ stopped_manager() {
   for file in ca.pem manager.pem manager.key; do
     settings+=(--volume "$TELEGRAPH_CERTS/$file:/run/secrets/$file:ro")
   done
+  settings+=(--volume "$(docker service inspect --format \
+    '{{range .Spec.TaskTemplate.ContainerSpec.Mounts}}{{if eq .Target "/backups"}}{{.Source}}:{{end}}{{end}}' "$service")/backups")
   # With the label, down.sh finds a new one.
   docker volume create --label "${of_stack#label=}" "$volume" >/dev/null
   docker run --rm --user 0 --network "$stack" --hostname "$name" --volume "$volume:/data" \
@@ -175,11 +205,13 @@ strangers() {
 
 # Whether all managers run the image of their service, and none is being replaced.
 is_settled() {
-  local service state
+  local service state images
   for service in $(docker service ls --quiet --filter "$of_stack"); do
+    [[ $(docker service inspect --format '{{.Spec.Mode.Replicated.Replicas}}' "$service") != 0 ]] || continue
     state=$(docker service inspect --format '{{with .UpdateStatus}}{{.State}}{{end}}' "$service")
     [[ -z $state || $state == completed ]] || return 1
-    [[ $(docker service ps --no-trunc --filter desired-state=running --format '{{.Image}}' "$service" | sort -u) == \
+    images=$(docker service ps --no-trunc --filter desired-state=running --format '{{.Image}}' "$service" | sort -u)
+    [[ $images == \
       $(docker service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Image}}' "$service") ]] || return 1
   done
 }

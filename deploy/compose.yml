@@ -11,6 +11,8 @@ x-manager: &manager
     TELEGRAPH_DISCOVERY_SCAN: ${TELEGRAPH_SUBNET:-10.97.0.0/24}
     # Every container counts as a caller of its own.
     TELEGRAPH_OWN_NETWORKS: ${TELEGRAPH_SUBNET:-10.97.0.0/24}
+    TELEGRAPH_BACKUP_DIR: /backups
+    TELEGRAPH_BACKUP_EVERY: ${TELEGRAPH_BACKUP_EVERY:-1d}
     TELEGRAPH_CA: /certs/ca.pem
     TELEGRAPH_CERT: /certs/manager.pem
     TELEGRAPH_KEY: /certs/manager.key
@@ -37,11 +39,11 @@ services:
     healthcheck: {disable: true}
     volumes: ["certificates:/certs", "authority:/data"]
 
-  manager-1: {<<: *manager, hostname: manager-1, volumes: ["data-1:/data", "certificates:/certs:ro"]}
-  manager-2: {<<: *manager, hostname: manager-2, volumes: ["data-2:/data", "certificates:/certs:ro"]}
-  manager-3: {<<: *manager, hostname: manager-3, volumes: ["data-3:/data", "certificates:/certs:ro"]}
-  manager-4: {<<: *manager, hostname: manager-4, volumes: ["data-4:/data", "certificates:/certs:ro"]}
-  manager-5: {<<: *manager, hostname: manager-5, volumes: ["data-5:/data", "certificates:/certs:ro"]}
+  manager-1: {<<: *manager, hostname: manager-1, volumes: ["data-1:/data", "backups-1:/backups", "certificates:/certs:ro"]}
+  manager-2: {<<: *manager, hostname: manager-2, volumes: ["data-2:/data", "backups-2:/backups", "certificates:/certs:ro"]}
+  manager-3: {<<: *manager, hostname: manager-3, volumes: ["data-3:/data", "backups-3:/backups", "certificates:/certs:ro"]}
+  manager-4: {<<: *manager, hostname: manager-4, volumes: ["data-4:/data", "backups-4:/backups", "certificates:/certs:ro"]}
+  manager-5: {<<: *manager, hostname: manager-5, volumes: ["data-5:/data", "backups-5:/backups", "certificates:/certs:ro"]}
 
 networks:
   telegraph:
@@ -57,3 +59,8 @@ volumes:
   data-3:
   data-4:
   data-5:
+  backups-1:
+  backups-2:
+  backups-3:
+  backups-4:
+  backups-5:

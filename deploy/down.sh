@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Removes everything that up.sh has created on this host, with all accounts and messages. Images
-# stay. --yes does not ask.
+# stay, and so do backups in a directory of the host. --yes does not ask.
 set -euo pipefail
 source "$(dirname "$0")/common.sh"
 
@@ -9,8 +9,8 @@ if [[ -n $(strangers) ]]; then
   exit 1
 fi
 if [[ ${1:-} != --yes ]]; then
-  [[ -t 0 ]] || { echo "this deletes all accounts and messages: confirm with --yes" >&2; exit 2; }
-  read -r -p "This deletes all accounts, messages and certificates of the stack. Go on? [y/N] " answer
+  [[ -t 0 ]] || { echo "this deletes all accounts, messages and backups: confirm with --yes" >&2; exit 2; }
+  read -r -p "This deletes all accounts, messages, backups and certificates of the stack. Go on? [y/N] " answer
   [[ $answer == [yY]* ]] || exit 1
 fi
 take_down

@@ -7,23 +7,27 @@ version: "3.8"
 x-manager: &manager
   # Without a registry, the image's id: Docker then does not look for it elsewhere first.
   image: ${TELEGRAPH_MANAGER_IMAGE:-telegraph-manager:latest}
-  environment:
+  environment: &environment
     TELEGRAPH_BOOTSTRAP_EXPECT: "5"
     TELEGRAPH_DISCOVERY_DNS: identity-manager
     TELEGRAPH_DISCOVERY_SCAN: ${TELEGRAPH_SUBNET:-10.99.0.0/24}
     # Every container counts as a caller of its own.
     TELEGRAPH_OWN_NETWORKS: ${TELEGRAPH_SUBNET:-10.99.0.0/24}
     TELEGRAPH_STOP_WAIT: 15s
+    TELEGRAPH_MAX_ROUND_TRIP: ${TELEGRAPH_MAX_ROUND_TRIP:-150ms}
+    TELEGRAPH_BACKUP_DIR: /backups/{{.Service.Name}}-{{.Task.Slot}}
+    TELEGRAPH_BACKUP_EVERY: ${TELEGRAPH_BACKUP_EVERY:-1d}
     TELEGRAPH_CA: /run/secrets/ca.pem
     TELEGRAPH_CERT: /run/secrets/manager.pem
     TELEGRAPH_KEY: /run/secrets/manager.key
+  # TELEGRAPH_STOP_WAIT, 10 s for requests, and 5 s for the rest.
   stop_grace_period: 30s
   read_only: true
   cap_drop: [ALL]
   networks:
     telegraph:
       aliases: [identity-manager]
-  volumes: ["data:/data"]
+  volumes: ["data:/data", "${TELEGRAPH_BACKUPS:-backups}:/backups"]
   secrets:
     - {source: ca, target: ca.pem, uid: "65532", mode: 0400}
     - {source: certificate, target: manager.pem, uid: "65532", mode: 0400}
@@ -40,7 +44,8 @@ x-deploy: &deploy
   update_config: {parallelism: 1, order: stop-first, delay: 5s, monitor: 10s, failure_action: pause}
   rollback_config: {parallelism: 1, order: stop-first}
   resources:
-    limits: {memory: 512M}
+    # A million accounts need 0.7 GB, and the leader 0.3 GB more if all are online.
+    limits: {memory: "${TELEGRAPH_MEMORY:-1536M}"}
 
 services:
   manager:
@@ -51,6 +56,22 @@ services:
       replicas: ${TELEGRAPH_REPLICAS_manager:-5}
       # Their volumes stay on one host.
       placement: {constraints: [node.role == manager]}
+  # Standbys for people outside, one on each host: `up.sh --publish`. A port of the host keeps the
+  # callers' addresses, which rate limits need, but the voters on one host cannot share it.
+  public:
+    <<: *manager
+    hostname: public-{{.Task.Slot}}
+    environment:
+      <<: *environment
+      # Takes /metrics off the published port.
+      TELEGRAPH_OPERATIONS_LISTEN: 0.0.0.0:9000
+    networks:
+      telegraph:
+        aliases: [public-manager]
+    ports: [{mode: host, target: 8000, published: "${TELEGRAPH_PUBLIC_PORT:-8000}"}]
+    deploy:
+      <<: *deploy
+      replicas: ${TELEGRAPH_REPLICAS_public:-0}
 
 networks:
   telegraph:
@@ -62,6 +83,7 @@ networks:
       config: [{subnet: "${TELEGRAPH_SUBNET:-10.99.0.0/24}"}]
 
 volumes:
+  backups:
   data:
     name: "{{.Service.Name}}-{{.Task.Slot}}"
 

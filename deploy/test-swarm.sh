@@ -4,7 +4,7 @@
 #
 #   deploy/test-swarm.sh [--all | --hosts] [--json] [--within SECONDS] [--programs DIR] [DRILL…]
 #
-# Without --all, only those that together take less than three minutes. --hosts cuts the network between
+# Without --all, only those that together take a few minutes. --hosts cuts the network between
 # three hosts, which it creates on this machine as root. --programs tests programs that exist already,
 # instead of the images that `build-image.sh` has built. After --within, no further drill begins.
 # With TELEGRAPH_OTHER_IMAGE set to the image of another version, rolling_update mixes the two.
@@ -22,10 +22,12 @@ for argument in "$@"; do
 done
 source "$(dirname "$0")/common.sh"
 source "$deploy/drills.sh"
+source "$deploy/stack-drills.sh"
 source "$deploy/hosts.sh"
 
 kind=drill chosen=() is_json=''
 quick='forms rolling_update restart wiped_volume killed_leader no_names moved_client'
+quick+=' former_volume long_start published scheduled_backup'
 while (($#)); do
   case $1 in
     --all) chosen=($(compgen -A function drill_ | sed 's/^drill_//')) ;;

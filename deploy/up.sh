@@ -1,19 +1,29 @@
 #!/usr/bin/env bash
 # Brings up five managers in Docker Swarm, and two people who talk to each other.
 #
-#   deploy/up.sh [--stack FILE] [--no-people]
+#   deploy/up.sh [--stack FILE] [--no-people] [--publish PORT]
 #
 # Creates what is missing: a Swarm, the images, a certificate authority. If there are several hosts,
 # first join them, give them zones (docs/deploy.md), and choose a stack file for them. `deploy/down.sh`
-# removes everything again.
+# removes everything again. --publish opens that TCP port of every host to people outside.
 set -euo pipefail
 source "$(dirname "$0")/common.sh"
 
-stack_file=$deploy/stack-single.yml has_people=yes
+stack_file=$deploy/stack-single.yml has_people=yes port=''
 while (($#)); do
   case $1 in
     --stack) stack_file=$2; shift ;;
     --no-people) has_people='' ;;
+    --publish)
+      port=${2:-}
+      if [[ ! $port =~ ^[1-9][0-9]{0,4}$ ]] || ((port > 65535)); then
+        echo "--publish needs a port, such as 8000" >&2
+        exit 2
+      fi
+      # A standby that took the vote of a lost zone would upset the balance of the zones.
+      export TELEGRAPH_PUBLIC_PORT=$port TELEGRAPH_DEAD_AFTER=${TELEGRAPH_DEAD_AFTER:-365d}
+      shift
+      ;;
     *) sed -n '2,8s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
   esac
   shift
@@ -24,7 +34,12 @@ step "five managers"
 deploy "$stack_file"
 wait_until "all managers to run this version" is_settled
 wait_until "a leader, and all voters to answer" has_voters '*'
+[[ -z $port ]] || publish
 manager status
+if [[ -n $port ]]; then
+  step "for people outside, with the name of any host"
+  echo "telegraph --manager HOST:$port --ca-fingerprint $(manager certs fingerprint /run/secrets/ca.pem) register NAME"
+fi
 [[ -n $has_people ]] || exit 0
 
 step "two people"

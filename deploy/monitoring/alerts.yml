@@ -11,14 +11,14 @@ groups:
           summary: No manager knows a leader. Nobody can register, log in or come online.
           runbook: "\"Too few managers are left\""
       - alert: ManagerAway
-        expr: max(raft_voters) - count(raft_voters) > 0
+        expr: max(raft_voters) - count(raft_voters unless telegraph_manager_votes == 0) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} managers with a vote have not answered for five minutes."
           runbook: "\"A manager is away\""
       - alert: NoneMayFail
-        expr: count(raft_voters) <= floor(max(raft_voters) / 2) + 1 and max(raft_voters) > 2
+        expr: count(raft_voters unless telegraph_manager_votes == 0) <= floor(max(raft_voters) / 2) + 1 and max(raft_voters) > 2
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -61,6 +61,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The newest backup is {{ $value | humanizeDuration }} old."
+          runbook: "\"Backups\""
+      - alert: BackupMissing
+        expr: absent(telegraph_last_backup_timestamp_seconds > 0)
+        for: 1d
+        labels: {severity: warning, backups: none}
+        annotations:
+          summary: No manager has made any backup.
           runbook: "\"Backups\""
       - alert: ReplicaDiffers
         expr: raft_replica_differs == 1

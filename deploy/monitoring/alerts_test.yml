@@ -15,7 +15,7 @@ tests:
       - {series: 'raft_refuses_proposals{instance="a"}', values: '0x80'}
       - {series: 'raft_replica_differs{instance="a"}', values: '0x80'}
       - {series: 'raft_certificate_expiry_timestamp_seconds{instance="a"}', values: '8640000x80'}
-      - {series: 'telegraph_last_backup_timestamp_seconds{instance="a"}', values: '0x80'}
+      - {series: 'telegraph_last_backup_timestamp_seconds{instance="a"}', values: '1x80'}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: []}
 
@@ -25,6 +25,10 @@ tests:
       - {series: 'raft_voters{instance="a"}', values: '3x80'}
       - {series: 'raft_voters{instance="b"}', values: '3x80'}
       - {series: 'raft_voters{instance="c"}', values: '3x9 stale _x19 3x50'}
+      # A standby does not make up for it.
+      - {series: 'raft_voters{instance="d"}', values: '3x80'}
+      - {series: 'telegraph_manager_votes{instance="d"}', values: '0x80'}
+      - {series: 'telegraph_manager_votes{instance="a"}', values: '1x80'}
       - {series: 'raft_has_leader{instance="a"}', values: '1x80'}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
@@ -89,9 +93,16 @@ tests:
     input_series:
       - {series: 'raft_has_leader{instance="a"}', values: '1x80'}
       - {series: 'telegraph_last_backup_timestamp_seconds{instance="a"}', values: '3600x80'}
-      # Makes no backups.
-      - {series: 'telegraph_last_backup_timestamp_seconds{instance="b"}', values: '0x80'}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 72h
         exp_samples: [{labels: '{alertname="BackupMissing"}', value: 1}]
+
+  - name: the first backup is made after 30 hours
+    interval: 5m
+    input_series:
+      - {series: 'telegraph_last_backup_timestamp_seconds{instance="a"}', values: '_x360 108000x24'}
+    promql_expr_test:
+      - {expr: &fires 'count(ALERTS{alertname="BackupMissing", alertstate="firing"})', eval_time: 23h, exp_samples: []}
+      - {expr: *fires, eval_time: 25h, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: *fires, eval_time: 31h, exp_samples: []}

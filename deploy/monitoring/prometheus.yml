@@ -11,3 +11,4 @@ scrape_configs:
     tls_config: {ca_file: /ca.pem, server_name: telegraph-manager}
     dns_sd_configs:
       - {names: [identity-manager], type: A, port: 8000, refresh_interval: 10s}
+      - {names: [public-manager], type: A, port: 9000, refresh_interval: 10s}

@@ -1,0 +1,129 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2154 # The variables are those of common.sh.
+# Drills of test-swarm.sh for what the stack files promise: volumes, starts, backups and ports.
+
+# Prints the directory of one of the stack's volumes on this host.
+volume_of() { docker volume inspect --format '{{.Mountpoint}}' "${stack}_$1"; }
+
+reaches_volumes() {
+  [[ -w $(volume_of backups) ]] || { echo "not tested: only root can change the volumes"; return 1; }
+}
+
+# Ends the manager that Swarm chooses, and prints its name.
+end_one() {
+  scale 4
+  wait_until "one to end" has_containers 4
+  wait_until "the others to miss it" serves_with 4
+  manager status | awk '$2 == "away" { print $1 }'
+}
+
+# Runs a command of telegraph-manager beside the manager of this name.
+beside() { docker exec "$(container_of "$1")" /telegraph-manager "${@:2}"; }
+
+# Whether a command prints these words, even if it fails.
+says() { [[ $("${@:2}" 2>&1) == *"$1"* ]]; }
+
+# Ends a manager, and runs a command before Swarm can start it again.
+while_down() {
+  local container
+  container=$(container_of "$1")
+  docker kill --signal STOP "$container" >/dev/null
+  "${@:2}"
+  docker kill "$container" >/dev/null
+}
+
+# Gives the directory $1 the content of $2.
+put_back() {
+  find "$1" -mindepth 1 -delete
+  cp --archive "$2/." "$1"
+}
+
+drill_former_volume() {
+  up
+  reaches_volumes || return 0
+  local before moved volume
+  before=$(cluster_id) moved=$(end_one)
+  # On another host, the task finds an empty volume of the same name.
+  cp --archive "$(volume_of "$moved")" "$created/former"
+  delete_data "$moved"
+  scale 5
+  wait_until "five voters" has_voters 5
+  volume=$(volume_of "$moved")
+  while_down "$moved" put_back "$volume" "$created/former"
+  wait_until "the outdated data to be set aside" compgen -G "$volume/replaced-*/identity"
+  wait_until "five voters" has_voters 5
+  [[ $(cluster_id) == "$before" ]]
+  is_empty container "$of_stack" --all --filter exited=4
+  echo "$moved came back to its former volume, and has its vote again"
+}
+
+drill_long_start() {
+  up
+  reaches_volumes || return 0
+  local slow view container
+  slow=$(end_one)
+  view=$(volume_of "$slow")/view
+  # A pipe in place of a file holds the manager while it opens its view.
+  mv "$view/view/current" "$created/current"
+  mkfifo --mode 666 "$view/view/current"
+  scale 5
+  wait_until "the start" says "is starting" beside "$slow" status
+  container=$(container_of "$slow")
+  # Three times as long as the checks that end a manager after its start.
+  sleep 30
+  [[ $(docker inspect --format '{{.State.Health.Status}}' "$container") == starting ]]
+  docker stop "$container" >/dev/null
+  [[ $(docker inspect --format '{{.State.ExitCode}}' "$container") == 0 ]]
+  wait_until "the next start" says "is starting" beside "$slow" status
+  while_down "$slow" mv "$created/current" "$view/view/current"
+  wait_until "five voters" has_voters 5
+  [[ ! -e $view/view.corrupt-1 ]]
+  echo "$slow was left to start for 30 s; a stop and a kill meanwhile cost no rebuild"
+}
+
+drill_scheduled_backup() {
+  up
+  reaches_volumes || return 0
+  says "limited to 1536 MB" manager doctor
+  register_witness
+  local volume own=${stack}_manager-1 saved
+  volume=$(volume_of backups)
+  wait_until "the first backup" compgen -G "$volume/$own/*.backup"
+  # Without a backup, the next one is due at once.
+  while_down manager-1 rm -r "${volume:?}/$own"
+  wait_until "the next backup" compgen -G "$volume/$own/*.backup"
+  saved=$(compgen -G "$volume/$own/*.backup")
+  stop_and_wipe 1 2 3 4 5
+  stopped_manager manager-1 restore "/backups/$own/${saved##*/}"
+  scale 5
+  wait_until "five voters" has_voters 5
+  find_witness
+  echo "all data volumes were lost, and a scheduled backup brought the accounts back"
+}
+
+drill_published() {
+  local port=18443 printed name
+  up
+  printed=$("$deploy/up.sh" --no-people --publish "$port")
+  # A later call keeps the port open.
+  "$deploy/up.sh" --no-people
+  local outside=(
+    --network host --label "${people#label=}" --volume "$created/password:/password:ro"
+    --env TELEGRAPH_PASSWORD_FILE=/password
+  )
+  for name in erin frank; do
+    docker volume create --label "${people#label=}" "$stack-$name"
+    docker run --rm "${outside[@]}" --volume "$stack-$name:/profile" "$client_image" \
+      --manager "127.0.0.1:$port" --ca-fingerprint "$(grep -oE '[0-9a-f]{64}' <<<"$printed")" register "$name"
+    docker run --detach --name "$stack-$name" "${outside[@]}" --volume "$stack-$name:/profile" "$client_image" run
+  done
+  wait_until "frank to accept erin" telegraph frank accept erin
+  telegraph erin send --wait pending frank "from outside"
+  wait_until "the message" has_received frank "from outside"
+  docker rm --force "$stack-erin" "$stack-frank"
+  quietly docker service scale --detach "${stack}_public=0"
+  wait_until "the port to close" has_containers 5
+  manager member remove public-1
+  delete_data public-1
+  echo "two people outside of the overlay registered at port $port, and talked"
+}
