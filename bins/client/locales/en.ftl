@@ -170,6 +170,7 @@ error-usage = the arguments do not fit: see --help
 
 ## Events
 
+authority-added = a manager has named a new authority, which is trusted from now on. Ask the operator whether this fingerprint is theirs: { $fingerprints }
 few-compared = who { $username } is was asked of { $compared } of the { $wanted } managers that should agree on it: if that is a bad one, it can have named a stranger
 session-replaced = { $why }. Messages go there from now on; this client is offline. What waits to be sent stays in this profile until `telegraph login`
 session-ended = { $why }. With people already known messages go on; for a new session: Ctrl-C, then `telegraph login`

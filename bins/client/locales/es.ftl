@@ -274,6 +274,7 @@ error-usage = los argumentos no son correctos: mira --help
 
 ## Events
 
+authority-added = un gestor ha indicado una autoridad nueva, en la que se confía desde ahora. Pregunta a quien los administra si esta huella es suya: { $fingerprints }
 few-compared = solo se pudo preguntar quién es { $username } a { $compared } de los { $wanted } gestores que deberían coincidir: uno deshonesto podría haber señalado a un impostor
 session-replaced = has iniciado sesión en otro dispositivo. Los mensajes irán allí; este cliente queda sin conexión. Lo pendiente sigue en este perfil hasta `telegraph login`
 session-ended = la sesión ha terminado. Los mensajes con tus contactos continúan; para abrir otra: Ctrl-C y `telegraph login`

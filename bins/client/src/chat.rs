@@ -37,7 +37,7 @@ use crate::{output, stdout};
 /// Minimum time between two readings of the store after changes, and between two notifications.
 const RELOAD_INTERVAL: Duration = Duration::from_millis(60);
 const NOTIFY_INTERVAL: Duration = Duration::from_secs(2);
-/// Time for which the end waits for deliveries under way.
+/// Time for which the end waits for deliveries under way. The rest waits in the outbox.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of keys that wait for a round.
 const KEYS: usize = 256;
@@ -71,7 +71,8 @@ pub(crate) async fn run(
     if let Some(text) = chat.unsaved_draft() {
         output::note(&t!("draft", text = crate::escape::for_terminal(&text, "")));
     }
-    let (has_ended, deadline) = (online.ended.is_cancelled(), Instant::now() + DELIVERY_TIMEOUT);
+    let limit = online.client.managers().distance().extend(DELIVERY_TIMEOUT);
+    let (has_ended, deadline) = (online.ended.is_cancelled(), Instant::now() + limit);
     while online.messenger.is_delivering() && Instant::now() < deadline {
         tokio::time::sleep(RELOAD_INTERVAL).await;
     }

@@ -162,15 +162,16 @@ impl Client {
         if who.account_id.is_none() || !who.logged_in {
             return Ok(who);
         }
-        who.session = match tokio::time::timeout(LOOKUP_TIMEOUT, self.managers().sessions()).await {
-            Ok(Ok(sessions)) => {
+        let asked = self.managers().sessions();
+        who.session = match self.managers().distance().briefly(LOOKUP_TIMEOUT, asked).await {
+            Some(Ok(sessions)) => {
                 let current = sessions.iter().find(|session| session.current);
                 let until_unix_ms = current.map_or(0, |session| session.expires_unix_ms);
                 SessionState::Live { until_unix_ms }
             }
-            Ok(Err(ManagerError::SessionEnded(why))) => SessionState::Over { why },
-            Ok(Err(error)) => SessionState::Unconfirmed { why: error.to_string() },
-            Err(_) => SessionState::Unconfirmed { why: "the managers are away".into() },
+            Some(Err(ManagerError::SessionEnded(why))) => SessionState::Over { why },
+            Some(Err(error)) => SessionState::Unconfirmed { why: error.to_string() },
+            None => SessionState::Unconfirmed { why: "the managers are away".into() },
         };
         who.logged_in = who.session.may_be_live();
         Ok(who)
@@ -230,9 +231,9 @@ impl Client {
         username: &Username,
     ) -> Result<Option<String>, ClientError> {
         let asked = self.managers().user(username);
-        match tokio::time::timeout(LOOKUP_TIMEOUT, asked).await {
-            Ok(Err(error @ ManagerError::NotFound(_))) => Err(error.into()),
-            found => Ok(found.ok().and_then(Result::ok).map(|peer| peer.account_id)),
+        match self.managers().distance().briefly(LOOKUP_TIMEOUT, asked).await {
+            Some(Err(error @ ManagerError::NotFound(_))) => Err(error.into()),
+            found => Ok(found.and_then(Result::ok).map(|peer| peer.account_id)),
         }
     }
 

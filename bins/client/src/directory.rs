@@ -30,10 +30,10 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Looks up users, and believes only what they signed themselves.
 ///
-/// - At the first lookup of a user in a process, `k + 1` of the `2k + 1` managers have to name the
-///   same key, so that one bad manager cannot introduce a stranger. The number of managers is the
-///   highest that any of them ever reported. When fewer can be reached, all reachable managers have
-///   to agree, and the user of this client is notified ([`ClientEvent::FewCompared`]).
+/// - Each key that is new to this process is compared: `k + 1` of the `2k + 1` managers have to
+///   name it. The number of managers is the highest that any of them ever reported. When fewer can
+///   be reached, those have to agree, and the user is notified ([`ClientEvent::FewCompared`]).
+/// - That finds a manager that errs. One that lies can answer under several ids.
 /// - When no manager answers, the cached answer is used: it is signed, and TLS checks the key at
 ///   the address (bounded-stale reads).
 #[derive(Debug, Clone)]
@@ -78,10 +78,7 @@ impl ManagerDirectory {
         let known = self.cache().get(username).cloned();
         let found = match &known {
             None => self.first_contact(username).await,
-            Some(_) => match timeout(REFRESH_TIMEOUT, self.query(username)).await {
-                Ok(found) => found,
-                Err(_) => Err(LookupError::Managers(ManagerError::Unavailable("too late".into()))),
-            },
+            Some(known) => self.look_again(known).await,
         };
         match (found, known) {
             (Ok(person), _) => Ok(self.cache_newer(person)),
@@ -139,6 +136,17 @@ impl ManagerDirectory {
         (person.online && (moved || came)).then_some(person)
     }
 
+    /// Asks one manager about a known user. Another key is a first contact again.
+    async fn look_again(&self, known: &Person) -> Result<Person, LookupError> {
+        let late = |_| LookupError::Managers(ManagerError::Unavailable("too late".into()));
+        let limit = self.managers.distance().extend(REFRESH_TIMEOUT);
+        let found = timeout(limit, self.query(&known.username)).await.map_err(late)??;
+        match found.public_key == known.public_key {
+            true => Ok(found),
+            false => self.first_contact(&known.username).await,
+        }
+    }
+
     async fn query(&self, username: &Username) -> Result<Person, LookupError> {
         let answer = self.managers.user(username).await;
         self.verify_response(username, answer)
@@ -164,13 +172,18 @@ impl ManagerDirectory {
             if round > 0 {
                 tokio::time::sleep(AGREEMENT_INTERVAL).await;
             }
-            let answers = self.managers.user_from_majority(username).await;
-            let (compared, wanted) = (answers.len(), self.managers.majority());
+            let mut answers = self.managers.user_from_majority(username).await;
             if answers.is_empty() {
-                // No manager was reachable with one attempt each. The slower query retries, and
-                // returns the reason if it fails.
-                return self.query(username).await;
+                // No manager was reachable with one attempt each. The slower request retries, and
+                // returns the reason if it fails. After an answer, others may be back, too.
+                let single = self.managers.user(username).await;
+                self.verify_response(username, single.clone())?;
+                answers = self.managers.user_from_majority(username).await;
+                if answers.is_empty() {
+                    answers.push(single);
+                }
             }
+            let (compared, wanted) = (answers.len(), self.managers.majority());
             let judged = answers.into_iter().map(|answer| self.verify_response(username, answer));
             match agreement(username, judged) {
                 Ok(person) => {

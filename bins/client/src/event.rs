@@ -71,6 +71,13 @@ pub enum ClientEvent {
         /// True when the other program started last.
         is_newer: bool,
     },
+    /// A manager has named further authorities, which are trusted from now on. The operator should
+    /// confirm them: the word of one manager is enough for this.
+    #[non_exhaustive]
+    AuthorityAdded {
+        /// SHA-256 of each certificate, in hexadecimal.
+        fingerprints: Vec<String>,
+    },
 }
 
 /// Sending side of the event channel.

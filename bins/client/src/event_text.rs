@@ -18,6 +18,9 @@ pub(crate) fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
         ClientEvent::FewCompared { username, compared, wanted } => {
             ("few-compared", phrase!("few-compared", username, compared, wanted))
         }
+        ClientEvent::AuthorityAdded { fingerprints } => {
+            ("authority-added", phrase!("authority-added", fingerprints = fingerprints.join(", ")))
+        }
         ClientEvent::ManagersBack => ("managers-back", phrase!("managers-back")),
         ClientEvent::ManagersRestored => ("managers-restored", phrase!("managers-restored")),
         ClientEvent::NotAnnounced { why } => ("not-announced", phrase!("not-announced", why)),

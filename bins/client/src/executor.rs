@@ -15,6 +15,7 @@ use crate::error::{CONFLICT, ClientError};
 use crate::event::ClientEvent;
 use crate::event_text::describe;
 use crate::language::{phrase, t};
+use crate::managers::ManagerClient;
 use crate::options::Options;
 use crate::output;
 use crate::password::{Password, PasswordError};
@@ -25,7 +26,8 @@ use crate::response::Response;
 
 /// Delay between two attempts to open a profile that another command holds.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
-/// Time for which a command without `run` stays to deliver what it has caused.
+/// Time for which a command without `run` stays to deliver what it has caused. The rest waits in
+/// the outbox.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Extra time for another process to answer, beyond the time that the command itself has.
 const RESPONSE_MARGIN: Duration = Duration::from_secs(5);
@@ -37,7 +39,27 @@ const ATTEMPTS: usize = 5;
 pub(crate) struct Executor {
     options: Options,
     /// `None` when another process holds the profile.
-    client: Option<(Client, Receiver<ClientEvent>)>,
+    client: Option<(Client, Warnings)>,
+}
+
+/// Prints the warnings about trust when a command ends, also if it has failed.
+pub(crate) struct Warnings(ManagerClient, Receiver<ClientEvent>);
+
+impl Warnings {
+    pub(crate) fn of(client: &Client) -> Self {
+        Self(client.managers().clone(), client.events())
+    }
+}
+
+impl Drop for Warnings {
+    fn drop(&mut self) {
+        let events = std::iter::from_fn(|| self.1.try_recv().ok());
+        for event in events.chain(self.0.take_new_authorities()) {
+            if let ClientEvent::FewCompared { .. } | ClientEvent::AuthorityAdded { .. } = event {
+                output::note(&describe(&event).1.to_string());
+            }
+        }
+    }
 }
 
 impl Executor {
@@ -45,8 +67,8 @@ impl Executor {
     pub(crate) async fn select(global: &Global, options: Options) -> Result<Self, CommandError> {
         let client = match open_profile(global, options.clone()).await {
             Ok(client) => {
-                let events = client.events();
-                Some((client, events))
+                let warnings = Warnings::of(&client);
+                Some((client, warnings))
             }
             Err(ClientError::Profile(ProfileError::InUse(_))) => None,
             Err(error) => return Err(CommandError::from(&error)),
@@ -157,9 +179,10 @@ impl Executor {
     /// Gives this process a moment to deliver what waits; with `listens`, the whole moment.
     pub(crate) async fn linger(&self, listens: bool) {
         let Some((client, _)) = &self.client else { return };
-        let (Ok(messenger), deadline) =
-            (client.messenger().await, Instant::now() + DELIVERY_TIMEOUT)
-        else {
+        let (Ok(messenger), deadline) = (
+            client.messenger().await,
+            Instant::now() + client.managers().distance().extend(DELIVERY_TIMEOUT),
+        ) else {
             return;
         };
         while (listens || messenger.is_delivering()) && Instant::now() < deadline {
@@ -177,14 +200,8 @@ impl Executor {
 
     /// Goes offline, and prints the warnings that arose meanwhile.
     pub(crate) async fn finish(self) -> Result<(), CommandError> {
-        let Some((client, mut events)) = self.client else { return Ok(()) };
-        client.go_offline().await.map_err(|error| CommandError::from(&error))?;
-        while let Ok(event) = events.try_recv() {
-            if matches!(event, ClientEvent::FewCompared { .. }) {
-                output::note(&describe(&event).1.to_string());
-            }
-        }
-        Ok(())
+        let Some((client, _warnings)) = self.client else { return Ok(()) };
+        client.go_offline().await.map_err(|error| CommandError::from(&error))
     }
 
     /// Fails if this command was asked for more privacy than the process has that would perform it.

@@ -2,14 +2,18 @@
 //! repeated are repeated.
 
 mod body;
+mod connection;
+mod distance;
 mod endpoint;
 pub mod error;
 mod presence;
+mod race;
 mod requests;
 mod search;
 
+use std::ops::ControlFlow::{self, Break};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use raft_core_discovery::Discovery;
 use reqwest::Method;
@@ -17,16 +21,17 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use telegraph_proto::rest::{self, Secret};
 
+use crate::event::ClientEvent;
 use crate::managers::body::Body;
-use crate::managers::endpoint::{Call, Endpoint};
-use crate::managers::error::{AttemptError, ManagerError};
+use crate::managers::distance::{Distance, FIRST_SIGN};
+use crate::managers::endpoint::{Call, Endpoint, READ_TIMEOUT};
+use crate::managers::error::ManagerError;
+use crate::managers::race::{Finish, Race};
 use crate::managers::search::Search;
 use crate::trust::{Trust, TrustError};
 
-/// Maximum time to wait for one manager when it only has to look something up.
-const READ_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum time to wait for one manager when it has to write: the manager itself may wait for a
-/// leader, and checking a password takes a while.
+/// Time for a manager that has to write: it may wait for a leader, and checking a password takes a
+/// while.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
 /// First delay after all managers were tried without success. It doubles each time, and half of it
 /// is random.
@@ -41,6 +46,7 @@ const MAX_ENDPOINTS: usize = 64;
 ///
 /// - A request whose answer was lost is sent again. All are idempotent: the managers recognise a
 ///   login by its key, and other changes by what the account holds.
+/// - The time limit of a request grows while its reply arrives.
 /// - A clone is the same client.
 #[derive(Debug, Clone)]
 pub struct ManagerClient {
@@ -53,6 +59,7 @@ type AuthorityKeeper = Box<dyn Fn(&[u8]) + Send + Sync>;
 struct Inner {
     keep_authority: AuthorityKeeper,
     search: Search,
+    distance: Distance,
     state: Mutex<State>,
     /// Maximum time for a request, with all its attempts.
     timeout: Duration,
@@ -67,6 +74,8 @@ impl std::fmt::Debug for Inner {
 #[derive(Debug)]
 struct State {
     trust: Trust,
+    /// Fingerprints of newly trusted authorities that the user has not seen yet.
+    new_authorities: Vec<String>,
     tls: rustls::ClientConfig,
     /// Known managers, the preferred one first.
     endpoints: Vec<Arc<Endpoint>>,
@@ -89,6 +98,7 @@ impl ManagerClient {
         let tls = trust.client_config()?;
         let state = Mutex::new(State {
             trust,
+            new_authorities: Vec::new(),
             tls,
             endpoints: Vec::new(),
             cluster: None,
@@ -96,7 +106,8 @@ impl ManagerClient {
             token: None,
         });
         let (search, keep_authority) = (Search::new(find), Box::new(keep_authority));
-        Ok(Self { inner: Arc::new(Inner { keep_authority, search, state, timeout }) })
+        let distance = Distance::default();
+        Ok(Self { inner: Arc::new(Inner { keep_authority, search, distance, state, timeout }) })
     }
 
     /// Returns the cluster's description of itself, which is requested only once: its id, its size
@@ -137,8 +148,8 @@ impl ManagerClient {
         self.state().voters
     }
 
-    /// Returns the number of managers that have to give the same answer, so that at least one of
-    /// them is honest while no more than a minority is dishonest: `k + 1` of `2k + 1`.
+    /// Returns the number of managers that have to give the same answer: `k + 1` of `2k + 1`. They
+    /// are counted by the ids that they claim, so one that lies can pass for several.
     pub fn majority(&self) -> usize {
         usize::try_from(self.voters() / 2 + 1).unwrap_or(usize::MAX)
     }
@@ -185,56 +196,48 @@ impl ManagerClient {
     /// it, or the time is up. When more than half of all managers that can be found turn out not to
     /// be managers, the call fails at once: the others could not answer either, and waiting would
     /// not change that.
-    async fn call<T: DeserializeOwned>(&self, call: Call) -> Result<T, ManagerError> {
-        let deadline = Instant::now() + self.inner.timeout;
+    async fn call<T: DeserializeOwned + Send>(&self, call: Call) -> Result<T, ManagerError> {
+        let mut race = Race::new(&call, self.inner.timeout);
+        if let Break(Finish::Answered(endpoint, answer)) =
+            Box::pin(self.ask_in_rounds(&mut race)).await
+        {
+            self.prefer(&endpoint);
+            return answer;
+        }
+        let unasked = || ManagerError::Unavailable(self.inner.search.problem());
+        Err(race.error(self.endpoints().len()).unwrap_or_else(unasked))
+    }
+
+    async fn ask_in_rounds<'a, T: DeserializeOwned + Send + 'a>(
+        &self,
+        race: &mut Race<'a, T>,
+    ) -> ControlFlow<Finish<T>> {
         let mut delay = MIN_RETRY_DELAY;
-        let mut last = ManagerError::Unavailable("none is known".into());
-        // Whether a change that cannot be undone may have been made.
-        let mut is_unknown = false;
-        let given_up = |last, is_unknown| match is_unknown {
-            true => ManagerError::OutcomeUnknown,
-            false => last,
-        };
         loop {
             let endpoints = self.endpoints();
-            let mut lasting_errors = Vec::new();
             for endpoint in &endpoints {
-                let left = deadline.saturating_duration_since(Instant::now());
-                if left.is_zero() {
-                    return Err(given_up(last, is_unknown));
-                }
-                match endpoint.attempt(&call, call.timeout.min(left)).await {
-                    Ok(answer) => {
-                        self.prefer(endpoint);
-                        return Ok(answer);
-                    }
-                    Err(AttemptError::Final(error)) => {
-                        self.prefer(endpoint);
-                        return Err(error);
-                    }
-                    Err(failed) => {
-                        is_unknown |= call.is_final && failed.may_have_happened();
-                        let error = failed.into_inner();
-                        tracing::debug!(manager = endpoint.address, %error, "asking another");
-                        lasting_errors.extend(error.is_lasting().then(|| error.clone()));
-                        last = error;
-                    }
-                }
+                race.ask(endpoint).await?;
             }
-            let is_hopeless = lasting_errors.len() * 2 > endpoints.len();
-            if self.discover_more(is_hopeless).await {
+            let is_hopeless = race.hopeless(endpoints.len()).is_some();
+            if race.during(self.discover_more(is_hopeless)).await? {
                 continue;
             }
-            if let Some(error) = lasting_errors.pop().filter(|_| is_hopeless) {
-                return Err(given_up(error, is_unknown));
+            if is_hopeless {
+                return Break(Finish::GivenUp);
             }
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                return Err(given_up(last, is_unknown));
-            }
-            tokio::time::sleep(jittered(delay).min(left)).await;
+            race.during(tokio::time::sleep(jittered(delay))).await?;
             delay = (delay * 2).min(MAX_RETRY_DELAY);
         }
+    }
+
+    pub(crate) fn distance(&self) -> &Distance {
+        &self.inner.distance
+    }
+
+    /// Returns the event for the authorities that became trusted since the last call, if any did.
+    pub(crate) fn take_new_authorities(&self) -> Option<ClientEvent> {
+        let fingerprints = std::mem::take(&mut self.state().new_authorities);
+        (!fingerprints.is_empty()).then_some(ClientEvent::AuthorityAdded { fingerprints })
     }
 
     /// Runs the next stage of discovery, or all remaining stages. Returns true when a new manager
@@ -269,8 +272,14 @@ impl ManagerClient {
             return;
         }
         let Ok(tls) = named.client_config() else { return };
-        let renewed = |known: &Arc<Endpoint>| Endpoint::new(&known.address, &tls).map(Arc::new);
+        let renewed = |known: &Arc<Endpoint>| {
+            Endpoint::new(&known.address, &tls, self.distance()).map(Arc::new)
+        };
         state.endpoints = state.endpoints.iter().filter_map(renewed).collect();
+        let mut seen = state.trust.fingerprints();
+        seen.retain(|it| !state.new_authorities.contains(it));
+        state.new_authorities = named.fingerprints();
+        state.new_authorities.retain(|it| !seen.contains(it));
         (state.trust, state.tls) = (named, tls);
         drop(state);
         (self.inner.keep_authority)(pem.as_bytes());
@@ -292,7 +301,7 @@ impl ManagerClient {
             if known || state.endpoints.len() >= MAX_ENDPOINTS {
                 continue;
             }
-            match Endpoint::new(address, &state.tls) {
+            match Endpoint::new(address, &state.tls, self.distance()) {
                 Some(endpoint) => state.endpoints.push(Arc::new(endpoint)),
                 None => tracing::warn!(address, "not the address of a manager"),
             }
@@ -301,12 +310,13 @@ impl ManagerClient {
     }
 
     /// Returns the node id of the manager at an endpoint, which is requested only once.
-    async fn identify(&self, endpoint: &Endpoint) -> Option<u64> {
+    async fn identify(&self, endpoint: &Arc<Endpoint>) -> Option<u64> {
         if let Some(&node) = endpoint.node_id.get() {
             return Some(node);
         }
-        let cluster: rest::Cluster =
-            endpoint.attempt(&Self::read_call(&["cluster"]), READ_TIMEOUT).await.ok()?;
+        // A slow first lookup must not take a manager out of the comparison.
+        let _ = tokio::time::timeout(FIRST_SIGN, raft_core_net::resolve(&endpoint.address)).await;
+        let cluster: rest::Cluster = endpoint.attempt(&Self::read_call(&["cluster"])).await.ok()?;
         self.expect_voters(cluster.voters);
         self.add_endpoints(&cluster.managers);
         Some(*endpoint.node_id.get_or_init(|| cluster.node_id))
@@ -338,4 +348,4 @@ fn jittered(delay: Duration) -> Duration {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -57,16 +57,18 @@ impl Trust {
 
     /// Returns `true` if one of the certificates in `pem` is trusted.
     pub(crate) fn overlaps(&self, pem: &[u8]) -> bool {
-        let read = |pem: &[u8]| {
-            let pem = text::pem(pem).unwrap_or_default();
-            CertificateDer::pem_slice_iter(&pem).flatten().collect::<Vec<_>>()
-        };
-        let others = read(pem);
+        let others = Self::Authority(pem.to_vec()).fingerprints();
+        self.fingerprints().iter().any(|own| others.contains(own))
+    }
+
+    /// Returns the fingerprints of the trusted authorities, as managers print them.
+    pub(crate) fn fingerprints(&self) -> Vec<String> {
         match self {
-            Self::Authority(own) => read(own).iter().any(|own| others.contains(own)),
-            Self::Fingerprint(pinned) => {
-                others.iter().any(|other| <[u8; 32]>::from(Sha256::digest(other)) == *pinned)
-            }
+            Self::Authority(pem) => CertificateDer::pem_slice_iter(pem)
+                .flatten()
+                .map(|it| hex::encode(Sha256::digest(it)))
+                .collect(),
+            Self::Fingerprint(pinned) => vec![hex::encode(pinned)],
         }
     }
 

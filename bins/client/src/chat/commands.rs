@@ -105,7 +105,8 @@ impl Chat {
         let late = |why: tokio::time::error::Elapsed| {
             MessengerError::DirectoryUnavailable(why.to_string())
         };
-        Ok(tokio::time::timeout(LOOKUP_TIMEOUT, found).await.map_err(late)??.with.to_string())
+        let limit = self.online.client.managers().distance().extend(LOOKUP_TIMEOUT);
+        Ok(tokio::time::timeout(limit, found).await.map_err(late)??.with.to_string())
     }
 
     async fn change_to(&mut self, name: &str) -> Result<(), ClientError> {

@@ -20,7 +20,8 @@ use crate::person::Person;
 use crate::profile::settings::parse_cluster_id;
 use crate::profile::vault::{Key, Vault, VaultError};
 
-/// Time limit for asking managers whether a session is live.
+/// Time limit for asking managers whether a session is live. Known contacts need no manager, so
+/// the start must not wait long.
 const SESSION_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum length of a device's name in the managers' list, in bytes.
 const MAX_DEVICE_NAME: usize = 64;
@@ -175,8 +176,9 @@ impl Client {
         if self.state().await.account()?.token()?.is_none() {
             return Ok(());
         }
-        match tokio::time::timeout(SESSION_CHECK_TIMEOUT, self.managers().account()).await {
-            Ok(Err(over)) if over.may_be_renewed() => self.login(None, password).await,
+        let asked = self.managers().account();
+        match self.managers().distance().briefly(SESSION_CHECK_TIMEOUT, asked).await {
+            Some(Err(over)) if over.may_be_renewed() => self.login(None, password).await,
             _ => Ok(()),
         }
     }

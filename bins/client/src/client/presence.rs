@@ -165,6 +165,8 @@ impl Client {
             max_retry: self.options().max_retry,
             ..MessengerConfig::default()
         };
+        // A long way to the managers is most likely the line of this machine.
+        config.connect_timeout = self.managers().distance().extend(config.connect_timeout);
         if hidden {
             config.max_retry = config.max_retry.min(HIDDEN_MAX_RETRY).max(config.first_retry);
         }

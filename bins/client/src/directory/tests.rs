@@ -4,6 +4,7 @@ use telegraph_proto::rest::{Base64, Peer, Status};
 use telegraph_proto::statement;
 
 use super::*;
+use crate::managers::tests::naming;
 
 const CLUSTER: [u8; 16] = [3; 16];
 
@@ -121,4 +122,25 @@ async fn without_managers_what_was_learnt_before_still_serves() {
     assert!(matches!(directory.by_name(&bob()).await, Err(LookupError::Managers(_))));
     directory.cache_newer(person(1, 5).unwrap());
     assert_eq!(directory.by_name(&bob()).await.unwrap().address_sequence, 5);
+}
+
+#[tokio::test]
+async fn another_key_for_a_cached_name_is_compared_like_the_first() {
+    for (second, is_believed) in [(1, false), (2, true)] {
+        let answers = [2, second].map(|seed| answer(seed, 5, Status::Online));
+        let directory = ManagerDirectory { managers: naming(&answers, None).await, ..directory() };
+        directory.cache_newer(person(1, 5).unwrap());
+        assert_eq!(directory.by_name(&bob()).await.is_ok(), is_believed);
+        assert_eq!(directory.cache()[&bob()].public_key, register(second).0);
+    }
+}
+
+#[tokio::test]
+async fn a_single_answer_that_came_only_with_a_retry_is_taken_with_a_warning() {
+    let managers = naming(&[answer(1, 5, Status::Online)], Some(4)).await;
+    let directory = ManagerDirectory { managers, ..directory() };
+    let mut events = directory.events.subscribe();
+    directory.by_name(&bob()).await.unwrap();
+    let warning = ClientEvent::FewCompared { username: bob(), compared: 1, wanted: 2 };
+    assert_eq!(events.try_recv(), Ok(warning));
 }

@@ -19,12 +19,11 @@ impl Body {
         Self(Zeroizing::new(json))
     }
 
-    /// Returns the body for an HTTP client, and the flag that later shows whether it was sent.
-    pub(crate) fn to_http(&self) -> (reqwest::Body, SentFlag) {
-        let sent_flag = SentFlag::default();
+    /// Returns the body for an HTTP client. The flag later shows whether it was sent.
+    pub(crate) fn to_http(&self, sent_flag: &SentFlag) -> reqwest::Body {
         let outgoing =
             TrackedBody { json: Some(self.0.to_vec().into()), sent_flag: sent_flag.clone() };
-        (reqwest::Body::wrap(outgoing), sent_flag)
+        reqwest::Body::wrap(outgoing)
     }
 }
 

@@ -1,26 +1,31 @@
 //! One manager at one address: a persistent connection, and single attempts at requests.
 
-use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::pin::pin;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
-use reqwest::redirect::Policy;
-use reqwest::{Client, Method, Response, StatusCode, Url};
+use reqwest::{Method, Response, StatusCode, Url};
 use serde::de::DeserializeOwned;
 use telegraph_proto::diagnosis::{Failure, NoCertificate, with_causes};
 use telegraph_proto::rest::{Problem, Reply, Secret};
+use tokio::time::{Instant, timeout_at};
 
-use crate::managers::body::Body;
+use crate::managers::body::{Body, SentFlag};
+use crate::managers::connection::Connection;
+use crate::managers::distance::Distance;
 use crate::managers::error::{AttemptError, ManagerError, classify};
 use crate::trust::SERVER_NAME;
 
-/// Maximum time for a TCP and TLS handshake. It is short because another manager may answer at
-/// once.
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
-/// Time after which an unused connection is closed.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time for a manager that only has to look something up.
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time after which a handshake is overdue, without its round trips. It is short because another
+/// manager may answer at once.
+pub(super) const HANDSHAKE_TIME: Duration = Duration::from_millis(1500);
+/// Time that each byte of a reply adds to all limits, so that none ends a reply at 8 kbit/s.
+const TIME_PER_BYTE: Duration = Duration::from_millis(1);
 /// Maximum number of bytes in a reply: ten times a full page of `GET /peers`.
 const MAX_REPLY_BYTES: usize = 2 << 20;
 
@@ -38,100 +43,195 @@ pub(crate) struct Call {
     pub(crate) key: Option<String>,
     /// Whether the person must learn that the request may have been performed without an answer.
     pub(crate) is_final: bool,
-    /// Maximum time to wait for one manager.
+    /// Time that a manager needs at most, without the way there and back.
     pub(crate) timeout: Duration,
 }
 
 /// One manager at one address.
-#[derive(Debug)]
 pub(crate) struct Endpoint {
     /// `host:port`.
     pub(crate) address: String,
     /// Node id of the manager, once it has been reported.
     pub(crate) node_id: OnceLock<u64>,
     base: Url,
-    http: Client,
+    connect: Box<dyn Fn(usize) -> reqwest::Result<Connection> + Send + Sync>,
+    connection: Mutex<Arc<Connection>>,
     certificate: Arc<NoCertificate>,
+    distance: Distance,
+}
+
+impl std::fmt::Debug for Endpoint {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Endpoint").field("address", &self.address).finish_non_exhaustive()
+    }
 }
 
 impl Endpoint {
     /// Creates an endpoint for `address`; nothing is sent. Returns `None` when it is not
     /// `host:port`.
-    pub(crate) fn new(address: &str, tls: &rustls::ClientConfig) -> Option<Self> {
-        Self::with_resolver(AddressResolver(address.to_owned()), address, tls)
+    pub(crate) fn new(
+        address: &str,
+        tls: &rustls::ClientConfig,
+        distance: &Distance,
+    ) -> Option<Self> {
+        Self::with_resolver(Arc::new(AddressResolver(address.to_owned())), address, tls, distance)
     }
 
     /// Creates an endpoint with another resolver for its name. All addresses that it returns are
     /// tried.
     pub(super) fn with_resolver(
-        resolver: impl Resolve + 'static,
+        resolver: Arc<dyn Resolve>,
         address: &str,
         tls: &rustls::ClientConfig,
+        distance: &Distance,
     ) -> Option<Self> {
         let (_, port) = address.rsplit_once(':')?;
         let port: u16 = port.parse().ok()?;
         let base = Url::parse(&format!("https://{SERVER_NAME}:{port}/")).ok()?;
         let certificate = Arc::new(NoCertificate::default());
-        let mut tls = tls.clone();
+        let (mut tls, measured) = (tls.clone(), distance.clone());
         tls.client_auth_cert_resolver = certificate.clone();
-        let http = Client::builder()
-            .tls_backend_preconfigured(tls)
-            .https_only(true)
-            .no_proxy()
-            .redirect(Policy::none())
-            .connect_timeout(CONNECT_TIMEOUT)
-            .pool_idle_timeout(IDLE_TIMEOUT)
-            .dns_resolver(resolver)
-            .build()
+        let connect =
+            move |number| Connection::new(resolver.clone(), tls.clone(), measured.clone(), number);
+        let first = connect(0)
             .inspect_err(|error| tracing::warn!(address, %error, "no HTTP client"))
             .ok()?;
-        let address = address.to_owned();
-        Some(Self { address, node_id: OnceLock::new(), base, http, certificate })
+        Some(Self {
+            address: address.to_owned(),
+            node_id: OnceLock::new(),
+            base,
+            connect: Box::new(connect),
+            connection: Mutex::new(Arc::new(first)),
+            certificate,
+            distance: distance.clone(),
+        })
     }
 
-    /// Sends the request once, and waits no longer than `timeout`.
+    /// Sends the request once, and ends it when it is overdue.
     pub(crate) async fn attempt<T: DeserializeOwned>(
-        &self,
+        self: &Arc<Self>,
         call: &Call,
-        timeout: Duration,
     ) -> Result<T, AttemptError> {
-        let mut url = self.base.clone();
+        let attempt = Attempt::new(self);
+        let mut answer = pin!(attempt.run(call));
+        while Instant::now() < attempt.due(call) {
+            if let Ok(answer) = timeout_at(attempt.due(call), &mut answer).await {
+                return answer;
+            }
+        }
+        attempt.suspect_connection();
+        Err(AttemptError::OutcomeUnknown(attempt.silence()))
+    }
+
+    fn connection(&self) -> MutexGuard<'_, Arc<Connection>> {
+        self.connection.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// One request to one manager, and its progress.
+pub(super) struct Attempt {
+    pub(super) endpoint: Arc<Endpoint>,
+    pub(super) sent: SentFlag,
+    connection: Arc<Connection>,
+    begun: Instant,
+    received_bytes: AtomicU32,
+}
+
+impl Attempt {
+    pub(super) fn new(endpoint: &Arc<Endpoint>) -> Self {
+        Self {
+            endpoint: endpoint.clone(),
+            sent: SentFlag::default(),
+            connection: endpoint.connection().clone(),
+            begun: Instant::now(),
+            received_bytes: AtomicU32::new(0),
+        }
+    }
+
+    /// Returns the time at which this attempt is overdue, unless it makes progress before.
+    pub(super) fn due(&self, call: &Call) -> Instant {
+        let round_trip = self.endpoint.distance.round_trip();
+        match self.asked() {
+            Some(asked) => asked + call.timeout + round_trip + self.earned(),
+            None => self.begun + HANDSHAKE_TIME + 2 * round_trip,
+        }
+    }
+
+    /// Returns the extra time for the part of the reply that has arrived.
+    pub(super) fn earned(&self) -> Duration {
+        TIME_PER_BYTE * self.received_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Makes later attempts open a new connection: a gateway may have forgotten this one without a
+    /// word. It is used again if an answer does arrive on it.
+    pub(super) fn suspect_connection(&self) {
+        let mut current = self.endpoint.connection();
+        if Arc::ptr_eq(&current, &self.connection)
+            && let Ok(new) = (self.endpoint.connect)(current.number.wrapping_add(1))
+        {
+            *current = Arc::new(new);
+        }
+    }
+
+    /// Returns the error for an attempt that has no answer so far.
+    pub(super) fn silence(&self) -> ManagerError {
+        let address = &self.endpoint.address;
+        let lookup = raft_core_net::lookup_problem(address).filter(|_| self.asked().is_none());
+        ManagerError::Unavailable(lookup.unwrap_or_else(|| format!("{address}: no answer in time")))
+    }
+
+    /// Returns the time at which the request had a connection.
+    fn asked(&self) -> Option<Instant> {
+        self.connection.opened().map(|opened| opened.max(self.begun))
+    }
+
+    /// Sends the request, and reads the reply.
+    pub(super) async fn run<T: DeserializeOwned>(&self, call: &Call) -> Result<T, AttemptError> {
+        let mut url = self.endpoint.base.clone();
         if let Ok(mut path) = url.path_segments_mut() {
             path.clear().extend(&call.path);
         }
         if !call.query.is_empty() {
             url.query_pairs_mut().extend_pairs(&call.query);
         }
-        let mut request = self.http.request(call.method.clone(), url).timeout(timeout);
+        let mut request = self.connection.http.request(call.method.clone(), url);
         if let Some(Secret(token)) = &call.token {
             request = request.header(AUTHORIZATION, format!("Bearer {token}"));
         }
         if let Some(key) = &call.key {
             request = request.header("idempotency-key", key);
         }
-        let mut sent_flag = None;
         if let Some(body) = &call.body {
-            let (outgoing, flag) = body.to_http();
-            sent_flag = Some(flag);
-            request = request.header(CONTENT_TYPE, "application/json").body(outgoing);
+            request =
+                request.header(CONTENT_TYPE, "application/json").body(body.to_http(&self.sent));
         }
         let response = request.send().await.map_err(|error| {
-            let is_sent = sent_flag.is_none_or(|sent_flag| sent_flag.is_sent());
-            self.no_response(&error, is_sent)
+            self.endpoint.distance.record_failure();
+            self.no_response(&error, call.body.is_none() || self.sent.is_sent())
         })?;
-        read(response).await
+        *self.endpoint.connection() = self.connection.clone();
+        // The time of a write or a refusal is mostly that of the manager.
+        if call.timeout <= READ_TIMEOUT
+            && response.status().is_success()
+            && let Some(asked) = self.asked()
+        {
+            self.endpoint.distance.record(asked.elapsed());
+        }
+        read(response, &self.received_bytes).await
     }
 
     /// Returns the error for a request that got no answer. A request that was not sent had no
     /// effect.
     fn no_response(&self, error: &reqwest::Error, is_sent: bool) -> AttemptError {
-        let address = &self.address;
-        let reason = match Failure::of(error, &self.certificate) {
+        let address = &self.endpoint.address;
+        let reason = match Failure::of(error, &self.endpoint.certificate) {
             Failure::Stranger(reason) => {
                 let address = address.clone();
                 return AttemptError::Retryable(ManagerError::Untrusted { address, reason });
             }
-            Failure::Away(reason) => format!("{address}: {reason}"),
+            Failure::Away(reason) => raft_core_net::lookup_problem(address)
+                .filter(|_| error.is_connect() && error.is_timeout())
+                .unwrap_or_else(|| format!("{address}: {reason}")),
         };
         if !is_sent || error.is_connect() || error.is_builder() {
             return AttemptError::Retryable(ManagerError::Unavailable(reason));
@@ -141,7 +241,10 @@ impl Endpoint {
 }
 
 /// Reads a reply of limited size, and returns its message or the problem that it reports.
-async fn read<T: DeserializeOwned>(mut response: Response) -> Result<T, AttemptError> {
+async fn read<T: DeserializeOwned>(
+    mut response: Response,
+    received_bytes: &AtomicU32,
+) -> Result<T, AttemptError> {
     let status = response.status();
     let retry_after = response
         .headers()
@@ -153,6 +256,7 @@ async fn read<T: DeserializeOwned>(mut response: Response) -> Result<T, AttemptE
         match response.chunk().await {
             Ok(Some(chunk)) if body.len() + chunk.len() <= MAX_REPLY_BYTES => {
                 body.extend_from_slice(&chunk);
+                received_bytes.store(body.len() as u32, Ordering::Relaxed);
             }
             Ok(Some(_)) => {
                 let error = ManagerError::Malformed("it is too large".into());
@@ -196,10 +300,7 @@ impl Resolve for AddressResolver {
     fn resolve(&self, _: Name) -> Resolving {
         let address = self.0.clone();
         Box::pin(async move {
-            let found: Vec<SocketAddr> = match address.parse() {
-                Ok(address) => vec![address],
-                Err(_) => tokio::net::lookup_host(address).await?.collect(),
-            };
+            let found = raft_core_net::resolve(&address).await?;
             Ok(Box::new(found.into_iter()) as Addrs)
         })
     }
@@ -215,10 +316,10 @@ mod tests {
 
     #[test]
     fn an_address_needs_a_port() {
-        assert!(Endpoint::new("manager", &tls()).is_none());
-        assert!(Endpoint::new("manager:seven", &tls()).is_none());
-        assert!(Endpoint::new("[::1]:8000", &tls()).is_some());
-        assert!(Endpoint::new("manager:8000", &tls()).is_some());
+        assert!(Endpoint::new("manager", &tls(), &Distance::default()).is_none());
+        assert!(Endpoint::new("manager:seven", &tls(), &Distance::default()).is_none());
+        assert!(Endpoint::new("[::1]:8000", &tls(), &Distance::default()).is_some());
+        assert!(Endpoint::new("manager:8000", &tls(), &Distance::default()).is_some());
     }
 
     #[test]
@@ -238,7 +339,7 @@ mod tests {
             body: Some(Body::new(b"hunter2".to_vec())),
             key: None,
             is_final: false,
-            timeout: CONNECT_TIMEOUT,
+            timeout: READ_TIMEOUT,
         };
         let shown = format!("{call:?}");
         assert!(!shown.contains("hunter2") && !shown.contains("tg_secret"), "{shown}");

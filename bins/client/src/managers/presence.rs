@@ -7,8 +7,9 @@ use reqwest::Method;
 use telegraph_proto::account::Username;
 use telegraph_proto::rest;
 
+use crate::managers::ManagerClient;
+use crate::managers::endpoint::READ_TIMEOUT;
 use crate::managers::error::ManagerError;
-use crate::managers::{ManagerClient, READ_TIMEOUT};
 
 impl ManagerClient {
     /// Finds a manager that reaches a leader, and prefers it: the presence that others report may
@@ -18,9 +19,7 @@ impl ManagerClient {
             (Self::read_call(&["cluster"]), self.endpoints(), HashSet::new());
         let (preferred, others) = endpoints.split_at(endpoints.len().min(1));
         for group in [preferred, others] {
-            let answers =
-                join_all(group.iter().map(|it| it.attempt::<rest::Cluster>(&call, READ_TIMEOUT)))
-                    .await;
+            let answers = join_all(group.iter().map(|it| it.attempt::<rest::Cluster>(&call))).await;
             for (endpoint, answer) in group.iter().zip(answers) {
                 let Ok(cluster) = answer else { continue };
                 if cluster.leader != 0 {

@@ -8,7 +8,7 @@ use telegraph_proto::rest;
 
 use crate::managers::endpoint::{Call, Endpoint};
 use crate::managers::error::{AttemptError, ManagerError};
-use crate::managers::{ManagerClient, READ_TIMEOUT, WRITE_TIMEOUT};
+use crate::managers::{ManagerClient, WRITE_TIMEOUT};
 
 impl ManagerClient {
     /// `POST /register`. Repeatable: the same name with the same key is the same registration.
@@ -70,7 +70,7 @@ impl ManagerClient {
             if asked.contains(&node) {
                 continue;
             }
-            match endpoint.attempt(&call, READ_TIMEOUT).await {
+            match endpoint.attempt(&call).await {
                 Ok(peer) => answers.push(Ok(peer)),
                 Err(AttemptError::Final(error)) => answers.push(Err(error)),
                 Err(_) => continue,

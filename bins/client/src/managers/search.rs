@@ -33,6 +33,11 @@ impl Search {
         found.map(|found| found.into_iter().map(|candidate| candidate.address).collect())
     }
 
+    /// Returns the reason why no manager is known.
+    pub(crate) fn problem(&self) -> String {
+        self.discovery.lookup_problem().unwrap_or_else(|| "none is known".into())
+    }
+
     /// Saves the addresses that worked for the next start. If this fails, the next start is only
     /// slower.
     pub(crate) async fn remember(&self, addresses: Vec<String>) {

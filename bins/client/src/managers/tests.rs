@@ -56,6 +56,10 @@ enum Behaviour {
     Recovers(&'static str),
     /// Reads the request and closes the connection.
     HangsUp,
+    /// Sends a reply of 40 KB in the course of four seconds.
+    Trickles,
+    /// Like `Says`, but has no leader except for the request with this number, from 0.
+    SaysOnce(String, String, usize),
 }
 
 /// Scripted manager that counts its requests and keeps the last one.
@@ -86,17 +90,27 @@ async fn manager(authority: &Authority, behaviour: Behaviour) -> MockManager {
                 let earlier = counter.fetch_add(1, Ordering::SeqCst);
                 let (status, body) = match behaviour {
                     Behaviour::Answers(status, body) => (status, body.to_owned()),
-                    Behaviour::Says(body, _) if request.starts_with(b"GET /cluster ") => {
+                    Behaviour::Says(body, _) | Behaviour::SaysOnce(body, ..)
+                        if request.starts_with(b"GET /cluster ") =>
+                    {
                         (200, body)
                     }
                     Behaviour::Says(_, body) => (200, body),
                     Behaviour::Recovers(_) if earlier == 0 => (503, NO_LEADER.to_owned()),
                     Behaviour::Recovers(body) => (200, body.to_owned()),
+                    Behaviour::SaysOnce(_, body, at) if earlier == at => (200, body),
+                    Behaviour::SaysOnce(..) => (503, NO_LEADER.to_owned()),
+                    Behaviour::Trickles => (200, " ".repeat(40_000) + DONE),
                     Behaviour::HangsUp => return,
                 };
                 let head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n", body.len());
                 let reply = format!("{head}connection: close\r\n\r\n{body}");
-                let _ = stream.write_all(reply.as_bytes()).await;
+                for part in reply.as_bytes().chunks(10_000) {
+                    let _ = stream.write_all(part).await;
+                    if part.len() == 10_000 {
+                        tokio::time::sleep(Duration::from_secs(1)).await;
+                    }
+                }
                 let _ = stream.shutdown().await;
             });
         }
@@ -204,9 +218,8 @@ async fn an_answer_that_stays_lost_leaves_the_outcome_unknown() {
     assert!(matches!(outcome, Err(ManagerError::OutcomeUnknown)), "{outcome:?}");
 }
 
-/// Starts a manager that claims to be `node_id` of `voters`, and names `others` as managers.
-async fn one_of(ca: &Authority, node_id: u64, voters: u32, others: &[&str]) -> MockManager {
-    let cluster = rest::Cluster {
+fn cluster_of(node_id: u64, voters: u32, others: &[&str]) -> rest::Cluster {
+    rest::Cluster {
         cluster_id: "00".repeat(16),
         node_id,
         leader: 1,
@@ -215,7 +228,12 @@ async fn one_of(ca: &Authority, node_id: u64, voters: u32, others: &[&str]) -> M
         version: String::new(),
         instance_id: String::new(),
         authorities: String::new(),
-    };
+    }
+}
+
+/// Starts a manager that claims to be `node_id` of `voters`, and names `others` as managers.
+async fn one_of(ca: &Authority, node_id: u64, voters: u32, others: &[&str]) -> MockManager {
+    let cluster = cluster_of(node_id, voters, others);
     let peer = rest::Peer {
         username: "alice".into(),
         account_id: String::new(),
@@ -407,9 +425,11 @@ async fn every_address_of_a_manager_s_name_is_tried() {
         (LOOPBACK, port).into(),
     ]);
     let tls = Trust::Authority(ca.pem.clone()).client_config().unwrap();
-    let endpoint = Endpoint::with_resolver(all, &good.address, &tls).unwrap();
+    let endpoint =
+        Endpoint::with_resolver(Arc::new(all), &good.address, &tls, &Distance::default());
+    let attempt = endpoint::Attempt::new(&Arc::new(endpoint.unwrap()));
     let call = ManagerClient::read_call(&["logout"]);
-    within_timeout(endpoint.attempt::<serde_json::Value>(&call, TIMEOUT)).await.unwrap();
+    within_timeout(attempt.run::<serde_json::Value>(&call)).await.unwrap();
 }
 
 #[tokio::test]
@@ -442,6 +462,12 @@ async fn authorities_that_a_trusted_manager_names_are_kept_and_those_of_stranger
             let client = ManagerClient::new(trust, find, NO_TIMEOUT, keep).unwrap();
             within_timeout(client.cluster()).await.unwrap();
             assert_eq!(*kept.lock().unwrap() == both.as_bytes(), is_kept);
+            let fingerprints = vec![hex::encode(Sha256::digest(&new.der))];
+            let added = is_kept.then_some(ClientEvent::AuthorityAdded { fingerprints });
+            assert_eq!(
+                [client.take_new_authorities(), client.take_new_authorities()],
+                [added, None]
+            );
             if is_kept {
                 client.add_endpoints(std::slice::from_ref(&switched.address));
                 client.state().endpoints.rotate_left(1);
@@ -450,4 +476,42 @@ async fn authorities_that_a_trusted_manager_names_are_kept_and_those_of_stranger
         }
     }
     assert_eq!(switched.requests.load(Ordering::SeqCst), 2);
+}
+
+/// Returns a client of three voters, of which one answers with each of `peers`. With `only`, they
+/// give that answer to the request with this number alone.
+pub(crate) async fn naming(peers: &[rest::Peer], only: Option<usize>) -> ManagerClient {
+    let (ca, mut addresses) = (authority(), Vec::new());
+    for (node_id, peer) in (1..).zip(peers) {
+        let cluster = serde_json::json!({ "message": cluster_of(node_id, 3, &[]), "status": 200 });
+        let peer = serde_json::json!({ "message": peer, "status": 200 }).to_string();
+        let behaviour = match only {
+            Some(number) => Behaviour::SaysOnce(cluster.to_string(), peer, number),
+            None => Behaviour::Says(cluster.to_string(), peer),
+        };
+        addresses.push(manager(&ca, behaviour).await.address);
+    }
+    patient(&ca, &addresses.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+#[tokio::test]
+async fn a_reply_that_keeps_arriving_outlasts_the_time_limit() {
+    let ca = authority();
+    let slow = manager(&ca, Behaviour::Trickles).await;
+    let client = client(&Trust::Authority(ca.pem), &[&slow.address], Duration::from_secs(3));
+    within_timeout(client.leave()).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_manager_delays_the_next_by_a_second_and_a_half_also_for_a_write() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let client = patient(&authority(), &[]);
+    client.add_endpoints(&[silent.local_addr().unwrap().to_string()]);
+    let call = ManagerClient::write_call("logout", &()).unwrap();
+    let (mut race, begun) = (Race::<()>::new(&call, NO_TIMEOUT), tokio::time::Instant::now());
+    // The third attempt is not made while two are under way.
+    for tenths in [15, 30, 30] {
+        assert!(race.ask(&client.endpoints()[0]).await.is_continue());
+        assert_eq!(begun.elapsed().as_millis() / 100, tenths);
+    }
 }

@@ -14,7 +14,7 @@ use crate::language::t;
 use crate::managers::ManagerClient;
 use crate::row::ConversationRow;
 
-/// Pause between two surveys, and time limit for the lists of one.
+/// Pause between two surveys, and time limit for the lists of one: slower ones would be outdated.
 pub(super) const INTERVAL: Duration = Duration::from_secs(5);
 /// Age from which a survey says nothing. By the wall clock, which also runs while a machine sleeps.
 const MAX_AGE_MS: u64 = 15_000;
@@ -58,7 +58,7 @@ impl Survey {
                 ..Self::default()
             };
         }
-        tokio::time::timeout(INTERVAL, Self::list(managers, names))
+        tokio::time::timeout(managers.distance().extend(INTERVAL), Self::list(managers, names))
             .await
             .ok()
             .flatten()
@@ -66,7 +66,7 @@ impl Survey {
     }
 
     async fn list(managers: &ManagerClient, mut names: Vec<String>) -> Option<Self> {
-        let mut survey = Self { taken_unix_ms: unix_ms(), ..Self::default() };
+        let mut survey = Self::default();
         for _ in 0..PAGES {
             let page = managers.peers(survey.listed_until.as_deref()).await.ok()?;
             survey.users.extend(page.peers.into_iter().map(entry));
@@ -80,7 +80,7 @@ impl Survey {
             .into_iter()
             .map(|name| async move { managers.user(&name.parse().ok()?).await.ok() });
         survey.users.extend(join_all(asked).await.into_iter().flatten().map(entry));
-        Some(survey)
+        Some(Self { taken_unix_ms: unix_ms(), ..survey })
     }
 
     pub(super) fn is_partial(&self) -> bool {

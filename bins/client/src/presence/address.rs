@@ -39,10 +39,7 @@ pub(crate) fn advertised(
 pub(crate) async fn towards_managers(believed: &[String]) -> Option<SocketAddr> {
     let mut here = None;
     for address in believed {
-        let found: Vec<SocketAddr> = match address.parse() {
-            Ok(address) => vec![address],
-            Err(_) => tokio::net::lookup_host(address).await.into_iter().flatten().collect(),
-        };
+        let found = raft_core_net::resolve(address).await.unwrap_or_default();
         match found.iter().find(|address| !is_loopback(**address)) {
             Some(elsewhere) => return Some(*elsewhere),
             None => here = here.or(found.first().copied()),

@@ -10,9 +10,7 @@ use crate::event::ClientEvent;
 use crate::managers::error::ManagerError;
 use crate::person::Person;
 use crate::presence::address::{advertised, towards_managers};
-use crate::presence::heartbeat::{
-    HeartbeatTask, LeaseError, PresenceContext, REQUEST_TIMEOUT, timed_out,
-};
+use crate::presence::heartbeat::{HeartbeatTask, LeaseError, PresenceContext, timed_out};
 use crate::presence::second_program::SecondProgramAction;
 
 /// Maximum number of attempts to announce an address. It is signed again if its sequence number was
@@ -51,7 +49,8 @@ impl HeartbeatTask {
     /// Updates the address of a manager, as the managers' names may resolve to other addresses now.
     pub(super) async fn locate_managers(&mut self) {
         let believed = self.context.managers.addresses();
-        let found = timeout(REQUEST_TIMEOUT, towards_managers(&believed)).await.ok().flatten();
+        let found =
+            timeout(self.request_timeout(), towards_managers(&believed)).await.ok().flatten();
         self.manager_address = found.or(self.manager_address);
     }
 
@@ -131,8 +130,9 @@ impl HeartbeatTask {
             return Ok(());
         }
         let PresenceContext { account, managers, messenger, events, .. } = &self.context;
-        let kept =
-            timeout(REQUEST_TIMEOUT, managers.account()).await.map_err(|_| timed_out())??;
+        let kept = timeout(self.request_timeout(), managers.account())
+            .await
+            .map_err(|_| timed_out())??;
         let person = Person::verify(&kept.public, &account.cluster_id)
             .map_err(|error| ManagerError::Malformed(error.to_string()))?;
         let number = person.address_sequence;
@@ -149,7 +149,7 @@ impl HeartbeatTask {
             return Ok(());
         }
         if let Some(theirs) = theirs {
-            let called = timeout(REQUEST_TIMEOUT, messenger.has_duplicate_at(theirs)).await;
+            let called = timeout(self.request_timeout(), messenger.has_duplicate_at(theirs)).await;
             self.second_program_answers = called == Ok(true);
             match self.second_program.next_action(
                 number,

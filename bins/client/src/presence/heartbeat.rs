@@ -27,7 +27,7 @@ const FIRST_INTERVAL: Duration = Duration::from_secs(2);
 /// Time for which going online waits until the managers accept the address, and a heartbeat for
 /// each of its further requests. Known contacts can be reached without managers, so a cluster
 /// without a leader must not delay a message.
-pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for which going offline waits for the managers. Without them, the lease runs out.
 const SIGN_OFF_TIMEOUT: Duration = Duration::from_secs(1);
 /// Bounds of the interval that managers may request.
@@ -130,7 +130,7 @@ impl HeartbeatTask {
             None if self.context.is_hidden => {}
             None => self.context.events.send(ClientEvent::NoAddress),
         }
-        match timeout(REQUEST_TIMEOUT, self.publish()).await {
+        match timeout(self.request_timeout(), self.publish()).await {
             Ok(Err(LeaseError::Managers(error))) if !is_final(&error) => self.managers_lost(&error),
             Ok(Err(error)) => return Err(error.into()),
             Err(_) => self.managers_lost(&timed_out()),
@@ -148,14 +148,20 @@ impl HeartbeatTask {
                 () = stop.cancelled() => return self.sign_off().await,
                 () = tokio::time::sleep_until(next) => {}
             }
+            let begun = Instant::now();
             let beat = tokio::select! {
                 () = stop.cancelled() => return self.sign_off().await,
                 beat = self.send_heartbeat() => beat,
             };
+            if let Some(event) = self.context.managers.take_new_authorities() {
+                self.context.events.send(event);
+            }
             match beat {
                 Ok(answer) => {
                     let wished = Duration::from_millis(answer.interval_ms);
-                    interval = wished.clamp(MIN_INTERVAL, MAX_INTERVAL);
+                    // The lease ran while this heartbeat was under way.
+                    interval =
+                        wished.saturating_sub(begun.elapsed()).clamp(MIN_INTERVAL, MAX_INTERVAL);
                     self.retry_deliveries(answer);
                 }
                 Err(LeaseError::Managers(error @ ManagerError::SessionEnded(_))) => {
@@ -178,6 +184,10 @@ impl HeartbeatTask {
         }
     }
 
+    pub(super) fn request_timeout(&self) -> Duration {
+        self.context.managers.distance().extend(REQUEST_TIMEOUT)
+    }
+
     /// Handles the end of the session.
     async fn session_ended(&self, why: &ManagerError) {
         let PresenceContext { account, managers, messenger, events, .. } = &self.context;
@@ -197,7 +207,8 @@ impl HeartbeatTask {
         if !self.managers_reachable || self.second_program_answers {
             return;
         }
-        match timeout(SIGN_OFF_TIMEOUT, self.context.managers.leave()).await {
+        let managers = &self.context.managers;
+        match timeout(managers.distance().extend(SIGN_OFF_TIMEOUT), managers.leave()).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!(%error, "the lease will run out"),
             Err(_) => {
@@ -232,7 +243,7 @@ impl HeartbeatTask {
         let asked = Instant::now();
         let managers = self.context.managers.clone();
         let answer = managers.heartbeat(&request).await?;
-        if asked.elapsed() > REQUEST_TIMEOUT || self.announced.borrow().is_none() {
+        if asked.elapsed() > self.request_timeout() || self.announced.borrow().is_none() {
             // The network may have changed.
             self.beats_until_discovery = 0;
         }
@@ -248,7 +259,7 @@ impl HeartbeatTask {
             tracing::debug!(%error, "the address on record was not compared");
         }
         if needs_discovery {
-            match timeout(REQUEST_TIMEOUT, managers.refresh_cluster()).await {
+            match timeout(self.request_timeout(), managers.refresh_cluster()).await {
                 Ok(Ok(cluster)) if self.context.account.met_other_instance(&cluster) => {
                     self.context.events.send(ClientEvent::ManagersRestored);
                 }

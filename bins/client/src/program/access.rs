@@ -9,7 +9,7 @@ use crate::cli::Global;
 use crate::cli::safekeeping::{Archive, Recovery};
 use crate::command_error::CommandError;
 use crate::error::ClientError;
-use crate::executor::{open_profile, password};
+use crate::executor::{Warnings, open_profile, password};
 use crate::language::{phrase, t};
 use crate::local_file::blocking;
 use crate::options::Options;
@@ -27,6 +27,7 @@ pub(super) async fn register(
 ) -> Result<u8, CommandError> {
     let username = parse_name(username)?;
     let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
+    let _warnings = Warnings::of(&client);
     let password =
         secrets::new(global.password_file.as_deref(), "--password-file", &t!("password"))?;
     let enrolled = client.register_invited(&username, &password, invitation.map(Secret)).await?;
@@ -47,6 +48,7 @@ pub(super) async fn login(
 ) -> Result<u8, CommandError> {
     let username = username.map(parse_name).transpose()?;
     let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
+    let _warnings = Warnings::of(&client);
     let password = password(global)?;
     client.login(username.as_ref(), &password).await?;
     let who = client.whoami().await?;
@@ -65,6 +67,7 @@ pub(super) async fn recover(
         return Err(CommandError::usage(phrase!("error-missing", flag = "<USERNAME>")));
     }
     let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
+    let _warnings = Warnings::of(&client);
     let typed =
         secrets::existing(arguments.code_file.as_deref(), "--code-file", &t!("recovery-code"))?;
     let code = RecoveryCode::parse(typed.bare()).map_err(ClientError::from)?;

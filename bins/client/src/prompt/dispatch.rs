@@ -23,7 +23,7 @@ const MAX_LINES: usize = 50;
 const MAX_UNSENT: usize = 5;
 /// Time that an exit allows for a message that only has to be written to the store.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time that an exit allows for the delivery of the last messages.
+/// Time that an exit allows for the delivery of the last messages. The rest waits in the outbox.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Prompt {
@@ -170,13 +170,13 @@ impl Prompt {
 
     /// Gives the last messages time to be delivered, and reports how far they have come.
     pub(super) async fn await_delivery(&mut self) {
+        let limit = self.client.managers().distance().extend(DELIVERY_TIMEOUT);
         let arrive = async {
             for id in self.updates.message_ids() {
-                let _ =
-                    self.messenger.wait_for(id, DeliveryStage::Delivered, DELIVERY_TIMEOUT).await;
+                let _ = self.messenger.wait_for(id, DeliveryStage::Delivered, limit).await;
             }
         };
-        let _ = timeout(DELIVERY_TIMEOUT, arrive).await;
+        let _ = timeout(limit, arrive).await;
         self.report_delivery().await;
     }
 

@@ -12,6 +12,7 @@ use crate::row::is_request;
 /// Minimum time between two reports.
 const INTERVAL: Duration = Duration::from_secs(10);
 /// Time for which a report waits for the name of a stranger, which only a manager can provide.
+/// After that, it shows the account id.
 const NAME_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Strangers who wait for a decision. The quota of the store bounds their number.

@@ -24,6 +24,7 @@ pub(crate) const PASSWORD: &str = "correct horse canary";
 pub(crate) struct Site {
     credentials: Credentials,
     member: raft_core::membership::Member,
+    rest_listen: SocketAddr,
     lease: Duration,
     pub(crate) registration: RegistrationPolicy,
     pub(crate) directory: TempDir,
@@ -47,7 +48,7 @@ impl Site {
             ..raft_core::membership::Member::default()
         };
         let (registration, directory) = (RegistrationPolicy::Open, tempfile::tempdir().unwrap());
-        Self { credentials, member, lease, registration, directory }
+        Self { credentials, member, rest_listen: rest, lease, registration, directory }
     }
 
     /// Starts the manager, again or for the first time.
@@ -62,7 +63,7 @@ impl Site {
         };
         let config = ManagerConfig {
             node,
-            rest_listen: self.member.service_address.parse().unwrap(),
+            rest_listen: self.rest_listen,
             discovery_listen: None,
             lease: self.lease,
             presence_interval: Duration::from_millis(50),
@@ -73,6 +74,12 @@ impl Site {
             ..ManagerConfig::default()
         };
         Box::pin(Manager::bind(config)).await.unwrap()
+    }
+
+    /// Makes `gateway` the only address that clients learn. Returns that of the manager itself.
+    pub(crate) fn put_behind(&mut self, gateway: SocketAddr) -> SocketAddr {
+        self.member.service_address = gateway.to_string();
+        self.rest_listen
     }
 
     pub(crate) fn profile(&self, name: &str) -> PathBuf {

@@ -3,6 +3,7 @@
 
 mod account;
 mod diagnostics;
+mod distance;
 mod earlier_release;
 mod faults;
 mod harness;
