@@ -91,6 +91,7 @@ label-managers = managers
 on = on
 off = off
 mapping-searching = asking the router
+mapping-private = another NAT is ahead of the router, whose outside address { $ip } is private: forward a port on both routers, ask your provider for a public address, or use a VPN
 mapping-failed = the router grants none ({ $why }): forward a port by hand, and use --listen and --advertise
 hidden = hidden
 label-display-name = display name

@@ -55,7 +55,10 @@ impl Client {
         let is_mapped = port_mapping && !hidden && advertise.is_none();
         let context = PresenceContext {
             is_hidden: hidden,
-            mapper: PortMapper::start(is_mapped.then(|| messenger.local_addr())),
+            mapper: PortMapper::start(
+                is_mapped.then(|| messenger.local_addr()),
+                &account.data_key(),
+            ),
             advertise,
             account,
             managers: self.managers().clone(),

@@ -29,7 +29,8 @@ pub(super) fn client(status: &Status) -> String {
         PortMapping::Off => switch(false),
         PortMapping::Searching => t!("mapping-searching"),
         PortMapping::Mapped { address, protocol } => format!("{address} ({protocol})"),
-        PortMapping::Failed { why } => t!("mapping-failed", why),
+        PortMapping::Failed { private_address: Some(ip), .. } => t!("mapping-private", ip),
+        PortMapping::Failed { why, .. } => t!("mapping-failed", why),
     };
     let problem = status.store_error.as_ref().map(|why| t!("store-waiting", why));
     let nowhere = if status.hidden { t!("hidden") } else { t!("not-online") };

@@ -1,14 +1,11 @@
 //! Port that the router forwards to this client: by PCP (RFC 6887), NAT-PMP (RFC 6886) or UPnP.
 
-use std::error::Error;
+mod router;
+
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::num::NonZeroU16;
+use std::ops::Range;
 use std::time::Duration;
 
-use crab_nat::{InternetProtocol, PortMappingOptions, PortMappingType, TimeoutConfig};
-use igd_next::aio::Gateway;
-use igd_next::aio::tokio::{Tokio, search_gateway};
-use igd_next::{PortMappingProtocol, SearchOptions};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -17,25 +14,16 @@ use tokio_util::sync::CancellationToken;
 
 use crate::account::unix_ms;
 use crate::presence::address::own_ip_towards;
+use crate::presence::port_mapping::router::{Lease, Route, Routers};
 
-/// Lifetime of a mapping. That of a killed program ends after it.
-const LEASE_SECONDS: u32 = 600;
-/// Interval between two requests to the router, which may have restarted or got another address. It
-/// is measured on the wall clock, which also runs while the machine sleeps.
-const RENEWAL_MS: u64 = 60_000;
+/// Pause after a router has granted nothing. It may be restarted or set up meanwhile.
+const RETRY_MS: u64 = 60_000;
+/// Minimum pause between two renewals (RFC 6887, section 11.2.1).
+const MIN_RENEWAL_MS: u64 = 4_000;
 /// Interval at which the route is compared with that of the mapping.
 const ROUTE_INTERVAL: Duration = Duration::from_secs(2);
-/// Time limit for finding a router by UPnP, and for giving a mapping back.
-const ROUTER_TIMEOUT: Duration = Duration::from_secs(3);
-/// Repetitions of a request by PCP or NAT-PMP: fewer than the RFCs allow, so that UPnP is tried
-/// soon.
-const RETRIES: TimeoutConfig = TimeoutConfig {
-    initial_timeout: Duration::from_millis(250),
-    max_retries: 2,
-    max_retry_timeout: None,
-};
-
-type Failure = Box<dyn Error + Send + Sync>;
+/// Time limit for giving a mapping back, which delays the end of the program.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// State of the port mapping.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -50,6 +38,9 @@ pub(crate) enum PortMapping {
     /// The router is asked again every minute.
     Failed {
         why: String,
+        /// Outside address of a router that is itself behind a NAT.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        private_address: Option<IpAddr>,
     },
 }
 
@@ -60,34 +51,23 @@ pub(crate) struct PortMapper {
     stop: CancellationToken,
 }
 
-/// Mapping that a router has granted.
-enum Lease {
-    Pmp(crab_nat::PortMapping),
-    Upnp(Box<Gateway<Tokio>>, u16),
-}
-
-/// Default gateway, and the address at which it reaches this client.
-type Route = (Ipv4Addr, SocketAddr);
-
 impl PortMapper {
-    /// Starts to map a port to the `listening` address. Without one, nothing is sent.
-    pub(crate) fn start(listening: Option<SocketAddr>) -> Self {
+    /// Starts to map a port to the `listening` address. Without one, nothing is sent. A program
+    /// with the same `secret` can take the mapping over.
+    pub(crate) fn start(listening: Option<SocketAddr>, secret: &[u8]) -> Self {
         let (sender, state) =
             watch::channel(listening.map_or(PortMapping::Off, |_| PortMapping::Searching));
         let stop = CancellationToken::new();
         if let Some(listening) = listening {
-            let stop = stop.clone();
+            let (stop, mut keeper) =
+                (stop.clone(), Keeper::new(Routers::new(secret), sender.clone()));
             tokio::spawn(async move {
-                let mut lease = None;
                 tokio::select! {
-                    () = Box::pin(keep(listening, &mut lease, &sender)) => {}
+                    () = Box::pin(keeper.run(listening)) => {}
                     () = stop.cancelled() => {}
                     () = sender.closed() => {}
                 }
-                if let Some(lease) = lease {
-                    // Otherwise the mapping runs out.
-                    let _ = timeout(ROUTER_TIMEOUT, Box::pin(lease.release())).await;
-                }
+                keeper.release().await;
             });
         }
         Self { state, stop }
@@ -109,107 +89,95 @@ impl PortMapper {
     }
 }
 
-async fn keep(
-    listening: SocketAddr,
-    lease: &mut Option<Lease>,
-    state: &watch::Sender<PortMapping>,
-) {
-    loop {
-        let (asked, current) = (unix_ms(), route(listening));
-        let mapped = map(current, lease).await;
-        state.send_replace(
-            mapped.unwrap_or_else(|why| PortMapping::Failed { why: why.to_string() }),
-        );
-        while route(listening) == current && unix_ms().abs_diff(asked) < RENEWAL_MS {
+/// Schedule of the requests to the router. Times are those of the wall clock, which also runs while
+/// the machine sleeps.
+struct Keeper {
+    routers: Routers,
+    state: watch::Sender<PortMapping>,
+    route: Option<Route>,
+    /// Last mapping. It is kept while its route is away, because the router keeps it, too.
+    lease: Option<Lease>,
+    /// Times at which the mapping is known to exist.
+    valid: Range<u64>,
+    /// Times at which the router is not asked.
+    pause: Range<u64>,
+}
+
+impl Keeper {
+    fn new(routers: Routers, state: watch::Sender<PortMapping>) -> Self {
+        Self { routers, state, route: None, lease: None, valid: 0..0, pause: 0..0 }
+    }
+
+    async fn run(&mut self, listening: SocketAddr) {
+        loop {
+            self.step(route(listening), unix_ms()).await;
             sleep(ROUTE_INTERVAL).await;
         }
-        if route(listening) != current {
-            *lease = None;
-            state.send_replace(PortMapping::Searching);
+    }
+
+    /// Asks the router if that is due at `now`.
+    async fn step(&mut self, route: Option<Route>, now: u64) {
+        let has_run_out = !self.valid.is_empty() && !self.valid.contains(&now);
+        if route != self.route || has_run_out {
+            (self.route, self.valid, self.pause) = (route, 0..0, 0..0);
+            self.state.send_replace(PortMapping::Searching);
         }
-    }
-}
-
-/// Renews the lease, or obtains a new one.
-async fn map(route: Option<Route>, lease: &mut Option<Lease>) -> Result<PortMapping, Failure> {
-    let (gateway, local) = route.ok_or("this client listens on no IPv4 route to a router")?;
-    if let Some(held) = lease
-        && held.renew(local).await.is_ok()
-    {
-        return held.describe().await;
-    }
-    lease.insert(Lease::obtain(gateway, local).await?).describe().await
-}
-
-impl Lease {
-    async fn obtain(gateway: Ipv4Addr, local: SocketAddr) -> Result<Self, Failure> {
-        let port = NonZeroU16::try_from(local.port())?;
-        let options = PortMappingOptions {
-            external_port: Some(port),
-            lifetime_seconds: Some(LEASE_SECONDS),
-            timeout_config: Some(RETRIES),
-        };
-        match crab_nat::PortMapping::new(
-            gateway.into(),
-            local.ip(),
-            InternetProtocol::Tcp,
-            port,
-            options,
-        )
-        .await
-        {
-            Ok(mapping) => return Ok(Self::Pmp(mapping)),
-            Err(error) => tracing::debug!(%error, "no mapping by PCP or NAT-PMP"),
+        if self.pause.contains(&now) {
+            return;
         }
-        let mut search = SearchOptions::default();
-        search.bind_addr = SocketAddr::new(local.ip(), 0);
-        search.timeout = Some(ROUTER_TIMEOUT);
-        // Any machine of the network can answer a search.
-        search.allowed_gateway_ips = vec![gateway.into()];
-        let router = search_gateway(search).await?;
-        let port = router
-            .add_any_port(PortMappingProtocol::TCP, local, LEASE_SECONDS, "telegraph")
-            .await?;
-        Ok(Self::Upnp(router.into(), port))
-    }
-
-    async fn renew(&mut self, local: SocketAddr) -> Result<(), Failure> {
-        match self {
-            Self::Pmp(mapping) => Ok(mapping.renew().await?),
-            Self::Upnp(router, port) => Ok(router
-                .add_port(PortMappingProtocol::TCP, *port, local, LEASE_SECONDS, "telegraph")
-                .await?),
+        let failed = |why, private_address| PortMapping::Failed { why, private_address };
+        match Box::pin(self.ask()).await {
+            Ok(lease) if is_private(lease.address.ip()) => {
+                let ip = lease.address.ip();
+                (self.lease, self.valid) = (Some(lease), 0..0);
+                let why = format!("another NAT is ahead of the router, whose address is {ip}");
+                self.state.send_replace(failed(why, Some(ip)));
+                self.release().await;
+            }
+            Ok(lease) => {
+                let (address, protocol) = (lease.address, lease.protocol().to_owned());
+                self.valid = now..now + (u64::from(lease.seconds) * 1000).max(MIN_RENEWAL_MS);
+                self.lease = Some(lease);
+                self.state.send_replace(PortMapping::Mapped { address, protocol });
+            }
+            Err(why) if self.valid.is_empty() => drop(self.state.send_replace(failed(why, None))),
+            Err(why) => tracing::debug!(why, "the mapping was not renewed yet"),
         }
+        // At a half, three quarters and seven eighths of the lifetime (RFC 6887, section 11.2.1).
+        let left = self.valid.end.checked_sub(now).filter(|left| *left > 0);
+        self.pause = now..now + left.map_or(RETRY_MS, |left| (left / 2).max(MIN_RENEWAL_MS));
     }
 
-    async fn describe(&self) -> Result<PortMapping, Failure> {
-        let (protocol, ip, port): (_, IpAddr, _) = match self {
-            Self::Upnp(router, port) => ("UPnP", router.get_external_ip().await?, *port),
-            Self::Pmp(it) => match it.mapping_type() {
-                PortMappingType::Pcp { external_ip, .. } => {
-                    ("PCP", external_ip, it.external_port().get())
-                }
-                PortMappingType::NatPmp => {
-                    let ip =
-                        crab_nat::natpmp::external_address(it.gateway(), Some(RETRIES)).await?;
-                    ("NAT-PMP", ip.into(), it.external_port().get())
-                }
-            },
-        };
-        let address = SocketAddr::new(ip.to_canonical(), port);
-        if address.ip().is_unspecified() || address.ip().is_loopback() {
-            return Err("the router has no outside address".into());
-        }
-        Ok(PortMapping::Mapped { address, protocol: protocol.to_owned() })
-    }
-
-    async fn release(self) -> Result<(), Failure> {
-        match self {
-            Self::Pmp(mapping) => Ok(mapping.try_drop().await.map_err(|(error, _)| error)?),
-            Self::Upnp(router, port) => {
-                Ok(router.remove_port(PortMappingProtocol::TCP, port).await?)
+    /// Renews the mapping. Asks for a new one unless the old one is still valid.
+    async fn ask(&self) -> Result<Lease, String> {
+        let route = self.route.ok_or("this client listens on no IPv4 route to a router")?;
+        if let Some(held) = self.lease.as_ref().filter(|held| held.route == route) {
+            let renewed = held.renewed().await.map_err(|error| error.to_string());
+            if renewed.is_ok() || !self.valid.is_empty() {
+                return renewed;
             }
         }
+        self.routers.obtain(route).await
+    }
+
+    /// Gives the mapping back if its router answers. Otherwise it runs out.
+    async fn release(&mut self) {
+        if let Some(lease) = self.lease.take().filter(|held| Some(held.route) == self.route) {
+            let _ = timeout(RELEASE_TIMEOUT, Box::pin(lease.release())).await;
+        }
+    }
+}
+
+/// Returns `true` for an address that cannot be reached from the internet: also one of a carrier's
+/// NAT (RFC 6598) or of DS-Lite (RFC 6333).
+fn is_private(ip: IpAddr) -> bool {
+    match ip {
+        IpAddr::V4(ip) => {
+            ip.is_private()
+                || ip.is_link_local()
+                || matches!(ip.octets(), [100, 64..=127, ..] | [192, 0, 0, _])
+        }
+        IpAddr::V6(ip) => ip.is_unique_local() || ip.is_unicast_link_local(),
     }
 }
 
@@ -226,3 +194,6 @@ fn route(listening: SocketAddr) -> Option<Route> {
     (listening.ip().is_unspecified() || listening.ip() == own)
         .then_some((gateway, SocketAddr::new(own, listening.port())))
 }
+
+#[cfg(test)]
+mod tests;
