@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `view` | the view: its generations by number, and `current`, which names one |
 //! | `view.lock` | locked while a store has the view open |
-//! | `view.suspect` | present while the view is being opened, and after a failure |
+//! | `view.suspect` | present after a failure |
+//! | `view.opening` | its length is the number of openings in a row that have not ended |
 //! | `view.corrupt-N` | a view that was set aside, kept for analysis |
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -17,6 +18,13 @@ use crate::error::StoreError;
 
 /// Number of damaged views that are kept: the latest two.
 const MAX_CORRUPT_VIEWS: usize = 2;
+
+/// Number of unfinished openings after which the view is taken for their cause. A single one may
+/// have been killed from outside.
+const MAX_OPENINGS: u64 = 2;
+
+/// Name of the file that counts them.
+const OPENING: &str = "view.opening";
 
 /// The data directory of a store.
 #[derive(Debug, Clone)]
@@ -58,9 +66,30 @@ impl DataDir {
         }
     }
 
-    /// Returns `true` if the last attempt to open or use the view failed.
-    pub(crate) fn is_suspect(&self) -> bool {
-        self.suspect_mark().exists() && self.view_path().exists()
+    /// Returns `true` if the view failed during its last use, or ends the processes that open it.
+    pub(crate) fn is_suspect(&self) -> Result<bool, StoreError> {
+        let has_failed = match File::open(self.suspect_mark()) {
+            Ok(_) => true,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => false,
+            Err(error) => return Err(StoreError::Directory(error)),
+        };
+        Ok((has_failed || self.openings() >= MAX_OPENINGS) && self.view_path().exists())
+    }
+
+    fn openings(&self) -> u64 {
+        fs::metadata(self.dir.join(OPENING)).map_or(0, |mark| mark.len())
+    }
+
+    /// Counts an opening. A length needs no block, so this works on a full disk.
+    pub(crate) fn begin_opening(&self) -> Result<(), StoreError> {
+        let openings = self.openings() + 1;
+        let mark = File::create(self.dir.join(OPENING));
+        mark.and_then(|mark| mark.set_len(openings)).map_err(StoreError::Directory)
+    }
+
+    /// Forgets the openings of the view in `dir`.
+    pub(crate) fn end_opening(dir: &Path) -> Result<(), StoreError> {
+        remove_mark(&dir.join(OPENING))
     }
 
     /// Marks the view as suspect, so that the next start sets it aside.
@@ -70,12 +99,7 @@ impl DataDir {
 
     /// Removes the mark of a suspect view.
     pub(crate) fn clear_suspect_mark(&self) -> Result<(), StoreError> {
-        match fs::remove_file(self.suspect_mark()) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                Err(StoreError::Directory(error))
-            }
-            _ => Ok(()),
-        }
+        remove_mark(&self.suspect_mark())
     }
 
     /// Renames the view to the next free `view.corrupt-N`, and deletes the oldest of those.
@@ -111,5 +135,12 @@ impl DataDir {
 
     fn suspect_mark(&self) -> PathBuf {
         self.dir.join("view.suspect")
+    }
+}
+
+fn remove_mark(path: &Path) -> Result<(), StoreError> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(StoreError::Directory(error)),
+        _ => Ok(()),
     }
 }

@@ -12,6 +12,7 @@ use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records
 
 use crate::account_writer::AccountWriter;
 use crate::apply::apply;
+use crate::data_dir::DataDir;
 use crate::error::StoreError;
 use crate::generation::Replacement;
 use crate::key_values::{KeyValues as _, Sink, WriteBatch};
@@ -48,6 +49,12 @@ impl IdentityStore {
         cluster_id: [u8; 16],
     ) -> Result<(IdentityStore, IdentityReader), StoreError> {
         Ok(IdentityStore::of(View::open(dir)?, cluster_id))
+    }
+
+    /// Records that this process is about to end on request, although another of its threads may be
+    /// in [`IdentityStore::open`]. A view is set aside after two unexplained ends in a row.
+    pub fn abandon_opening(dir: &Path) -> Result<(), StoreError> {
+        DataDir::end_opening(dir)
     }
 
     /// Works like [`IdentityStore::open`] over a database in memory, which no other store may have

@@ -50,16 +50,18 @@ impl View {
     /// its last use is set aside for an empty one.
     ///
     /// A mark on disk exists while the view is being opened. If opening aborts the process, as a
-    /// panic does in release builds, the next start uses an empty view instead of aborting again.
+    /// panic does in release builds, the third start uses an empty view instead of aborting again.
     pub(crate) fn open(dir: &Path) -> Result<View, StoreError> {
         let data_dir = DataDir::new(dir)?;
         let lock = data_dir.lock()?;
         let mut rebuilds = 0;
-        if data_dir.is_suspect() {
+        if data_dir.is_suspect()? {
             set_aside(&data_dir, "it failed whoever used it last")?;
+            DataDir::end_opening(dir)?;
             rebuilds += 1;
         }
-        data_dir.mark_suspect()?;
+        data_dir.clear_suspect_mark()?;
+        data_dir.begin_opening()?;
         let tree = match open_verified(&data_dir) {
             Ok(tree) => tree,
             Err(error) if error.is_view_fault() => {
@@ -68,11 +70,11 @@ impl View {
                 open_verified(&data_dir)?
             }
             Err(error) => {
-                data_dir.clear_suspect_mark()?;
+                DataDir::end_opening(dir)?;
                 return Err(error);
             }
         };
-        data_dir.clear_suspect_mark()?;
+        DataDir::end_opening(dir)?;
         Ok(View { data_dir: Some(data_dir), rebuilds, ..View::of(tree, Some(lock))? })
     }
 

@@ -10,6 +10,7 @@
 //!
 //! May use `error`, `runtime`, `storage`, `types`.
 
+pub(crate) mod awaited;
 mod decisions;
 pub(crate) mod event;
 pub(crate) mod events;

@@ -184,6 +184,11 @@ impl HelloClient {
         }
     }
 
+    /// Returns the addresses that did not answer their last hello.
+    pub(crate) fn silent(&self) -> Vec<String> {
+        self.lock_unanswered().keys().cloned().collect()
+    }
+
     fn lock_unanswered(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
         self.unanswered.lock().unwrap_or_else(PoisonError::into_inner)
     }

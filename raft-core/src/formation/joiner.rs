@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use raft_core_discovery::{Candidate, Discovery, Source};
 use raft_core_types::member::ClusterId;
+use telegraph_proto::raft::join_reply;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -87,6 +88,7 @@ impl ClusterJoiner {
         let mut lonely = 0_u32;
         loop {
             let answers = self.look(discovery, lonely >= LONELY_ROUNDS).await;
+            self.events.awaited.set_silent(self.hello_client.silent());
             lonely = if answers.is_empty() { lonely.saturating_add(1) } else { 0 };
             let heard: Vec<HelloResult> = answers.into_iter().map(|answer| answer.heard).collect();
             for fresh in heard.iter().filter(|h| matches!(h.state, PeerState::Fresh { .. })) {
@@ -280,10 +282,14 @@ impl ClusterJoiner {
 
     /// Records the address of a member that has answered, unless the member is a copy. A node whose
     /// log is still empty does not call the leader by itself, so it reports its own address here.
+    /// One that knows none of the present members learns here that it was removed.
     async fn found(&self, answer: HelloAnswer) {
         let peer = &answer.heard.peer;
-        if self.engine.is_fresh() {
-            let _ = self.hello_client.ask_join(peer.member.id, &answer.heard.at).await;
+        if (self.engine.is_fresh() || self.registry.listed(peer.member.id).is_none())
+            && let Ok(reply) = self.hello_client.ask_join(peer.member.id, &answer.heard.at).await
+            && let Some(join_reply::Result::Refused(refused)) = reply.result
+        {
+            self.registry.hear_of_removal(&refused);
         }
         let listed = self.registry.listed(peer.member.id).and_then(|listed| listed.incarnation);
         if listed.is_none_or(|listed| listed == peer.incarnation)

@@ -9,6 +9,7 @@ use raft_core_types::member::NodeId;
 use telegraph_proto::raft::Caller;
 use tonic::Status;
 
+use crate::error::CallerRejected;
 use crate::membership::registry::MemberRegistry;
 use crate::telemetry::event::Event;
 use crate::telemetry::events::Events;
@@ -30,6 +31,10 @@ impl Refusals {
     /// Handles a refused call. The refusal may prove that this node runs from a copied data
     /// directory.
     pub(crate) fn refused(&self, by: NodeId, refusal: &Status) {
+        // Members adopt a new cluster one after the other, so this is part of every formation.
+        if refusal.message() == CallerRejected::Homeless.to_string() {
+            return self.clear(by);
+        }
         self.record(by, refusal.message());
         if refusal.details().is_empty() {
             return;

@@ -9,6 +9,7 @@ mod caller;
 mod claims;
 mod copies;
 pub(crate) mod known;
+mod removal;
 pub(crate) mod starts;
 
 #[cfg(test)]

@@ -54,6 +54,8 @@ pub(crate) async fn may_form(members: &MemberClient, engine: &Engine, timeout: D
         }
         let away = answers.iter().filter(|(_, answer)| *answer == BootstrapReply::Away);
         let away: Vec<NodeId> = away.map(|(id, _)| *id).collect();
+        let silent = away.iter().filter_map(|id| members.registry.member(*id));
+        engine.observer().events.awaited.set_silent(silent.map(|it| it.address).collect());
         if away.is_empty() {
             return true;
         }

@@ -28,6 +28,21 @@ impl Node {
         self.running.engine.members()
     }
 
+    /// Says in words why this node belongs to no cluster yet, and which addresses do not answer it;
+    /// `None` once it knows the voters.
+    #[must_use]
+    pub fn waiting_for(&self) -> Option<String> {
+        let is_waiting = self.running.status.borrow().voters.is_empty();
+        is_waiting.then(|| self.running.observer.events.awaited.describe())
+    }
+
+    /// Returns `true` if this node was removed and another member has its name, as when a container
+    /// returns to a volume that it had left. It can [join again](crate::offline::rejoin).
+    #[must_use]
+    pub fn is_replaced(&self) -> bool {
+        self.running.members.registry.is_replaced()
+    }
+
     /// Returns how many voters there would be, and how many of them answer this leader, if
     /// `leaving` had lost its vote and `joining` had got one. With `None` for both, that is the
     /// present state.

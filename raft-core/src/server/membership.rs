@@ -3,7 +3,7 @@
 
 use telegraph_proto::raft::join_refused::Reason;
 use telegraph_proto::raft::join_reply::Result as Reply;
-use telegraph_proto::raft::{Caller, JoinRefused, JoinReply, JoinRequest, Joined, NotLeader};
+use telegraph_proto::raft::{JoinRefused, JoinReply, JoinRequest, Joined, NotLeader};
 use tonic::Status;
 
 use crate::error::CallerRejected;
@@ -25,7 +25,7 @@ impl Service {
         let caller = request.caller.as_ref();
         let admitted = match self.try_admit(Rpc::Join, caller).await {
             Ok(admitted) => admitted,
-            Err(rejection) => return self.refuse_join(at, caller, &rejection),
+            Err(rejection) => return self.refuse_join(at, &request, &rejection),
         };
         let registry = &self.members.registry;
         if !admitted.is_member || registry.listed(admitted.id).is_none() {
@@ -60,17 +60,19 @@ impl Service {
     fn refuse_join(
         &self,
         at: Remote,
-        caller: Option<&Caller>,
+        request: &JoinRequest,
         rejection: &CallerRejected,
     ) -> Result<JoinReply, Status> {
-        let refusal = self.refuse(at, caller, rejection);
+        let refusal = self.refuse(at, request.caller.as_ref(), rejection);
         let reason = match rejection {
             CallerRejected::Removed(_) => Reason::Removed,
             CallerRejected::Incarnation(_) => Reason::IdTaken,
             _ => return Err(refusal),
         };
         let detail = refusal.message().to_owned();
-        let refused = JoinRefused { reason: reason.into(), detail, is_replaced: false };
+        let (registry, said) = (&self.members.registry, request.member.as_ref());
+        let is_replaced = said.is_some_and(|it| registry.has_successor(it.node_id, &it.name));
+        let refused = JoinRefused { reason: reason.into(), detail, is_replaced };
         Ok(JoinReply { result: Some(Reply::Refused(refused)) })
     }
 }

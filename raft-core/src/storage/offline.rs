@@ -1,8 +1,8 @@
 //! Tools for operators: inspect, back up and restore the files of a node that is not running.
 //!
 //! The `raft-core` program (feature `tools`) offers these functions on the command line. All except
-//! [`backup`](backup::backup), [`restore`](restore::restore) and [`recover`](recover::recover) are
-//! read-only: they change no byte
+//! [`backup`](backup::backup), [`restore`](restore::restore), [`recover`](recover::recover) and
+//! [`rejoin`] are read-only: they change no byte
 //! and work on a disk mounted read-only. They fail while a node has the files open
 //! ([`OfflineError::InUse`](error::OfflineError::InUse)), and no node can start while they run. All
 //! of them block.
@@ -29,5 +29,6 @@ mod locked_dir;
 pub mod log;
 pub mod preflight;
 pub mod recover;
+pub mod rejoin;
 pub mod restore;
 pub mod snapshot;

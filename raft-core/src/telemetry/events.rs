@@ -9,6 +9,7 @@ use raft_core_types::member::{Member, NodeId};
 use tokio::sync::broadcast;
 use tracing::{debug, error, info, warn};
 
+use crate::telemetry::awaited::Awaited;
 use crate::telemetry::decisions;
 use crate::telemetry::event::Event;
 use crate::telemetry::metrics::Metrics;
@@ -37,6 +38,8 @@ pub(crate) struct Events {
     names: Arc<OnceLock<Arc<dyn MemberNames>>>,
     /// Conditions that were reported recently.
     lasting: Arc<Throttle<Event>>,
+    /// Reason why the node belongs to no cluster.
+    pub(crate) awaited: Arc<Awaited>,
     metrics: Arc<Metrics>,
 }
 
@@ -45,7 +48,14 @@ impl Events {
     pub(crate) fn new(metrics: Arc<Metrics>) -> Events {
         let (sender, first) = broadcast::channel(KEPT);
         let first = Arc::new(Mutex::new(Some(first)));
-        Events { sender, first, names: Arc::default(), lasting: Arc::default(), metrics }
+        Events {
+            sender,
+            first,
+            names: Arc::default(),
+            lasting: Arc::default(),
+            awaited: Arc::default(),
+            metrics,
+        }
     }
 
     /// Sets what provides the names of members for the log output.
@@ -59,6 +69,7 @@ impl Events {
         if let Some(kind) = decisions::kind(&event) {
             self.metrics.decisions.one(kind);
         }
+        self.awaited.record(&event);
         self.log(&event);
         // An error only means that there is no subscriber.
         let _ = self.sender.send(event);
@@ -67,6 +78,7 @@ impl Events {
     /// Emits an event for a condition that lasts, unless the same one was emitted in the last five
     /// seconds.
     pub(crate) fn emit_lasting(&self, event: Event) {
+        self.awaited.record(&event);
         if self.lasting.passes(event.clone()) {
             self.emit(event);
         }

@@ -138,7 +138,7 @@ fn damage_met_while_running_rebuilds_the_view_at_the_next_start() {
 fn a_view_that_ended_its_process_while_it_was_opened_is_not_opened_again() {
     let (dir, store, _reader) = inhabited();
     drop(store);
-    // The mark that a process leaves when it aborts on a panic.
+    // The mark that a process of an earlier release leaves when it aborts on a panic.
     fs::write(dir.path().join("view.suspect"), b"").unwrap();
     let (store, reader) = open(dir.path());
     assert_eq!(reader.rebuilds(), 1);

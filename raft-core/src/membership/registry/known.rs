@@ -37,6 +37,8 @@ pub(crate) struct KnownMembers {
     pub(crate) hinted: BTreeMap<NodeId, String>,
     /// Removed nodes, which are refused forever.
     pub(crate) removed: BTreeSet<NodeId>,
+    /// Whether a member has said that another one has taken the name of this node.
+    pub(crate) is_replaced: bool,
     /// Nodes that have seen this start of this node.
     pub(crate) introduced_to: BTreeSet<NodeId>,
 }

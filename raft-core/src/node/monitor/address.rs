@@ -92,6 +92,7 @@ impl AddressAnnouncer {
         match call.await.map(|reply| reply.result) {
             Ok(Some(Reply::Refused(refused))) => {
                 refusals.record(to, &refused.detail);
+                registry.hear_of_removal(&refused);
                 if refused.reason() == Reason::Removed {
                     return AnnounceOutcome::WeAreRemoved;
                 }
