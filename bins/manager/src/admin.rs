@@ -5,6 +5,7 @@
 //! - `service.rs`: the gRPC service. The socket has one, and the port between managers another, to
 //!   which managers pass on changes that only the leader can make.
 //! - `cluster_status.rs`: state of this manager, and of all others that answer it.
+//! - `observations.rs`: its disk and its network, as it has measured them.
 //! - `membership.rs`: changes of the members and of the leader.
 //! - `accounts.rs`: accounts of users.
 //! - `audit_log.rs`: the record of every act.
@@ -13,6 +14,7 @@ mod accounts;
 mod audit_log;
 pub(crate) mod cluster_status;
 mod membership;
+mod observations;
 pub(crate) mod service;
 pub(crate) mod socket;
 

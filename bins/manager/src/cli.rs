@@ -91,8 +91,8 @@ enum Command {
     },
     /// Show the state of all managers of a cluster.
     Status(query::StatusArgs),
-    /// Look for what often goes wrong: certificate, disk, ports, names, clocks and limits. Takes
-    /// the settings of `serve`, and works whether the manager runs or not.
+    /// Look for what often goes wrong: certificate, disk, ports, names, leader, distance, clocks
+    /// and limits. Takes the settings of `serve`, and works whether the manager runs or not.
     Doctor {
         #[command(flatten)]
         target: Box<restore::TargetArgs>,
@@ -328,7 +328,8 @@ pub(crate) fn exit_code(error: &anyhow::Error) -> ExitCode {
     if error.downcast_ref::<ManagerError>().is_some_and(ManagerError::is_final) {
         return ExitCode::from(MUST_NOT_START);
     }
-    if error.is::<AdminError>() || error.is::<query::NoAnswer>() {
+    if error.is::<AdminError>() || error.is::<query::NoAnswer>() || error.is::<print::NotServing>()
+    {
         return ExitCode::from(UNREACHABLE);
     }
     match error.downcast_ref::<ProbeError>() {

@@ -18,6 +18,7 @@ pub(crate) mod rest;
 pub(crate) mod route;
 pub(crate) mod routes;
 pub(crate) mod schema;
+mod shortage;
 pub(crate) mod state;
 
 use axum::Router;

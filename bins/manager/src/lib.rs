@@ -29,6 +29,7 @@ pub mod certs;
 mod clock;
 mod compaction;
 mod config;
+pub mod data_dir;
 mod deprecated;
 mod edge;
 mod fair_queue;

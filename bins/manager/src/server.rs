@@ -6,12 +6,13 @@ mod departure;
 pub(crate) mod error;
 mod followers;
 mod formation;
+mod start;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use identity_store::{Command, IdentityReader, IdentityStore};
+use identity_store::{Command, IdentityReader};
 use raft_core::error::{BootstrapError, StopReason};
 use raft_core::membership::Role;
 use raft_core::{Node, NodeBuilder};
@@ -30,23 +31,25 @@ use crate::api::group_commit::GroupCommit;
 use crate::clock::LogTimeEstimate;
 use crate::compaction::Compactor;
 use crate::config::{ConfigError, ManagerConfig};
+use crate::data_dir;
 use crate::edge::connection::Purpose;
 use crate::edge::listener::HttpsListener;
-use crate::edge::state::{Edge, EdgeLimits};
+use crate::edge::state::Edge;
 use crate::edge::{self, grpc, openapi, operations};
 use crate::limiter::Limiter;
 use crate::metrics::Metrics;
-use crate::passwords::PasswordHasher;
 use crate::presence::handle::PresenceHandle;
 use crate::presence::worker::PresenceWorker;
 use crate::server::client_threads::ClientThreads;
 use crate::server::error::ManagerError;
 use crate::server::followers::{renew_certificate, report_health, set_health};
-use crate::server::formation::{discovery_reply, form_cluster};
+use crate::server::formation::form_cluster;
+use crate::server::start::{bind_discovery, prepare};
 use crate::tasks::Tasks;
 use crate::tls;
 
 /// Maximum time for requests in progress at a shutdown: a consensus deadline and a password check.
+/// It does not grow with distance, because a supervisor waits no longer; clients ask elsewhere.
 const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum time for the last task of a stopped manager to release the view.
@@ -79,6 +82,16 @@ impl Manager {
     ///
     /// If a later step fails, everything that was started is stopped again.
     pub async fn bind(config: ManagerConfig) -> Result<Self, ManagerError> {
+        Self::start(config, true).await
+    }
+
+    /// Works like [`Manager::bind`], but only warns if the address for discovery is taken. Its
+    /// default port is also that of mDNS.
+    pub async fn bind_with_optional_discovery(config: ManagerConfig) -> Result<Self, ManagerError> {
+        Self::start(config, false).await
+    }
+
+    async fn start(config: ManagerConfig, needs_discovery: bool) -> Result<Self, ManagerError> {
         config.validate()?;
         let missing = ConfigError { field: "tls", why: "is missing".into() };
         let tls = tls::server_config(config.node.tls.as_ref().ok_or(missing)?)?;
@@ -120,7 +133,8 @@ impl Manager {
             session_lifetime: config.session_lifetime,
             log_time: LogTimeEstimate::default(),
         };
-        let manager = Self::serve(&config, api, listeners, tls, health, admin).await;
+        let manager =
+            Self::serve(&config, api, listeners, tls, health, admin, needs_discovery).await;
         if manager.is_err() {
             node.halt().await;
         }
@@ -134,8 +148,9 @@ impl Manager {
         tls: rustls::ServerConfig,
         health: HealthReporter,
         admin: AdminHandle,
+        needs_discovery: bool,
     ) -> Result<Self, ManagerError> {
-        let discovery = bind_discovery(config, rest_addr, &api.node).await?;
+        let discovery = bind_discovery(config, rest_addr, &api.node, needs_discovery).await?;
         let discovery_addr = discovery.as_ref().map(Responder::local_addr);
         let discovery = Arc::new(Mutex::new(discovery));
         let (stop, tasks, tracker) =
@@ -147,8 +162,7 @@ impl Manager {
             config.presence_interval,
             config.consensus_deadline,
         );
-        let (limits, members) = (EdgeLimits::new(config), config.node.members.clone());
-        let edge = Edge::new(api, limits, tracker, members, &openapi::document());
+        let edge = Edge::new(api, config, tracker, discovery_addr, &openapi::document());
         start_administration(config, &edge, admin, &tasks, &stop);
         let https = HttpsListener::new(edge.clone(), edge::router(edge.clone()), tls);
         let runtime = client_threads.handle.enter();
@@ -265,6 +279,9 @@ impl Manager {
         self.tasks.allow_exit();
         // 1. Sends no new clients here.
         self.edge.set_stopping();
+        if matches!(self.edge.stop_reason(), Some(StopReason::Removed)) {
+            data_dir::note_removal(&self.edge.data_dir);
+        }
         set_health(&self.health, false).await;
         if let Some(responder) = self.discovery.lock().await.take() {
             responder.shutdown().await;
@@ -342,25 +359,6 @@ fn start_administration(
     }
 }
 
-/// Parts that are created where blocking is allowed.
-struct Prepared {
-    store: IdentityStore,
-    reader: IdentityReader,
-    passwords: PasswordHasher,
-}
-
-async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerError> {
-    let (node, cost, threads) = (config.node.clone(), config.bcrypt_cost, config.password_threads);
-    let prepared = tokio::task::spawn_blocking(move || {
-        let lineage = *NodeBuilder::from(node.clone()).prepare()?.as_bytes();
-        let (store, reader) = IdentityStore::open(&node.data_dir.join("view"), lineage)?;
-        let passwords = PasswordHasher::new(cost, threads)
-            .map_err(|error| ManagerError::Internal(error.to_string()))?;
-        Ok(Prepared { store, reader, passwords })
-    });
-    prepared.await.map_err(|error| ManagerError::Internal(error.to_string()))?
-}
-
 /// Listeners for HTTPS, with their addresses.
 struct Listeners {
     clients: TcpListener,
@@ -378,15 +376,4 @@ fn bind_https(
         Ok((listener, address))
     });
     bound.map_err(|source| ManagerError::Bind { purpose, address, source })
-}
-
-async fn bind_discovery(
-    config: &ManagerConfig,
-    rest_addr: SocketAddr,
-    node: &Node,
-) -> Result<Option<Responder>, ManagerError> {
-    let Some(address) = config.discovery_listen else { return Ok(None) };
-    let bound = Responder::bind(address, discovery_reply(rest_addr, node)?).await;
-    let purpose = "discovery (UDP); choose another port, or `off`";
-    bound.map(Some).map_err(|source| ManagerError::Bind { purpose, address, source })
 }

@@ -22,6 +22,12 @@ pub const REMOVED: &str = "\
     An operator has removed it. One with a name (--name) can join again when it is started with an \
     empty data directory. One of a fixed list (--member) needs a new number for that";
 
+/// Answer to a command for a manager that was removed from the cluster.
+pub const WAS_REMOVED: &str = "this manager was removed from the cluster: ask another one";
+
+/// Answer to a command for a manager that has not opened its data yet.
+pub const STARTING: &str = "the manager is starting, and answers once it has read its data";
+
 /// Advice when a manager without a cluster is bound to one that it cannot join.
 pub const START_EMPTY: &str = "\
     This manager belongs to no cluster yet and has no accounts. If the managers that answer are \

@@ -57,6 +57,7 @@ pub(super) fn name(action: Action) -> &'static str {
 pub(super) fn status(error: ApiError) -> Status {
     match error {
         ApiError::OutcomeUnknown => Status::unknown(error.to_string()),
+        ApiError::Unreadable(source) => Status::internal(source.to_string()),
         ApiError::Internal(source) => Status::internal(source.to_string()),
         _ => Status::failed_precondition(error.to_string()),
     }

@@ -10,6 +10,7 @@ use telegraph_proto::admin::{
 };
 use tokio::time::{Instant, timeout};
 
+use crate::admin::observations::{self, sample};
 use crate::clock::unix_ms;
 use crate::edge::operations::checks;
 use crate::edge::state::Edge;
@@ -24,6 +25,7 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
     // The view cannot be read while it is replaced by a snapshot.
     let counts = edge.api.reader.counts().unwrap_or_default();
     let (count, seconds) = edge.metrics.all_requests();
+    let page = node.metrics();
     ManagerStatus {
         node_id: status.node_id,
         name: node.own_member().name,
@@ -48,17 +50,15 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
             .collect(),
         stop_requested: edge.is_stop_requested(),
         requests: Some(timing(count, seconds)),
-        syncs: syncs(node),
-        ..ManagerStatus::default()
+        syncs: syncs(&page),
+        observations: observations::of(&page),
+        lacks_discovery: edge.discovery_addr.is_none(),
     }
 }
 
-fn syncs(node: &Node) -> Option<Timing> {
-    let page = node.metrics();
-    let sample = |name| page.lines().find_map(|line| line.strip_prefix(name));
-    let (count, seconds) =
-        (sample("raft_wal_sync_seconds_count ")?, sample("raft_wal_sync_seconds_sum ")?);
-    Some(timing(count.parse().ok()?, seconds.parse().ok()?))
+fn syncs(page: &str) -> Option<Timing> {
+    let count = sample(page, "raft_wal_sync_seconds_count")?;
+    Some(timing(count, sample(page, "raft_wal_sync_seconds_sum")?))
 }
 
 fn timing(count: u64, seconds: f64) -> Timing {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
+use raft_core::error::StopReason;
 use telegraph_proto::admin::admin_service_server::{AdminService, AdminServiceServer};
 use telegraph_proto::admin::{
     Account, AccountPage, Caller, ChangeAccountRequest, ChangeReply, ChangeRequest, ClusterStatus,
@@ -18,6 +19,7 @@ use crate::admin::{accounts, cluster_status, membership};
 use crate::api::administration::invitation_hash;
 use crate::compaction::Compactor;
 use crate::edge::state::Edge;
+use crate::troubleshooting::{STARTING, WAS_REMOVED};
 use crate::{telemetry, token};
 
 type Answer<T> = Result<Response<T>, Status>;
@@ -71,13 +73,15 @@ struct Administration {
 impl Administration {
     /// Returns the manager, if it runs and the caller is its owner or another manager.
     fn admit(&self, caller: Option<&Caller>) -> Result<&Parts, Status> {
-        let parts = self.handle.0.get().ok_or_else(|| Status::unavailable("starting"))?;
+        let parts = self.handle.0.get().ok_or_else(|| Status::unavailable(STARTING))?;
         let node = &parts.edge.api.node;
-        let is_manager = || {
-            let caller = caller.filter(|caller| caller.cluster_id == node.cluster_id().as_bytes());
-            caller.is_some_and(|caller| node.knows(caller.node_id, &caller.incarnation))
-        };
+        let caller = caller.filter(|caller| caller.cluster_id == node.cluster_id().as_bytes());
+        let is_manager = || caller.is_some_and(|it| node.knows(it.node_id, &it.incarnation));
+        let is_removed = || caller.is_some_and(|it| node.members().removed.contains(&it.node_id));
         match self.caller {
+            CallerKind::Manager if !is_manager() && is_removed() => {
+                Err(Status::failed_precondition(WAS_REMOVED))
+            }
             CallerKind::Manager if !is_manager() => {
                 Err(Status::failed_precondition("the caller is not a manager of this cluster"))
             }
@@ -127,7 +131,16 @@ impl AdminService for Administration {
     }
 
     async fn describe_cluster(&self, _: Request<DescribeClusterRequest>) -> Answer<ClusterStatus> {
-        Ok(Response::new(cluster_status::describe_all(&self.admit_owner()?.edge).await))
+        let edge = &self.admit_owner()?.edge;
+        let (cluster, node) = (cluster_status::describe_all(edge).await, &edge.api.node);
+        // The others refuse a manager that was removed, and would all seem to be away.
+        if node.members().removed.contains(&node.status().node_id)
+            || matches!(edge.stop_reason(), Some(StopReason::Removed))
+            || cluster.members.iter().any(|member| member.error == WAS_REMOVED)
+        {
+            return Err(Status::unavailable(WAS_REMOVED));
+        }
+        Ok(Response::new(cluster))
     }
 
     async fn change(&self, request: Request<ChangeRequest>) -> Answer<ChangeReply> {

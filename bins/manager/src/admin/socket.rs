@@ -14,24 +14,53 @@ use tonic::transport::{Channel, Endpoint, Server};
 use tower::service_fn;
 
 use crate::admin::service::AdminHandle;
+use crate::data_dir::was_removed;
+use crate::troubleshooting::WAS_REMOVED;
 
 /// Error of a command for a running manager.
 #[derive(Debug, thiserror::Error)]
-#[error(
-    "no manager runs with the data directory {}: {source}. Start it, or name another with \
-     --data-dir",
-    directory.display()
-)]
+#[error("{}", self.describe())]
 pub struct AdminError {
     /// The data directory.
     directory: PathBuf,
     source: io::Error,
+    was_removed: bool,
+}
+
+impl AdminError {
+    /// Returns `true` if no manager listens in the directory. After any other error, one may run.
+    #[must_use]
+    pub fn is_absent(&self) -> bool {
+        matches!(self.source.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused)
+    }
+
+    fn describe(&self) -> String {
+        let (directory, source) = (self.directory.display(), &self.source);
+        match source.kind() {
+            _ if self.is_absent() && self.was_removed => {
+                format!("{WAS_REMOVED} ({directory}: {source})")
+            }
+            _ if self.is_absent() => format!(
+                "no manager runs with the data directory {directory}: {source}. Start it, or name \
+                 another with --data-dir"
+            ),
+            io::ErrorKind::PermissionDenied => format!(
+                "this user may not use the data directory {directory}: {source}. Run the command \
+                 as its owner, or with sudo"
+            ),
+            _ => format!("the socket in the data directory {directory} cannot be used: {source}"),
+        }
+    }
 }
 
 /// Connects to the manager that runs with a data directory.
 pub async fn connect(data_dir: &Path) -> Result<AdminServiceClient<Channel>, AdminError> {
     let path = socket_of(data_dir);
-    let failed = |source| AdminError { directory: data_dir.into(), source };
+    let failed = |source| AdminError {
+        directory: data_dir.into(),
+        source,
+        was_removed: was_removed(data_dir),
+    };
     // The reason of a failure is lost in the error of a channel.
     drop(connect_local(&path).await.map_err(failed)?);
     let connector = service_fn(move |_| {

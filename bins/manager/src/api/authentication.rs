@@ -1,16 +1,11 @@
 //! Authentication of callers by the tokens of their sessions.
 
-use std::time::Duration;
-
 use identity_store::{Account, Session, SessionEnd, SessionOwner};
 
 use crate::api::Api;
 use crate::api::error::ApiError;
 use crate::clock;
 use crate::token::{PresentedToken, TokenHash};
-
-/// Maximum time that a request waits until log time shows whether its session has expired.
-const LOG_TIME_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Owner of a live session.
 #[derive(Debug, Clone)]
@@ -100,7 +95,7 @@ impl Api {
     /// time decides.
     async fn update_log_time_for(&self, session: &Session) {
         let updated = self.advance_log_time(|| self.may_have_expired(session));
-        if !matches!(tokio::time::timeout(LOG_TIME_TIMEOUT, updated).await, Ok(Ok(()))) {
+        if !matches!(tokio::time::timeout(self.deadline, updated).await, Ok(Ok(()))) {
             tracing::debug!("a session that may have expired is judged by an old time");
         }
     }

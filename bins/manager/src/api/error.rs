@@ -85,6 +85,10 @@ pub(crate) enum ApiError {
     /// Some managers do not support this command yet; nothing was done.
     #[error("the managers are being updated to a version that can do this; nothing was done")]
     Updating,
+    /// The view is closed or has failed, and the manager is about to stop. Of all actions, only a
+    /// login reads the view after its change, and a login may be repeated.
+    #[error("this manager cannot read its accounts just now: ask another one")]
+    Unreadable(#[source] StoreError),
     /// Internal error. The source is logged, but not sent to the caller.
     #[error("internal error")]
     Internal(#[source] Box<dyn std::error::Error + Send + Sync>),
@@ -125,7 +129,7 @@ impl From<ReadError> for ApiError {
 
 impl From<StoreError> for ApiError {
     fn from(error: StoreError) -> Self {
-        Self::internal(error)
+        Self::Unreadable(error)
     }
 }
 

@@ -85,12 +85,12 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
         AccountCommand::Invite { valid_for: DurationFlag(time), reason, socket } => {
             let lifetime_ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
             let request = InviteRequest { lifetime_ms, reason: reason.unwrap_or_default() };
-            let invited = admin::connect(&socket.data_dir).await?.invite(request).await;
+            let invited = admin::connect(&socket.data_dir()?).await?.invite(request).await;
             let code = invited.map_err(print::status)?.into_inner().code;
             print::result(socket.json, &json!({ "code": code }), &code);
         }
         AccountCommand::RevokeInvitation { code, socket } => {
-            let mut manager = admin::connect(&socket.data_dir).await?;
+            let mut manager = admin::connect(&socket.data_dir()?).await?;
             manager.revoke_invitation(Invitation { code }).await.map_err(print::status)?;
             print::result(socket.json, &json!({ "done": true }), "the invitation is revoked");
         }
@@ -103,7 +103,7 @@ async fn change(act: ActArgs, action: Action, done: &str) -> anyhow::Result<()> 
     let text = format!("{account} {done}");
     let request =
         ChangeAccountRequest { account, action: action.into(), reason: reason.unwrap_or_default() };
-    let mut manager = admin::connect(&socket.data_dir).await?;
+    let mut manager = admin::connect(&socket.data_dir()?).await?;
     manager.change_account(request).await.map_err(print::status)?;
     print::result(socket.json, &json!({ "done": true }), &text);
     Ok(())
@@ -114,7 +114,7 @@ async fn list(socket: &SocketArgs) -> anyhow::Result<()> {
     let row = |name: &str, state: &str, created: &str, seen: &str| {
         format!("{name:32}  {state:8}  {created:24}  {seen}")
     };
-    let mut manager = admin::connect(&socket.data_dir).await?;
+    let mut manager = admin::connect(&socket.data_dir()?).await?;
     let mut after = String::new();
     loop {
         let is_first = after.is_empty();
@@ -135,7 +135,7 @@ async fn list(socket: &SocketArgs) -> anyhow::Result<()> {
 }
 
 async fn show(account: String, socket: &SocketArgs) -> anyhow::Result<()> {
-    let mut manager = admin::connect(&socket.data_dir).await?;
+    let mut manager = admin::connect(&socket.data_dir()?).await?;
     let account = manager.describe_account(DescribeAccountRequest { account }).await;
     let account = account.map_err(print::status)?.into_inner();
     let mut lines = vec![

@@ -8,8 +8,10 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use raft_core::offline::backup::{BackupSummary, Tail, backup, backup_newest_snapshot};
+use raft_core::offline::identity::identity;
 use serde_json::json;
 use telegraph_manager::admin;
+use telegraph_manager::data_dir::note_backup;
 use telegraph_proto::admin::{TakeSnapshotReply, TakeSnapshotRequest};
 
 use crate::cli::member::SocketArgs;
@@ -56,7 +58,7 @@ impl FromStr for BytesFlag {
 
 /// Backs up a manager, running or not.
 pub(crate) async fn run(args: BackupArgs) -> anyhow::Result<ExitCode> {
-    let (data_dir, file) = (args.socket.data_dir.clone(), args.file.clone());
+    let (data_dir, file) = (args.socket.data_dir()?, args.file.clone());
     let summary = match admin::connect(&data_dir).await {
         Ok(_) if args.whole_log => anyhow::bail!("--whole-log is for a stopped manager"),
         Ok(mut manager) => {
@@ -71,6 +73,7 @@ pub(crate) async fn run(args: BackupArgs) -> anyhow::Result<ExitCode> {
             let limit = args.limit.map(|BytesFlag(bytes)| bytes);
             tokio::task::spawn_blocking(move || copy(&data_dir, term, &file, limit)).await??
         }
+        Err(error) if !error.is_absent() && !is_stopped(&data_dir) => return Err(error.into()),
         Err(_) => {
             let tail = if args.whole_log { Tail::Whole } else { Tail::Committed };
             tokio::task::spawn_blocking(move || backup(&data_dir, &file, tail)).await??
@@ -78,6 +81,11 @@ pub(crate) async fn run(args: BackupArgs) -> anyhow::Result<ExitCode> {
     };
     print_summary(&args.file, &summary, args.socket.json);
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns `true` if the lock shows that no manager runs, for a user who may only read its files.
+fn is_stopped(data_dir: &Path) -> bool {
+    identity(data_dir).is_ok_and(|found| !found.in_use)
 }
 
 /// Copies the newest snapshot of a running manager, at most `limit` bytes a second.
@@ -107,7 +115,11 @@ fn copy(
             std::thread::sleep(early);
         }
     };
-    Ok(backup_newest_snapshot(data_dir, term, file, &mut progress)?)
+    let summary = backup_newest_snapshot(data_dir, term, file, &mut progress)?;
+    if let Err(error) = note_backup(data_dir) {
+        print::warning(&format!("the manager's metrics do not show this backup: {error}"));
+    }
+    Ok(summary)
 }
 
 fn print_summary(file: &Path, summary: &BackupSummary, as_json: bool) {

@@ -1,27 +1,24 @@
 //! `doctor`: looks for what goes wrong in practice, and says what to do about it.
 
-use std::collections::BTreeSet;
-use std::net::{SocketAddr, UdpSocket};
+mod finding;
+mod network;
+mod running;
+
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use raft_core::offline::preflight::{certificate_expiry, disk_speed};
-use raft_core_net::{descriptors, listen};
+use raft_core_net::descriptors;
 use rustix::fs::statfs;
 use serde_json::json;
-use telegraph_manager::{ManagerConfig, admin, troubleshooting};
-use telegraph_proto::admin::{ClusterStatus, DescribeClusterRequest};
-use tokio::net::{TcpStream, lookup_host};
-use tokio::time::timeout;
+use telegraph_manager::{ManagerConfig, troubleshooting};
 
+use crate::cli::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
+use crate::cli::doctor::running::State;
 use crate::cli::print;
 use crate::cli::restore::TargetArgs;
 
-/// Maximum time for one question to a name server, and for one connection.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// Number of times a name is looked up. Servers that take turns may give different answers.
-const LOOKUPS: usize = 3;
 /// Days before the end of a certificate at which it should be renewed.
 const RENEW_DAYS: u64 = 30;
 /// Free space below which a disk is soon full, in bytes.
@@ -30,44 +27,28 @@ const LITTLE_SPACE: u64 = 2 << 30;
 const LITTLE_MEMORY: u64 = 64 << 20;
 /// Number of files below which connections become fewer than configured.
 const FEW_FILES: usize = 10_000;
-/// Difference between clocks from which on sessions end noticeably early or late.
-const CLOCK_OFFSET_MS: i64 = 1000;
+/// Memory that each account adds to that, in bytes: 0.7 GB for a million.
+const ACCOUNT_MEMORY: u64 = 640;
 
 /// File systems that do not outlive a container or a machine's restart, by their number (`statfs`).
 const FLEETING: [(i64, &str); 2] = [(0x0102_1994, "tmpfs"), (0x794c_7630, "overlay")];
 
-/// Result of a check.
-enum Finding {
-    Fine(String),
-    /// Works, but should be looked at.
-    Doubtful(String),
-    /// A manager does not work like this.
-    Wrong(String),
-}
-
-use Finding::{Doubtful, Fine, Wrong};
-
 /// Checks the surroundings of a manager with these settings, running or not.
 pub(crate) async fn run(target: TargetArgs, as_json: bool) -> anyhow::Result<ExitCode> {
-    let config = target.configure()?;
-    let running = cluster_of(&config.node.data_dir).await;
+    let settings = target.settings()?;
+    let needs_discovery = settings.discovery_listen.is_some();
+    let config = settings.configure()?;
+    let state = State::of(&config.node.data_dir).await;
     let mut findings = vec![
         ("certificate", certificate(&config)),
         ("directory", directory(&config.node.data_dir)),
         ("disk", disk(&config)),
         ("files", files()),
-        ("memory", memory()),
+        ("memory", memory(state.own().map_or(0, |own| own.accounts))),
     ];
-    for (what, address) in
-        [("port (REST)", config.rest_listen), ("port (Raft)", config.node.listen)]
-    {
-        findings.push((what, port(address, running.is_some())));
-    }
-    findings.extend(
-        config.discovery_listen.map(|address| ("port (UDP)", udp_port(address, running.is_some()))),
-    );
-    findings.extend(names(&config).await.into_iter().map(|finding| ("others", finding)));
-    findings.push(("clocks", clocks(running.as_ref())));
+    findings.extend(network::ports(&config, &state, needs_discovery));
+    findings.extend(network::names(&config, &state).await.into_iter().map(|it| ("others", it)));
+    findings.extend(state.findings());
     let is_wrong = findings.iter().any(|(_, finding)| matches!(finding, Wrong(_)));
     for (what, finding) in &findings {
         let (state, detail) = match finding {
@@ -81,13 +62,6 @@ pub(crate) async fn run(target: TargetArgs, as_json: bool) -> anyhow::Result<Exi
         });
     }
     Ok(if is_wrong { ExitCode::FAILURE } else { ExitCode::SUCCESS })
-}
-
-/// Returns the state of the cluster, if a manager runs with this data directory.
-async fn cluster_of(data_dir: &Path) -> Option<ClusterStatus> {
-    let mut manager = admin::connect(data_dir).await.ok()?;
-    let cluster = timeout(ANSWER_TIMEOUT * 2, manager.describe_cluster(DescribeClusterRequest {}));
-    Some(cluster.await.ok()?.ok()?.into_inner())
 }
 
 fn certificate(config: &ManagerConfig) -> Finding {
@@ -166,13 +140,14 @@ fn files() -> Finding {
 }
 
 /// Reads the limit of the container or service.
-fn memory() -> Finding {
+fn memory(accounts: u64) -> Finding {
+    let needed = LITTLE_MEMORY + accounts * ACCOUNT_MEMORY;
     let groups = std::fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let limits = memory_limits(&groups).into_iter();
     let limits = limits.filter_map(|path| std::fs::read_to_string(path).ok());
     match limits.filter_map(|text| text.trim().parse::<u64>().ok()).min() {
-        Some(limit) if limit < LITTLE_MEMORY => {
-            Doubtful(format!("limited to {} MB: allow at least 64", limit >> 20))
+        Some(limit) if limit < needed => {
+            Doubtful(format!("limited to {} MB: allow at least {}", limit >> 20, needed >> 20))
         }
         Some(limit) if limit < 1 << 50 => Fine(format!("limited to {} MB", limit >> 20)),
         _ => Fine("not limited".into()),
@@ -194,80 +169,6 @@ fn memory_limits(groups: &str) -> Vec<PathBuf> {
         files.extend(groups.map(|path| path.join(name)));
     }
     files
-}
-
-fn port(address: SocketAddr, is_running: bool) -> Finding {
-    match listen(address) {
-        _ if is_running => Fine(format!("{address}, served by the running manager")),
-        Ok(_) => Fine(format!("{address} is free")),
-        Err(error) => {
-            Wrong(format!("{address}: {error}. Stop the program there, or choose another"))
-        }
-    }
-}
-
-fn udp_port(address: SocketAddr, is_running: bool) -> Finding {
-    match UdpSocket::bind(address) {
-        _ if is_running => Fine(format!("{address}, served by the running manager")),
-        Ok(_) => Fine(format!("{address} is free")),
-        Err(error) => Wrong(format!(
-            "{address}: {error}. Choose another with --discovery-listen, or `off`: only clients \
-             that search the network by UDP need it"
-        )),
-    }
-}
-
-/// Looks up the names of other managers, and calls each address.
-async fn names(config: &ManagerConfig) -> Vec<Finding> {
-    let mut names: Vec<String> =
-        config.node.members.iter().map(|member| member.address.clone()).collect();
-    if let Some(assembly) = &config.node.assembly {
-        names.extend(assembly.discovery.static_list.iter().cloned());
-        names.extend(assembly.discovery.dns.iter().map(|dns| format!("{}:{}", dns.name, dns.port)));
-        names.push(assembly.address.clone());
-    }
-    let names: BTreeSet<String> = names.into_iter().collect();
-    let mut findings = Vec::new();
-    for name in names {
-        findings.push(look_up(&name).await);
-    }
-    findings
-}
-
-async fn look_up(name: &str) -> Finding {
-    let mut answers = BTreeSet::new();
-    for _ in 0..LOOKUPS {
-        let found = match timeout(ANSWER_TIMEOUT, lookup_host(name)).await {
-            Ok(Ok(found)) => found.collect::<BTreeSet<SocketAddr>>(),
-            Ok(Err(error)) => return Doubtful(format!("{name} is not known: {error}")),
-            Err(_) => return Doubtful(format!("{name}: the name server does not answer")),
-        };
-        answers.insert(found);
-    }
-    let all: BTreeSet<SocketAddr> = answers.iter().flatten().copied().collect();
-    let mut reached = 0;
-    for address in &all {
-        let connected = timeout(ANSWER_TIMEOUT, TcpStream::connect(address)).await;
-        reached += usize::from(matches!(connected, Ok(Ok(_))));
-    }
-    let said = format!("{name} leads to {}, of which {reached} answer", all.len());
-    if answers.len() > 1 {
-        return Doubtful(format!("{said}; the name servers' answers differ from time to time"));
-    }
-    if reached < all.len() { Doubtful(said) } else { Fine(said) }
-}
-
-fn clocks(running: Option<&ClusterStatus>) -> Finding {
-    let Some(cluster) = running else {
-        return Fine("compared only while this manager runs".into());
-    };
-    let offsets = cluster.members.iter().filter(|member| member.status.is_some());
-    let most = offsets.map(|member| member.clock_offset_ms).max_by_key(|offset| offset.abs());
-    let most = most.unwrap_or_default();
-    match most.abs() >= CLOCK_OFFSET_MS {
-        true => Doubtful(format!("another manager's differs by {most} ms: use a time server")),
-        false => Fine(format!("those of all managers agree within {} ms", most.abs())),
-    }
 }
 
 #[cfg(test)]

@@ -14,7 +14,8 @@ pub(crate) async fn log_level(
     filter: Option<String>,
     socket: &SocketArgs,
 ) -> anyhow::Result<ExitCode> {
-    let reply = admin::connect(&socket.data_dir).await?.set_log_filter(LogFilter { filter }).await;
+    let reply =
+        admin::connect(&socket.data_dir()?).await?.set_log_filter(LogFilter { filter }).await;
     let filter = reply.map_err(print::status)?.into_inner().filter.unwrap_or_default();
     print::result(socket.json, &json!({ "filter": filter }), &filter);
     Ok(ExitCode::SUCCESS)
@@ -22,7 +23,7 @@ pub(crate) async fn log_level(
 
 /// Compacts the view, and prints the size of its files.
 pub(crate) async fn compact(socket: &SocketArgs) -> anyhow::Result<ExitCode> {
-    let reply = admin::connect(&socket.data_dir).await?.compact(CompactRequest {}).await;
+    let reply = admin::connect(&socket.data_dir()?).await?.compact(CompactRequest {}).await;
     let CompactReply { before_bytes, after_bytes } = reply.map_err(print::status)?.into_inner();
     let [before, after] = [before_bytes, after_bytes].map(|bytes| bytes as f64 / 1e6);
     let sizes = json!({ "before_bytes": before_bytes, "after_bytes": after_bytes });

@@ -15,6 +15,7 @@ use telegraph_proto::admin::{
 use crate::cli::duration::DurationFlag;
 use crate::cli::members::MemberFlag;
 use crate::cli::print;
+use crate::cli::settings_file::{SettingsError, data_dir_in};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MemberCommand {
@@ -48,7 +49,7 @@ pub(crate) enum MemberCommand {
         #[command(flatten)]
         change: ChangeArgs,
     },
-    /// Remove a manager forever. It stops. With an empty data directory it may join again.
+    /// Remove a manager. It stops. With an empty data directory it may join again.
     Remove {
         /// Name or id of the manager.
         manager: String,
@@ -68,11 +69,26 @@ pub(crate) struct TransferArgs {
 #[derive(Debug, Args)]
 pub(crate) struct SocketArgs {
     /// Data directory of a running manager of the cluster. Any of them will do.
-    #[arg(long, env = "TELEGRAPH_DATA_DIR", value_name = "DIR")]
-    pub(crate) data_dir: PathBuf,
+    #[arg(
+        long,
+        env = "TELEGRAPH_DATA_DIR",
+        value_name = "DIR",
+        required_unless_present = "config"
+    )]
+    data_dir: Option<PathBuf>,
+    /// TOML file of `serve` that names the data directory, instead of --data-dir.
+    #[arg(long, env = "TELEGRAPH_CONFIG", value_name = "FILE")]
+    config: Option<PathBuf>,
     /// Print one JSON object.
     #[arg(long)]
     pub(crate) json: bool,
+}
+
+impl SocketArgs {
+    pub(crate) fn data_dir(&self) -> Result<PathBuf, SettingsError> {
+        let from_file = || data_dir_in(&self.config.clone().unwrap_or_default());
+        self.data_dir.clone().map_or_else(from_file, Ok)
+    }
 }
 
 #[derive(Debug, Args)]
@@ -103,11 +119,11 @@ pub(crate) async fn run(command: MemberCommand) -> anyhow::Result<ExitCode> {
             (Change::Promote(manager), change, "has a vote")
         }
         MemberCommand::Replace { old, new, change } => {
-            let done = "has taken the place of the other, which is removed forever";
+            let done = "has taken the place of the other, which is removed";
             (Change::Replace(Replacement { old, new }), change, done)
         }
         MemberCommand::Remove { manager, change } => {
-            (Change::Remove(manager), change, "is removed forever")
+            (Change::Remove(manager), change, "is removed, and can return only without its data")
         }
     };
     make(change, &args, done).await
@@ -125,7 +141,7 @@ async fn make(change: Change, args: &ChangeArgs, done: &str) -> anyhow::Result<E
     let is_waiting = matches!(change, Change::Promote(_) | Change::Replace(_));
     let request =
         ChangeRequest { caller: None, dry_run: args.dry_run, timeout_ms, change: Some(change) };
-    let mut manager = admin::connect(&args.socket.data_dir).await?;
+    let mut manager = admin::connect(&args.socket.data_dir()?).await?;
     if is_waiting && !args.dry_run && !args.socket.json {
         print::warning("waiting until it has kept up with the others for ten seconds");
     }
@@ -171,7 +187,7 @@ fn print_reply(reply: &ChangeReply, is_dry_run: bool, done: &str) {
 }
 
 async fn list(args: &SocketArgs) -> anyhow::Result<ExitCode> {
-    let mut manager = admin::connect(&args.data_dir).await?;
+    let mut manager = admin::connect(&args.data_dir()?).await?;
     let cluster = manager.describe_cluster(DescribeClusterRequest {}).await;
     let cluster = cluster.map_err(print::status)?.into_inner();
     if args.json {

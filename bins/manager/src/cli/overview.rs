@@ -4,7 +4,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use telegraph_manager::admin::name;
-use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member};
+use telegraph_proto::admin::{Check, ClusterStatus, ManagerStatus, Member};
 
 use crate::cli::member::{in_words, member_as_json, quorum_as_json, spare};
 use crate::cli::print;
@@ -27,7 +27,18 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
         print::line(&all.to_string());
         return is_ready;
     }
-    let head = ["MANAGER", "ROLE", "BEHIND", "VERSION", "FREE", "CLOCK", "CERTIFICATE", "REST"];
+    let head = [
+        "MANAGER",
+        "ROLE",
+        "BEHIND",
+        "VERSION",
+        "FREE",
+        "CLOCK",
+        "CERTIFICATE",
+        "REST",
+        "ROUND TRIP",
+        "SYNC",
+    ];
     let mut rows = vec![head.map(String::from).to_vec()];
     rows.extend(cluster.members.iter().map(|member| row(cluster, member)));
     print::table(&rows);
@@ -35,10 +46,14 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
         true => print::line("cluster   none yet"),
         false => print::line(&format!("cluster   {}", hex::encode(&cluster.cluster_id))),
     }
-    print::line(&format!("voters    {}", in_words(quorum)));
+    print::line(&format!("voters    {}", voters(cluster)));
     if let Some(status) = asked {
         let (all, online) = (status.accounts, status.accounts_online);
         print::line(&format!("accounts  {all}, {online} online"));
+    }
+    let observed = own_status(cluster).into_iter().flat_map(|status| &status.observations);
+    for fine in observed.filter(|it| it.is_met) {
+        print::line(&format!("{:9} {}", fine.name, fine.detail));
     }
     problems(cluster).iter().for_each(|line| print::line(line));
     is_ready
@@ -46,7 +61,26 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
 
 /// Returns `true` if the cluster serves its clients.
 pub(super) fn is_ready(cluster: &ClusterStatus) -> bool {
-    leader_of(cluster).is_some() && spare(cluster.quorum.unwrap_or_default()).is_some()
+    let mut checks = cluster.members.iter().flat_map(|it| &it.status).flat_map(|it| &it.checks);
+    // A manager also names a leader that it has lost.
+    checks.any(|it| it.name == "leader" && it.is_met)
+        && spare(cluster.quorum.unwrap_or_default()).is_some()
+}
+
+/// Describes the voters. None of them can be spared while they elect no leader.
+pub(super) fn voters(cluster: &ClusterStatus) -> String {
+    let quorum = cluster.quorum.unwrap_or_default();
+    match (is_ready(cluster), spare(quorum)) {
+        (false, Some(_)) => {
+            format!("{}, {} answer, but none leads", quorum.voters, quorum.answering)
+        }
+        _ => in_words(quorum),
+    }
+}
+
+/// Returns the state of the manager that was asked.
+pub(super) fn own_status(cluster: &ClusterStatus) -> Option<&ManagerStatus> {
+    cluster.members.iter().filter(|it| it.round_trip_us == 0).find_map(|it| it.status.as_ref())
 }
 
 /// Describes the unmet checks, and the managers that do not answer.
@@ -54,8 +88,8 @@ pub(super) fn problems(cluster: &ClusterStatus) -> Vec<String> {
     let mut lines = Vec::new();
     for member in &cluster.members {
         let status = member.status.as_ref();
-        let unmet = status.into_iter().flat_map(|status| &status.checks).filter(|it| !it.is_met);
-        for check in unmet {
+        let all = status.into_iter().flat_map(|it| it.checks.iter().chain(&it.observations));
+        for check in all.filter(|it| !it.is_met) {
             lines.push(format!("{}  {}: {}", name(member), check.name, check.detail));
         }
         if !member.error.is_empty() {
@@ -67,10 +101,11 @@ pub(super) fn problems(cluster: &ClusterStatus) -> Vec<String> {
 
 /// Returns the checks of a manager, one line each.
 pub(crate) fn checks(status: &ManagerStatus) -> Vec<String> {
-    let line = |check: &telegraph_proto::admin::Check| {
-        format!("[{}]{} {}", if check.is_met { '+' } else { '-' }, check.name, check.detail)
-    };
-    status.checks.iter().map(line).collect()
+    status.checks.iter().map(check_line).collect()
+}
+
+fn check_line(check: &Check) -> String {
+    format!("[{}]{} {}", if check.is_met { '+' } else { '-' }, check.name, check.detail)
 }
 
 /// Returns the id of the leader that most recent terms name, if any manager knows one.
@@ -115,7 +150,14 @@ pub(super) fn row(cluster: &ClusterStatus, member: &Member) -> Vec<String> {
         ]),
     }
     row.push(member.service_address.clone());
+    let times = [Some(member.round_trip_us).filter(|it| *it > 0), mean_sync_us(member)];
+    row.extend(times.map(|it| it.map_or("-".into(), |us| format!("{:.1} ms", us as f64 / 1e3))));
     row
+}
+
+fn mean_sync_us(member: &Member) -> Option<u64> {
+    let syncs = member.status.as_ref()?.syncs?;
+    syncs.total_us.checked_div(syncs.count)
 }
 
 fn as_value(cluster: &ClusterStatus, member: &Member) -> Value {
@@ -135,8 +177,31 @@ fn as_value(cluster: &ClusterStatus, member: &Member) -> Value {
                 "accounts": status.accounts,
                 "accounts_online": status.accounts_online,
                 "checks": checks(status),
+                "observations": status.observations.iter().map(check_line).collect::<Vec<_>>(),
+                "round_trip_us": member.round_trip_us,
+                "mean_sync_us": mean_sync_us(member),
             });
         }
     }
     value
+}
+
+#[cfg(test)]
+mod tests {
+    use telegraph_proto::admin::Quorum;
+
+    use super::*;
+
+    #[test]
+    fn a_leader_that_is_remembered_but_serves_nobody_does_not_count() {
+        for (is_met, words) in [(true, "1 of them may fail"), (false, "but none leads")] {
+            let checks = vec![Check { name: "leader".into(), is_met, detail: String::new() }];
+            let status = Some(ManagerStatus { leader_node_id: 2, checks, ..Default::default() });
+            let members = vec![Member { status, ..Member::default() }];
+            let quorum = Some(Quorum { voters: 3, answering: 3 });
+            let cluster = ClusterStatus { members, quorum, ..ClusterStatus::default() };
+            assert_eq!(is_ready(&cluster), is_met);
+            assert!(voters(&cluster).ends_with(words));
+        }
+    }
 }

@@ -3,6 +3,7 @@
 
 use std::io::{self, Write};
 
+use telegraph_manager::troubleshooting::{STARTING, WAS_REMOVED};
 use telegraph_proto::diagnosis::with_causes;
 use tonic::Status;
 
@@ -29,8 +30,17 @@ pub(crate) fn table(rows: &[Vec<String>]) {
 
 /// Converts the answer of a manager that did not do what it was asked for.
 pub(crate) fn status(status: Status) -> anyhow::Error {
-    anyhow::Error::msg(status.message().to_owned())
+    match status.message() {
+        STARTING => NotServing(STARTING).into(),
+        WAS_REMOVED => NotServing(WAS_REMOVED).into(),
+        message => anyhow::Error::msg(message.to_owned()),
+    }
 }
+
+/// Answer of a manager that takes no commands yet, or no more.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct NotServing(&'static str);
 
 /// Prints something to note beside a result.
 pub(crate) fn warning(text: &str) {

@@ -13,6 +13,7 @@ use telegraph_proto::admin::{ClusterStatus, DescribeClusterRequest, DescribeMana
 use tokio::time::{sleep, timeout};
 
 use crate::cli::duration::DurationFlag;
+use crate::cli::settings_file::{SettingsError, data_dir_in};
 use crate::cli::{overview, print, status_page};
 
 /// Exit code when the manager is not ready.
@@ -29,6 +30,10 @@ pub(crate) struct QueryArgs {
     /// Data directory of the manager to ask, on this machine.
     #[arg(long, env = "TELEGRAPH_DATA_DIR", value_name = "DIR")]
     data_dir: Option<PathBuf>,
+    /// TOML file of `serve` that names the data directory. If no manager is named otherwise:
+    /// TELEGRAPH_CONFIG.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
     /// Address of the manager to ask over the network, instead of --data-dir. With --ca alone:
     /// 127.0.0.1:8000.
     #[arg(long, env = "TELEGRAPH_MANAGER", value_name = "HOST:PORT")]
@@ -36,8 +41,8 @@ pub(crate) struct QueryArgs {
     /// Certificate of the authority to trust, for --manager.
     #[arg(long, env = "TELEGRAPH_CA", value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// Maximum time to wait for an answer.
-    #[arg(long, value_name = "TIME", default_value = "3s")]
+    /// Maximum time to wait for an answer, which takes up to three round trips.
+    #[arg(long, value_name = "TIME", default_value = "15s")]
     timeout: DurationFlag,
 }
 
@@ -51,8 +56,9 @@ pub(crate) struct StatusArgs {
     /// Look again every two seconds, until Ctrl-C.
     #[arg(long)]
     watch: bool,
-    /// Serve a live, read-only page on a loopback port and open it, until Ctrl-C. Needs --data-dir.
-    #[arg(long, requires = "data_dir", conflicts_with_all = ["json", "watch"])]
+    /// Serve a live, read-only page on a loopback port and open it, until Ctrl-C. Needs --data-dir
+    /// or --config.
+    #[arg(long, conflicts_with_all = ["json", "watch"])]
     web: bool,
     /// Port of that page, for a tunnel with the same port at both ends [default: a free one]
     #[arg(long, requires = "web", value_name = "PORT")]
@@ -69,11 +75,22 @@ enum Target {
 }
 
 impl QueryArgs {
-    async fn target(&self) -> anyhow::Result<Target> {
-        if let (None, Some(data_dir)) = (&self.manager, &self.data_dir) {
-            return Ok(Target::Socket(data_dir.clone()));
+    fn data_dir(&self) -> Result<Option<PathBuf>, SettingsError> {
+        // An authority alone names a manager, too.
+        let inherited = std::env::var_os("TELEGRAPH_CONFIG").filter(|_| self.ca.is_none());
+        match (&self.data_dir, self.config.clone().or(inherited.map(PathBuf::from))) {
+            (None, Some(file)) => data_dir_in(&file).map(Some),
+            (given, _) => Ok(given.clone()),
         }
-        let missing = "name a manager: with --data-dir, or with --manager and --ca";
+    }
+
+    async fn target(&self) -> anyhow::Result<Target> {
+        if self.manager.is_none()
+            && let Some(data_dir) = self.data_dir()?
+        {
+            return Ok(Target::Socket(data_dir));
+        }
+        let missing = "name a manager: with --data-dir or --config, or with --manager and --ca";
         let ca = self.ca.as_ref().ok_or_else(|| anyhow::anyhow!(missing))?;
         let pem = raft_core_disk::text::read_pem(ca)
             .map_err(|error| anyhow::anyhow!("{}: {error}", ca.display()))?;
@@ -113,8 +130,9 @@ pub(crate) async fn health(query: &QueryArgs, live: bool) -> anyhow::Result<Exit
 
 /// Prints the state of all managers or, over the network, what one of them knows.
 pub(crate) async fn status(args: &StatusArgs) -> anyhow::Result<ExitCode> {
-    if let (true, Some(data_dir)) = (args.web, &args.query.data_dir) {
-        let look = async || describe_cluster(data_dir, args).await;
+    if args.web {
+        let data_dir = args.query.data_dir()?.ok_or(SettingsError::NoDirectoryForPage)?;
+        let look = async || describe_cluster(&data_dir, args.query.timeout.0).await;
         return status_page::serve(args.page_port.unwrap_or(0), !args.no_open, look)
             .await
             .map(|()| ExitCode::SUCCESS);
@@ -143,16 +161,19 @@ pub(crate) async fn status(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 /// Prints the state of all managers, as the one with this data directory sees them. Returns whether
 /// all is well.
 async fn print_cluster(data_dir: &Path, args: &StatusArgs) -> anyhow::Result<bool> {
-    Ok(overview::print(&describe_cluster(data_dir, args).await?, args.json))
+    Ok(overview::print(&describe_cluster(data_dir, args.query.timeout.0).await?, args.json))
 }
 
-async fn describe_cluster(data_dir: &Path, args: &StatusArgs) -> anyhow::Result<ClusterStatus> {
+pub(super) async fn describe_cluster(
+    data_dir: &Path,
+    limit: Duration,
+) -> anyhow::Result<ClusterStatus> {
     let asking = async {
         let mut manager = admin::connect(data_dir).await?;
         let cluster = manager.describe_cluster(DescribeClusterRequest {}).await;
         Ok(cluster.map_err(print::status)?.into_inner())
     };
-    within(args.query.timeout.0, asking).await
+    within(limit, asking).await
 }
 
 /// Error of a manager that runs on this machine, but is silent.
@@ -203,7 +224,7 @@ mod tests {
         let authority = telegraph_manager::certs::generate_authority().unwrap();
         std::fs::write(&ca, authority.ca_pem()).unwrap();
         let (ca, timeout) = (Some(ca.path().into()), DurationFlag(Duration::from_secs(60)));
-        let query = QueryArgs { data_dir: None, manager: None, ca, timeout };
+        let query = QueryArgs { data_dir: None, config: None, manager: None, ca, timeout };
         assert!(matches!(query.target().await.unwrap(), Target::Network(_)));
         assert_eq!(query.address(), "127.0.0.1:8000");
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
+use futures_util::future::join_all;
 use raft_core::membership::Member;
 use raft_core::offline::log::verify_log;
 use raft_core::offline::recover::recover_only;
@@ -57,7 +58,12 @@ pub(crate) struct TargetArgs {
 impl TargetArgs {
     /// Returns the configuration with which `serve` would start the manager.
     pub(crate) fn configure(self) -> Result<ManagerConfig, SettingsError> {
-        self.settings.with_file(self.config.as_deref())?.configure()
+        self.settings()?.configure()
+    }
+
+    /// Returns the settings from all sources.
+    pub(crate) fn settings(self) -> Result<Settings, SettingsError> {
+        self.settings.with_file(self.config.as_deref())
     }
 
     fn read(self) -> Result<Restore, SettingsError> {
@@ -122,13 +128,8 @@ async fn running_others(config: &ManagerConfig) -> Vec<String> {
         let connected = timeout(ANSWER_TIMEOUT, TcpStream::connect(address)).await;
         matches!(connected, Ok(Ok(_)))
     };
-    let mut running = Vec::new();
-    for other in others {
-        if answers(&other).await {
-            running.push(other);
-        }
-    }
-    running
+    let answered = join_all(others.iter().map(answers)).await;
+    others.into_iter().zip(answered).filter_map(|(other, runs)| runs.then_some(other)).collect()
 }
 
 /// Turns the data of one manager into a new cluster.
@@ -183,8 +184,9 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
     Ok(ExitCode::SUCCESS)
 }
 
-/// Maximum time to wait for another manager.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Maximum time to wait for another manager: two dead name servers, and a far host. One that is
+/// overlooked would go on as a second cluster.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Records the act that has made a data directory, and leaves that to its owner.
 fn finish(

@@ -6,10 +6,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use raft_core::error::StopReason;
 use raft_core::{Event, Node};
 use telegraph_manager::telemetry::Exporter;
-use telegraph_manager::{ConfigError, Manager, telemetry, troubleshooting};
-use tokio::signal::unix::{SignalKind, signal};
+use telegraph_manager::{
+    ConfigError, Manager, ManagerConfig, ManagerError, data_dir, telemetry, troubleshooting,
+};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 
@@ -111,41 +114,95 @@ async fn export_metrics(exporter: Option<&Exporter>, manager: &Manager) -> Infal
     }
 }
 
+/// Signals that would otherwise end the process.
+struct Signals {
+    terminate: Signal,
+    interrupt: Signal,
+    hangup: Signal,
+}
+
+impl Signals {
+    fn listen() -> std::io::Result<Self> {
+        Ok(Self {
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+            hangup: signal(SignalKind::hangup())?,
+        })
+    }
+
+    /// Waits for the next request to stop.
+    async fn stop(&mut self) {
+        loop {
+            tokio::select! {
+                _ = self.terminate.recv() => return,
+                _ = self.interrupt.recv() => return,
+                _ = self.hangup.recv() => {}
+            }
+            tracing::info!("certificates are read from their files again every two seconds");
+        }
+    }
+}
+
+async fn bind(config: ManagerConfig, needs_discovery: bool) -> Result<Manager, ManagerError> {
+    match needs_discovery {
+        true => Manager::bind(config).await,
+        false => Manager::bind_with_optional_discovery(config).await,
+    }
+}
+
+/// Ends the process during its start, which may take longer than a supervisor waits. No client has
+/// been served, and all files withstand an end at any point.
+fn abandon_start(config: &ManagerConfig, development: Option<Development>) -> ! {
+    tracing::info!("stopping during the start");
+    if let Err(error) = data_dir::abandon_start(&config.node.data_dir) {
+        tracing::warn!(%error, "the next start may rebuild the view");
+    }
+    drop(development);
+    std::process::exit(0)
+}
+
 /// Runs a manager until SIGTERM, SIGINT or its own failure.
 pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
     let settings = args.settings.with_file(args.config.as_deref())?;
     let (filter, exporter) = prepare_telemetry(&settings)?;
     telemetry::start(settings.log_format.unwrap_or_default(), filter, exporter.as_ref())?;
-    // From here on, a signal requests an orderly stop, even while the manager starts.
-    let (mut terminate, mut interrupt) =
-        (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    let mut hangup = signal(SignalKind::hangup())?;
+    // From here on, a signal requests a stop, even while the manager starts.
+    let mut signals = Signals::listen()?;
     let development = match args.dev {
         true => Some(Development::prepare(&settings)?),
         false => None,
     };
     let stop_wait = settings.stop_wait.map_or(STOP_WAIT, |DurationFlag(time)| time);
+    let needs_discovery = settings.discovery_listen.is_some();
     let config = match &development {
         Some(development) => development.settings(settings).configure()?,
         None => settings.configure()?,
     };
     let listed: Vec<u64> = config.node.members.iter().map(|member| member.id).collect();
-    let manager = Manager::bind(config).await?;
-    if let Some(development) = &development {
-        development.print_instructions(&manager);
-    }
-    let failed = tokio::select! {
-        never = watch_events(manager.node(), &listed) => match never {},
-        never = systemd::report_readiness(&manager) => match never {},
-        never = export_metrics(exporter.as_ref(), &manager) => match never {},
-        never = async { loop {
-            hangup.recv().await;
-            // Without this, the signal would end the process.
-            tracing::info!("certificates are read from their files again every two seconds");
-        } } => never,
-        reason = manager.join() => Some(reason),
-        _ = terminate.recv() => None,
-        _ = interrupt.recv() => None,
+    let (manager, failed) = loop {
+        let manager = tokio::select! {
+            bound = Box::pin(bind(config.clone(), needs_discovery)) => bound?,
+            () = signals.stop() => abandon_start(&config, development),
+        };
+        if let Some(development) = &development {
+            development.print_instructions(&manager);
+        }
+        let failed = tokio::select! {
+            never = watch_events(manager.node(), &listed) => match never {},
+            never = systemd::report_readiness(&manager) => match never {},
+            never = export_metrics(exporter.as_ref(), &manager) => match never {},
+            reason = manager.join() => Some(reason),
+            () = signals.stop() => None,
+        };
+        let is_removed = matches!(failed, Some(ManagerError::Stopped(StopReason::Removed)));
+        if !(is_removed && manager.node().is_replaced()) {
+            break (manager, failed);
+        }
+        // Its error is the removal.
+        let _ = manager.shutdown().await;
+        drop(manager);
+        let directory = config.node.data_dir.clone();
+        tokio::task::spawn_blocking(move || data_dir::set_aside(&directory)).await??;
     };
     systemd::report_stop();
     if failed.is_some() {
@@ -154,8 +211,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
         tokio::select! {
             _ = timeout(stop_wait, manager.wait_until_expendable()) => {}
             // Who asks twice does not want to wait.
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
+            () = signals.stop() => {}
         }
     }
     tracing::info!("stopping");

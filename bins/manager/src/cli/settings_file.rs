@@ -19,6 +19,10 @@ pub(crate) enum SettingsError {
     ListAndSearch,
     #[error("--backup-every and --backup-keep need --backup-dir: there would be no backups")]
     NoBackupDirectory,
+    #[error("--web needs --data-dir or --config")]
+    NoDirectoryForPage,
+    #[error("{} has no `data-dir`: add it, or give --data-dir", .0.display())]
+    NoDataDirectory(PathBuf),
     #[error("{}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
     #[error("{}: {source}", path.display())]
@@ -36,6 +40,13 @@ const EXAMPLE: &str = "One of three managers, for example: `telegraph-manager se
     manager-1 --bootstrap-expect 3 --discovery-dns managers.example --data-dir data --ca ca.pem \
     --cert manager.pem --key manager.key`, with the files of `telegraph-manager certs init --dir \
     .`; to try things, `serve --dev` needs nothing";
+
+/// Returns the data directory that a file of settings names.
+pub(crate) fn data_dir_in(path: &Path) -> Result<PathBuf, SettingsError> {
+    let settings: toml::Table = read_toml(path)?;
+    let named = settings.get("data-dir").and_then(toml::Value::as_str);
+    named.map(PathBuf::from).ok_or_else(|| SettingsError::NoDataDirectory(path.into()))
+}
 
 /// Reads a TOML file. An error names the line.
 pub(crate) fn read_toml<T: DeserializeOwned>(path: &Path) -> Result<T, SettingsError> {

@@ -9,12 +9,13 @@ use axum::Router;
 use axum::routing::get;
 use maud::{Markup, html};
 use telegraph_manager::admin::name;
+use telegraph_manager::troubleshooting::{STARTING, WAS_REMOVED};
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member, Timing};
+use telegraph_proto::diagnosis::with_causes;
 use telegraph_web::{Document, Server, Site};
 use tokio::sync::watch;
 use tokio_stream::wrappers::WatchStream;
 
-use crate::cli::member::in_words;
 use crate::cli::{overview, print};
 
 const PAUSE: Duration = Duration::from_secs(2);
@@ -42,7 +43,7 @@ struct History {
     looks: VecDeque<Result<ClusterStatus, String>>,
     /// Statements that held at the last look. One that begins to hold is an event.
     statements: BTreeSet<String>,
-    members: BTreeSet<String>,
+    members: Vec<Member>,
     events: VecDeque<(u128, String)>,
 }
 
@@ -62,7 +63,7 @@ pub(super) async fn serve(
     let looking = async {
         loop {
             tokio::time::sleep(PAUSE).await;
-            history.add(look().await.map_err(|error| format!("{error:#}")));
+            history.add(look().await.map_err(|error| with_causes(error.as_ref())));
             page.send_replace(history.render().into_string().into());
         }
     };
@@ -89,10 +90,11 @@ impl History {
     fn add(&mut self, look: Result<ClusterStatus, String>) {
         let mut statements = BTreeSet::from([summary(&look).to_owned()]);
         if let Ok(cluster) = &look {
-            let members = cluster.members.iter().map(name).collect();
-            statements.extend(self.members.difference(&members).map(|it| format!("{it} has left")));
+            if !self.looks.is_empty() {
+                statements.extend(changes(&self.members, &cluster.members));
+            }
             statements.extend(cluster.members.iter().flat_map(|it| describe(cluster, it)));
-            self.members = members;
+            self.members.clone_from(&cluster.members);
         }
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
         statements
@@ -146,10 +148,28 @@ impl History {
     }
 }
 
+/// Describes how the members of two looks differ.
+fn changes(old: &[Member], new: &[Member]) -> Vec<String> {
+    let vote = |all: &[Member], id| all.iter().find(|it| it.node_id == id).map(|it| it.is_voter);
+    let change = |member: &Member| {
+        let what = match (vote(old, member.node_id), vote(new, member.node_id)) {
+            (None, _) => "has joined",
+            (_, None) => "was removed",
+            (Some(false), Some(true)) => "has got a vote",
+            (Some(true), Some(false)) => "has lost its vote",
+            _ => return None,
+        };
+        Some(format!("{} {what}", name(member)))
+    };
+    old.iter().chain(new).filter_map(change).collect()
+}
+
 fn summary(look: &Result<ClusterStatus, String>) -> &'static str {
     match look.as_ref().map(overview::is_ready) {
         Ok(true) => "The cluster serves its clients",
         Ok(false) => "The cluster has no leader or no majority",
+        Err(why) if why.starts_with(WAS_REMOVED) => "This manager was removed from the cluster",
+        Err(why) if why == STARTING => "This manager is starting",
         Err(_) => "This manager does not answer, so the state of the cluster is unknown",
     }
 }
@@ -174,10 +194,12 @@ fn members(cluster: &ClusterStatus) -> Markup {
         "Clock",
         "Certificate",
         "Address",
+        "Round trip",
+        "Sync",
     ];
     html! {
         p {
-            "Voters: " (in_words(cluster.quorum.unwrap_or_default()))
+            "Voters: " (overview::voters(cluster))
             @if let Some(status) = cluster.members.iter().find_map(|it| it.status.as_ref()) {
                 ". Accounts: " (status.accounts) ", " (status.accounts_online) " online."
             }
@@ -213,5 +235,25 @@ fn plot(times: &[Option<u64>]) -> Markup {
             path d=(times.iter().enumerate().filter_map(column).collect::<String>()) {}
         }
         small { (format!("last {last:.2} ms, highest {highest:.2} ms")) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_of_members_and_the_removal_of_this_manager_are_events() {
+        let mut history = History::default();
+        for look in [[(1, true), (2, false), (3, true)], [(1, false), (2, true), (4, false)]] {
+            let member = |(node_id, is_voter)| Member { node_id, is_voter, ..Member::default() };
+            history
+                .add(Ok(ClusterStatus { members: look.map(member).into(), ..Default::default() }));
+        }
+        history.add(Err(WAS_REMOVED.into()));
+        let count = |words| history.events.iter().filter(|(_, it)| it.contains(words)).count();
+        for words in ["1 has lost", "2 has got", "3 was removed", "joined", "manager was removed"] {
+            assert_eq!(count(words), 1, "{words}: {:?}", history.events);
+        }
     }
 }

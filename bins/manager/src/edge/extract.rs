@@ -18,7 +18,8 @@ use crate::token::PresentedToken;
 /// it.
 pub(crate) const MAX_BODY_BYTES: usize = 64 * 1024;
 
-/// Time limit for receiving a body.
+/// Time limit for receiving a body. The largest takes 8 s at 64 kbit/s, or three round trips of a
+/// new connection.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bounds of the length of an `Idempotency-Key`, in characters. Shorter ones could be guessed.

@@ -20,7 +20,7 @@ use raft_core_net::{Admitted, accept_with, canonical};
 use rustls::ServerConfig;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tower::Service;
@@ -28,15 +28,19 @@ use tower::Service;
 use crate::edge::connection::{Connection, Purpose};
 use crate::edge::state::Edge;
 
-/// Time limit for a TLS handshake: enough for its three flights over a bad connection.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time limit for a TLS handshake: two round trips of 2 s, and a packet that is sent again.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Idle timeout of a connection that has a slot reserved for health checks.
+/// Idle timeout of a connection that has a slot reserved for health checks. These slots are few,
+/// and a check sends its request with the end of its handshake.
 const HEALTH_CHECK_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Minimum time for the client to finish a connection that is being closed. After that, the
 /// connection is cut once it has been idle for as long.
 const GRACEFUL_CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Longest round trip that is added to that time, so that no caller holds up a shutdown.
+const ROUND_TRIP_MAX: Duration = Duration::from_secs(3);
 
 /// Maximum size of a request's head, in bytes. A token and a request id take 150.
 const MAX_HEAD_BYTES: usize = 16 * 1024;
@@ -127,11 +131,12 @@ impl HttpsListener {
 
     /// Serves a connection until it ends.
     async fn serve(self, connection: Arc<Connection>, stream: Admitted<TcpStream>) {
-        let tls = self.tls.borrow().clone();
+        let (tls, began) = (self.tls.borrow().clone(), Instant::now());
         let handshake = timeout(HANDSHAKE_TIMEOUT, tls.accept(stream));
         let Some(Ok(Ok(stream))) = self.closing.run_until_cancelled(handshake).await else {
             return;
         };
+        let round_trip = began.elapsed().min(ROUND_TRIP_MAX);
         let (router, shared) = (self.router.clone(), Arc::clone(&connection));
         let service = service_fn(move |request: hyper::Request<Incoming>| {
             let mut request: Request = request.map(Body::new);
@@ -152,7 +157,7 @@ impl HttpsListener {
         // HTTP/2 announces the shutdown, so that requests already on their way are not lost.
         serving.as_mut().graceful_shutdown();
         let abandoned = async {
-            sleep(GRACEFUL_CLOSE_TIMEOUT).await;
+            sleep(GRACEFUL_CLOSE_TIMEOUT + round_trip).await;
             connection.wait_until_idle(GRACEFUL_CLOSE_TIMEOUT).await;
         };
         tokio::select! {

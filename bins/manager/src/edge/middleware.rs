@@ -17,8 +17,8 @@ use crate::edge::connection::{ActiveRequest, Connection, Purpose};
 use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::response_body::track_response;
-use crate::edge::routes;
 use crate::edge::state::Edge;
+use crate::edge::{routes, shortage};
 
 /// Header with the request id, in requests and responses.
 const REQUEST_ID: &str = "x-request-id";
@@ -39,7 +39,7 @@ pub(super) async fn process_request(
     let (method, route) = route_labels(&request);
     let span = tracing::info_span!("request", request_id = %id, method, route, status = Empty);
     let started = Instant::now();
-    let (response, active_request) = match admit_request(&edge, &connection, &request) {
+    let (mut response, active_request) = match admit_request(&edge, &connection, &request) {
         Ok(active_request) => {
             let active_request = Arc::new(active_request);
             (
@@ -49,6 +49,9 @@ pub(super) async fn process_request(
         }
         Err(failure) => (failure.into_response(), Arc::new(ActiveRequest::unlimited(&connection))),
     };
+    if let Some(failure) = response.extensions_mut().get_mut() {
+        shortage::explain(&edge, failure);
+    }
     let mut response = describe_failure(response, &id, language);
     let (status, elapsed) = (response.status(), started.elapsed());
     edge.metrics.request(method, route, status.as_u16(), elapsed);

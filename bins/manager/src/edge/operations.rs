@@ -20,7 +20,7 @@ use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::rest::{HandlerResult, success};
 use crate::edge::state::Edge;
-use crate::{telemetry, troubleshooting};
+use crate::{data_dir, telemetry, troubleshooting};
 
 /// Pause between two looks at the state of a manager that is not ready.
 const READY_PAUSE: Duration = Duration::from_millis(50);
@@ -90,6 +90,7 @@ pub(crate) fn checks(edge: &Edge) -> [Check; 4] {
                 troubleshooting::advice_on_refusal(&why).map(|advice| format!(". {advice}"));
             format!("refused by node {by}: {why}{}", advice.unwrap_or_default())
         }
+        None if let Some(waiting) = edge.api.node.waiting_for() => waiting,
         None => format!("of {} voters", status.voters.len()),
     };
     // Large while the manager is still catching up, for example from a snapshot.
@@ -101,7 +102,10 @@ pub(crate) fn checks(edge: &Edge) -> [Check; 4] {
         Check {
             name: "applied",
             is_met: status.applied.index > 0 && behind <= MAX_BEHIND,
-            detail: format!("up to {}, {behind} behind", status.applied),
+            detail: match status.applied.index {
+                0 => "nothing yet".into(),
+                _ => format!("up to {}, {behind} behind", status.applied),
+            },
         },
     ]
 }
@@ -169,6 +173,12 @@ pub(crate) fn render(edge: &Edge) -> Result<String, ApiError> {
     let mut page = Page::new("telegraph_");
     let name = format!("name=\"{}\"", api.node.own_member().name);
     page.gauge("manager_info", &name, "1, with the name of the manager.", 1);
+    let votes = api.node.members().is_voter(api.node.status().node_id);
+    page.gauge("manager_votes", "", "1 if this manager has a vote.", u64::from(votes));
+    if let Some(newest) = data_dir::noted_backup(&edge.data_dir).max(edge.metrics.last_backup.get())
+    {
+        edge.metrics.last_backup.set(newest);
+    }
     edge.metrics.expose(&mut page);
     let (counts, size) = (api.reader.counts()?, api.reader.size()?);
     let limits = &edge.limits;

@@ -206,6 +206,10 @@ impl From<ApiError> for Failure {
             ApiError::Overloaded => ProblemKind::Overloaded,
             ApiError::LowDisk => ProblemKind::LowDisk,
             ApiError::Updating => ProblemKind::Updating,
+            ApiError::Unreadable(error) => {
+                tracing::warn!(%error, "a request finds the view unreadable");
+                ProblemKind::Overloaded
+            }
             ApiError::Internal(source) => {
                 tracing::error!(error = source.as_ref(), "a request failed by our fault");
                 ProblemKind::Internal

@@ -1,10 +1,14 @@
 //! State shared by all requests.
 
+use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
+use raft_core::error::StopReason;
 use raft_core::membership::Member;
 use raft_core_net::Admission;
 use serde_json::Value;
@@ -19,6 +23,7 @@ use crate::metrics::Metrics;
 const READINESS_PLACES: usize = 16;
 
 /// Silence of a request or its reader after which another one can take its slot, if all are taken.
+/// A body follows its head without a round trip, so distance does not count.
 const EVICTABLE_AFTER: Duration = Duration::from_secs(1);
 
 /// Number of extra connection slots for health checks, which remain when all others are taken.
@@ -71,6 +76,9 @@ pub(crate) struct Shared {
     pub(crate) tracker: TaskTracker,
     /// Configured members, reported by `/cluster` until the cluster is formed.
     pub(crate) members: Vec<Member>,
+    pub(crate) data_dir: PathBuf,
+    /// Address at which discovery requests are answered, if any.
+    pub(crate) discovery_addr: Option<SocketAddr>,
     /// OpenAPI document, generated once and shared by all responses. It is passed in, because it is
     /// generated from the table of routes, which refers to the handler that serves it.
     pub(crate) document: Bytes,
@@ -92,9 +100,9 @@ impl std::ops::Deref for Edge {
 impl Edge {
     pub(crate) fn new(
         api: Api,
-        limits: EdgeLimits,
+        config: &ManagerConfig,
         tracker: TaskTracker,
-        members: Vec<Member>,
+        discovery_addr: Option<SocketAddr>,
         document: &Value,
     ) -> Self {
         let metrics = Arc::clone(&api.metrics);
@@ -104,16 +112,23 @@ impl Edge {
         Self(Arc::new(Shared {
             api,
             metrics,
-            limits,
+            limits: EdgeLimits::new(config),
             request_timeout,
             tracker,
-            members,
+            members: config.node.members.clone(),
+            data_dir: config.node.data_dir.clone(),
+            discovery_addr,
             document,
             metrics_page,
             readiness_places: Semaphore::new(READINESS_PLACES),
             stop_requested: AtomicBool::default(),
             stopping: AtomicBool::default(),
         }))
+    }
+
+    /// Returns the reason why the node has stopped, if it has.
+    pub(crate) fn stop_reason(&self) -> Option<StopReason> {
+        self.api.node.stopped().now_or_never()
     }
 
     /// Announces to the other managers that this one will stop as soon as they can do without it.

@@ -12,9 +12,6 @@ use tokio::time::Instant;
 use crate::presence::handle::MAX_RENEWALS;
 use crate::presence::inbox::PresenceUpdate;
 
-/// Maximum time for one batch. The leader only puts it into a map.
-const BATCH_TIMEOUT: Duration = Duration::from_secs(1);
-
 /// Error of a batch that did not arrive. The batch is kept and sent again.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ForwardError {
@@ -28,15 +25,17 @@ pub(super) enum ForwardError {
     Timeout(NodeId),
 }
 
-/// Sends renewals to `leader`. On failure, returns those that did not arrive, with the error.
+/// Sends renewals to `leader`, and waits for each batch until `deadline` is over or it leads no
+/// more. On failure, returns those that did not arrive, with the error.
 pub(super) async fn forward(
     node: &Node,
     leader: NodeId,
+    deadline: Duration,
     mut renewals: Vec<(AccountId, PresenceUpdate)>,
 ) -> Result<(), (Vec<(AccountId, PresenceUpdate)>, ForwardError)> {
     while !renewals.is_empty() {
         let rest = renewals.len().saturating_sub(MAX_RENEWALS);
-        if let Err(error) = send(node, leader, &renewals[rest..]).await {
+        if let Err(error) = send(node, leader, deadline, &renewals[rest..]).await {
             return Err((renewals, error));
         }
         renewals.truncate(rest);
@@ -47,6 +46,7 @@ pub(super) async fn forward(
 async fn send(
     node: &Node,
     leader: NodeId,
+    deadline: Duration,
     batch: &[(AccountId, PresenceUpdate)],
 ) -> Result<(), ForwardError> {
     assert!(batch.len() <= MAX_RENEWALS, "a batch is bounded");
@@ -70,9 +70,13 @@ async fn send(
     };
     let channel = node.channel(leader).ok_or(ForwardError::NoChannel(leader))?;
     let mut client = ManagerServiceClient::new(channel);
-    let call = tokio::time::timeout(BATCH_TIMEOUT, client.renew(request)).await;
+    let mut status = node.watch_status();
+    let call = tokio::select! {
+        call = tokio::time::timeout(deadline, client.renew(request)) => call.ok(),
+        _ = status.wait_for(|status| status.leader != Some(leader)) => None,
+    };
     let reply = call
-        .map_err(|_| ForwardError::Timeout(leader))?
+        .ok_or(ForwardError::Timeout(leader))?
         .map_err(|source| ForwardError::Call { to: leader, source: Box::new(source) })?
         .into_inner();
     if reply.accepted {

@@ -149,7 +149,7 @@ impl PresenceWorker {
             return Ok(());
         };
         let fresh_count = renewals.len();
-        let outcome = forward::forward(&self.node, leader, renewals).await;
+        let outcome = forward::forward(&self.node, leader, self.deadline, renewals).await;
         let unsent = outcome.as_ref().err().map_or(0, |(unsent, _)| unsent.len());
         shared.metrics.renewals.add("forwarded", (fresh_count - unsent) as u64);
         outcome.map_err(|(unsent, error)| {

@@ -32,7 +32,7 @@ use crate::clock;
 /// Time between two exports of the metrics.
 const INTERVAL: Duration = Duration::from_secs(15);
 
-/// Time limit of an export.
+/// Time limit of an export, and so of the delay that a dead collector adds to a stop.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 const SERVICE: &str = "telegraph-manager";

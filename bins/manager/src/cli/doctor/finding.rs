@@ -1,0 +1,10 @@
+//! Leaf: results of the checks of `doctor`.
+
+/// Result of a check.
+pub(super) enum Finding {
+    Fine(String),
+    /// Works, but should be looked at.
+    Doubtful(String),
+    /// A manager does not work like this.
+    Wrong(String),
+}

@@ -1,0 +1,106 @@
+//! Checks that ask the running manager: leader, members, distance, disks and clocks.
+
+use std::path::Path;
+use std::time::Duration;
+
+use telegraph_manager::admin::{AdminError, name};
+use telegraph_manager::troubleshooting::{REMOVED, STARTING, WAS_REMOVED};
+use telegraph_proto::admin::{ClusterStatus, ManagerStatus};
+
+use crate::cli::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
+use crate::cli::{overview, query};
+
+/// Maximum time for the manager's answer: more than it waits for the others.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
+/// Difference between clocks from which on sessions end noticeably early or late.
+const CLOCK_OFFSET_MS: i64 = 1000;
+
+/// State of the manager of a data directory.
+pub(super) enum State {
+    Stopped,
+    Removed,
+    Running(ClusterStatus),
+    /// It may run, but gave no answer, for this reason.
+    Unknown(String),
+}
+
+impl State {
+    pub(super) async fn of(data_dir: &Path) -> Self {
+        match query::describe_cluster(data_dir, ANSWER_TIMEOUT).await {
+            Ok(cluster) => Self::Running(cluster),
+            Err(error) if error.to_string().starts_with(WAS_REMOVED) => Self::Removed,
+            Err(error) if error.downcast_ref().is_some_and(AdminError::is_absent) => Self::Stopped,
+            Err(error) if error.is::<query::NoAnswer>() => {
+                Self::Unknown(format!("it runs, but does not answer within {ANSWER_TIMEOUT:?}"))
+            }
+            Err(error) => Self::Unknown(error.to_string()),
+        }
+    }
+
+    /// Returns what the manager has said about itself.
+    pub(super) fn own(&self) -> Option<&ManagerStatus> {
+        let Self::Running(cluster) = self else { return None };
+        overview::own_status(cluster)
+    }
+
+    pub(super) fn findings(&self) -> Vec<(&str, Finding)> {
+        let manager = match self {
+            Self::Running(cluster) => return of_cluster(cluster),
+            Self::Stopped => Fine("does not run, so leader and distance are not checked".into()),
+            Self::Removed => Wrong(REMOVED.into()),
+            Self::Unknown(why) if why == STARTING => Doubtful(why.clone()),
+            Self::Unknown(why) => Wrong(why.clone()),
+        };
+        vec![
+            ("manager", manager),
+            ("clocks", Fine("compared only while this manager answers".into())),
+        ]
+    }
+}
+
+fn of_cluster(cluster: &ClusterStatus) -> Vec<(&str, Finding)> {
+    let mut findings = vec![("leader", leader(cluster))];
+    for member in &cluster.members {
+        let who = name(member);
+        let Some(status) = &member.status else {
+            findings
+                .push(("members", Doubtful(format!("{who} does not answer: {}", member.error))));
+            continue;
+        };
+        for check in &status.observations {
+            let said = format!("{who}: {}", check.detail);
+            findings.push((&check.name, if check.is_met { Fine(said) } else { Doubtful(said) }));
+        }
+    }
+    findings.push(("clocks", clocks(cluster)));
+    findings
+}
+
+fn leader(cluster: &ClusterStatus) -> Finding {
+    let own = overview::own_status(cluster);
+    let unmet = own.and_then(|own| own.checks.iter().find(|it| !it.is_met));
+    let voters = overview::voters(cluster);
+    match unmet {
+        Some(check) if cluster.cluster_id.is_empty() => {
+            Wrong(format!("none yet: {}", check.detail))
+        }
+        _ if !overview::is_ready(cluster) => Wrong(format!("there is none; voters: {voters}")),
+        Some(check) if check.name == "leader" => {
+            Wrong(format!("serves others, but not this manager: {}", check.detail))
+        }
+        Some(check) => {
+            Doubtful(format!("this manager is not ready; {}: {}", check.name, check.detail))
+        }
+        None => Fine(format!("serves this manager; voters: {voters}")),
+    }
+}
+
+fn clocks(cluster: &ClusterStatus) -> Finding {
+    let offsets = cluster.members.iter().filter(|member| member.status.is_some());
+    let most = offsets.map(|member| member.clock_offset_ms).max_by_key(|offset| offset.abs());
+    let most = most.unwrap_or_default();
+    match most.abs() >= CLOCK_OFFSET_MS {
+        true => Doubtful(format!("another manager's differs by {most} ms: use a time server")),
+        false => Fine(format!("those of all managers agree within {} ms", most.abs())),
+    }
+}

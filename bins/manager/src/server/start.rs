@@ -1,0 +1,75 @@
+//! Steps of a start that may take long, or may be left out.
+
+use std::io;
+use std::net::SocketAddr;
+
+use identity_store::{IdentityReader, IdentityStore};
+use raft_core::offline::rejoin;
+use raft_core::{Node, NodeBuilder};
+use raft_core_discovery::Responder;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use crate::admin::service::AdminHandle;
+use crate::admin::socket;
+use crate::config::ManagerConfig;
+use crate::data_dir;
+use crate::passwords::PasswordHasher;
+use crate::server::error::ManagerError;
+use crate::server::formation::discovery_reply;
+
+/// Parts that are created where blocking is allowed.
+pub(super) struct Prepared {
+    pub(super) store: IdentityStore,
+    pub(super) reader: IdentityReader,
+    pub(super) passwords: PasswordHasher,
+    /// While this lives, commands are answered that the manager starts.
+    _starting: DropGuard,
+}
+
+pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerError> {
+    let (node, cost, threads) = (config.node.clone(), config.bcrypt_cost, config.password_threads);
+    // A manager that is starting does not hold the lock of the directory yet, and keeps its socket.
+    let is_alone = socket::connect(&node.data_dir).await.is_err();
+    let prepared = tokio::task::spawn_blocking(move || {
+        let directory = &node.data_dir;
+        if rejoin::is_interrupted(directory) {
+            data_dir::set_aside(directory).map_err(internal)?;
+        }
+        let lineage = *NodeBuilder::from(node.clone()).prepare()?.as_bytes();
+        data_dir::forget_removal(directory);
+        let started = CancellationToken::new();
+        if is_alone && let Ok(listener) = socket::listen(directory) {
+            tokio::spawn(socket::serve(listener, AdminHandle::default(), started.clone()));
+        }
+        let starting = started.drop_guard();
+        let (store, reader) = IdentityStore::open(&directory.join(data_dir::VIEW), lineage)?;
+        let passwords = PasswordHasher::new(cost, threads).map_err(internal)?;
+        Ok(Prepared { store, reader, passwords, _starting: starting })
+    });
+    prepared.await.map_err(internal)?
+}
+
+fn internal(error: impl std::fmt::Display) -> ManagerError {
+    ManagerError::Internal(error.to_string())
+}
+
+pub(super) async fn bind_discovery(
+    config: &ManagerConfig,
+    rest_addr: SocketAddr,
+    node: &Node,
+    is_needed: bool,
+) -> Result<Option<Responder>, ManagerError> {
+    let Some(address) = config.discovery_listen else { return Ok(None) };
+    let purpose = "discovery (UDP); choose another port, or `off`";
+    match Responder::bind(address, discovery_reply(rest_addr, node)?).await {
+        Err(error) if !is_needed && error.kind() == io::ErrorKind::AddrInUse => {
+            tracing::warn!(
+                %address,
+                "the UDP port is taken, so clients that search the network do not find this \
+                 manager: choose another with --discovery-listen, or `off`"
+            );
+            Ok(None)
+        }
+        bound => bound.map(Some).map_err(|source| ManagerError::Bind { purpose, address, source }),
+    }
+}
