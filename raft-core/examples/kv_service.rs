@@ -69,7 +69,6 @@ mod kv_service {
 
 use std::env;
 use std::io::IsTerminal as _;
-use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -95,22 +94,22 @@ use kv_service::store::Store;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 /// Exit code for errors that a restart cannot fix. The supervisor must not restart the node.
-const FINAL: u8 = 4;
+const FINAL: i32 = 4;
 
 /// Maximum time for requests in progress to finish when the program stops.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Maximum time for the node to stop afterwards. Both fit into a supervisor's usual 30 seconds.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
+
 #[tokio::main]
-async fn main() -> ExitCode {
-    match run().await {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("Error: {error:#}");
-            let refused = error.downcast_ref::<StartError>().is_some_and(StartError::is_final);
-            let ended = error.downcast_ref::<StopReason>().is_some_and(StopReason::is_final);
-            if refused || ended { ExitCode::from(FINAL) } else { ExitCode::FAILURE }
-        }
-    }
+async fn main() {
+    let Err(error) = run().await else { return };
+    eprintln!("Error: {error:#}");
+    let refused = error.downcast_ref::<StartError>().is_some_and(StartError::is_final);
+    let ended = error.downcast_ref::<StopReason>().is_some_and(StopReason::is_final);
+    // Returning would drop the runtime, which waits for threads that hang on the disk.
+    std::process::exit(if refused || ended { FINAL } else { 1 });
 }
 
 async fn run() -> anyhow::Result<()> {
@@ -158,6 +157,6 @@ async fn run() -> anyhow::Result<()> {
     if timeout(DRAIN_TIMEOUT, &mut server).await.is_err() {
         server.abort();
     }
-    node.shutdown().await?;
+    node.shutdown_within(SHUTDOWN_TIMEOUT).await?;
     Ok(())
 }

@@ -330,12 +330,15 @@ impl Engine {
     }
 
     /// Stops consensus and all of its tasks. Only a snapshot that is being written continues: it
-    /// fails at its next block, and changes nothing on disk from now on.
-    pub(crate) async fn stop(&self) {
-        if self.log_scope.wrap(self.raft.shutdown()).await.is_err() {
+    /// fails at its next block, and changes nothing on disk from now on. Returns `false` after a
+    /// panic.
+    pub(crate) async fn stop(&self) -> bool {
+        let is_sound = self.log_scope.wrap(self.raft.shutdown()).await.is_ok();
+        if !is_sound {
             tracing::error!("consensus ended with a panic");
         }
         self.receiver.close().await;
+        is_sound
     }
 
     /// Returns the handler of calls from other members.

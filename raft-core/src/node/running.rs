@@ -7,6 +7,7 @@ use raft_core_log::LogStore;
 use raft_core_types::stop_reason::StopReason;
 use raft_core_types::tls::Tls;
 use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
 use tracing::Span;
 
 use crate::config::Config;
@@ -60,6 +61,8 @@ pub(crate) struct Running {
     pub(crate) address: SocketAddr,
     /// Sends requests to stop the node.
     pub(crate) stop_requests: mpsc::Sender<StopRequest>,
+    /// Ends all tasks and connections when it is cancelled.
+    pub(crate) end_of_tasks: CancellationToken,
     /// Stop reason, set once the node has stopped.
     pub(crate) ended: watch::Receiver<Option<StopReason>>,
 }

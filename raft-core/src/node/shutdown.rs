@@ -1,8 +1,8 @@
 //! Stopping a node: shutdown, halt, or a fatal error.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
 use raft_core_log::LogStore;
 use raft_core_types::stop_reason::StopReason;
@@ -93,7 +93,11 @@ impl Shutdown {
         };
         self.engine.observer().events.emit(Event::Stopping { failure });
         let status = self.status.clone();
-        self.end(matches!(reason, StopReason::Shutdown | StopReason::Removed)).await;
+        let closed = self.end(matches!(reason, StopReason::Shutdown | StopReason::Removed)).await;
+        let reason = match (reason, closed) {
+            (StopReason::Shutdown, Err(error)) => StopReason::Failed(Arc::new(error)),
+            (reason, _) => reason,
+        };
         status.send_modify(|status| {
             status.role = Role::Stopped;
             status.leader = None;
@@ -109,7 +113,8 @@ impl Shutdown {
         }
     }
 
-    async fn end(self, in_order: bool) {
+    /// Stops every part, also after one has failed to. The log's error takes precedence.
+    async fn end(self, in_order: bool) -> io::Result<()> {
         self.serving.cancel();
         let mut server = self.server;
         let mut served = false;
@@ -119,11 +124,14 @@ impl Shutdown {
             self.log.abandon();
             self.tasks.ended().cancel();
         }
-        self.engine.stop().await;
-        self.machine.stop(!in_order).await;
+        let consensus = ended("consensus", self.engine.stop().await);
+        let machine = ended("the state machine", self.machine.stop(!in_order).await);
         let log = Arc::clone(&self.log);
         let closed = spawn_blocking(move || log.close()).await;
-        if in_order && !matches!(closed, Ok(Ok(()))) {
+        let log = closed.unwrap_or_else(|panic| Err(panic.into())).map_err(|error| {
+            io::Error::new(error.kind(), format!("the log could not be closed: {error}"))
+        });
+        if in_order && log.is_err() {
             tracing::error!("the log could not be closed in order");
         }
         if !served {
@@ -136,7 +144,12 @@ impl Shutdown {
         if closed.is_err() {
             tracing::error!("the data directory could not be released in order");
         }
+        log.and(machine).and(consensus).and(ended("the data directory", closed.is_ok()))
     }
+}
+
+fn ended(part: &str, is_sound: bool) -> io::Result<()> {
+    is_sound.then_some(()).ok_or_else(|| io::Error::other(format!("{part} ended with a panic")))
 }
 
 fn unknown(text: String) -> Cause {

@@ -186,6 +186,7 @@ fn open(
     };
     let NodeParts { config, storage, members, engine, machine, tasks, .. } = parts;
     let (span, files) = (tasks.span().clone(), storage.directory.files.clone());
+    let end_of_tasks = tasks.ended().clone();
     let shutdown = Shutdown {
         engine: engine.clone(),
         machine: machine.clone(),
@@ -217,6 +218,7 @@ fn open(
         random: storage.random,
         address: parts.address,
         stop_requests,
+        end_of_tasks,
         ended: ended_seen,
     }
 }

@@ -134,8 +134,8 @@ impl Machine {
     }
 
     /// Stops the thread and drops the machine. The current job is completed. Queued jobs are
-    /// completed as well, or dropped if `halting` is set.
-    pub(crate) async fn stop(&self, halting: bool) {
+    /// completed as well, or dropped if `halting` is set. Returns `false` if dropping panics.
+    pub(crate) async fn stop(&self, halting: bool) -> bool {
         if halting {
             self.shared.halted.store(true, Ordering::Release);
         }
@@ -151,6 +151,7 @@ impl Machine {
         if panicked {
             tracing::error!("the state machine panicked while it was dropped");
         }
+        !panicked
     }
 }
 

@@ -1,0 +1,64 @@
+//! Requests for an orderly end of a node.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_core_types::stop_reason::StopReason;
+use tokio::time::timeout;
+
+use crate::node::Node;
+use crate::node::shutdown::StopRequest;
+use crate::types::status::Role;
+
+impl Node {
+    /// Shuts the node down: transfers leadership if this node leads, flushes the log, stops all
+    /// tasks and releases the data directory. Fails with the stop reason if the node had already
+    /// stopped, and with [`StopReason::Failed`] if a part fails to close. Waits for a hanging disk,
+    /// unlike [`Node::shutdown_within`].
+    ///
+    /// Stop services that depend on the node first: have them take no new requests, wait for those
+    /// in progress, which cannot complete without the node, and then shut the node down.
+    pub async fn shutdown(&self) -> Result<(), StopReason> {
+        self.leave_leadership().await;
+        self.close().await
+    }
+
+    /// Shuts the node down like [`Node::shutdown`], but returns after `limit` at the latest. The
+    /// transfer of leadership gets half of it.
+    ///
+    /// At the limit, the node closes its connections and gives up its log as in a crash, which
+    /// loses no acknowledged write. The error is then [`StopReason::Failed`] with an [`io::Error`]
+    /// of kind `TimedOut`. A thread that hangs cannot be ended: the data directory stays locked
+    /// until [`Node::stopped`] returns, and dropping the runtime waits as well. End the program
+    /// with [`std::process::exit`].
+    pub async fn shutdown_within(&self, limit: Duration) -> Result<(), StopReason> {
+        let in_order = async {
+            let _ = timeout(limit / 2, self.leave_leadership()).await;
+            self.close().await
+        };
+        timeout(limit, in_order).await.unwrap_or_else(|_| {
+            let _ = self.running.stop_requests.try_send(StopRequest::Halt);
+            self.running.log.abandon();
+            self.running.end_of_tasks.cancel();
+            let why = format!("it did not stop within {limit:?}: its disk or state machine hangs");
+            Err(StopReason::Failed(Arc::new(io::Error::new(io::ErrorKind::TimedOut, why))))
+        })
+    }
+
+    async fn leave_leadership(&self) {
+        if self.status().role == Role::Leader
+            && let Err(error) = self.transfer_leadership(None).await
+        {
+            let _in_node = self.running.span.enter();
+            tracing::info!(target: "raft_core::node", %error, "leadership is left to an election");
+        }
+    }
+
+    async fn close(&self) -> Result<(), StopReason> {
+        match self.ordered(StopRequest::Shutdown).await {
+            StopReason::Shutdown => Ok(()),
+            other => Err(other),
+        }
+    }
+}
