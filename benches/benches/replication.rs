@@ -3,9 +3,13 @@
 //!
 //! The limit of the disk is measured in turn with each case. It is the maximum that group commit
 //! can reach: as many bytes as are in progress, written and synced at once.
+//!
+//! With `KEYS_SECONDS=180`, only `propose_once` is measured, for that long and with a table of
+//! 1,500,000 keys.
 
 use std::error::Error;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,7 +17,7 @@ use criterion::{Criterion, SamplingMode, Throughput};
 use raft_core::{Node, NodeBuilder};
 use telegraph_benches::{
     BareReplication, Bound, Cluster, Counter, Disk, Plan, SAMPLES, Samples, Summary, Timings,
-    is_measured, median, propose, round_trips, start_counter_in_memory,
+    at_once, is_measured, median, propose, round_trips, start_counter_in_memory,
 };
 use tokio::runtime::Runtime;
 
@@ -61,6 +65,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         runtime: Runtime::new()?,
         disk: Disk::new(Path::new(DIRECTORY))?,
     };
+    if let Ok(seconds) = std::env::var("KEYS_SECONDS") {
+        keys(&mut bench, Duration::from_secs(seconds.parse()?))?;
+        return Ok(bench.summary.finish()?);
+    }
     disk_alone(&mut bench);
     let three = bench.runtime.block_on(durable(Plan::default()))?;
     users(&mut bench, &three);
@@ -72,6 +80,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     inline(&mut bench)?;
     members(&mut bench)?;
     plaintext(&mut bench)?;
+    keys(&mut bench, Duration::from_secs(if is_measured() { 10 } else { 0 }))?;
     let summary = bench.summary;
     criterion.final_summary();
     Ok(summary.finish()?)
@@ -246,6 +255,36 @@ fn plaintext(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
     let plan = Plan { encrypted: false, ..Plan::default() };
     let cluster = bench.runtime.block_on(durable(plan))?;
     measure(bench, cluster.leader(), Case { group: "commands without TLS", ..BASE });
+    bench.runtime.block_on(cluster.shutdown());
+    Ok(())
+}
+
+/// Measures new idempotency keys, with snapshots. They are kept for a third of the time, so the
+/// table also turns over; a full one limits the rate to its size divided by that third.
+fn keys(bench: &mut Bench<'_>, time: Duration) -> Result<(), Box<dyn Error>> {
+    const KEYS: u32 = 1_500_000;
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    let cluster = bench.runtime.block_on(durable(Plan::default()))?;
+    let keep_for = (time / 3).max(Duration::from_secs(1));
+    let (leader, patience) = (cluster.leader().clone(), keep_for + Duration::from_secs(60));
+    bench.runtime.block_on(leader.set_key_limits(KEYS, keep_for, patience))?;
+    let (command, term) = (of(COMMAND_BYTES), leader.status().term);
+    let act = move |_| {
+        let (leader, command) = (leader.clone(), command());
+        let key = NEXT.fetch_add(1, Ordering::Relaxed).to_string();
+        async move {
+            let outcome = leader.propose_once(&key, command, patience).await;
+            outcome.expect("a healthy cluster takes every key");
+        }
+    };
+    let mut all = Timings::default();
+    while all.is_empty() || all.elapsed() < time {
+        all.add(bench.runtime.block_on(at_once(USERS, 8, act.clone())));
+    }
+    bench.summary.figure("new idempotency keys from 256 users", &all, None);
+    bench.summary.target("new keys a second", all.per_second(), Bound::AtLeast(5000.0));
+    let elections = (cluster.leader().status().term - term) as f64;
+    bench.summary.target("elections meanwhile", elections, Bound::AtMost(0.0));
     bench.runtime.block_on(cluster.shutdown());
     Ok(())
 }

@@ -3,8 +3,8 @@
 //! - `start.rs`: assembles a node from the other parts of this crate (`parts.rs`). `storage.rs` and
 //!   `disk_at_start.rs` open and check the data directory, `serve.rs` starts the gRPC server.
 //! - `bootstrap.rs`, `formation.rs`: the first start of a cluster.
-//! - `proposals.rs`, `reads.rs`, `session.rs`, `membership.rs`, `operations.rs`, `backup.rs`:
-//!   methods of [`Node`] by topic.
+//! - `proposals.rs`, `reads.rs`, `session.rs`, `membership.rs`, `operations.rs`, `backup.rs`,
+//!   `key_limits.rs`, `stop.rs`: methods of [`Node`] by topic.
 //! - `monitor.rs`: tasks that run as long as the node: membership, addresses, disk, certificate.
 //! - `shutdown.rs`: shutdown, halt, and the end after a fatal error.
 //! - `environment.rs`: external dependencies, which tests replace.
@@ -17,6 +17,7 @@ mod bootstrap;
 mod disk_at_start;
 pub(crate) mod environment;
 mod formation;
+mod key_limits;
 mod lost_entries;
 mod membership;
 mod monitor;
@@ -32,6 +33,7 @@ mod serve;
 pub(crate) mod session;
 mod shutdown;
 mod start;
+mod stop;
 pub(crate) mod storage;
 
 #[cfg(test)]
@@ -62,7 +64,7 @@ use crate::state_machine::OnDiskStateMachine;
 use crate::telemetry::event::Event;
 use crate::telemetry::metrics::labels::PeerLabels;
 use crate::telemetry::metrics::node_page::{self, PageInput};
-use crate::types::status::{Role, Status};
+use crate::types::status::Status;
 
 /// A running member of a cluster. The handle is cheap to clone; dropping the last clone halts the
 /// node.
@@ -292,25 +294,6 @@ impl Node {
             ],
             connections: running.connection_limits.counts(),
         })
-    }
-
-    /// Shuts the node down: transfers leadership if this node leads, flushes the log, stops all
-    /// tasks and releases the data directory. Fails with the stop reason if the node had already
-    /// stopped.
-    ///
-    /// Stop services that depend on the node first: have them take no new requests, wait for those
-    /// in progress, which cannot complete without the node, and then shut the node down.
-    pub async fn shutdown(&self) -> Result<(), StopReason> {
-        if self.status().role == Role::Leader
-            && let Err(error) = self.transfer_leadership(None).await
-        {
-            let _in_node = self.running.span.enter();
-            tracing::info!(%error, "leadership is left to an election");
-        }
-        match self.ordered(StopRequest::Shutdown).await {
-            StopReason::Shutdown => Ok(()),
-            other => Err(other),
-        }
     }
 
     /// Stops the node at once, like a killed process: no leadership transfer, no flush. The data

@@ -13,6 +13,7 @@
 
 pub(crate) mod applied_command;
 pub(crate) mod assembly;
+pub(crate) mod key_limits;
 pub(crate) mod membership;
 pub(crate) mod name;
 pub(crate) mod read_level;

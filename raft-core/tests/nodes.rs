@@ -31,6 +31,7 @@ mod cluster {
     mod events;
     mod identities;
     mod inline;
+    mod keys;
     mod limits;
     mod logged;
     mod low_disk;
@@ -68,6 +69,7 @@ mod chaos {
     mod hanging;
     mod overlap;
     mod partitions;
+    mod stopping;
 }
 
 /// Tests that run the examples as a new user would.

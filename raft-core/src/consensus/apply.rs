@@ -142,7 +142,9 @@ impl Progress {
         self.version.load(Ordering::Acquire)
     }
 
-    fn show(&self, engine_records: &EngineRecords) {
+    fn show(&self, engine_state: &mut EngineState, observer: &Observer) {
+        let engine_records = &engine_state.records;
+        engine_state.sessions.report(engine_records.time_unix_ms, &observer.metrics);
         self.version.store(engine_records.version, Ordering::Release);
         self.log_time_unix_ms.store(engine_records.time_unix_ms, Ordering::Relaxed);
         let at = *engine_records.membership.log_id();
@@ -180,7 +182,7 @@ impl Applier {
     ) -> Applier {
         let fatal_error = observer.fatal_error.clone();
         progress.follow(std::mem::take(&mut engine_state.skipped), &engine_state.records);
-        progress.show(&engine_state.records);
+        progress.show(&mut engine_state, &observer);
         Applier {
             machine,
             log,
@@ -268,7 +270,7 @@ impl Applier {
         self.progress.history.compare(&self.observer);
         self.engine_state.sessions.keep(&changes, &replies);
         self.progress.skipped().keep(step);
-        self.progress.show(&self.engine_state.records);
+        self.progress.show(&mut self.engine_state, &self.observer);
         self.progress.volume.add(bytes as u64, last.index);
         for (responder, outcome) in responders.into_iter().zip(decided.outcomes(replies)) {
             if let Some(responder) = responder {
@@ -342,7 +344,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
         self.offers.replace(file);
         self.progress
             .follow(std::mem::take(&mut self.engine_state.skipped), &self.engine_state.records);
-        self.progress.show(&self.engine_state.records);
+        self.progress.show(&mut self.engine_state, &self.observer);
         let (snapshots, offers) = (self.snapshots.clone(), self.offers.clone());
         blocking(move || snapshots.retain_served(&offers)).await
     }

@@ -51,6 +51,9 @@ impl Node {
     ///
     /// Another command under the same key is not applied and returns the reply of the first one. To
     /// distinguish them, include the command in the key.
+    ///
+    /// By default, a cluster sustains 423 new keys a second, and refuses more with
+    /// [`ProposeError::Overloaded`]. [`Node::set_key_limits`] raises that.
     pub async fn propose_once(
         &self,
         key: impl Into<IdempotencyKey>,

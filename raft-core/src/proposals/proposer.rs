@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+use raft_core_rpc::reply::Outcome;
+use raft_core_types::applied::Applied;
 use raft_core_types::error::ProposeError;
 use raft_core_types::member::{Member, NodeId};
 use telegraph_proto::raft::Command;
@@ -17,6 +20,9 @@ use crate::storage::disk_space::LowDisk;
 
 /// Length of a session id, in bytes.
 const CLIENT_ID_BYTES: usize = 16;
+
+/// Places in the table of sessions that idempotency keys leave free: a thirty-second of it.
+const RESERVED_SESSIONS: u64 = 4096;
 
 /// Proposes commands on this node within the configured limits.
 #[derive(Debug)]
@@ -77,6 +83,9 @@ impl Proposer {
             Ok(time_unix_ms) => time_unix_ms,
             Err(why) => return Pending::Answered(Err(why)),
         };
+        if let Some(outcome) = self.answer_key_opening(&command) {
+            return Pending::Answered(Ok(outcome));
+        }
         let permit = match self.accept(&command) {
             Ok(permit) => permit,
             Err(error) => return Pending::Answered(Ok(Err(error))),
@@ -124,6 +133,24 @@ impl Proposer {
     /// Looks up a member by its id.
     pub(crate) fn member(&self, id: Option<NodeId>) -> Option<Member> {
         self.registry.member(id?)
+    }
+
+    /// Answers the opening of a key's session without a log entry, if the key needs no session or
+    /// would take a reserved place. Only the leader decides this, so all releases apply alike.
+    fn answer_key_opening(&self, command: &Command) -> Option<Outcome> {
+        command.session.as_ref().filter(|session| session.is_key && session.sequence == 0)?;
+        let metrics = &self.engine.observer().metrics;
+        let applied = self.engine.applied().borrow().unwrap_or_default();
+        if metrics.keys_limit.get() > 0 {
+            return Some(Ok(Applied::new(applied, Bytes::new(), false)));
+        }
+        // Each command that is not applied yet may open a session, also those of the last leader.
+        let mut unapplied = self.in_flight.load().commands;
+        if applied.term < self.engine.term() {
+            unapplied = unapplied.saturating_add(self.in_flight.limit.commands);
+        }
+        let room = metrics.sessions_room.get().saturating_sub(unapplied as u64);
+        (room <= RESERVED_SESSIONS).then_some(Err(ProposeError::Overloaded))
     }
 
     /// Counts a command as in flight. Fails if it cannot be accepted now: too many others are in

@@ -55,6 +55,7 @@ impl Service {
             member: Some(registry.own().into()),
             oldest_readable_version: FORMAT,
             newest_readable_version: FORMAT,
+            knows_key_limits: true,
             fresh: self.engine.is_fresh(),
             leader_node_id: self.engine.leader().unwrap_or_default(),
             time_unix_ms: self.engine.now_unix_ms(),

@@ -200,6 +200,21 @@ metrics! {
     disk_check: SecondsGauge = SecondsGauge::default();
         "disk_check_seconds"
         "What nine of ten small synced writes took at most at start."
+    keys: Gauge = Gauge::default();
+        "idempotency_keys"
+        "Keys in the table of idempotency keys."
+    keys_keep: Gauge = Gauge::default();
+        "idempotency_keys_keep_seconds"
+        "Log time for which that table keeps a key."
+    keys_limit: Gauge = Gauge::default();
+        "idempotency_keys_limit"
+        "Keys that the table can hold; 0 while keys are kept as sessions."
+    sessions: Gauge = Gauge::default();
+        "sessions"
+        "Open sessions, including keys that are kept as sessions."
+    sessions_room: Gauge = Gauge::default();
+        "sessions_room"
+        "Sessions that could be opened at the last command. Keys leave the last 4,096."
     disk_slow: Gauge = Gauge::default();
         "slow_disk"
         "1 while appends take too long for the election timeout."

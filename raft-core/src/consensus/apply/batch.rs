@@ -148,7 +148,9 @@ impl DecidedBatch {
             let Some(stamp) = stamp(session) else {
                 return EntryReply::Now(ProposalOutcome::Refused(SessionRejection::Expired));
             };
-            match engine_state.sessions.admit(at, time_unix_ms, stamp) {
+            let sessions = &mut engine_state.sessions;
+            let keyed = sessions.admit_key(at, time_unix_ms, (stamp, session), self.entries.len());
+            match keyed.unwrap_or_else(|| sessions.admit(at, time_unix_ms, stamp)) {
                 SessionDecision::Apply => {
                     let (client, sequence, nth) =
                         (stamp.client, stamp.sequence, self.entries.len());

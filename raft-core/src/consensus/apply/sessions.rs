@@ -5,12 +5,17 @@
 //! earlier entries, and not on how the entries are divided into batches.
 //!
 //! - `limits.rs`: size limits of the session table.
-//! - `record.rs`: the table as records of the engine, stored with the application's state.
+//! - `keys.rs`, `routing.rs`: the optional table of idempotency keys. `fill.rs`: gauges of both.
+//! - `record.rs`, `stored.rs`: the table as records, stored with the application's state.
 //! - `snapshot.rs`: the table at the beginning of a snapshot.
 
+mod fill;
+pub(crate) mod keys;
 mod limits;
 pub(crate) mod record;
+mod routing;
 pub(crate) mod snapshot;
+mod stored;
 
 #[cfg(test)]
 mod tests;
@@ -20,8 +25,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft_core_types::position::Position;
 
+use crate::consensus::apply::sessions::fill::IdleCount;
+use crate::consensus::apply::sessions::keys::{KeyChanges, Keys};
 use crate::consensus::apply::sessions::limits::{LIMITS, Limits};
-use crate::consensus::apply::sessions::record::{ClientId, KeptReply, SessionHead, SessionRecord};
+use crate::consensus::apply::sessions::record::{ClientId, KeptReply, SessionHead};
 use crate::consensus::outcome::SessionRejection;
 use crate::consensus::wire::Malformed;
 
@@ -84,6 +91,9 @@ pub(crate) struct Sessions {
     kept: usize,
     changed_heads: BTreeSet<ClientId>,
     changed_replies: BTreeSet<(ClientId, u64)>,
+    idle: IdleCount,
+    /// Table of keys, once its limits were set.
+    keys: Option<Keys>,
 }
 
 /// Reply that the state machine has yet to give.
@@ -106,6 +116,7 @@ pub(crate) struct SessionChanges {
     heads: Vec<(ClientId, Option<SessionHead>)>,
     removed: Vec<(ClientId, u64)>,
     pending: Vec<PendingReply>,
+    keys: Option<KeyChanges>,
 }
 
 impl Default for Sessions {
@@ -116,7 +127,7 @@ impl Default for Sessions {
 
 impl PartialEq for Sessions {
     fn eq(&self, other: &Sessions) -> bool {
-        self.open == other.open
+        self.open == other.open && self.keys == other.keys
     }
 }
 
@@ -130,6 +141,8 @@ impl Sessions {
             kept: 0,
             changed_heads: BTreeSet::new(),
             changed_replies: BTreeSet::new(),
+            idle: IdleCount::default(),
+            keys: None,
         }
     }
 
@@ -190,12 +203,14 @@ impl Sessions {
         let replies = std::mem::take(&mut self.changed_replies);
         let gone = |(client, sequence): &(ClientId, u64)| !self.holds(*client, *sequence);
         let removed = replies.into_iter().filter(gone).collect();
-        SessionChanges { limit: self.limits.reply_bytes, heads, removed, pending }
+        let keys = self.keys.as_mut().and_then(Keys::take_changes);
+        SessionChanges { limit: self.limits.reply_bytes, heads, removed, pending, keys }
     }
 
     /// Stores the state machine's replies to a batch, in the same form as `changes` has recorded
     /// them.
     pub(crate) fn keep(&mut self, changes: &SessionChanges, replies: &[Bytes]) {
+        self.keys.iter_mut().for_each(|keys| keys.keep(replies));
         for one in &changes.pending {
             let reply = kept_reply(replies, one, self.limits.reply_bytes);
             // The reply is copied, because it may be part of a larger buffer.
@@ -204,36 +219,6 @@ impl Sessions {
                 slot.reply = reply;
             }
         }
-    }
-
-    /// Decodes the table from the engine's records. Records of other kinds are ignored.
-    pub(crate) fn read(records: &[(Vec<u8>, Vec<u8>)]) -> Result<Sessions, Malformed> {
-        let mut sessions = Sessions::default();
-        let mut replies = Vec::new();
-        for (key, value) in records {
-            match record::parse(key, value)? {
-                Some(SessionRecord::SessionHead(client, head)) => sessions.insert(client, head)?,
-                Some(SessionRecord::Reply(client, reply)) => replies.push((client, reply)),
-                None => {}
-            }
-        }
-        replies.sort_unstable_by_key(|(client, kept)| (*client, kept.sequence));
-        for (client, reply) in replies {
-            sessions.insert_reply(client, reply)?;
-        }
-        Ok(sessions)
-    }
-
-    /// Encodes the whole table as records.
-    pub(crate) fn to_records(&self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
-        let mut records = Vec::with_capacity(self.open.len() + self.kept);
-        for (client, session) in &self.open {
-            records.push(record::head(*client, Some(&session.head)));
-            for kept in &session.replies {
-                records.push(record::reply(*client, &kept.as_record()));
-            }
-        }
-        records
     }
 
     fn admit_stranger(&mut self, time_unix_ms: u64, stamp: SessionStamp) -> SessionDecision {
@@ -269,6 +254,7 @@ impl Sessions {
         session.head = after;
         self.changed_heads.insert(stamp.client);
         if before.last_used_unix_ms != time_unix_ms {
+            self.idle.forget(before.last_used_unix_ms);
             self.by_use.remove(&(before.last_used_unix_ms, stamp.client));
             self.by_use.insert((time_unix_ms, stamp.client));
         }
@@ -306,6 +292,7 @@ impl Sessions {
     fn remove(&mut self, client: ClientId) {
         let Some(session) = self.open.remove(&client) else { return };
         self.by_use.remove(&(session.head.last_used_unix_ms, client));
+        self.idle.forget(session.head.last_used_unix_ms);
         self.kept -= session.replies.len();
         self.changed_heads.insert(client);
         let sequences = session.replies.iter().map(|kept| (client, kept.sequence));
@@ -375,6 +362,7 @@ impl SessionChanges {
             .extend(self.heads.iter().map(|(client, head)| record::head(*client, head.as_ref())));
         let removed = self.removed.iter();
         records.extend(removed.map(|(client, sequence)| record::no_reply(*client, *sequence)));
+        self.keys.iter().for_each(|keys| keys.append_records(replies, records));
         for one in &self.pending {
             let reply = kept_reply(replies, one, self.limit).map(Bytes::copy_from_slice);
             let kept = KeptReply { sequence: one.sequence, position: one.position, reply };

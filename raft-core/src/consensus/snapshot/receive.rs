@@ -16,7 +16,7 @@ use tonic::Status;
 
 use crate::consensus::apply::Raft;
 use crate::consensus::apply::sessions::Sessions;
-use crate::consensus::apply::sessions::snapshot::TABLE_MAX_BYTES;
+use crate::consensus::apply::sessions::snapshot::TABLES_MAX_BYTES;
 use crate::consensus::apply::snapshot_build::openraft_snapshot;
 use crate::consensus::replication::append_in::{leaders_vote, stopped};
 use crate::consensus::runtime::Runtime;
@@ -178,7 +178,7 @@ fn refuses(
     }
     let last = log_id(Position { term, index });
     let membership = read_stored(meta.membership.clone())?;
-    if meta.session_bytes > meta.length.min(TABLE_MAX_BYTES) {
+    if meta.session_bytes > meta.length.min(TABLES_MAX_BYTES) {
         return Err(Malformed("the snapshot's sessions are too long".into()).into());
     }
     if term > vote.leader_id.term || index >= u64::MAX - 1 || *membership.log_id() > Some(last) {

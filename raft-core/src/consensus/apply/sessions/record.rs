@@ -16,7 +16,7 @@ use crate::consensus::wire::{Malformed, read_position, wire_position};
 pub(crate) type ClientId = [u8; 16];
 
 /// Key of a record and its new value, or `None` if the record is removed.
-type RecordChange = (Vec<u8>, Option<Vec<u8>>);
+pub(crate) type RecordChange = (Vec<u8>, Option<Vec<u8>>);
 
 const SESSION: &[u8] = b"session/";
 const REPLY: &[u8] = b"reply/";

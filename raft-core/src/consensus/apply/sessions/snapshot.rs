@@ -1,11 +1,13 @@
-//! Encodes the session table at the beginning of a snapshot as a `SessionTable`.
+//! Encodes the session table at the beginning of a snapshot as a `SessionTable`, after the table
+//! of keys if there is one.
 
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead as _, BufReader, Read, Write};
 
 use prost::Message as _;
 use prost::encoding::{WireType, encode_key, encode_varint};
 use telegraph_proto::raft as proto;
 
+use crate::consensus::apply::sessions::keys::{KEYS_MAX_BYTES, Keys};
 use crate::consensus::apply::sessions::limits::LIMITS;
 use crate::consensus::apply::sessions::record::{
     ClientId, client_id, read_head, read_reply, wire_reply,
@@ -21,6 +23,13 @@ const SESSIONS_FIELD: u32 = 1;
 pub(crate) const TABLE_MAX_BYTES: u64 =
     (LIMITS.sessions * 64 + LIMITS.replies * (LIMITS.reply_bytes + 64)) as u64;
 
+/// Maximum size of both tables, in bytes.
+pub(crate) const TABLES_MAX_BYTES: u64 = 1 + KEYS_MAX_BYTES + TABLE_MAX_BYTES;
+
+/// Byte before the table of keys. No protobuf message begins with it, so a program without that
+/// table refuses the snapshot.
+const KEYS_MARK: u8 = 0;
+
 impl Sessions {
     /// Returns the size of the encoded table in bytes; 0 if no session is open.
     pub(crate) fn encoded_len(&self) -> u64 {
@@ -30,11 +39,15 @@ impl Sessions {
             put_front(length, &mut front);
             length + front.len() as u64
         });
-        lengths.sum()
+        lengths.sum::<u64>() + self.keys.as_ref().map_or(0, |keys| 1 + keys.encoded_len())
     }
 
     /// Writes the encoded table, session by session.
     pub(crate) fn write(&self, to: &mut dyn Write) -> io::Result<()> {
+        if let Some(keys) = &self.keys {
+            to.write_all(&[KEYS_MARK])?;
+            keys.write(to)?;
+        }
         let mut bytes = Vec::new();
         for (client, session) in &self.open {
             bytes.clear();
@@ -49,6 +62,20 @@ impl Sessions {
     /// Decodes a table of `length` bytes. Fails with `InvalidData` if the bytes are not a valid
     /// table.
     pub(crate) fn load(from: &mut dyn Read, length: u64) -> io::Result<Sessions> {
+        let mut from = BufReader::new(from.take(length));
+        if from.fill_buf()?.first() != Some(&KEYS_MARK) {
+            return Sessions::load_sessions(&mut from, length);
+        }
+        from.consume(1);
+        let keys = Keys::load(&mut from).map_err(|error| match error.kind() {
+            io::ErrorKind::UnexpectedEof => io::Error::new(io::ErrorKind::InvalidData, error),
+            _ => error,
+        })?;
+        let sessions = Sessions::load_sessions(&mut from, length - 1 - keys.encoded_len())?;
+        Ok(Sessions { keys: Some(keys), ..sessions })
+    }
+
+    fn load_sessions(from: &mut dyn Read, length: u64) -> io::Result<Sessions> {
         let invalid = |error| io::Error::new(io::ErrorKind::InvalidData, error);
         if length > TABLE_MAX_BYTES {
             return Err(invalid(Malformed("the table of sessions is too long".into())));

@@ -1,5 +1,6 @@
 mod bounds;
 mod golden;
+mod with_keys;
 
 use std::collections::BTreeMap;
 

@@ -1,0 +1,42 @@
+//! Decides whether a command belongs to the table of sessions or to that of keys.
+
+use raft_core_types::position::Position;
+use telegraph_proto::raft as proto;
+
+use crate::consensus::apply::sessions::{SessionDecision, SessionStamp, Sessions};
+use crate::consensus::outcome::SessionRejection;
+
+impl Sessions {
+    /// Decides about a command that concerns the table of keys. Returns `None` for all others, and
+    /// always until limits were set. If the command is applied, its reply is the batch's `nth`.
+    pub(crate) fn admit_key(
+        &mut self,
+        at: Position,
+        time_unix_ms: u64,
+        (stamp, wire): (SessionStamp, &proto::Session),
+        nth: usize,
+    ) -> Option<SessionDecision> {
+        if let Some(limits) = wire.key_limits {
+            self.keys.get_or_insert_default().set_limits(limits);
+            return Some(SessionDecision::Open(false));
+        }
+        // An older client repeats a key without marking it.
+        let keys = self.keys.as_ref().filter(|_| stamp.sequence <= 1)?;
+        if stamp.sequence == 0 {
+            return wire.is_key.then_some(SessionDecision::Open(false));
+        }
+        if let Some((first, reply)) = keys.find(&stamp.client) {
+            return Some(SessionDecision::Replay(first, reply));
+        }
+        // The key may have come from such a client, or before limits were set.
+        let session = self.open.get(&stamp.client);
+        if !wire.is_key || session.is_some_and(|it| !self.expired(&it.head, time_unix_ms)) {
+            return None;
+        }
+        self.sweep(time_unix_ms);
+        Some(match self.keys.as_mut()?.add(stamp.client, at, time_unix_ms, nth) {
+            true => SessionDecision::Apply,
+            false => SessionDecision::Refuse(SessionRejection::Crowded),
+        })
+    }
+}

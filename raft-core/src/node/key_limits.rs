@@ -1,0 +1,91 @@
+//! Sets the limits of the cluster's table of idempotency keys.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::try_join_all;
+use raft_core_rpc::propose::{Propose as _, RETRY_PAUSE, deadline, wire_command};
+use raft_core_types::command::Command;
+use raft_core_types::member::NodeId;
+use telegraph_proto::raft as proto;
+use tokio::time::{Instant, sleep};
+
+use crate::consensus::apply::sessions::keys::KEYS_MAX;
+use crate::error::{KeyLimitsError, ProposeError, ReadError};
+use crate::node::Node;
+use crate::types::read_level::ReadLevel;
+
+/// Bounds of the time for which keys are kept. Values outside are taken for a wrong unit.
+const KEEP_FOR: RangeInclusive<Duration> =
+    Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 3600);
+
+impl Node {
+    /// Gives the keys of [`propose_once`](Node::propose_once) a table of their own, on all members
+    /// and for all clients. It holds `keys` keys, each for `keep_for` of log time after its command
+    /// (rounded up to seconds), and so sustains `keys / keep_for` new ones. While it is full, new
+    /// keys fail with [`ProposeError::Overloaded`]; none is forgotten early.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # async fn run(node: raft_core::Node) -> Result<(), raft_core::error::KeyLimitsError> {
+    /// // 5,000 new keys a second, which can be repeated for five minutes.
+    /// node.set_key_limits(1_500_000, Duration::from_secs(300), Duration::from_secs(10)).await
+    /// # }
+    /// ```
+    ///
+    /// The limits are replicated state. Call this on any member, or on all at each start: unchanged
+    /// limits write nothing. Changed ones also apply to the keys in the table. `keep_for` must
+    /// exceed the time for which a key is retried, including the timeout of `propose_once`.
+    ///
+    /// The first call needs an answer from every member, learners included, and cannot be undone:
+    /// a release without the table stops at this entry and refuses later snapshots.
+    pub async fn set_key_limits(
+        &self,
+        keys: u32,
+        keep_for: Duration,
+        timeout: Duration,
+    ) -> Result<(), KeyLimitsError> {
+        if !(1..=KEYS_MAX).contains(&keys) || !KEEP_FOR.contains(&keep_for) {
+            return Err(KeyLimitsError::OutOfBounds);
+        }
+        let (began, deadline) = (Instant::now(), deadline(timeout));
+        let keep_seconds = keep_for.as_secs() as u32 + u32::from(keep_for.subsec_nanos() > 0);
+        self.wait_for_read(ReadLevel::Linearizable, timeout).await.map_err(not_proposed)?;
+        let metrics = &self.running.observer.metrics;
+        let in_force = [metrics.keys_limit.get(), metrics.keys_keep.get()];
+        if in_force == [keys, keep_seconds].map(u64::from) {
+            return Ok(());
+        }
+        if metrics.keys_limit.get() == 0 {
+            let members = self.running.engine.all_members().0;
+            let mut others: Vec<NodeId> = members.iter().map(|record| record.member.id).collect();
+            others.retain(|id| *id != self.running.config.node_id);
+            try_join_all(others.into_iter().map(|id| self.check_knows_keys(id, deadline))).await?;
+        }
+        let key_limits = Some(proto::KeyLimits { keys, keep_seconds });
+        let session =
+            proto::Session { client_id: vec![0; 16].into(), key_limits, ..Default::default() };
+        let command = wire_command(Command::new(Bytes::new()), Some(session));
+        self.record(began, self.attempt(command, deadline).await)?;
+        Ok(())
+    }
+
+    async fn check_knows_keys(&self, id: NodeId, deadline: Instant) -> Result<(), KeyLimitsError> {
+        while Instant::now() < deadline {
+            match self.running.members.hello(id, deadline - Instant::now()).await {
+                Ok(reply) if reply.knows_key_limits => return Ok(()),
+                Ok(_) => return Err(KeyLimitsError::Outdated(id)),
+                Err(_) => sleep(RETRY_PAUSE).await,
+            }
+        }
+        Err(KeyLimitsError::Unreachable(id))
+    }
+}
+
+fn not_proposed(error: ReadError) -> ProposeError {
+    match error {
+        ReadError::Stopped(reason) => ProposeError::Stopped { reason, proposed: false },
+        other => ProposeError::NoLeader { detail: other.to_string() },
+    }
+}

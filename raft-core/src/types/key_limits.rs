@@ -1,0 +1,23 @@
+//! Failure to set the limits of idempotency keys.
+
+use raft_core_types::error::ProposeError;
+use raft_core_types::member::NodeId;
+use thiserror::Error;
+
+/// Error of [`Node::set_key_limits`](crate::Node::set_key_limits). The call can be repeated safely.
+#[derive(Clone, Debug, Error)]
+#[non_exhaustive]
+pub enum KeyLimitsError {
+    /// A limit is outside its bounds. Nothing was proposed.
+    #[error("keys must be from 1 to 33,554,432, and keep_for from a second to a year")]
+    OutOfBounds,
+    /// This member runs a release without the table of keys. Nothing was proposed.
+    #[error("member {0} has no table of keys: upgrade it first")]
+    Outdated(NodeId),
+    /// This member did not answer, so its release is unknown. Nothing was proposed.
+    #[error("member {0} does not answer, and all members must for the first limits")]
+    Unreachable(NodeId),
+    /// The limits were not proposed, or the outcome is unknown.
+    #[error(transparent)]
+    Propose(#[from] ProposeError),
+}

@@ -1,0 +1,116 @@
+//! Idempotency keys in their own table, and as sessions.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use raft_core::error::{KeyLimitsError, ProposeError};
+use raft_core::{Applied, Node};
+use tokio::time::sleep;
+
+use super::harness::{Cluster, TIMEOUT, wait};
+use super::metrics::sample;
+use super::snapshots::{eager, purged};
+
+const SECOND: Duration = Duration::from_secs(1);
+const HOUR: Duration = Duration::from_secs(3600);
+
+async fn once(node: &Node, key: u128) -> Result<Applied, ProposeError> {
+    node.propose_once(key.to_be_bytes(), key.to_string(), 3 * SECOND).await
+}
+
+fn replayed(first: &Applied) -> Applied {
+    Applied::new(first.position, first.reply.clone(), true)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_table_of_keys_refuses_only_new_keys_until_the_oldest_has_had_its_time() {
+    let cluster = Cluster::simulated(|_| {}).await;
+    let (leader, node) = (cluster.leader().await, cluster.node(cluster.follower().await));
+    let before = once(&node, 0).await.unwrap();
+    node.set_key_limits(2, 8 * SECOND, TIMEOUT).await.unwrap();
+    let first = once(&node, 1).await.unwrap();
+    node.set_key_limits(2, 8 * SECOND, TIMEOUT).await.unwrap();
+    assert_eq!(once(&node, 2).await.unwrap().position.index, first.position.index + 1);
+    assert!(matches!(once(&node, 3).await, Err(ProposeError::Overloaded)));
+    assert_eq!(sample(&cluster, leader, "raft_idempotency_keys"), 2.0);
+    assert_eq!(once(&node, 0).await.unwrap(), replayed(&before));
+    assert_eq!(once(&node, 1).await.unwrap(), replayed(&first));
+    // An older client sends its key as a session.
+    let session = node.open_session_as(1_u128.to_be_bytes(), TIMEOUT).await.unwrap();
+    assert_eq!(session.propose("1", TIMEOUT).await.unwrap(), replayed(&first));
+    sleep(6 * SECOND).await;
+    once(&node, 3).await.unwrap();
+    cluster.agree_on(&["0", "1", "2", "3"].map(str::to_owned)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn keys_survive_a_snapshot_an_election_and_a_restart() {
+    let cluster = Cluster::simulated(eager).await;
+    let (leader, away) = (cluster.leader().await, cluster.follower().await);
+    let node = cluster.node(leader);
+    node.set_key_limits(1000, HOUR, TIMEOUT).await.unwrap();
+    cluster.halt(away).await;
+    let first = join_all((0..200).map(|key| once(&node, key))).await;
+    node.take_snapshot().await.unwrap();
+    wait("the purge", || purged(&cluster, leader) > 20).await;
+    cluster.start(away).await;
+    let commands: Vec<String> = (0..200).map(|key| key.to_string()).collect();
+    cluster.agree_on(&commands).await;
+    assert!(cluster.kept(away).with(|held| held.restores) >= 1);
+    cluster.halt(away).await;
+    cluster.start(away).await;
+    while cluster.leader().await != away {
+        let _ = cluster.node(cluster.leader().await).transfer_leadership(Some(away)).await;
+        sleep(SECOND).await;
+    }
+    let again = join_all((0..200).map(|key| once(&node, key))).await;
+    for (first, again) in first.into_iter().zip(again) {
+        assert_eq!(again.unwrap(), replayed(&first.unwrap()));
+    }
+    cluster.agree_on(&commands).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_first_limits_need_every_member() {
+    let cluster = Cluster::simulated(|_| {}).await;
+    let (node, away) = (cluster.node(cluster.leader().await), cluster.follower().await);
+    for (keys, keep_for) in [(0, HOUR), (u32::MAX, HOUR), (1, Duration::ZERO), (1, Duration::MAX)] {
+        let refused = node.set_key_limits(keys, keep_for, TIMEOUT).await;
+        assert!(matches!(refused, Err(KeyLimitsError::OutOfBounds)), "{refused:?}");
+    }
+    cluster.halt(away).await;
+    let refused = node.set_key_limits(10, HOUR, SECOND).await;
+    assert!(matches!(refused, Err(KeyLimitsError::Unreachable(id)) if id == away), "{refused:?}");
+    cluster.start(away).await;
+    node.set_key_limits(10, HOUR, TIMEOUT).await.unwrap();
+    cluster.halt(away).await;
+    node.set_key_limits(20, HOUR, TIMEOUT).await.unwrap();
+    assert_eq!(sample(&cluster, node.status().node_id, "raft_idempotency_keys_limit"), 20.0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn keys_that_are_kept_as_sessions_leave_room_for_sessions() {
+    let cluster = Cluster::simulated(|_| {}).await;
+    let id = cluster.follower().await;
+    let first = once(&cluster.node(id), 0).await.unwrap();
+    cluster.agree_on(&["0".to_owned()]).await;
+    cluster.halt(id).await;
+    // Copies of the key's record fill the table of the next leader but for ten places.
+    cluster.kept(id).with(|held| {
+        let name = |key: u128| [&b"session/"[..], &key.to_be_bytes()].concat();
+        let record = held.records.iter().find(|(key, _)| *key == name(0)).unwrap().1.clone();
+        held.records.extend((1..131_072 - 4096 - 10).map(|key| (name(key << 8), record.clone())));
+    });
+    cluster.start(id).await;
+    while cluster.leader().await != id {
+        let _ = cluster.node(cluster.leader().await).transfer_leadership(Some(id)).await;
+        sleep(SECOND).await;
+    }
+    let node = cluster.node(id);
+    let outcomes = join_all((1..=50).map(|key| once(&node, key))).await;
+    let refused = outcomes.iter().filter(|it| matches!(it, Err(ProposeError::Overloaded)));
+    assert_eq!(refused.count(), 40);
+    assert_eq!(sample(&cluster, id, "raft_sessions_room"), 4096.0);
+    assert_eq!(once(&node, 0).await.unwrap(), replayed(&first));
+    node.open_session(SECOND).await.unwrap().propose("more", SECOND).await.unwrap();
+}
