@@ -32,6 +32,9 @@ const SEARCHED: usize = 300;
 /// Time for which a leader's lease lasts, if that bug is planted: no election ends earlier.
 const LEASE: Duration = Duration::from_millis(500);
 
+/// Time for which keys are kept: as long as sessions, because clocks are wrong by hours.
+const KEYS_KEPT: Duration = Duration::from_secs(24 * 3600);
+
 const CALLERS: u64 = 6;
 
 /// Running callers.
@@ -96,12 +99,21 @@ impl Caller {
             // Callers compete for a few names, which change as the run goes on.
             let name = self.shared.acknowledged.load(Ordering::Relaxed) / 30 + self.random.below(3);
             match self.any() {
+                Some((_, node)) if self.sets_key_limits(unique) => {
+                    let set = node.set_key_limits(100_000, KEYS_KEPT, TIMEOUT / 10).await;
+                    self.world.journal.add("key limits", set.is_ok().into());
+                }
                 Some((id, node)) if self.random.below(4) == 0 => self.read(id, &node, name).await,
                 Some((id, node)) => self.write(id, &node, name, unique).await,
                 None => {}
             }
             sleep(PAUSE * (1 + self.random.below(6) as u32)).await;
         }
+    }
+
+    /// With every other seed, one caller moves the keys to their own table, amid writes and faults.
+    fn sets_key_limits(&self, unique: u64) -> bool {
+        self.world.plan.once && self.world.cluster.seed() % 2 == 1 && unique % (20 * CALLERS) == 31
     }
 
     fn any(&mut self) -> Option<(NodeId, Node)> {
