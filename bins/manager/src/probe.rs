@@ -1,6 +1,5 @@
 //! Client that asks a manager for its state, for `status` and `health`.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -68,8 +67,7 @@ impl Probe {
     /// each answer. If a name has several addresses, they are tried one after the other.
     pub async fn new(address: &str, ca_pem: &[u8], timeout: Duration) -> Result<Self, ProbeError> {
         let failed = |reason: String| ProbeError::Address { address: address.into(), reason };
-        let resolved = tokio::net::lookup_host(address).await.map_err(|e| failed(e.to_string()))?;
-        let addresses: Vec<SocketAddr> = resolved.collect();
+        let addresses = raft_core_net::resolve(address).await.map_err(|e| failed(e.to_string()))?;
         let port =
             addresses.first().ok_or_else(|| failed("the name has no address".into()))?.port();
         let certificate = Arc::new(NoCertificate::default());

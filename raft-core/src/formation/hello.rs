@@ -147,7 +147,8 @@ impl HelloClient {
         let reply = match answer {
             Ok(reply) => reply,
             Err(refusal) => {
-                self.report(&at, refusal.message());
+                let lookup = raft_core_net::lookup_problem(&at);
+                self.report(&at, lookup.as_deref().unwrap_or(refusal.message()));
                 return None;
             }
         };

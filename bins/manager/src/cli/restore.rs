@@ -16,7 +16,6 @@ use raft_core::offline::restore::{Restore, Restored, restore};
 use rustix::process::geteuid;
 use telegraph_manager::admin::Act;
 use telegraph_manager::{ManagerConfig, unix_ms};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::cli::print;
@@ -121,12 +120,17 @@ async fn running_others(config: &ManagerConfig) -> Vec<String> {
     let node = &config.node;
     let mut others: Vec<String> = node.members.iter().map(|it| it.address.clone()).collect();
     if let Some(assembly) = &node.assembly {
+        if let Some(alias) = &assembly.discovery.dns {
+            // The search would pass over a slow first lookup.
+            let _ = raft_core_net::resolve(&format!("{}:{}", alias.name, alias.port)).await;
+        }
         let found = assembly.discovery.find().await;
         others.extend(found.into_iter().map(|candidate| candidate.address));
     }
     let answers = async |address: &String| {
-        let connected = timeout(ANSWER_TIMEOUT, TcpStream::connect(address)).await;
-        matches!(connected, Ok(Ok(_)))
+        // A slow name server must not make a running manager seem absent.
+        raft_core_net::resolve(address).await.is_ok()
+            && matches!(timeout(ANSWER_TIMEOUT, raft_core_net::dial(address)).await, Ok(Ok(_)))
     };
     let answered = join_all(others.iter().map(answers)).await;
     others.into_iter().zip(answered).filter_map(|(other, runs)| runs.then_some(other)).collect()
