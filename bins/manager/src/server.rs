@@ -52,6 +52,9 @@ use crate::tls;
 /// It does not grow with distance, because a supervisor waits no longer; clients ask elsewhere.
 const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Maximum time for the node to stop, within the 30 seconds that the stacks allow.
+const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// Maximum time for the last task of a stopped manager to release the view.
 const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -274,7 +277,8 @@ impl Manager {
     }
 
     /// Stops in order: new clients are sent elsewhere, requests in progress are answered,
-    /// leadership is handed over, and everything is flushed. Fails if the node had failed before.
+    /// leadership is handed over, and everything is flushed. Fails if the node had failed before,
+    /// fails to close, or has not stopped after 20 seconds ([`Node::shutdown_within`]).
     pub async fn shutdown(&self) -> Result<(), StopReason> {
         self.tasks.allow_exit();
         // 1. Sends no new clients here.
@@ -300,7 +304,7 @@ impl Manager {
         // 3. Stops the tasks. No client is left that needs them.
         self.stop_tasks().await;
         // 4. Stops the node last, because everything above needs it.
-        self.node().shutdown().await
+        self.node().shutdown_within(NODE_STOP_TIMEOUT).await
     }
 
     /// Hands leadership over, if this manager leads and another one can.

@@ -26,7 +26,7 @@ use crate::cli::systemd;
 /// default grace period is 10 seconds.
 const STOP_WAIT: Duration = Duration::from_secs(5);
 
-/// Time that a manager has to end after a failure: more than requests and tasks are waited for.
+/// Time that a manager has to end: more than requests and tasks, or the node, are waited for.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(25);
 
 #[derive(Debug, Args)]
@@ -44,7 +44,7 @@ pub(crate) struct ServeArgs {
 }
 
 /// Ends the process after [`EXIT_TIMEOUT`], so that its supervisor starts it again. What has failed
-/// may never close: sled 0.34.7 can hang after an I/O error.
+/// may never close: sled 0.34.7 can hang after an I/O error, and any thread on a dead disk.
 fn exit_eventually() {
     let watchdog = std::thread::Builder::new().spawn(|| {
         std::thread::sleep(EXIT_TIMEOUT);
@@ -205,9 +205,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
         tokio::task::spawn_blocking(move || data_dir::set_aside(&directory)).await??;
     };
     systemd::report_stop();
-    if failed.is_some() {
-        exit_eventually();
-    } else {
+    if failed.is_none() {
         tokio::select! {
             _ = timeout(stop_wait, manager.wait_until_expendable()) => {}
             // Who asks twice does not want to wait.
@@ -215,6 +213,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
         }
     }
     tracing::info!("stopping");
+    exit_eventually();
     let stopped = manager.shutdown().await;
     drop(manager);
     drop(development);
