@@ -3,6 +3,7 @@
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use raft_core_types::member::{ClusterId, Member, NodeId};
 use raft_core_types::tls::Tls;
@@ -127,6 +128,13 @@ impl NodeBuilder {
     #[cfg(feature = "testing")]
     pub fn environment(mut self, environment: Environment) -> NodeBuilder {
         self.environment = environment;
+        self
+    }
+
+    /// Scales all timing for members that have more than 150 ms of round trip between them; see
+    /// [`Config::fit_round_trip`]. [`Node::advised_round_trip`] and the log name the value to use.
+    pub fn max_round_trip(mut self, round_trip: Duration) -> NodeBuilder {
+        self.config.fit_round_trip(round_trip);
         self
     }
 

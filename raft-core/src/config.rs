@@ -20,6 +20,13 @@ const ENTRY_MAX_BYTES: usize = 8 << 20;
 /// additional copies are worth.
 pub(crate) const MEMBERS_MAX: usize = 31;
 
+/// Round trip that the default timing allows. A leader has one heartbeat under way to each member,
+/// so two round trips must fit into its lease.
+const DEFAULT_ROUND_TRIP: Duration = Duration::from_millis(150);
+
+/// Advised values are multiples of this many milliseconds.
+const ADVICE_STEP_MS: u128 = 50;
+
 /// Configuration of a node.
 ///
 /// `node_id`, `data_dir` and `members` have no useful default. `tls` is required unless
@@ -45,8 +52,8 @@ pub struct Config {
     /// the cluster.
     pub allow_plaintext: bool,
 
-    /// Interval between the leader's heartbeats; default 100 ms. Longer than a round trip, shorter
-    /// than `election_timeout_min` (paper §5.6). The node shortens it to a third of
+    /// Interval between the leader's heartbeats; default 100 ms. Shorter than
+    /// `election_timeout_min` (paper §5.6). The node shortens it to a third of
     /// `election_timeout_max` if it is longer, so that one lost packet does not hide the leader.
     pub heartbeat_interval: Duration,
     /// Minimum election timeout, on top of the leader lease of `election_timeout_max`. The lease
@@ -55,11 +62,11 @@ pub struct Config {
     pub election_timeout_min: Duration,
     /// Maximum election timeout, and the length of the leader lease; default 350 ms.
     pub election_timeout_max: Duration,
-    /// Time without an answer from a quorum after which a leader stops sending for another such
-    /// interval, so that the followers it still reaches can elect another leader (openraft#2080).
-    /// The node does not report itself as leader again until a quorum answers. It rejects new
-    /// commands earlier, after `election_timeout_max`. At least twice `election_timeout_max`;
-    /// default 700 ms.
+    /// Time for which a leader stops sending once no quorum has answered for
+    /// `election_timeout_max`, so that the followers it still reaches can elect another leader
+    /// (openraft#2080). It then sends for as long, and so on. Also the time without an answer after
+    /// which it no longer reports itself as leader. At least twice `election_timeout_max`; default
+    /// 700 ms.
     pub quorum_loss_probe_interval: Duration,
     /// Timeout for opening a connection, including the TLS handshake; default 1 s.
     pub connect_timeout: Duration,
@@ -71,15 +78,14 @@ pub struct Config {
     /// reach the port can open them, so at the limit a new connection replaces the one that has
     /// been silent longest.
     pub max_handshakes: usize,
-    /// Time without progress after which a snapshot transfer is aborted, to be resumed later;
-    /// default 10 s.
+    /// Time without progress after which the transfer of a snapshot or of large entries is aborted,
+    /// to be resumed later; default 10 s.
     pub snapshot_stall_timeout: Duration,
 
     /// Maximum size of a command, in bytes; default 1 MiB.
     pub max_entry_bytes: usize,
     /// Maximum size of the entries in one append request, in bytes; default 1 MiB. A single larger
-    /// entry is still sent. The default is far more than the network carries in one round trip, and
-    /// far less than it carries in an election timeout.
+    /// entry is still sent.
     pub max_append_bytes: usize,
     /// Maximum number of append requests in flight to one member; default 8. A few are enough to
     /// keep the network busy while the member syncs its disk. Each may hold `max_append_bytes`.
@@ -230,6 +236,51 @@ impl Config {
         self.validate_limits()
     }
 
+    /// Scales all timing for members with this round trip between them. The defaults allow 150 ms;
+    /// for 300 ms, every timeout doubles, and so does the time to replace a silent leader. Never
+    /// shortens a time. Give all members the same value, after setting `assembly`.
+    pub fn fit_round_trip(&mut self, round_trip: Duration) {
+        let (scale, usual) = (TimeScale(round_trip), Config::default());
+        let raise = |time: &mut Duration, usual| *time = scale.of(usual).max(*time);
+        raise(&mut self.heartbeat_interval, usual.heartbeat_interval);
+        raise(&mut self.election_timeout_min, usual.election_timeout_min);
+        raise(&mut self.election_timeout_max, usual.election_timeout_max);
+        raise(&mut self.connect_timeout, usual.connect_timeout);
+        raise(&mut self.snapshot_stall_timeout, usual.snapshot_stall_timeout);
+        let silence = self.election_timeout_max.saturating_mul(2);
+        self.quorum_loss_probe_interval = self.quorum_loss_probe_interval.max(silence);
+        if let Some(assembly) = &mut self.assembly {
+            // A member that answers in time must not seem to be away.
+            assembly.replace_after = assembly.replace_after.max(silence);
+            assembly.dead_after = assembly.dead_after.max(silence);
+        }
+    }
+
+    /// Returns the longest round trip between members that this timing is made for.
+    #[must_use]
+    pub fn max_round_trip(&self) -> Duration {
+        let usual = Config::default();
+        let allowed = |time, usual| scaled(DEFAULT_ROUND_TRIP, time, usual);
+        let limit = allowed(self.election_timeout_max, usual.election_timeout_max)
+            .min(allowed(self.connect_timeout, usual.connect_timeout));
+        Duration::new(limit.as_secs(), limit.subsec_millis() * 1_000_000)
+    }
+
+    /// Returns the value for [`fit_round_trip`](Config::fit_round_trip) that suits a measured round
+    /// trip; `None` if the present timing does. A tenth more than its limit counts as jitter.
+    #[must_use]
+    pub fn advised_round_trip(&self, measured: Duration) -> Option<Duration> {
+        let limit = self.max_round_trip();
+        let advised = measured.as_millis().next_multiple_of(ADVICE_STEP_MS);
+        let advised = Duration::from_millis(advised.try_into().unwrap_or(u64::MAX));
+        (measured > limit + limit / 10).then_some(advised)
+    }
+
+    /// Returns the scale for timeouts that have no setting of their own.
+    pub(crate) fn time_scale(&self) -> TimeScale {
+        TimeScale(self.max_round_trip())
+    }
+
     /// Returns the interval at which heartbeats are really sent.
     pub(crate) fn effective_heartbeat_interval(&self) -> Duration {
         self.heartbeat_interval.min(self.election_timeout_max / 3)
@@ -314,6 +365,23 @@ impl Config {
         require(self.low_disk_percent < 100, "low_disk_percent", "below 100")?;
         require(self.segment_bytes >= 4096, "segment_bytes", "at least 4 KiB")
     }
+}
+
+/// Factor by which a node's timing is slower than the default; at least 1.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TimeScale(Duration);
+
+impl TimeScale {
+    /// Scales a time that suits the default round trip.
+    pub(crate) fn of(self, time: Duration) -> Duration {
+        scaled(time, self.0, DEFAULT_ROUND_TRIP).max(time)
+    }
+}
+
+/// Returns `time * by / per`, saturating.
+fn scaled(time: Duration, by: Duration, per: Duration) -> Duration {
+    let nanos = time.as_nanos().saturating_mul(by.as_nanos()).div_ceil(per.as_nanos());
+    Duration::from_nanos(nanos.try_into().unwrap_or(u64::MAX))
 }
 
 fn require(holds: bool, field: &'static str, why: &str) -> Result<(), ConfigError> {

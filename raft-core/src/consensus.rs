@@ -14,11 +14,11 @@
 //! - `snapshot.rs`: when snapshots are written, received, and replace log entries. Their files and
 //!   chunks are in the crate's `storage/snapshot/`.
 //! - `membership.rs`: membership changes; `transfer.rs`: leadership transfer; `timer.rs`:
-//!   heartbeats and elections; `failover.rs`: elections after the leader's process has ended.
+//!   late and silent quorums; `failover.rs`: elections after the leader's process has ended.
 //! - `status.rs`: role, term, leader and progress, as seen by the rest of the crate.
 //! - `leader_contact.rs`: the last message from a leader.
 //!
-//! When a leader is lost, `timer.rs` lets openraft elect another one, with the timeouts in
+//! When a leader is lost, openraft elects another one, with the timeouts in
 //! `config.rs` (of the crate). `status.rs` decides when this node reports that there is no leader.
 //! Commands wait or fail (`proposals.rs`), and reads are tried again (`reads.rs`). "The life of a
 //! leader" in `lib.rs` describes all of it.
@@ -54,6 +54,7 @@ mod tests;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -131,6 +132,7 @@ pub(crate) struct Engine {
     offers: SnapshotOffers,
     clock: Arc<dyn WallClock>,
     clocks: Arc<MemberClocks>,
+    quiet_term: Arc<AtomicU64>,
     observer: Observer,
     change_lock: ChangeLock,
     /// Entries that set the membership; see [`EngineView::membership_ids`].
@@ -188,7 +190,7 @@ impl Engine {
         let sent = (offers.clone(), Arc::clone(&progress));
         let outbound = OutboundCalls::new(parts.members, sent, config, observer.clone());
         let settings = Arc::new(settings::settings(config)?);
-        let clocks = Arc::clone(&outbound.clocks);
+        let (clocks, quiet_term) = (Arc::clone(&outbound.clocks), Arc::clone(&outbound.quiet_term));
         let network = Network(Arc::new(outbound));
         let log_scope = LogScope::of_this_node();
         let raft =
@@ -236,6 +238,7 @@ impl Engine {
             offers,
             clock: parts.clock,
             clocks,
+            quiet_term,
             observer,
             rebuilds: u64::from(recovered.rebuilt),
         })
@@ -292,6 +295,14 @@ impl Engine {
     /// Returns the current leader, if it is known.
     pub(crate) fn leader(&self) -> Option<NodeId> {
         self.view.known_leader()
+    }
+
+    /// Returns whether this node has voted for itself and has had no leader since its start.
+    pub(crate) fn may_have_led(&self) -> bool {
+        let seen = self.view.seen();
+        seen.vote.leader_id.voted_for == self.view.us()
+            && !seen.leads
+            && self.inbound.heard.subscribe().borrow().is_none()
     }
 
     /// Returns the current term of this node.

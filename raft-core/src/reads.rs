@@ -36,6 +36,7 @@ use crate::membership::client::MemberClient;
 use crate::proposals::forward::pause;
 use crate::reads::apply_waiters::ApplyWaiters;
 use crate::reads::shared_round::{RoundResult, SharedRounds};
+use crate::runtime::planted::PlantedBug;
 use crate::runtime::tasks::TaskSet;
 use crate::telemetry::metrics::Rpc;
 use crate::types::read_level::ReadLevel;
@@ -146,6 +147,9 @@ impl Reads {
     }
 
     async fn linearizable(&self, deadline: Instant) -> Result<Position, ReadError> {
+        if PlantedBug::RestoredLeader.is_planted() && self.engine.may_have_led() {
+            return Ok(self.applied());
+        }
         let mut status = self.status.clone();
         let mut had_leader = false;
         loop {

@@ -60,13 +60,15 @@ use crate::telemetry::event::Event;
 use crate::telemetry::metrics::Rpc;
 use crate::telemetry::throttle::Throttle;
 
-/// Timeout of a forwarded command or read without a deadline of its own.
+/// Timeout of a forwarded command or read without a deadline of its own. Members and
+/// `raft-core-client` always send one.
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(5);
 
-/// Upper limit of the timeout that a caller may request.
+/// Upper limit of the timeout that a caller may request, so that none holds a place for ever.
 const DEADLINE_MAX: Duration = Duration::from_secs(300);
 
-/// Timeout of the first message of a stream, which identifies the caller.
+/// Timeout of the first message of a stream, which identifies the caller. It follows the headers
+/// without a round trip, and a leader keeps it small.
 const FIRST_MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Replies to a proposal stream.

@@ -65,8 +65,10 @@ mod chaos {
 
     mod changing;
     mod clocks;
+    mod distance;
     mod failover;
     mod hanging;
+    mod narrow;
     mod overlap;
     mod partitions;
     mod stopping;

@@ -120,3 +120,20 @@ fn crates_depend_on_each_other_in_the_one_direction() {
 fn every_crate_takes_the_lints_of_the_workspace() {
     none(crates::check_lints(&root()));
 }
+
+/// Embedders do not get the lock file, and openraft accepts any later version of its own crates.
+#[test]
+fn raft_core_pins_every_crate_of_openraft() {
+    let metadata = crates::metadata(&root());
+    let locked = metadata["packages"].as_array().unwrap();
+    let ours = locked.iter().find(|package| package["name"] == "raft-core").unwrap();
+    let engine = locked.iter().filter(|it| it["name"].as_str().unwrap().starts_with("openraft"));
+    assert!(engine.clone().count() > 1);
+    for package in engine {
+        let (name, pin) = (&package["name"], format!("={}", package["version"].as_str().unwrap()));
+        let mut named = ours["dependencies"].as_array().unwrap().iter();
+        let is_pinned =
+            named.any(|it| it["name"] == *name && it["req"] == pin && it["kind"].is_null());
+        assert!(is_pinned, "raft-core must depend on {name} {pin}");
+    }
+}

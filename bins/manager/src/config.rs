@@ -134,6 +134,17 @@ pub struct ConfigError {
 }
 
 impl ManagerConfig {
+    /// Scales the timing of the node and `consensus_deadline` for managers with this round trip
+    /// between them. Fails unless it is between 150 ms, the default, and 2 s.
+    pub fn fit_round_trip(&mut self, round_trip: Duration) -> Result<(), ConfigError> {
+        let allowed = Duration::from_millis(150)..=Duration::from_secs(2);
+        require(allowed.contains(&round_trip), "max_round_trip", "between 150 ms and 2 s")?;
+        self.node.fit_round_trip(round_trip);
+        // Enough for an election with a split vote, and the write after it.
+        self.consensus_deadline = self.consensus_deadline.max(round_trip * 20);
+        Ok(())
+    }
+
     /// Checks the configuration. The error names the first invalid field.
     pub fn validate(&self) -> Result<(), ConfigError> {
         let node = self.node.validate();

@@ -72,6 +72,8 @@ const EXPECTED: &[&str] = &[
     "interrupted write",
     "reboot",
     "truncation",
+    "far members",
+    "narrow links",
 ];
 
 /// Seeds of runs that have failed once, each with the reason. Every batch begins with them.

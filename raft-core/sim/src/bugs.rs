@@ -140,6 +140,8 @@ impl Bug {
     /// Returns `false` for runs that do not use the code in which the bug is.
     pub(crate) fn can_show_in(self, plan: Plan) -> bool {
         match self {
+            // Some bugs show only within moments, or with the timing of near members.
+            _ if !plan.round_trip.is_zero() => false,
             Bug::CachedSessions => plan.accounts,
             // The bugs of state machines are in the ledger, and the others show faster with it.
             _ if plan.accounts => false,

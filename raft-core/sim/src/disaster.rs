@@ -60,11 +60,11 @@ async fn flip_bits(world: &World, id: NodeId, random: &mut Random) {
 /// The copy ends, and the original goes on.
 async fn start_twin(world: &World, id: NodeId, spare: NodeId) {
     // All members meet the original's last start meanwhile.
-    sleep(A_WHILE).await;
+    sleep(world.plan.stretch(A_WHILE)).await;
     world.put(spare, world.data(id));
     let config = world.cluster.config(id);
     world.cluster.try_start_with(spare, config).await.expect("a copy starts");
-    let ended = timeout(A_WHILE, world.cluster.take(spare).stopped()).await;
+    let ended = timeout(world.plan.stretch(A_WHILE), world.cluster.take(spare).stopped()).await;
     assert!(matches!(ended, Ok(StopReason::Retired(_))), "a copy of {id} runs on: {ended:?}");
     write(world, id, "beside a twin").await;
     world.agreed().await;
@@ -83,7 +83,8 @@ async fn wipe_all_but(world: &World, survivor: NodeId) {
             world.start(id).await;
         }
         let reads = world.up().into_iter().map(|id| async move {
-            let read = world.cluster.node(id).wait_for_read(ReadLevel::Linearizable, A_WHILE).await;
+            let timeout = world.plan.stretch(A_WHILE);
+            let read = world.cluster.node(id).wait_for_read(ReadLevel::Linearizable, timeout).await;
             assert!(read.is_err(), "member {id} serves a state without acknowledged writes");
         });
         join_all(reads).await;
@@ -109,7 +110,7 @@ async fn roll_back(world: &World, keeper: NodeId, others: &[NodeId]) {
     write(world, leader, "in its place").await;
     world.machines.forget_applied();
     world.start(keeper).await;
-    match timeout(A_WHILE, world.cluster.node(keeper).stopped()).await {
+    match timeout(world.plan.stretch(A_WHILE), world.cluster.node(keeper).stopped()).await {
         Ok(reason) => assert!(reason.is_final(), "a contradicted member may return: {reason}"),
         Err(_) => drop(world.agreed().await),
     }

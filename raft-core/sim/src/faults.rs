@@ -118,7 +118,8 @@ impl Faults {
                 self.strike(strike).await;
             }
             self.random = common;
-            sleep(Duration::from_millis(50 + self.random.below(500))).await;
+            let pause = Duration::from_millis(50 + self.random.below(500));
+            sleep(self.world.plan.stretch(pause)).await;
         }
     }
 
@@ -240,7 +241,8 @@ impl Faults {
     /// Causes elections, and cuts the power of members while they write their votes.
     async fn interrupt_votes(&mut self) {
         self.isolate_leader();
-        let (end, mut left) = (Instant::now() + VOTING, 1 + self.random.below(8));
+        let end = Instant::now() + self.world.plan.stretch(VOTING);
+        let mut left = 1 + self.random.below(8);
         while Instant::now() < end && left > 0 {
             if let Some(id) = self.world.witness.voting()
                 && self.world.cluster.find(id).is_some()

@@ -107,7 +107,7 @@ impl Caller {
                 Some((id, node)) => self.write(id, &node, name, unique).await,
                 None => {}
             }
-            sleep(PAUSE * (1 + self.random.below(6) as u32)).await;
+            sleep(self.world.plan.stretch(PAUSE) * (1 + self.random.below(6) as u32)).await;
         }
     }
 

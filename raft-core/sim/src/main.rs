@@ -10,7 +10,8 @@
 //! Each run is a cluster of three to seven complete nodes, with their own log, snapshots, wire
 //! format and gRPC, on one thread and in virtual time. Network, disks, clocks and randomness are
 //! simulated. The members are either listed, and then an operator changes them, or they find each
-//! other, and then lost ones are replaced by themselves. Faults follow from the seed:
+//! other, and then lost ones are replaced by themselves. The seed draws a round trip of up to
+//! 600 ms, a bandwidth from 1 Mbit/s on, and the faults:
 //!
 //! - partitions, one-way cuts, lost and late packets, broken connections, lost replies, and calls
 //!   that arrive twice;

@@ -39,7 +39,7 @@ impl Observer {
                     self.check_holders(&node);
                 }
             }
-            sleep(INTERVAL).await;
+            sleep(self.world.plan.stretch(INTERVAL)).await;
         }
     }
 

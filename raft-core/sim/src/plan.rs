@@ -1,4 +1,6 @@
-//! The kind of cluster and load that a seed stands for.
+//! The kind of cluster, network and load that a seed stands for.
+
+use std::time::Duration;
 
 use raft_core::testing::Random;
 
@@ -19,6 +21,12 @@ pub(crate) struct Plan {
     pub(crate) disaster: Disaster,
     /// The state machine is applied inline, unless it is the account directory.
     pub(crate) inline: bool,
+    /// Round trip of the far members, give or take a fifth; zero in half of the runs.
+    pub(crate) round_trip: Duration,
+    /// Only the first member is far from the others.
+    pub(crate) one_far: bool,
+    /// Rate at which each member receives; 0 for no limit.
+    pub(crate) bits_per_second: u64,
 }
 
 /// Last event of a run, after which members may refuse to serve.
@@ -47,6 +55,19 @@ impl Plan {
             segment_bytes: 4096 << (2 * random.below(4)),
             disaster: [BitRot, Twin, WipedMajority, RolledBackMajority][random.below(4) as usize],
             inline: random.coin(),
+            round_trip: Duration::from_millis(match random.below(10) {
+                0..5 => 0,
+                5 | 6 => 1 + random.below(150),
+                7 => 150,
+                _ => 151 + random.below(450),
+            }),
+            one_far: random.below(3) == 0,
+            bits_per_second: [0, 0, 1, 1 + random.below(100)][random.below(4) as usize] * 1_000_000,
         }
+    }
+
+    /// Lengthens a time by the distance, so that about as much happens in it as on one network.
+    pub(crate) fn stretch(self, time: Duration) -> Duration {
+        time * (75 + self.round_trip.as_millis() as u32) / 75
     }
 }

@@ -30,7 +30,7 @@ const RESERVES: u64 = 3;
 const AFTERWARDS: u64 = 20;
 
 /// Longest time from the end of the faults until all members agree: 20 of the longest election
-/// timeouts.
+/// timeouts. Like the other times, it grows with the distance.
 const RECOVERY_MAX: Duration = Duration::from_secs(18);
 
 /// Virtual time after which a run counts as hanging. Any one wait may take half of it.
@@ -56,7 +56,7 @@ fn simulate(run: Run) -> anyhow::Result<Report> {
     let runtime = runtime.enable_time().start_paused(true).build().context("no runtime")?;
     runtime.block_on(async {
         tokio::spawn(system::move_clocks());
-        timeout(LONGEST, play(run)).await.expect("the run ends")
+        timeout(Plan::of(run.seed).stretch(LONGEST), play(run)).await.expect("the run ends")
     })
 }
 
@@ -80,16 +80,16 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
     faults.rage(&load).await;
 
     faults.end().await;
-    let ended = Instant::now();
+    let (ended, recovery_max) = (Instant::now(), plan.stretch(RECOVERY_MAX));
     let supervisor = tokio::spawn(world.clone().keep_up());
     if let Some(changes) = changes {
-        timeout(RECOVERY_MAX, changes).await.expect("the changes of members end")?;
+        timeout(recovery_max, changes).await.expect("the changes of members end")?;
     }
     world.settled().await;
     let goal = load.count() + AFTERWARDS;
     world.cluster.wait("writes", || load.count() >= goal).await;
     let summary = load.check(&world).await;
-    assert!(ended.elapsed() < RECOVERY_MAX, "the cluster took {:?} to recover", ended.elapsed());
+    assert!(ended.elapsed() < recovery_max, "the cluster took {:?} to recover", ended.elapsed());
     let recovery_ms = ended.elapsed().as_millis() as u64;
     let log = world.agreed().await;
     world.journal.trace(format!("{summary:?} {log:?}"));
@@ -141,7 +141,7 @@ fn world(seed: u64, bug: Option<Bug>) -> World {
     let witness = witness.with_bug(bug.and_then(Bug::of_the_log));
     let hosts = Cluster::of(size).reserves(RESERVES).seed(seed).log(LogKind::Simulated);
     let (watch, taps) = (witness.watch(), recordings.clone());
-    let hosts = hosts.timeout(LONGEST / 2).environment(move |id, environment| {
+    let hosts = hosts.timeout(plan.stretch(LONGEST) / 2).environment(move |id, environment| {
         watch(id, environment);
         environment.transport = taps.tap(environment.transport.clone());
     });
@@ -158,6 +158,9 @@ fn world(seed: u64, bug: Option<Bug>) -> World {
         if plan.assembled {
             find_others(id, size, config);
         }
+        if !plan.round_trip.is_zero() {
+            set_real_timing(plan.round_trip, config);
+        }
     });
     let open = machines.clone();
     let cluster = match plan.accounts {
@@ -170,7 +173,31 @@ fn world(seed: u64, bug: Option<Bug>) -> World {
         let all = cluster.members().iter().chain(cluster.reserves());
         all.filter_map(|member| cluster.disk(member.id)).for_each(|disk| disk.set_flaw(flaw));
     }
-    World::new(cluster, machines, recordings, witness, plan, bug)
+    let world = World::new(cluster, machines, recordings, witness, plan, bug);
+    lay_out_network(&world);
+    world
+}
+
+/// Replaces the relaxed timing of tests by the one that the manual advises.
+fn set_real_timing(round_trip: Duration, config: &mut Config) {
+    let usual = Config::default();
+    config.election_timeout_min = usual.election_timeout_min;
+    config.election_timeout_max = usual.election_timeout_max;
+    config.quorum_loss_probe_interval = usual.quorum_loss_probe_interval;
+    config.fit_round_trip(round_trip);
+}
+
+/// Gives the hosts their distance and bandwidth, which stay when the faults end.
+fn lay_out_network(World { cluster, journal, plan, .. }: &World) {
+    for id in 1..=plan.size + RESERVES {
+        let (network, host) = (cluster.network(), format!("node-{id}"));
+        network.set_bandwidth(&host, plan.bits_per_second);
+        if id == 1 || !plan.one_far {
+            network.set_distance(&host, plan.round_trip * 2 / 5..=plan.round_trip * 3 / 5);
+        }
+    }
+    journal.add("far members", (!plan.round_trip.is_zero()).into());
+    journal.add("narrow links", (plan.bits_per_second > 0).into());
 }
 
 /// Makes a node find its cluster by itself.

@@ -329,8 +329,9 @@ impl World {
     /// Returns the leader, if there is one that a majority confirms.
     pub(crate) async fn leader(&self) -> Option<Node> {
         let up = self.cluster.up().into_iter().filter_map(|id| self.cluster.find(id));
+        let timeout = self.plan.stretch(CONFIRMATION);
         for node in up.filter(|node| node.status().role == Role::Leader) {
-            if node.wait_for_read(ReadLevel::Linearizable, CONFIRMATION).await.is_ok() {
+            if node.wait_for_read(ReadLevel::Linearizable, timeout).await.is_ok() {
                 return Some(node);
             }
         }

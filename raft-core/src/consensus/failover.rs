@@ -21,6 +21,7 @@ use crate::consensus::types::{TypeConfig, Vote};
 use crate::transport::channels::Channels;
 
 /// Number of turns in a heartbeat interval. A turn should suffice for a round trip and a sync.
+/// Distant voters miss their turns, and elect a leader by the timeouts.
 const TURNS_PER_HEARTBEAT: u32 = 4;
 
 /// Number of connection attempts, a turn apart. A process that ends may close its listener last.

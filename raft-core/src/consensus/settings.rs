@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use openraft::SnapshotPolicy;
+use openraft::{SnapshotPolicy, StepDownPolicy};
 
 use crate::config::Config;
 use crate::error::StartError;
-use crate::runtime::planted::PlantedBug;
 
 /// Maximum number of entries in one append request. It applies in addition to the limit in bytes,
 /// and keeps the framing of small entries small.
@@ -28,13 +27,15 @@ pub(crate) fn settings(config: &Config) -> Result<openraft::Config, StartError> 
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_after_entries),
         // openraft never purges on its own: `snapshot/compaction.rs` does it.
         max_in_snapshot_log_to_keep: u64::MAX,
-        quorum_loss_probe_interval: Some(millis(config.quorum_loss_probe_interval)),
+        // `timer.rs` silences a leader that has lost its quorum.
+        quorum_loss_probe_interval: None,
+        // Time for the news of the commit to reach the others.
+        removed_leader_step_down: StepDownPolicy::After(millis(config.max_round_trip())),
         state_machine_channel_size: Some(APPLY_JOBS),
         enable_pre_vote: Some(true),
-        // A leader that restarts does not know what happened meanwhile, so it has to win an
-        // election. In its old term, it could also give a new entry the position of one that it
-        // had sent and not yet synced.
-        enable_leader_restore: Some(PlantedBug::RestoredLeader.is_planted()),
+        // A former leader would campaign at its start, without a pre-vote and even if it has lost
+        // entries.
+        enable_leader_restore: Some(false),
         // A member that has lost entries receives them again. It has a record of the loss. Until it
         // has the entries, it neither leads nor votes for candidates that lack them
         // (`log/lost_entries.rs`).

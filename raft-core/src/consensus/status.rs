@@ -14,7 +14,7 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::Fatal;
 use openraft::metrics::{RaftDataMetrics, RaftMetrics, RaftServerMetrics};
-use openraft::type_config::alias::WatchReceiverOf;
+use openraft::type_config::alias::{InstantOf, WatchReceiverOf};
 use openraft::{Instant as _, ServerState};
 use raft_core_types::member::{Member, NodeId};
 use raft_core_types::position::Position;
@@ -58,6 +58,8 @@ pub(crate) struct EngineView {
     heard: watch::Receiver<Option<Contact>>,
     applied: watch::Receiver<Option<Position>>,
     elected: Arc<Election>,
+    /// One moment in openraft's type and in tokio's, to convert between them.
+    epoch: (InstantOf<TypeConfig>, Instant),
     /// Time without a message after which a leader counts as unavailable.
     silence: Duration,
     /// Time without answers from a quorum after which this node no longer reports itself as leader.
@@ -114,6 +116,7 @@ impl EngineView {
             progress,
             heard: heard.subscribe(),
             elected: Arc::default(),
+            epoch: (InstantOf::<TypeConfig>::now(), Instant::now()),
             silence: heard.silence,
             quorum_silence: config.quorum_loss_probe_interval,
             server: raft.server_metrics(),
@@ -143,9 +146,22 @@ impl EngineView {
         if server.state != ServerState::Leader || self.stopped().is_err() {
             return false;
         }
-        let mut voters = server.membership_config.voter_ids();
-        let alone = voters.next() == Some(self.us) && voters.next().is_none();
-        alone || self.quorum_silent_for(server.vote.leader_id.term) < self.quorum_silence
+        self.votes_alone(server)
+            || self.quorum_silent_for(server.vote.leader_id.term) < self.quorum_silence
+    }
+
+    fn votes_alone(&self, server: &RaftServerMetrics<TypeConfig>) -> bool {
+        server.membership_config.voter_ids().eq([self.us])
+    }
+
+    /// Returns the time of this leader's last message that a quorum has answered.
+    pub(crate) fn lease_start(&self) -> Option<Instant> {
+        if self.votes_alone(&self.server.borrow_watched()) {
+            return Some(Instant::now());
+        }
+        let answered = self.data.borrow_watched().last_quorum_acked?;
+        let (theirs, ours) = self.epoch;
+        Some(ours + answered.saturating_duration_since(theirs))
     }
 
     /// Returns the time since a quorum has answered this leader of `term`. The election counts as

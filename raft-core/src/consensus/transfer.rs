@@ -1,15 +1,16 @@
 //! Transfers leadership, and retries with another successor if the transfer fails.
 //!
-//! After a transfer request, openraft's leader accepts no proposals for the rest of its term, and
-//! followers that receive its heartbeats do not elect another leader. If the successor crashes at
-//! that moment, the cluster could no longer accept writes. The transfer is therefore repeated with
-//! other successors until this node's term has ended.
+//! If the successor does not take over, openraft holds an election, which the former leader may
+//! win. It had a reason to hand over, so it then asks each other voter once.
 
 use std::time::Duration;
 
 use raft_core_types::member::NodeId;
 
 use crate::consensus::Engine;
+
+/// Number of timeouts in which a further successor must be found: for an election, and its answer.
+const CHECKS: u32 = 3;
 
 impl Engine {
     /// Returns the other voters that have answered recently, those with the longest log first.
@@ -46,16 +47,16 @@ impl Engine {
     pub(crate) async fn retry_transfer(&self, timeout: Duration) {
         let mut last_transfer = self.last_transfer.subscribe();
         while last_transfer.changed().await.is_ok() {
-            let Some((term, first)) = *last_transfer.borrow_and_update() else { continue };
-            let mut tried = vec![first];
-            loop {
+            let Some((mut term, first)) = *last_transfer.borrow_and_update() else { continue };
+            let (mut tried, mut checks) = (vec![first], 0);
+            while checks < CHECKS {
                 tokio::time::sleep(timeout).await;
-                if !self.view.is_leader_of(term) {
+                let now = self.term();
+                if now > term + 1 || last_transfer.has_changed().unwrap_or(true) {
                     break;
                 }
                 let Some(to) = self.successors().into_iter().find(|id| !tried.contains(id)) else {
-                    // Start over: a successor that failed to take over may be available again.
-                    tried.clear();
+                    checks += 1;
                     continue;
                 };
                 tracing::warn!(?tried, to, "no successor has come: another one is asked");
@@ -63,6 +64,7 @@ impl Engine {
                     return;
                 }
                 tried.push(to);
+                (term, checks) = (now, 0);
             }
         }
     }

@@ -124,7 +124,8 @@ impl HelloClient {
         });
         let request = proto::JoinRequest { caller, member: Some(self.formation_state.own.wire()) };
         let mut client = self.client(at);
-        let answer = self.members.within(Rpc::Join, JOIN_TIMEOUT, client.join(request)).await;
+        let timeout = self.members.channels.scaled(JOIN_TIMEOUT);
+        let answer = self.members.within(Rpc::Join, timeout, client.join(request)).await;
         answer.map_err(|refusal| format!("{at}: {}", refusal.message()))
     }
 

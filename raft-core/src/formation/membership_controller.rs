@@ -19,8 +19,9 @@ use crate::telemetry::event::Event;
 use crate::telemetry::events::Events;
 use crate::types::membership::{ChangeError, Members, MembershipChange, UniqueField};
 
-/// Timeout for one membership change. The change continues in the background after it.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for one membership change at the default round trip. The change continues in the
+/// background after it.
+pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Membership controller; cheap to clone.
 #[derive(Clone, Debug)]
@@ -31,6 +32,8 @@ pub(crate) struct MembershipController {
     pub(crate) aims: DesiredMembership,
     /// Maximum lag of a learner that counts as caught up, in entries.
     pub(crate) max_lag: u64,
+    /// Timeout for one membership change.
+    pub(crate) change_timeout: Duration,
     /// Term that this node leads, and when that was first noticed.
     pub(crate) leading: Arc<Mutex<Option<(u64, Instant)>>>,
     /// Receives the decisions as events.
@@ -120,7 +123,7 @@ impl MembershipController {
                 (MembershipChange::Replace { old, new }, Event::Replaced { name, old, new })
             }
         };
-        match self.engine.change(change, Instant::now() + CHANGE_TIMEOUT).await {
+        match self.engine.change(change, Instant::now() + self.change_timeout).await {
             Ok(_) => self.events.emit(event),
             // The next check, here or on the next leader, sees the outcome.
             Err(error) => tracing::info!(?step, %error, "the members did not change"),
@@ -162,7 +165,7 @@ impl MembershipController {
         let is_committed = |id| self.engine.is_committed_member(id);
         let silence = |id| self.silence(id, since);
         let verdict = admission::judge(&members, is_committed, peer, silence, replace_after);
-        let deadline = Instant::now() + CHANGE_TIMEOUT;
+        let deadline = Instant::now() + self.change_timeout;
         match verdict {
             AdmissionDecision::Refuse(reason, detail) => {
                 Err(AdmissionError::Refused(reason, detail))

@@ -8,7 +8,8 @@ use tokio::time::Instant;
 
 use crate::formation::peer::Peer;
 
-/// Time after which a node that is not seen again is forgotten; a few rounds.
+/// Time after which a node that is not seen again is forgotten; a few rounds. Each hello renews it,
+/// and the pause between rounds does not grow with the distance.
 const REMEMBERED: Duration = Duration::from_secs(5);
 
 /// Maximum number of nodes remembered: twice the size of the largest cluster, so more can only be a

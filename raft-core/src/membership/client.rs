@@ -1,13 +1,15 @@
 //! Calls to other members over the application's connection: who calls, how long an answer may
-//! take, and what a refusal means. Votes, appends and snapshots have a connection of their own
+//! take, and what a refusal means. Votes, appends and snapshots have connections of their own
 //! (`consensus/replication/peer.rs`).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_types::member::NodeId;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
 use telegraph_proto::raft::{Caller, HelloReply, HelloRequest};
+use tokio::sync::watch;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
@@ -31,6 +33,8 @@ pub(crate) struct MemberClient {
     pub(crate) channels: Channels,
     /// Members that refuse this node.
     pub(crate) refusals: Arc<Refusals>,
+    /// Last measured round trip to each member that has answered.
+    pub(crate) round_trips: watch::Sender<BTreeMap<NodeId, Duration>>,
     metrics: Arc<Metrics>,
 }
 
@@ -42,7 +46,8 @@ impl MemberClient {
         observer: &Observer,
     ) -> MemberClient {
         let refusals = Arc::new(Refusals::new(&observer.events, &registry));
-        MemberClient { registry, channels, refusals, metrics: Arc::clone(&observer.metrics) }
+        let (round_trips, metrics) = (watch::Sender::default(), Arc::clone(&observer.metrics));
+        MemberClient { registry, channels, refusals, round_trips, metrics }
     }
 
     /// Returns a client for calls over the application's connection to a member; `None` for an

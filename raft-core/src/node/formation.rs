@@ -8,7 +8,7 @@ use crate::config::Config;
 use crate::error::StartError;
 use crate::formation::hello::HelloClient;
 use crate::formation::joiner::ClusterJoiner;
-use crate::formation::membership_controller::MembershipController;
+use crate::formation::membership_controller::{CHANGE_TIMEOUT, MembershipController};
 use crate::formation::next_change::DesiredMembership;
 use crate::formation::peer::Peer;
 use crate::formation::promise::Promises;
@@ -52,6 +52,7 @@ pub(crate) fn assembling(parts: &NodeParts) -> Option<FormationService> {
             dead_after: settings.dead_after.max(settings.replace_after),
         },
         max_lag: parts.config.promote_max_lag,
+        change_timeout: parts.config.time_scale().of(CHANGE_TIMEOUT),
         leading: Arc::default(),
         events: parts.storage.observer.events.clone(),
     };

@@ -160,7 +160,8 @@ impl Node {
         joining: Option<NodeId>,
     ) -> Result<(), ChangeError> {
         let Config { heartbeat_interval, quorum_loss_probe_interval, .. } = self.running.config;
-        let timeout = quorum_loss_probe_interval.min(ANSWER_TIMEOUT_MAX);
+        let longest = self.running.config.time_scale().of(ANSWER_TIMEOUT_MAX);
+        let timeout = quorum_loss_probe_interval.min(longest);
         let (began, deadline) = (Instant::now(), deadline(timeout));
         let answers = |id| self.silence(id).is_some_and(|silence| silence < began.elapsed());
         loop {

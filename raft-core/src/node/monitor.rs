@@ -3,6 +3,7 @@
 mod address;
 mod certificate;
 mod disk;
+mod distance;
 mod member_list;
 pub(crate) mod membership;
 mod reachability;
@@ -53,7 +54,8 @@ pub(crate) fn start(
     if engine.rebuilds() > 0 {
         observer.events.emit(Event::MachineRebuilt);
     }
-    tasks.spawn(engine.clone().run_timer());
+    tasks.spawn(engine.clone().run_timer(config.clone()));
+    tasks.spawn(distance::watch(members.clone(), config.clone()));
     tasks.spawn(engine.clone().run_failover(members.channels.clone(), config.heartbeat_interval));
     watch_snapshots(engine, tasks);
     let (handing_over, timeout) = (engine.clone(), config.election_timeout_max);

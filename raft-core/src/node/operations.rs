@@ -1,5 +1,6 @@
-//! Operator calls of a node: snapshots and leadership transfer.
+//! Operator calls of a node: round trips, snapshots and leadership transfer.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core_rpc::propose::deadline;
@@ -21,6 +22,26 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(1800);
 const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Node {
+    /// Returns the round trip of a call to each other member that answers, with or without a
+    /// leader. They are measured two seconds after the start, and then about every ten seconds.
+    #[must_use]
+    pub fn round_trips(&self) -> BTreeMap<NodeId, Duration> {
+        self.running.members.round_trips.borrow().clone()
+    }
+
+    /// Returns the longest round trip that the timing of this node is made for.
+    #[must_use]
+    pub fn max_round_trip(&self) -> Duration {
+        self.running.config.max_round_trip()
+    }
+
+    /// Returns the value for [`NodeBuilder::max_round_trip`](crate::NodeBuilder::max_round_trip) if
+    /// a member is too far away for the present timing.
+    #[must_use]
+    pub fn advised_round_trip(&self) -> Option<Duration> {
+        self.running.config.advised_round_trip(self.round_trips().into_values().max()?)
+    }
+
     /// Writes a snapshot and returns the position of the last entry it contains. Snapshots yield to
     /// commands according to
     /// [`Config::snapshot_share_percent`](crate::Config::snapshot_share_percent). Fails if nothing

@@ -1,7 +1,6 @@
 //! gRPC server of a node.
 
 use std::io;
-use std::time::Duration;
 
 use telegraph_proto::raft::raft_service_server::RaftServiceServer;
 use tokio::sync::mpsc;
@@ -14,9 +13,8 @@ use tracing::{Instrument as _, Span};
 
 use crate::runtime::tasks::TaskSet;
 use crate::server::Service;
-use crate::transport::channels::{
-    CONNECTION_WINDOW_BYTES, KEEPALIVE_TIMEOUT, MESSAGE_MAX_BYTES, STREAM_WINDOW_BYTES,
-};
+use crate::transport::channels::{CONNECTION_WINDOW_BYTES, MESSAGE_MAX_BYTES, STREAM_WINDOW_BYTES};
+use crate::transport::keepalive::{Keepalive, PING_TIMEOUT};
 use crate::transport::socket::Socket;
 
 /// Maximum number of concurrent calls on a connection. A member uses a few streams plus its
@@ -24,12 +22,8 @@ use crate::transport::socket::Socket;
 const STREAMS_MAX: u32 = 4096;
 
 /// Maximum size of an HTTP/2 frame from a caller, in bytes. The caller makes a system call for each
-/// frame, and a heartbeat waits behind at most one frame of each other stream.
+/// frame, and a call waits behind at most one frame of each other stream.
 const FRAME_BYTES: u32 = 256 << 10;
-
-/// Idle time after which a caller is sent a keepalive ping. Callers check their connections more
-/// often; this only frees the place of one whose host is gone.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Starts to serve the calls of other members and of the application's `services`. The returned
 /// token ends that; the task ends when the calls in progress have completed.
@@ -68,8 +62,8 @@ async fn serve(
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_frame_size(FRAME_BYTES)
         .max_concurrent_streams(STREAMS_MAX)
-        .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
-        .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
+        .http2_keepalive_interval(Some(Keepalive::SERVER.interval))
+        .http2_keepalive_timeout(Some(PING_TIMEOUT))
         .add_routes(services.add_service(service))
         .serve_with_incoming_shutdown(ReceiverStream::new(sockets), serving.cancelled_owned())
         .await;

@@ -91,7 +91,7 @@ pub(crate) async fn start(
     let addresses = Arc::clone(&registry);
     let addresses = Arc::new(move |id| addresses.addresses(id));
     let (transport, timeout) = (&environment.transport, config.connect_timeout);
-    let channels = Channels::new(transport, addresses, credentials.clone(), timeout, &tasks);
+    let channels = Channels::new(transport, addresses, credentials.clone(), &config, &tasks);
     let members = MemberClient::new(registry, channels, &storage.observer);
     let owner = Arc::clone(&members.registry);
     let machine = WithLineage::new(machine, move || owner.identity().lineage_id());

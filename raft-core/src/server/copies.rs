@@ -16,9 +16,12 @@ use crate::runtime::planted::PlantedBug;
 use crate::server::Service;
 use crate::telemetry::metrics::Rpc;
 
-/// Timeout for the answer of the original. If a member's host died with its connections open, the
-/// member's first call after each start is delayed by this time.
+/// Timeout for the answer of a near original. If a member's host died with its connections open,
+/// the member's first call after each start is delayed by this time.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// Round trips that the answer may take: for TCP, TLS and the call, and one to spare.
+const ROUND_TRIPS: u32 = 4;
 
 impl Service {
     /// Fails if the caller's original is still running. If no start of the member is known yet, the
@@ -30,10 +33,14 @@ impl Service {
         // turn.
         let client = Caller { protocol_version: PROTOCOL_VERSION, ..Caller::default() };
         let request = HelloRequest { caller: Some(client), ..HelloRequest::default() };
-        let answer =
-            self.members.call(id, Rpc::Hello, ANSWER_TIMEOUT, |mut service, _| async move {
-                service.hello(request).await
-            });
+        // The caller's own timeout must not pass meanwhile.
+        let longest = self.members.channels.scaled(ANSWER_TIMEOUT * 2);
+        let measured = self.members.round_trips.borrow().get(&id).copied();
+        let timeout =
+            measured.map_or(longest, |it| (it * ROUND_TRIPS).clamp(ANSWER_TIMEOUT, longest));
+        let answer = self.members.call(id, Rpc::Hello, timeout, |mut service, _| async move {
+            service.hello(request).await
+        });
         let Ok(reply) = answer.await else { return Ok(()) };
         let there = reply.caller.unwrap_or_default();
         let Some(found) = stated_identity(&there).filter(|_| there.from_node_id == id) else {

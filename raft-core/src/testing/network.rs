@@ -89,6 +89,24 @@ impl Network {
         self.rules.lose(per_mille);
     }
 
+    /// Moves a host away: each packet from or to it takes a further random time in this range.
+    /// Between two such hosts, the longer range applies. This is no fault, so healing keeps it.
+    pub fn set_distance(&self, host: &str, one_way: RangeInclusive<Duration>) {
+        self.rules.with_site(self.id(host), |site| site.distance = one_way.into_inner());
+    }
+
+    /// Limits the rate at which a host receives, over all connections; 0, as at first, for no
+    /// limit. Small packets pass the queue, as with fair queueing. Healing keeps the limit.
+    pub fn set_bandwidth(&self, host: &str, bits_per_second: u64) {
+        self.rules.with_site(self.id(host), |site| site.bits_per_second = bits_per_second);
+    }
+
+    /// Returns the number of bytes that were sent to a host so far.
+    #[must_use]
+    pub fn bytes_to(&self, host: &str) -> u64 {
+        self.rules.with_site(self.id(host), |site| site.bytes)
+    }
+
     /// Resets all connections between two hosts, immediately and at both ends.
     pub fn reset(&self, one: &str, other: &str) {
         self.rules.reset(self.id(one), self.id(other));

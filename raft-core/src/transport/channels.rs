@@ -1,6 +1,6 @@
-//! Long-lived connections to the other members: one for consensus and one for everything else.
+//! Long-lived connections to the other members: for consensus, for its data, and for all else.
 //!
-//! The separate connection prevents a burst of forwarded commands from delaying a heartbeat
+//! Separate connections keep entries, snapshots and forwarded commands from delaying a heartbeat
 //! (openraft#1716). Each connection is established on first use and again after it breaks, and
 //! resolves the member's host name anew. The addresses are looked up on each use, because members
 //! are added, removed and moved.
@@ -14,18 +14,15 @@ use std::{fmt, io};
 use hyper_util::rt::TokioIo;
 use raft_core_rpc::tls::CallerTls;
 use raft_core_types::member::NodeId;
+use tokio::time::Instant;
 use tonic::transport::{Channel, Endpoint, Uri};
 
+use crate::config::{Config, TimeScale};
 use crate::runtime::tasks::TaskSet;
+use crate::transport::keepalive::{Keepalive, PING_TIMEOUT};
+use crate::transport::receipts::{ReceiptCount, Receipts};
 use crate::transport::socket::Socket;
 use crate::transport::{AnyConnection, CurrentCredentials, Transport};
-
-/// Idle time after which a keepalive ping is sent.
-pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Timeout of a keepalive ping, after which the connection is closed. Data sent into a dead
-/// connection must not delay data that could be delivered over a new one.
-pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Flow-control window of a stream, in bytes: a full window of appends.
 pub(crate) const STREAM_WINDOW_BYTES: u32 = 4 << 20;
@@ -40,8 +37,10 @@ pub(crate) const MESSAGE_MAX_BYTES: usize = 10 << 20;
 /// Connections to one member.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerChannels {
-    /// Votes, appends and snapshots.
+    /// Votes and heartbeats.
     pub(crate) consensus: Channel,
+    /// Entries and snapshots.
+    pub(crate) bulk: Channel,
     /// Forwarded commands, reads and the application's own calls.
     pub(crate) application: Channel,
     /// True once the member has received a hello and needs no other one.
@@ -62,6 +61,8 @@ struct Inner {
     addresses: Addresses,
     dialer: Dialer,
     peers: Mutex<BTreeMap<NodeId, MemberChannels>>,
+    /// Receipts of the bulk connections. They outlast a change of address, as transfers do.
+    receipts: Mutex<BTreeMap<NodeId, ReceiptCount>>,
 }
 
 /// Channels and their addresses.
@@ -84,12 +85,14 @@ impl Channels {
         transport: &Arc<dyn Transport>,
         addresses: Addresses,
         credentials: Option<CurrentCredentials>,
-        connect_timeout: Duration,
+        config: &Config,
         tasks: &TaskSet,
     ) -> Channels {
         let (transport, tasks) = (Arc::clone(transport), tasks.clone());
-        let dialer = Dialer { transport, credentials, connect_timeout, tasks };
-        Channels { inner: Arc::new(Inner { addresses, dialer, peers: Mutex::default() }) }
+        let (connect_timeout, scale) = (config.connect_timeout, config.time_scale());
+        let dialer = Dialer { transport, credentials, connect_timeout, scale, tasks };
+        let (peers, receipts) = Default::default();
+        Channels { inner: Arc::new(Inner { addresses, dialer, peers, receipts }) }
     }
 
     /// Connections to a member; `None` for an unknown node and for this node itself.
@@ -108,7 +111,7 @@ impl Channels {
 
     /// Creates a channel to an address. The connection is established on first use.
     pub(crate) fn dial(&self, known_address: &str) -> Channel {
-        self.inner.dialer.channel(vec![known_address.to_owned()])
+        self.inner.dialer.channel(vec![known_address.to_owned()], ReceiptCount::default())
     }
 
     /// Records that a member did not answer at its address, or that another node did. The next
@@ -135,6 +138,27 @@ impl Channels {
         !known_addresses.is_empty()
     }
 
+    /// Returns the count of a member's receipts for entries and snapshots.
+    pub(crate) fn receipts(&self, id: NodeId) -> ReceiptCount {
+        self.inner.receipts(id)
+    }
+
+    /// Measures the round trip to a member by opening a connection, without the usual timeout.
+    /// `None` without TLS, where a proxy may answer in the member's place. May never return.
+    pub(crate) async fn handshake_round_trip(&self, id: NodeId) -> Option<Duration> {
+        let Inner { addresses, dialer, .. } = &*self.inner;
+        let tls = dialer.credentials.as_ref()?.borrow().caller.clone();
+        let (address, began) = (addresses(id).into_iter().next()?, Instant::now());
+        connect(&*dialer.transport, &address, Some(&tls)).await.ok()?;
+        // TCP and TLS take one each.
+        Some(began.elapsed() / 2)
+    }
+
+    /// Scales a timeout to the configured round trip.
+    pub(crate) fn scaled(&self, timeout: Duration) -> Duration {
+        self.inner.dialer.scale.of(timeout)
+    }
+
     /// Drops the connections to nodes that have no address any more.
     pub(crate) fn forget_strangers(&self) {
         let mut peers = self.inner.peers.lock().unwrap_or_else(PoisonError::into_inner);
@@ -143,6 +167,10 @@ impl Channels {
 }
 
 impl Inner {
+    fn receipts(&self, id: NodeId) -> ReceiptCount {
+        self.receipts.lock().unwrap_or_else(PoisonError::into_inner).entry(id).or_default().clone()
+    }
+
     fn make(
         &self,
         peers: &mut BTreeMap<NodeId, MemberChannels>,
@@ -153,9 +181,10 @@ impl Inner {
         let mut dialed = known_addresses.clone();
         let turn = wrong.checked_rem(dialed.len()).unwrap_or_default();
         dialed.rotate_left(turn);
-        let channel = || self.dialer.channel(dialed.clone());
+        let channel = || self.dialer.channel(dialed.clone(), ReceiptCount::default());
         let (consensus, application) = (channel(), channel());
-        let channels = PeerChannels { consensus, application, is_verified: Arc::default() };
+        let bulk = self.dialer.channel(dialed, self.receipts(id));
+        let channels = PeerChannels { consensus, bulk, application, is_verified: Arc::default() };
         peers.insert(id, MemberChannels { channels: channels.clone(), known_addresses, wrong });
         channels
     }
@@ -167,23 +196,27 @@ struct Dialer {
     transport: Arc<dyn Transport>,
     credentials: Option<CurrentCredentials>,
     connect_timeout: Duration,
+    scale: TimeScale,
     tasks: TaskSet,
 }
 
 impl Dialer {
     /// Creates a channel to the first reachable address of `known_addresses`, tried in this order.
-    fn channel(&self, known_addresses: Vec<String>) -> Channel {
+    fn channel(&self, known_addresses: Vec<String>, count: ReceiptCount) -> Channel {
+        let timeout = self.scale.of(Keepalive::CALLER.timeout);
+        let keepalive = Keepalive { timeout, ..Keepalive::CALLER };
         // The URI is a placeholder: the connector determines the address and the expected server
         // name.
         let endpoint = Endpoint::from_static("http://member.invalid")
-            .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
-            .keep_alive_timeout(KEEPALIVE_TIMEOUT)
+            .http2_keep_alive_interval(keepalive.interval)
+            .keep_alive_timeout(PING_TIMEOUT)
             .keep_alive_while_idle(true)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
         let (dialer, _runtime) = (self.clone(), self.tasks.enter());
         endpoint.connect_with_connector_lazy(tower::service_fn(move |_: Uri| {
             let (known_addresses, dialer) = (known_addresses.clone(), dialer.clone());
+            let receipts = Receipts::of_caller(count.clone());
             async move {
                 let connected = dialer.dial(&known_addresses);
                 let stream = dialer
@@ -192,6 +225,7 @@ impl Dialer {
                     .run_until_cancelled(connected)
                     .await
                     .ok_or(io::ErrorKind::ConnectionAborted)??;
+                let stream = keepalive.watch(stream, receipts);
                 Ok::<_, io::Error>(TokioIo::new(Socket::new(stream, None, &dialer.tasks)))
             }
         }))
@@ -208,7 +242,10 @@ impl Dialer {
             match tokio::time::timeout(each, connected).await {
                 Ok(Ok(stream)) => return Ok(stream),
                 Ok(Err(error)) => failure = error,
-                Err(late) => failure = late.into(),
+                Err(late) => {
+                    let lookup = raft_core_net::lookup_problem(known_address);
+                    failure = lookup.map_or_else(|| late.into(), io::Error::other);
+                }
             }
         }
         Err(failure)

@@ -17,6 +17,8 @@ use tokio::sync::mpsc;
 use crate::config::Config;
 use crate::runtime::tasks::TaskSet;
 use crate::telemetry::throttle::Throttle;
+use crate::transport::keepalive::Keepalive;
+use crate::transport::receipts::Receipts;
 use crate::transport::socket::Socket;
 use crate::transport::{Acceptor, AnyConnection, CurrentCredentials};
 
@@ -28,6 +30,10 @@ const CONNECTIONS_PERCENT: usize = 25;
 
 /// Maximum number of authenticated connections waiting to be served.
 const READY: usize = 16;
+
+/// Minimum time that a caller has for its handshake. Clients may be much farther away than members,
+/// and a slow handshake is displaced if its place is needed.
+const HANDSHAKE_MIN: Duration = Duration::from_secs(10);
 
 /// Connection limits.
 #[derive(Clone, Debug)]
@@ -83,9 +89,10 @@ pub(crate) fn accept(
             of_node.spawn_aside(async move {
                 let stream = Admitted::new(stream, slot);
                 let settled = authenticate(stream, tls, || served.admit(remote.ip()));
-                let made = tokio::time::timeout(timeout, settled).await;
+                let made = tokio::time::timeout(timeout.max(HANDSHAKE_MIN), settled).await;
                 match made.map_err(io::Error::from).and_then(|made| made) {
                     Ok(stream) => {
+                        let stream = Keepalive::SERVER.watch(stream, Receipts::of_server());
                         let _ = ready.send(Ok(Socket::new(stream, Some(remote), &tasks))).await;
                     }
                     // A peer that disconnects without sending data, such as a port check, is not

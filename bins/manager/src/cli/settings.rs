@@ -62,6 +62,11 @@ pub(crate) struct Settings {
     /// too few without it, for example because one of them is being restarted [default: 5s].
     #[arg(long, env = "TELEGRAPH_STOP_WAIT", value_name = "TIME")]
     pub(crate) stop_wait: Option<DurationFlag>,
+    /// Longest round trip between two managers, from 150ms to 2s. All their timeouts grow with it,
+    /// and so does the time to replace a silent leader. Give all managers the same; `doctor` and
+    /// the log name the value to use [default: 150ms].
+    #[arg(long, env = "TELEGRAPH_MAX_ROUND_TRIP", value_name = "TIME")]
+    pub(crate) max_round_trip: Option<DurationFlag>,
     /// Directory for all data of this manager.
     #[arg(long, env = "TELEGRAPH_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
@@ -202,6 +207,7 @@ impl Settings {
             discovery_scan: self.discovery_scan.or(other.discovery_scan),
             dead_after: self.dead_after.or(other.dead_after),
             stop_wait: self.stop_wait.or(other.stop_wait),
+            max_round_trip: self.max_round_trip.or(other.max_round_trip),
             node_id: self.node_id.or(other.node_id),
             join_cluster: self.join_cluster.or(other.join_cluster),
             data_dir: self.data_dir.or(other.data_dir),
@@ -276,10 +282,12 @@ impl Settings {
             every: self.backup_every.map_or(Duration::from_secs(86_400), |DurationFlag(time)| time),
             keep: self.backup_keep.unwrap_or(7),
         });
+        let round_trip = self.max_round_trip;
         match self.bootstrap_expect {
             Some(expect) => self.search_for_members(expect, &mut config)?,
             None => self.list_members(&mut config),
         }
+        round_trip.map_or(Ok(()), |DurationFlag(time)| config.fit_round_trip(time))?;
         config.validate()?;
         Ok(config)
     }

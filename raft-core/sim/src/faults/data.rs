@@ -52,7 +52,7 @@ impl Faults {
         self.world.stop(id, Stop::Kill).await;
         let Some(copy) = DiskCopy::of(&self.world, id) else { return };
         self.world.start_all().await;
-        sleep(Duration::from_millis(1500)).await;
+        sleep(self.world.plan.stretch(Duration::from_millis(1500))).await;
         if !copy.is_outdated(&self.world, id) || !self.world.can_lose_one().await {
             return;
         }
@@ -62,7 +62,7 @@ impl Faults {
         let (minority, rest) = others.split_at((ids.len() - 1) / 2);
         self.log("restored directory", &format!("{id} gets old data, {minority:?} miss writes"));
         self.world.cluster.partition(&[minority, &[rest, &[id]].concat()]);
-        sleep(Duration::from_millis(500)).await;
+        sleep(self.world.plan.stretch(Duration::from_millis(500))).await;
         self.world.exchange(id, Some(copy.data)).await;
         // It is started again and again before it meets another member.
         self.world.cluster.isolate(id);

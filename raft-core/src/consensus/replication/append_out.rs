@@ -2,12 +2,15 @@
 //! requests, and heartbeats on another.
 
 use std::collections::VecDeque;
-use std::time::Duration;
+use std::future::pending;
+use std::pin::pin;
+use std::sync::atomic::Ordering;
 
 use futures_util::Stream;
 use futures_util::stream::{self, StreamExt as _};
 use openraft::RPCTypes;
 use openraft::base::BoxStream;
+use openraft::errors::Unreachable;
 use openraft::raft::AppendResult;
 use tokio::time::Instant;
 
@@ -17,6 +20,9 @@ use crate::consensus::replication::peer::{CallError, PeerClient};
 use crate::consensus::types::TypeConfig;
 use crate::runtime::planted::PlantedBug;
 
+/// Size of entries from which a request may keep a narrow link busy for long, in bytes.
+const LARGE_BYTES: usize = 8 << 10;
+
 type Answer = Result<AppendResult<TypeConfig>, CallError>;
 
 /// Sends the requests of `input` and returns their replies in order. The stream ends after the
@@ -24,6 +30,7 @@ type Answer = Result<AppendResult<TypeConfig>, CallError>;
 /// that stays open between heartbeats.
 pub(crate) async fn stream<'s, S>(
     peer: &'s PeerClient,
+    bulk: &'s PeerClient,
     heartbeats: &'s mut Option<AppendStream>,
     mut input: S,
 ) -> Result<BoxStream<'s, Answer>, CallError>
@@ -32,14 +39,26 @@ where
 {
     let is_single = input.size_hint() == (1, Some(1));
     let Some(first) = input.next().await else { return Ok(Box::pin(stream::empty())) };
+    if peer.outbound.quiet_term.load(Ordering::Relaxed) == first.vote.leader_id.term {
+        return Err(Unreachable::from_string("a leader without a quorum keeps quiet").into());
+    }
     if is_single {
-        let stall = peer.outbound.append_stall;
-        let reply = tokio::time::timeout(stall, heartbeat(peer, heartbeats, &first)).await;
-        let reply = reply.map_err(|_| peer.late(RPCTypes::AppendEntries, stall))??;
+        let reply = heartbeat(peer, heartbeats, &first).await?;
         return Ok(Box::pin(stream::iter([Ok(reply)])));
     }
     let window = peer.outbound.append_window;
-    let open = AppendStream::open(peer, &first, window).await;
+    let open = if is_large(&first) {
+        // Asks first whether the entries fit the member's log, so that they are not sent in vain.
+        let question = Request { entries: Vec::new(), ..first };
+        let mut open = AppendStream::open(bulk, &question, window).await?;
+        if let Err(refusal) = timely_reply(bulk, &mut open).await? {
+            return Ok(Box::pin(stream::iter([Ok(Err(refusal))])));
+        }
+        open.send(bulk, &first)?;
+        Ok(open)
+    } else {
+        AppendStream::open(bulk, &first, window).await
+    };
     if PlantedBug::FalseQuorum.is_planted()
         && let (Err(_), Some(last)) = (&open, first.entries.last())
     {
@@ -50,10 +69,9 @@ where
         open: open?,
         under_way: VecDeque::with_capacity(window),
         window,
-        stall: peer.outbound.append_stall,
-        peer,
+        peer: bulk,
     };
-    pipe.sent();
+    pipe.sent(&first);
     Ok(Box::pin(stream::unfold(Some(pipe), |pipe: Option<AppendPipeline<'_, S>>| async move {
         let mut pipe = pipe?;
         match pipe.next_answer().await {
@@ -63,6 +81,16 @@ where
             Err(error) => Some((Err(error), None)),
         }
     })))
+}
+
+fn is_large(request: &Request) -> bool {
+    request.entries.iter().map(|entry| entry.encoded.len()).sum::<usize>() >= LARGE_BYTES
+}
+
+/// Receives the reply to a request without entries.
+async fn timely_reply(peer: &PeerClient, open: &mut AppendStream) -> Answer {
+    let reply = pin!(open.reply(peer));
+    peer.unless_stalled(peer.outbound.append_stall, RPCTypes::AppendEntries, reply).await?
 }
 
 /// Sends a heartbeat. openraft passes each one as a stream of its own, but opening a stream costs
@@ -75,13 +103,13 @@ async fn heartbeat(
     // A cancelled call drops the stream, and with it a reply that no later call expects.
     if let Some(mut open) = kept.take().filter(|open| open.is_for(request))
         && open.send(peer, request).is_ok()
-        && let Ok(reply) = open.reply(peer).await
+        && let Ok(reply) = timely_reply(peer, &mut open).await
     {
         *kept = Some(open).filter(|_| reply.is_ok());
         return Ok(reply);
     }
     let mut open = AppendStream::open(peer, request, 1).await?;
-    let reply = open.reply(peer).await?;
+    let reply = timely_reply(peer, &mut open).await?;
     *kept = Some(open).filter(|_| reply.is_ok());
     Ok(reply)
 }
@@ -93,23 +121,23 @@ struct AppendPipeline<'p, S> {
     /// `None` once it has ended.
     input: Option<CommitDelay<S>>,
     open: AppendStream,
-    /// Times at which the pending requests were passed to the connection, oldest first.
-    under_way: VecDeque<Instant>,
+    /// Times at which the pending requests were passed to the connection, oldest first, and whether
+    /// each is large.
+    under_way: VecDeque<(Instant, bool)>,
     window: usize,
-    stall: Duration,
     peer: &'p PeerClient,
 }
 
 impl<S> AppendPipeline<'_, S> {
-    fn sent(&mut self) {
-        self.under_way.push_back(Instant::now());
+    fn sent(&mut self, request: &Request) {
+        self.under_way.push_back((Instant::now(), is_large(request)));
         self.peer.metrics.under_way.set(self.under_way.len() as u64);
     }
 
     fn answered(&mut self, reply: &AppendResult<TypeConfig>) {
         let sent = self.under_way.pop_front();
         self.peer.metrics.under_way.set(self.under_way.len() as u64);
-        if let (Some(sent), Ok(_)) = (sent, reply) {
+        if let (Some((sent, _)), Ok(_)) = (sent, reply) {
             self.peer.metrics.replicate.time(sent.elapsed());
         }
     }
@@ -132,14 +160,17 @@ impl<S: Stream<Item = Request> + Send + Unpin> AppendPipeline<'_, S> {
             let next_input = async {
                 match &mut self.input {
                     Some(input) if has_room => input.next().await,
-                    _ => std::future::pending().await,
+                    _ => pending().await,
                 }
             };
             let stalled = async {
-                match self.under_way.len() {
-                    0 => std::future::pending().await,
-                    _ => tokio::time::sleep(self.stall).await,
-                }
+                let limits = &self.peer.outbound;
+                let stall = match self.under_way.front() {
+                    None => pending().await,
+                    Some((_, true)) => limits.transfer_stall.max(limits.append_stall),
+                    Some((_, false)) => limits.append_stall,
+                };
+                self.peer.unless_stalled(stall, RPCTypes::AppendEntries, pending()).await
             };
             tokio::select! {
                 reply = self.open.reply(self.peer) => {
@@ -150,11 +181,11 @@ impl<S: Stream<Item = Request> + Send + Unpin> AppendPipeline<'_, S> {
                 request = next_input => match request {
                     Some(request) => {
                         self.open.send(self.peer, &request)?;
-                        self.sent();
+                        self.sent(&request);
                     }
                     None => self.input = None,
                 },
-                () = stalled => return Err(self.peer.late(RPCTypes::AppendEntries, self.stall)),
+                late = stalled => return late,
             }
         }
     }

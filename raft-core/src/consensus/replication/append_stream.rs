@@ -25,7 +25,7 @@ use crate::telemetry::event::Event;
 /// Interval at which a member is sent checksums of the applied commands.
 const DIGEST_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Age at which the stream for heartbeats is replaced.
+/// Age at which the stream for heartbeats is replaced, which costs no further round trip.
 const RENEW_AFTER: Duration = Duration::from_secs(1);
 
 /// Append request as openraft passes it on.
@@ -91,7 +91,7 @@ impl AppendStream {
             push(&requests, first)?;
             client.append(ReceiverStream::new(outbox)).await.map_err(|status| peer.failed(status))
         };
-        let timeout = peer.outbound.connect_timeout.max(peer.outbound.append_stall);
+        let timeout = peer.outbound.call_timeout;
         let replies = peer.within(timeout, RPCTypes::AppendEntries, opened).await?.into_inner();
         let unanswered = VecDeque::from([Span::of(first)]);
         Ok(AppendStream { requests, replies, unanswered, term, opened: Instant::now(), digest_due })

@@ -2,6 +2,7 @@
 //!
 //! openraft does not enforce deadlines on these calls, and a call that hangs would block
 //! replication to that member permanently (openraft#1810). Each call therefore has a deadline here.
+//! It is longer than the one that openraft suggests, because late votes and heartbeats count.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -36,6 +37,8 @@ const UNREACHABLE_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub(crate) struct MemberNetwork {
     peer: PeerClient,
+    /// Client for entries and snapshots.
+    bulk: PeerClient,
     /// Stream for heartbeats, once one was answered.
     heartbeats: Option<AppendStream>,
 }
@@ -50,8 +53,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     async fn new_client(&mut self, id: NodeId, info: &MemberInfo) -> MemberNetwork {
         self.0.members.registry.list(record_of(id, info));
         let metrics = self.0.observer.metrics.peer(id);
-        let peer = PeerClient { id, outbound: Arc::clone(&self.0), metrics };
-        MemberNetwork { peer, heartbeats: None }
+        let peer = PeerClient { id, outbound: Arc::clone(&self.0), metrics, bulk: None };
+        MemberNetwork { bulk: peer.for_bulk(), peer, heartbeats: None }
     }
 }
 
@@ -68,7 +71,7 @@ impl NetVote<TypeConfig> for MemberNetwork {
         _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, CallError> {
         let call = ask_vote(&self.peer, request, false);
-        self.peer.within(self.peer.outbound.append_stall, RPCTypes::Vote, call).await
+        self.peer.within(self.peer.outbound.call_timeout, RPCTypes::Vote, call).await
     }
 
     async fn pre_vote(
@@ -77,7 +80,7 @@ impl NetVote<TypeConfig> for MemberNetwork {
         _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, CallError> {
         let call = ask_vote(&self.peer, request, true);
-        self.peer.within(self.peer.outbound.append_stall, RPCTypes::Vote, call).await
+        self.peer.within(self.peer.outbound.call_timeout, RPCTypes::Vote, call).await
     }
 }
 
@@ -100,7 +103,7 @@ impl NetTransferLeader<TypeConfig> for MemberNetwork {
         };
         let reply = self
             .peer
-            .within(self.peer.outbound.append_stall, RPCTypes::TransferLeader, call)
+            .within(self.peer.outbound.call_timeout, RPCTypes::TransferLeader, call)
             .await?;
         Ok(match reply.into_inner().accepted {
             true => Ok(()),
@@ -118,7 +121,7 @@ impl NetStreamAppend<TypeConfig> for MemberNetwork {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        Box::pin(append_out::stream(&self.peer, &mut self.heartbeats, input))
+        Box::pin(append_out::stream(&self.peer, &self.bulk, &mut self.heartbeats, input))
     }
 }
 
@@ -134,7 +137,7 @@ impl NetSnapshot<TypeConfig> for MemberNetwork {
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         tokio::select! {
             closed = cancel => Err(closed.into()),
-            sent = send_snapshot::send(&self.peer, vote, snapshot.snapshot) => sent,
+            sent = send_snapshot::send(&self.bulk, vote, snapshot.snapshot) => sent,
         }
     }
 }

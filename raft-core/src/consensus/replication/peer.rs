@@ -1,8 +1,9 @@
 //! Calls one other member, and tracks whether it can be reached.
 
 use std::future::Future;
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use openraft::RPCTypes;
@@ -23,6 +24,7 @@ use crate::telemetry::metrics::Rpc;
 use crate::telemetry::metrics::peer::PeerMetrics;
 use crate::telemetry::observer::Observer;
 use crate::telemetry::reachability::CallOutcome;
+use crate::transport::receipts::ReceiptCount;
 
 /// State needed to call other members.
 #[derive(Debug)]
@@ -34,10 +36,12 @@ pub(crate) struct OutboundCalls {
     /// Maximum time between two replies to append requests. A member whose disk needs longer to
     /// sync counts as unavailable; a faster one is merely slow.
     pub(crate) append_stall: Duration,
-    /// Maximum time to establish a connection.
-    pub(crate) connect_timeout: Duration,
-    /// Time without progress after which a snapshot transfer is aborted.
-    pub(crate) snapshot_stall: Duration,
+    /// Timeout of a small call, for which a connection may have to be established.
+    pub(crate) call_timeout: Duration,
+    /// Time without progress after which the transfer of a snapshot or of large entries is aborted.
+    pub(crate) transfer_stall: Duration,
+    /// Term in which this leader keeps quiet at present; otherwise 0. See `timer.rs`.
+    pub(crate) quiet_term: Arc<AtomicU64>,
     /// Snapshots offered to the members.
     pub(crate) offers: SnapshotOffers,
     /// Progress of this node's applier.
@@ -56,12 +60,15 @@ impl OutboundCalls {
         config: &Config,
         observer: Observer,
     ) -> OutboundCalls {
+        // Even with short election timeouts, a busy disk may take a second.
+        let append_stall = (config.election_timeout_max * 2).max(Duration::from_secs(1));
         OutboundCalls {
             members,
             append_window: config.append_window,
-            append_stall: (config.election_timeout_max * 2).max(Duration::from_secs(1)),
-            connect_timeout: config.connect_timeout,
-            snapshot_stall: config.snapshot_stall_timeout,
+            append_stall,
+            call_timeout: config.connect_timeout.max(append_stall),
+            transfer_stall: config.snapshot_stall_timeout,
+            quiet_term: Arc::default(),
             offers,
             progress,
             clocks: Arc::default(),
@@ -79,19 +86,27 @@ pub(crate) struct PeerClient {
     pub(crate) outbound: Arc<OutboundCalls>,
     /// Measurements of the calls to this member.
     pub(crate) metrics: Arc<PeerMetrics>,
+    /// Receipts of the connection for entries and snapshots, if this client uses that one.
+    pub(crate) bulk: Option<ReceiptCount>,
 }
 
 /// Error of a failed call, as openraft expects it.
 pub(crate) type CallError = RPCError<TypeConfig>;
 
 impl PeerClient {
+    /// Returns a client of the same member for entries and snapshots.
+    pub(crate) fn for_bulk(&self) -> PeerClient {
+        PeerClient { bulk: Some(self.outbound.members.channels.receipts(self.id)), ..self.clone() }
+    }
+
     /// Returns a gRPC client of the member. The first call on a connection exchanges identities,
     /// and verifies that the member is the node first seen with this id.
     pub(crate) async fn client(&self) -> Result<RaftClient, CallError> {
         let Some(channels) = self.outbound.members.channels.get(self.id) else {
             return Err(Unreachable::from_string(format!("node {} is no member", self.id)).into());
         };
-        let mut client = raft_client(channels.consensus);
+        let mut client =
+            raft_client(if self.bulk.is_some() { channels.bulk } else { channels.consensus });
         if !channels.is_verified.load(Ordering::Acquire) {
             if let Err(status) = self.outbound.members.hello_on(self.id, &mut client).await {
                 if status.code() == Code::FailedPrecondition {
@@ -160,15 +175,28 @@ impl PeerClient {
         self.outbound.observer.events.emit(event);
     }
 
-    /// Runs a call, and aborts it after `timeout`.
+    /// Awaits `work`. Fails after `timeout`, unless the member is receiving this client's data.
+    pub(crate) async fn unless_stalled<T>(
+        &self,
+        timeout: Duration,
+        action: RPCTypes,
+        work: impl Future<Output = T> + Unpin,
+    ) -> Result<T, CallError> {
+        let done = match &self.bulk {
+            Some(receipts) => receipts.unless_stalled(timeout, work).await,
+            None => tokio::time::timeout(timeout, work).await.ok(),
+        };
+        done.ok_or_else(|| self.late(action, timeout))
+    }
+
+    /// Runs a call and records its outcome. Aborts it after `timeout` without progress.
     pub(crate) async fn within<T>(
         &self,
         timeout: Duration,
         action: RPCTypes,
         call: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CallError> {
-        let done = tokio::time::timeout(timeout, call).await;
-        let done = done.map_err(|_| self.late(action, timeout))?;
+        let done = self.unless_stalled(timeout, action, pin!(call)).await?;
         match &done {
             Ok(_) => self.answered(),
             Err(CallError::Unreachable(_)) => {
@@ -187,9 +215,9 @@ impl PeerClient {
 fn rpc_of(action: RPCTypes) -> Rpc {
     match action {
         RPCTypes::Vote | RPCTypes::PreVote => Rpc::Vote,
-        RPCTypes::AppendEntries => Rpc::Append,
         RPCTypes::InstallSnapshot => Rpc::Snapshot,
         RPCTypes::TransferLeader => Rpc::Transfer,
+        _ => Rpc::Append,
     }
 }
 

@@ -20,7 +20,7 @@ use crate::storage::snapshot::file::SnapshotFile;
 use crate::telemetry::event::Event;
 
 /// Number of chunks read ahead of sending.
-const READ_AHEAD: usize = 2;
+const READ_AHEAD: usize = 16;
 
 /// Factor by which the final reply may take longer than a chunk. The member syncs the file and
 /// restores its state machine before it replies.
@@ -51,7 +51,7 @@ async fn transfer(
     vote: Vote,
     file: SnapshotFile,
 ) -> Result<SnapshotResponse<TypeConfig>, CallError> {
-    let stall = peer.outbound.snapshot_stall;
+    let stall = peer.outbound.transfer_stall;
     let asked = ask_offset(peer, vote, &file);
     let reply = peer.within(stall, RPCTypes::InstallSnapshot, asked).await?;
     let their_vote = read_vote(reply.vote).map_err(malformed)?;
@@ -68,7 +68,7 @@ async fn transfer(
     let began = Instant::now();
     let (upto, bytes) = (file.upto(), file.meta.length.saturating_sub(offset));
     let (chunks, outbox) = mpsc::channel(READ_AHEAD);
-    let mut client = peer.client().await?;
+    let mut client = peer.within(stall, RPCTypes::InstallSnapshot, peer.client()).await?;
     let sent = file.clone();
     let answered = async {
         let reply = client.install_snapshot(ReceiverStream::new(outbox)).await;

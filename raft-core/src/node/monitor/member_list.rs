@@ -15,7 +15,7 @@ use crate::telemetry::event::Event;
 use crate::telemetry::events::Events;
 use crate::types::read_level::ReadLevel;
 
-/// Timeout of a read from the cluster, and pause before the next one.
+/// Timeout of a read from the cluster, and pause before the next one. Only a warning waits for it.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum time until the membership lists this node as configured. A leader corrects the entry

@@ -25,7 +25,7 @@ use crate::types::status::{Role, Status};
 /// Interval between hello calls.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Timeout of a hello call.
+/// Timeout of a hello call at the default round trip, including a new connection.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Failed hello calls in a row after which the leader counts as unreachable. Together with their
@@ -74,7 +74,7 @@ impl Reachability {
             let serves = async {
                 match status.leader {
                     Some(leader) if leader != status.node_id => {
-                        let answer = self.members.hello(leader, ANSWER_TIMEOUT).await;
+                        let answer = self.members.hello(leader, self.timeout()).await;
                         answer.map(|answer| answer.leader_node_id == leader).ok()
                     }
                     _ => Some(true),
@@ -98,8 +98,12 @@ impl Reachability {
         }
     }
 
+    fn timeout(&self) -> Duration {
+        self.members.channels.scaled(ANSWER_TIMEOUT)
+    }
+
     async fn reaches(&self, id: NodeId) -> bool {
-        self.members.hello(id, ANSWER_TIMEOUT).await.is_ok()
+        self.members.hello(id, self.timeout()).await.is_ok()
     }
 
     async fn reaches_quorum_without_leader(&self, status: &Status) -> bool {

@@ -20,7 +20,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// Interval between checks while there are standbys, which may get the vote of a silent voter.
 const STANDBY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Timeout for committing a correction. After it, the correction is tried again.
+/// Timeout for committing a correction. It ends only the wait: the change goes on, and is tried
+/// again if it fails.
 const CORRECTION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Reconciles the membership of one cluster.

@@ -6,9 +6,9 @@ use bytes::Bytes;
 
 use crate::storage::snapshot::file::SnapshotFile;
 
-/// Size of a chunk in bytes. It is large enough for efficient streaming, small enough to show
-/// progress on a slow connection, and far below the message size limit.
-const CHUNK_BYTES: usize = 512 << 10;
+/// Size of a chunk in bytes. The receiver expects one in each `snapshot_stall_timeout`, which by
+/// default takes 53 kbit/s.
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// Reader of a snapshot's body from an offset on, in chunks.
 pub(crate) struct SnapshotBody {

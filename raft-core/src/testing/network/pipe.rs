@@ -120,7 +120,10 @@ impl Pipe {
             return Poll::Pending;
         }
         if room > 0 {
-            state.send(rules, Bytes::copy_from_slice(&from[..room]));
+            state.send(
+                rules.arrival(self.from, self.to, room),
+                Bytes::copy_from_slice(&from[..room]),
+            );
         }
         Poll::Ready(Ok(room))
     }
@@ -130,7 +133,7 @@ impl Pipe {
         let mut state = self.lock();
         if !state.ended {
             state.ended = true;
-            state.send(rules, Bytes::new());
+            state.send(rules.arrival(self.from, self.to, 0), Bytes::new());
         }
     }
 
@@ -164,9 +167,9 @@ impl Flow for Pipe {
 }
 
 impl State {
-    fn send(&mut self, rules: &Rules, packet: Bytes) {
+    fn send(&mut self, arrival: Instant, packet: Bytes) {
         let last = self.packets.back().map(|(due, _)| *due);
-        let due = last.map_or(rules.arrival(), |last| last.max(rules.arrival()));
+        let due = last.map_or(arrival, |last| last.max(arrival));
         assert!(last.is_none_or(|last| last <= due), "packets arrive in order");
         self.bytes += packet.len();
         self.packets.push_back((due, packet));

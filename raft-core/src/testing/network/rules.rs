@@ -1,6 +1,6 @@
-//! Rules of the network: blocked links, delays and losses.
+//! Rules of the network: blocked links, distances, bandwidths, delays and losses.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -30,6 +30,33 @@ pub(super) trait Flow: Send + Sync {
     fn reset(&self);
 }
 
+/// Size up to which a packet does not wait for those of other connections, in bytes.
+const SMALL_BYTES: usize = 1500;
+
+/// Link between a host and the rest of the network.
+#[derive(Default)]
+pub(super) struct Site {
+    /// Shortest and longest time that a packet takes.
+    pub(super) distance: (Duration, Duration),
+    /// Rate towards the host; 0 for no limit.
+    pub(super) bits_per_second: u64,
+    /// Number of bytes sent to the host.
+    pub(super) bytes: u64,
+    busy_until: Option<Instant>,
+}
+
+impl Site {
+    /// Queues a packet for the host, and returns the time at which it has left the queue.
+    fn queue(&mut self, bytes: usize) -> Instant {
+        self.bytes += bytes as u64;
+        let nanos = (bytes as u64 * 8_000_000_000).checked_div(self.bits_per_second);
+        let (now, takes) = (Instant::now(), Duration::from_nanos(nanos.unwrap_or(0)));
+        let done = self.busy_until.unwrap_or(now).max(now) + takes;
+        self.busy_until = Some(done);
+        if bytes <= SMALL_BYTES { now + takes } else { done }
+    }
+}
+
 /// The state of all links.
 pub(super) struct Rules {
     state: Mutex<State>,
@@ -42,6 +69,7 @@ struct State {
     dark: BTreeSet<HostId>,
     delay: RangeInclusive<Duration>,
     lost_per_mille: u16,
+    sites: BTreeMap<HostId, Site>,
     flows: Vec<Weak<dyn Flow>>,
 }
 
@@ -54,6 +82,7 @@ impl Rules {
             dark: BTreeSet::new(),
             delay: Duration::ZERO..=Duration::ZERO,
             lost_per_mille: 0,
+            sites: BTreeMap::new(),
             flows: Vec::new(),
         };
         Rules { state: Mutex::new(state), changed: Notify::new() }
@@ -67,8 +96,12 @@ impl Rules {
     }
 
     /// Draws the time of arrival of a packet sent now.
-    pub(super) fn arrival(&self) -> Instant {
-        Instant::now() + self.lock().transit()
+    pub(super) fn arrival(&self, from: HostId, to: HostId, bytes: usize) -> Instant {
+        self.with_site(to, |site| site.queue(bytes)) + self.lock().transit(from, to)
+    }
+
+    pub(super) fn with_site<T>(&self, host: HostId, visit: impl FnOnce(&mut Site) -> T) -> T {
+        visit(self.lock().sites.entry(host).or_default())
     }
 
     /// Waits until a connection is established: one packet has arrived in each direction.
@@ -80,8 +113,8 @@ impl Rules {
             }
             changed.await;
         }
-        let there = self.lock().transit();
-        let back = self.lock().transit();
+        let there = self.lock().transit(from, to);
+        let back = self.lock().transit(to, from);
         sleep_until(Instant::now() + there + back).await;
     }
 
@@ -160,8 +193,11 @@ impl Rules {
 }
 
 impl State {
-    fn transit(&mut self) -> Duration {
-        let (least, most) = (*self.delay.start(), *self.delay.end());
+    fn transit(&mut self, from: HostId, to: HostId) -> Duration {
+        let distance = |host| self.sites.get(&host).map(|site| site.distance);
+        let (near, far) =
+            distance(from).max(distance(to)).filter(|_| from != to).unwrap_or_default();
+        let (least, most) = (*self.delay.start() + near, *self.delay.end() + far);
         let spread = u64::try_from(most.saturating_sub(least).as_micros()).unwrap_or(u64::MAX);
         let mut time = least + Duration::from_micros(self.random.below(spread.saturating_add(1)));
         let mut pause = RETRANSMISSION;

@@ -1,0 +1,80 @@
+//! Measures the round trips to the other members, and warns if the timing is too tight for them.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use raft_core_types::member::NodeId;
+use telegraph_proto::raft::{Caller, HelloRequest};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::config::Config;
+use crate::membership::client::MemberClient;
+use crate::membership::registry::PROTOCOL_VERSION;
+
+/// Pause before each round, in which the members without a measurement are called.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// Number of rounds after which all members are measured again.
+const ROUNDS: u32 = 5;
+
+/// Number of calls of which the quickest counts: one may have to connect, or meet a busy member.
+const SAMPLES: u32 = 3;
+
+/// Round trip that needs no further sample, because it suits any timing.
+const NEAR: Duration = Duration::from_millis(5);
+
+/// Timeout of a sample. It does not follow from the timing, which may be far too tight.
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Keeps the round trips of `members` up to date. Never returns.
+pub(crate) async fn watch(members: MemberClient, config: Config) {
+    let mut warned = None;
+    for round in (0..ROUNDS).cycle() {
+        sleep(PAUSE).await;
+        let listed = members.registry.members();
+        members.round_trips.send_modify(|known| known.retain(|id, _| listed.contains_key(id)));
+        let mut due = Vec::from_iter(listed.into_keys());
+        due.retain(|id| round == 0 || !members.round_trips.borrow().contains_key(id));
+        join_all(due.into_iter().map(|id| measure(&members, id, &config))).await;
+        let farthest = members.round_trips.borrow().iter().map(|(id, time)| (*time, *id)).max();
+        let Some((round_trip, member)) = farthest else { continue };
+        let advised = config.advised_round_trip(round_trip);
+        if let Some(advised) = advised.filter(|_| advised > warned) {
+            tracing::warn!(
+                member,
+                ?round_trip,
+                limit = ?config.max_round_trip(),
+                "a member is too far away for the timing: set max-round-trip to {}ms on all",
+                advised.as_millis()
+            );
+        }
+        warned = advised.and(advised.max(warned));
+    }
+}
+
+async fn measure(members: &MemberClient, id: NodeId, config: &Config) {
+    let mut quickest = Duration::MAX;
+    for _ in 0..SAMPLES {
+        let Ok(Some(time)) = timeout(SAMPLE_TIMEOUT, sample(members, id, config)).await else {
+            return members.round_trips.send_modify(|known| _ = known.remove(&id));
+        };
+        quickest = quickest.min(time);
+        if quickest < NEAR {
+            break;
+        }
+    }
+    members.round_trips.send_modify(|known| _ = known.insert(id, quickest));
+}
+
+async fn sample(members: &MemberClient, id: NodeId, config: &Config) -> Option<Duration> {
+    // A call without an id makes the member neither check nor record anything.
+    let guest = Caller { protocol_version: PROTOCOL_VERSION, ..Caller::default() };
+    let request = HelloRequest { caller: Some(guest), ..HelloRequest::default() };
+    let began = Instant::now();
+    match members.service(id)?.hello(request).await {
+        Ok(_) => Some(began.elapsed()),
+        Err(_) if began.elapsed() < config.connect_timeout => None,
+        // The member may be too far away even to connect in time.
+        Err(_) => members.channels.handshake_round_trip(id).await,
+    }
+}

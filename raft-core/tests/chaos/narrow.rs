@@ -1,0 +1,87 @@
+//! Members behind narrow links.
+
+use std::time::Duration;
+
+use raft_core::membership::NodeId;
+use raft_core::testing::Cluster;
+use tokio::time::Instant;
+
+use super::distance::prepared;
+
+const MEGABIT: u64 = 1_000_000;
+
+async fn formed() -> (Cluster, NodeId) {
+    let cluster = prepared(|config| config.keep_entries = 0);
+    cluster.start_all().await;
+    cluster.form().await;
+    cluster.agree().await;
+    let leader = cluster.leader().await;
+    (cluster, leader)
+}
+
+async fn write(cluster: &Cluster, at: NodeId, count: usize, bytes: usize) {
+    for _ in 0..count {
+        cluster.node(at).propose(vec![b'x'; bytes], cluster.timeout()).await.unwrap();
+    }
+}
+
+/// Starts a member that `lacks` so many bytes. It must get little more, at nearly the full rate.
+async fn catches_up(cluster: &Cluster, id: NodeId, bits_per_second: u64, lacks: u64) {
+    let (network, host) = (cluster.network(), format!("node-{id}"));
+    network.set_bandwidth(&host, bits_per_second);
+    network.set_distance(&host, Duration::from_millis(20)..=Duration::from_millis(30));
+    let last = cluster.agree().await;
+    let (before, began) = (network.bytes_to(&host), Instant::now());
+    cluster.start(id).await;
+    assert_eq!(cluster.agree().await, last, "no election");
+    let (carried, allowed) = (network.bytes_to(&host) - before, lacks * 6 / 5);
+    assert!((lacks..allowed).contains(&carried), "{carried} bytes for {lacks}");
+    let took = began.elapsed();
+    assert!(took.as_secs() <= allowed * 8 / bits_per_second + 1, "{took:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_catches_up_by_log_from_a_leader_that_does_not_know_what_it_has() {
+    let (cluster, leader) = formed().await;
+    let away = leader % 3 + 1;
+    write(&cluster, leader, 23, 30_000).await;
+    cluster.agree().await;
+    cluster.crash(away).await;
+    write(&cluster, leader, 25, 30_000).await;
+    let next = cluster.node(leader).transfer_leadership(None).await.unwrap();
+    write(&cluster, next, 25, 30_000).await;
+    catches_up(&cluster, away, MEGABIT, 1_500_000).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_entry_that_takes_longer_than_every_timeout_is_sent_once() {
+    let (cluster, leader) = formed().await;
+    let away = leader % 3 + 1;
+    cluster.crash(away).await;
+    write(&cluster, leader, 1, 1_000_000).await;
+    catches_up(&cluster, away, MEGABIT / 5, 1_000_000).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_catches_up_by_snapshot() {
+    for rate in [MEGABIT, MEGABIT / 4] {
+        let (cluster, leader) = formed().await;
+        let away = leader % 3 + 1;
+        cluster.crash(away).await;
+        write(&cluster, leader, 15, 100_000).await;
+        let upto = cluster.node(leader).take_snapshot().await.unwrap();
+        let purged = format!("raft_purged_index {}\n", upto.index);
+        cluster.wait("a purge", || cluster.node(leader).metrics().contains(&purged)).await;
+        catches_up(&cluster, away, rate, 1_500_000).await;
+        assert_eq!(cluster.node(away).status().snapshot, Some(upto));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_command_is_forwarded_and_committed_over_narrow_links_without_an_election() {
+    let (cluster, leader) = formed().await;
+    let term = cluster.agree().await.term;
+    (1..=3).for_each(|id| cluster.network().set_bandwidth(&format!("node-{id}"), MEGABIT));
+    write(&cluster, leader % 3 + 1, 1, 1_000_000).await;
+    assert_eq!(cluster.agree().await.term, term);
+}
