@@ -75,6 +75,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has other accounts than the leader."
           runbook: "\"A disk or volume is lost\": give it an empty directory"
+      - alert: SnapshotUnreadable
+        expr: raft_snapshot_unreadable == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read its snapshots back. Its log grows without limit."
+          runbook: "\"Snapshots are unreadable\""
       - alert: RequestsShed
         expr: sum(rate(telegraph_requests_shed_total[5m]) + rate(telegraph_passwords_shed_total[5m])) > 1
         for: 5m

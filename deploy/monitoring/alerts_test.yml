@@ -14,6 +14,7 @@ tests:
       - {series: 'raft_low_disk{instance="a"}', values: '0x80'}
       - {series: 'raft_refuses_proposals{instance="a"}', values: '0x80'}
       - {series: 'raft_replica_differs{instance="a"}', values: '0x80'}
+      - {series: 'raft_snapshot_unreadable{instance="a"}', values: '0x80'}
       - {series: 'raft_certificate_expiry_timestamp_seconds{instance="a"}', values: '8640000x80'}
       - {series: 'telegraph_last_backup_timestamp_seconds{instance="a"}', values: '1x80'}
     promql_expr_test:
@@ -73,6 +74,7 @@ tests:
       - {series: 'raft_low_disk{instance="a"}', values: '1x80'}
       - {series: 'raft_refuses_proposals{instance="a"}', values: '1x80'}
       - {series: 'raft_replica_differs{instance="a"}', values: '1x80'}
+      - {series: 'raft_snapshot_unreadable{instance="a"}', values: '1x80'}
       - {series: 'raft_certificate_expiry_timestamp_seconds{instance="a"}', values: '864000x80'}
       - {series: 'telegraph_requests_shed_total{instance="a"}', values: '0+300x80'}
       - {series: 'telegraph_passwords_shed_total{instance="a"}', values: '0x80'}
@@ -85,6 +87,7 @@ tests:
           - {labels: '{alertname="LowDisk"}', value: 1}
           - {labels: '{alertname="ChangesRefused"}', value: 1}
           - {labels: '{alertname="ReplicaDiffers"}', value: 1}
+          - {labels: '{alertname="SnapshotUnreadable"}', value: 1}
           - {labels: '{alertname="CertificateEnds"}', value: 1}
           - {labels: '{alertname="RequestsShed"}', value: 1}
 

@@ -45,6 +45,7 @@ mod cluster {
     mod restarts;
     mod sessions;
     mod settings;
+    mod slow_state;
     mod snapshot_builds;
     mod snapshot_transfers;
     mod snapshots;
@@ -53,6 +54,7 @@ mod cluster {
     mod subscriptions;
     mod tls;
     mod typed;
+    mod unreadable;
 }
 
 /// Tests of complete nodes on a simulated network with one chosen fault each.

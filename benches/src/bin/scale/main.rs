@@ -4,12 +4,13 @@
 //! For each of five sizes, `accounts.rs` fills a member, writes its snapshot and lets an empty node
 //! join. A new process then restarts the member (`restart.rs`), so that its memory is its own.
 //! `log.rs` opens a log with ten entries for each account. `growth.rs` prints and draws the
-//! results.
+//! results. `typed.rs` measures snapshots of a large typed state instead.
 
 mod accounts;
 mod growth;
 mod log;
 mod restart;
+mod typed;
 
 use std::error::Error;
 use std::io::{self, Write as _};
@@ -41,6 +42,14 @@ struct Options {
     /// Draw the results into this SVG file.
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
+    /// Measure only writes during snapshots of typed states of these sizes, one for each round.
+    #[arg(long, value_name = "MIB", value_delimiter = ',')]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..1 << 20))]
+    #[arg(conflicts_with_all = ["accounts", "only_log", "svg"])]
+    typed: Vec<u64>,
+    /// Run the member of `--typed` that this JSON describes.
+    #[arg(long, hide = true)]
+    typed_member: Option<String>,
     /// Measure the restart of the member that this JSON describes.
     #[arg(long, hide = true)]
     restart: Option<String>,
@@ -53,8 +62,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
         let figures = Box::pin(restart::measure(&serde_json::from_str(&stopped)?)).await?;
         return Ok(serde_json::to_writer(io::stdout(), &figures)?);
     }
+    if let Some(task) = options.typed_member {
+        return Ok(typed::member(&serde_json::from_str(&task)?).await?);
+    }
     let parent = telegraph_benches::build_folder()?;
     std::fs::create_dir_all(&parent)?;
+    if !options.typed.is_empty() {
+        return Ok(typed::measure(&parent, &options.typed, options.rounds).await?);
+    }
     let mut growth = Growth::default();
     let sizes = SIZES.map(|hundredths| options.accounts * hundredths / 100);
     let logs = log::measure(&parent, &sizes.map(|accounts| accounts * ENTRIES))?;
