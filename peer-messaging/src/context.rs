@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::BoxFuture;
-use telegraph_proto::account::{AccountId, PublicKey, Username};
+use prost::Message as _;
+use telegraph_proto::account::{AccountId, DeviceId, PublicKey, Username};
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
 use telegraph_proto::statement::{self, StatementError};
 use tokio::sync::{Notify, broadcast, watch};
@@ -20,6 +21,7 @@ use crate::message::{DeliveryStage, MessageId};
 use crate::progress::Progress;
 use crate::store::Store;
 use crate::store::error::StoreError;
+use crate::store::handover::Sighting;
 use crate::store::outbox::Origin;
 use crate::store::peer::{Peer, PinResult};
 use crate::tls::Identity;
@@ -206,6 +208,41 @@ impl MessengerContext {
             Ok(())
         });
         update.await
+    }
+
+    /// Records the device that a verified address statement names, unless a newer one is known.
+    /// Returns whether that is the peer's present device.
+    pub(crate) async fn meet(
+        &self,
+        peer: u64,
+        statement: &SignedStatement,
+        has_accepted: bool,
+    ) -> Result<bool, StoreError> {
+        let body = AddressBody::decode(&statement.body[..]).unwrap_or_default();
+        let Ok(device) = DeviceId::from_slice(&body.device_id) else { return Ok(false) };
+        let seen = Sighting { device, since_unix_ms: body.issued_unix_ms, has_accepted };
+        let (known, origin) = (self.store.read_now(|view| view.peer(peer))?, self.origin());
+        let is_present = statement.sequence >= known.address_sequence;
+        if is_present && seen.is_news(&known) {
+            self.store.write(move |view| view.meet(origin, peer, seen)).await?;
+        }
+        Ok(is_present)
+    }
+
+    /// Records whether a contact's account is gone, and reports it if that is new.
+    pub(crate) async fn set_gone(&self, peer: &Peer, is_gone: bool) -> Result<(), StoreError> {
+        if peer.is_known && peer.state.is_gone != is_gone {
+            let number = peer.number;
+            let set = move |peer: &mut Peer| {
+                peer.state.is_gone = is_gone;
+                Ok(())
+            };
+            self.store.write(move |view| view.update_peer(number, set)).await?;
+            if is_gone {
+                self.events.send(&Event::ContactGone { with: peer.correspondent() });
+            }
+        }
+        Ok(())
     }
 
     /// Reports the new stage of a message to `peer`.

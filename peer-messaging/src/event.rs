@@ -71,6 +71,12 @@ pub enum Event {
         /// Contact whose program needs an update.
         with: Correspondent,
     },
+    /// The directory no longer knows a contact, whose account was deleted or disabled. Messages
+    /// stay pending, in case it returns.
+    ContactGone {
+        /// Contact whose account is gone.
+        with: Correspondent,
+    },
 }
 
 /// Events since the call of [`crate::Messenger::events`], in order.

@@ -3,7 +3,8 @@
 use std::io;
 
 use icu_properties::CodePointSetData;
-use icu_properties::props::DefaultIgnorableCodePoint;
+use icu_properties::props::{DefaultIgnorableCodePoint, JoinControl, VariationSelector};
+use telegraph_proto::text::defuse;
 
 /// Maximum size of a file in bytes: 4 GiB.
 pub const MAX_FILE_BYTES: u64 = 4 << 30;
@@ -97,26 +98,55 @@ pub enum FileError {
 }
 
 /// Turns the name in an offer into one for a file: without a directory, not hidden, no option for a
-/// command, without invisible characters or those that shells and Windows treat specially, and of 1
-/// to 200 bytes.
+/// command, without deceptive characters, substitutions of a shell or what Windows forbids, and of
+/// 1 to 200 bytes. Like any name, it needs quotes in a shell.
 pub fn safe_name(name: &str) -> String {
-    let invisible = CodePointSetData::new::<DefaultIgnorableCodePoint>();
-    let is_safe = |it: char| match it.is_ascii() {
-        true => it.is_ascii_alphanumeric() || " ._-+,@".contains(it),
-        false => !it.is_control() && !it.is_whitespace() && !invisible.contains(it),
-    };
     let last = name.rsplit(['/', '\\']).next().unwrap_or_default();
-    let mapped: String = last.chars().map(|it| if is_safe(it) { it } else { '_' }).collect();
+    let mut all: Vec<char> = defuse(last, |_| "_".into()).chars().collect();
     // Many spaces would push the extension out of sight. The end is kept, for the same reason.
-    let joined = mapped.split_whitespace().collect::<Vec<_>>().join(" ");
+    all.dedup_by(|a, b| a.is_whitespace() && b.is_whitespace());
+    let joined: String =
+        (0..all.len()).map(|at| if is_safe(&all, at) { all[at] } else { '_' }).collect();
     let end = &joined[joined.ceil_char_boundary(joined.len().saturating_sub(MAX_NAME_BYTES - 1))..];
-    let name = end.trim_start_matches(['.', '-', '+', '@', ' ']).trim_end_matches(['.', ' ']);
-    let stem = name.split('.').next().unwrap_or_default().to_ascii_lowercase();
-    match stem.trim_end().trim_end_matches(char::is_numeric) {
+    let name = end
+        .trim_start_matches(|it: char| ".-+@~".contains(it) || is_blank(it))
+        .trim_end_matches(|it: char| it == '.' || it.is_whitespace());
+    let stem = name.split('.').next().unwrap_or_default().trim_end().to_ascii_lowercase();
+    let port = stem.strip_suffix(|it| "0123456789¹²³".contains(it));
+    match (stem.as_str(), port) {
         _ if name.is_empty() => "file".to_owned(),
-        "con" | "prn" | "aux" | "nul" | "com" | "lpt" => format!("_{name}"),
+        ("con" | "prn" | "aux" | "nul", _) | (_, Some("com" | "lpt")) => format!("_{name}"),
         _ => name.to_owned(),
     }
+}
+
+/// Judges a character of a defused name, with its neighbours.
+fn is_safe(name: &[char], at: usize) -> bool {
+    let next = name.get(at + 1);
+    match name[at] {
+        '$' => next.is_some_and(|it| it.is_ascii_digit() || *it == ' '),
+        it if it.is_ascii() => !"\"*:<>?|`".contains(it),
+        // Only the tags of a flag are left.
+        '\u{e0020}'..='\u{e007f}' => true,
+        it if CodePointSetData::new::<JoinControl>().contains(it)
+            || CodePointSetData::new::<VariationSelector>().contains(it) =>
+        {
+            // These shape a letter or an emoji. After ASCII they only hide, except in a keycap.
+            let base = name[..at].iter().rev().take(2).find(|it| !is_invisible(**it));
+            base.is_some_and(|it| {
+                !it.is_whitespace() && (!it.is_ascii() || next == Some(&'\u{20e3}'))
+            })
+        }
+        it => !is_invisible(it),
+    }
+}
+
+fn is_invisible(character: char) -> bool {
+    CodePointSetData::new::<DefaultIgnorableCodePoint>().contains(character)
+}
+
+fn is_blank(character: char) -> bool {
+    character.is_whitespace() || is_invisible(character)
 }
 
 #[cfg(test)]
@@ -135,8 +165,24 @@ mod tests {
             ("a\n$b\u{202e}c\0", "a__b_c_"),
             ("a.txt        .md. ", "a.txt .md"),
             ("COM1.txt", "_COM1.txt"),
+            ("nul .txt", "_nul .txt"),
+            ("lpt²", "_lpt²"),
+            ("~$(a)`b`", "_(a)_b_"),
+            ("\u{200f}.a\u{200d}b\u{e0061}", "a_b_"),
         ] {
             assert_eq!(safe_name(name), safe);
+        }
+        for name in [
+            "Report (final) [2].pdf",
+            "Mum's 60th & more, 100% #1 $20!.txt",
+            "نامه\u{200c}ها.txt",
+            "❤\u{fe0f}\u{200d}🔥 1\u{fe0f}\u{20e3}.txt",
+            "🏴\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f}.png",
+            "9.41\u{202f}AM.png",
+            "con2026.pdf",
+            "com.example.txt",
+        ] {
+            assert_eq!(safe_name(name), name);
         }
         let long = safe_name(&format!("{}.pdf", "ñ".repeat(125)));
         assert!(long.len() <= MAX_NAME_BYTES && long.ends_with("ñ.pdf"));

@@ -64,6 +64,7 @@ mod listener;
 pub mod message;
 mod messenger;
 mod monitored_stream;
+mod order;
 mod password;
 mod peer_server;
 mod progress;
@@ -88,6 +89,7 @@ pub use message::{Correspondent, DeliveryStage, Direction, Message, MessageId, N
 pub use messenger::Messenger;
 pub use messenger::error::{ComposeError, MessengerError};
 pub use messenger::history::Cursor;
+pub use order::HistoryOrder;
 pub use password::{Derived, derive};
 pub use safety_number::SafetyNumber;
 pub use store::Store;
@@ -95,7 +97,7 @@ pub use store::amendment::AmendError;
 pub use store::backup::{MAX_PART_BYTES, Restore};
 pub use store::blob::{FileReader, SealedFile};
 pub use store::error::{StoreError, StoreHealth, is_disk_full};
-pub use store::export::{ExportPage, Imported};
+pub use store::export::{ExportPage, Imported, Merged};
 pub use store::stranger::MessageQuota;
 
 #[cfg(test)]

@@ -178,7 +178,7 @@ impl fmt::Display for Correspondent {
 /// Message in the history.
 #[derive(Clone, PartialEq)]
 pub struct Message {
-    /// Position in the history of this device, from 1. Later messages have higher numbers.
+    /// Number on this device, from 1, in the order of arrival or import.
     pub number: u64,
     /// Permanent id of the message.
     pub id: MessageId,

@@ -92,11 +92,10 @@ impl PeerServer {
         let mut rest = receipt(Outcome::Busy, BUSY_DETAIL);
         if !fit.is_empty() {
             let (caller, network) = (self.caller, self.network.clone());
-            let (limits, now) = (self.limits(), self.context.unix_ms());
-            let write = self
-                .context
-                .store
-                .write(move |view| view.store_incoming((&caller, &network), &fit, limits, now));
+            let (limits, origin) = (self.limits(), self.context.origin());
+            let write = self.context.store.write(move |view| {
+                view.store_and_reconcile(origin, (&caller, &network), &fit, limits)
+            });
             let result = write.await.map_err(|error| store_failure(&error))?;
             if result.is_blocked {
                 return Err(unavailable_status());
@@ -263,7 +262,7 @@ impl PeerService for PeerServer {
         check_version(protocol_version)?;
         self.context.events.clear_outdated(&self.account);
         let announcement =
-            address.map(|statement| self.context.verify_address(&statement, &self.caller));
+            address.as_ref().map(|statement| self.context.verify_address(statement, &self.caller));
         let announcement =
             announcement.transpose().map_err(|e| Status::invalid_argument(e.to_string()))?;
         let account = self.account;
@@ -274,15 +273,19 @@ impl PeerService for PeerServer {
         let peer = self.peer()?;
         if let Some(peer) = &peer {
             let recorded = self.context.record_acceptance(peer, has_accepted).await;
-            let waits =
-                recorded.and_then(|()| self.context.store.read_now(|view| view.has_work(peer)));
-            let waits = waits.map_err(|error| store_failure(&error))?;
+            recorded.map_err(|error| store_failure(&error))?;
             if let Some((addresses, sequence)) = announcement
                 && sequence > peer.address_sequence
             {
                 let update = self.context.update_address(peer.number, addresses, sequence);
                 update.await.map_err(|error| store_failure(&error))?;
             }
+            if let Some(statement) = &address {
+                let met = self.context.meet(peer.number, statement, has_accepted).await;
+                met.map_err(|error| store_failure(&error))?;
+            }
+            let waits = self.context.store.read_now(|view| view.has_work(peer));
+            let waits = waits.map_err(|error| store_failure(&error))?;
             _ = self.context.returned.send(Some(peer.number));
             if waits {
                 self.delivery.wake(peer.number, WakeReason::PeerOnline);

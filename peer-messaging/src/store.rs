@@ -17,15 +17,18 @@ pub(crate) mod export;
 pub(crate) mod file;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
+pub(crate) mod handover;
 mod history;
 pub(crate) mod inbox;
 mod index;
 mod indexer;
 mod journal;
 mod memtable;
+mod merge;
 pub(crate) mod message;
 pub(crate) mod outbox;
 pub(crate) mod peer;
+mod placement;
 mod postings;
 mod priority;
 mod receipt;
@@ -129,6 +132,7 @@ impl Store {
             let view = View::new(writing, &sealer);
             check(&view)?;
             view.interpret_unknown()?;
+            view.place_former_imports()?;
             view.write_postings()?;
             view.write_journal()
         })?;

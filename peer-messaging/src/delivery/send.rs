@@ -37,13 +37,18 @@ impl DeliverySession {
     /// Makes one call at a time. The answer to each is recorded while the next one is under way.
     async fn send_batches(&mut self, context: &MessengerContext) -> Result<(), DeliveryError> {
         let (peer, mut after, mut unrecorded) = (self.peer, 0, None);
+        let to = (peer, self.device_changes);
         loop {
+            if context.store.read_now(|view| view.peer(peer))?.state.device_changes != to.1 {
+                // The connection may lead to the replaced device.
+                return Err(DeliveryError::Unreachable(None));
+            }
             let mut batch = context.store.read_now(|view| match view.peer(peer)?.is_held() {
                 true => Ok(Vec::new()),
                 false => view.next_batch(peer, after),
             })?;
             let Some(last) = batch.last() else {
-                return Ok(record(context, peer, unrecorded).await?);
+                return Ok(record(context, to, unrecorded).await?);
             };
             after = last.sequence;
             for queued in batch.iter().filter(|queued| !queued.entry.is_control) {
@@ -55,9 +60,10 @@ impl DeliverySession {
             let sent_unix_ms = context.unix_ms();
             let call =
                 self.call(context, |mut client| async move { client.deliver(request).await });
-            let (reply, recorded) = tokio::join!(call, record(context, peer, unrecorded));
+            let (reply, recorded) = tokio::join!(call, record(context, to, unrecorded));
             recorded?;
             let DeliverReply { receipts, is_request } = reply?;
+            self.has_delivered = true;
             let (results, error) = evaluate_receipts(&batch, &receipts);
             unrecorded = Some(Answer {
                 results,
@@ -66,7 +72,7 @@ impl DeliverySession {
                 answered_unix_ms: context.unix_ms(),
             });
             if let Some(error) = error {
-                record(context, peer, unrecorded).await?;
+                record(context, to, unrecorded).await?;
                 return Err(error);
             }
         }
@@ -81,11 +87,12 @@ impl DeliverySession {
     ) -> Result<(), StoreError> {
         let (peer, sender) = (self.peer, context.sender);
         let renumber = context.store.write(move |view| {
+            let is_handing_on = view.is_handing_on(peer)?;
             view.renumber(sender, peer, &used)?;
-            Ok(view.peer(peer)?.correspondent())
+            Ok((view.peer(peer)?.correspondent(), is_handing_on))
         });
-        let with = renumber.await?;
-        if !std::mem::replace(&mut self.is_outdated, true) {
+        let (with, is_handing_on) = renumber.await?;
+        if !is_handing_on && !std::mem::replace(&mut self.is_outdated, true) {
             tracing::warn!(%with, "this store is older than what they have of it");
             context.events.send(&Event::ProfileOutdated { with });
         }
@@ -115,15 +122,18 @@ impl DeliverySession {
 }
 
 /// Records an answer without waiting for the disk. If a crash takes it, the messages are sent
-/// again, and the recipient recognises them.
+/// again, and the recipient recognises them. The same holds if its device has changed meanwhile.
 async fn record(
     context: &MessengerContext,
-    peer: u64,
+    (peer, device_changes): (u64, u64),
     answer: Option<Answer>,
 ) -> Result<(), StoreError> {
     let Some(answer) = answer else { return Ok(()) };
     let is_request = answer.is_request;
-    let record = context.store.write_deferred(move |view| view.record_answer(peer, &answer));
+    let record = context.store.write_deferred(move |view| {
+        let is_current = view.peer(peer)?.state.device_changes == device_changes;
+        if is_current { view.record_answer(peer, &answer) } else { Ok(Vec::new()) }
+    });
     for (id, stage) in record.await? {
         context.report_stage(peer, id, stage, is_request);
     }

@@ -19,6 +19,9 @@ use crate::store::peer::{Peer, PinResult};
 /// silence, the other end must first answer a call, because it may have moved without closing the
 /// connection.
 const MAX_UNCHECKED_SILENCE: Duration = Duration::from_secs(5);
+/// Time in which a replaced device goes offline. About one that stays connected for longer, the
+/// directory is not asked.
+const REPLACEMENT_TIME: Duration = Duration::from_secs(30);
 
 /// State of the deliveries to one peer, kept from one attempt to the next.
 pub(crate) struct DeliverySession {
@@ -34,6 +37,10 @@ pub(crate) struct DeliverySession {
     pub(crate) is_nameless: bool,
     /// Whether it was reported that the peer has messages of ours that are missing here.
     pub(crate) is_outdated: bool,
+    /// Number of the peer's changes of device that the connection is not older than.
+    pub(crate) device_changes: u64,
+    /// Whether envelopes were delivered since [`DeliverySession::has_moved`].
+    pub(crate) has_delivered: bool,
 }
 
 /// Connection, and the time of the last answer on it.
@@ -52,6 +59,8 @@ impl DeliverySession {
             is_only_announcement: false,
             is_nameless: false,
             is_outdated: false,
+            device_changes: 0,
+            has_delivered: false,
         }
     }
 
@@ -103,6 +112,8 @@ impl DeliverySession {
             let request = TypingRequest { protocol_version: PROTOCOL_VERSION };
             self.call(context, |mut client| async move { client.typing(request).await }).await?;
         }
+        // The exchange may have left envelopes for a new device.
+        self.is_only_announcement &= !context.store.read_now(|view| view.has_envelopes(number))?;
         let sent = self.send_messages(context).await;
         // A recipient that takes no more messages still takes receipts.
         if matches!(sent, Ok(()) | Err(DeliveryError::Busy)) {
@@ -112,13 +123,34 @@ impl DeliverySession {
         name_result
     }
 
+    /// Returns `true` if the peer took envelopes, and has a new address by now. A device that was
+    /// already replaced may have taken them, so the connection is then given up.
+    pub(crate) async fn has_moved(&mut self, context: &MessengerContext) -> bool {
+        let is_in_use = |it: &ActiveConnection| {
+            it.connection.is_open() && context.config.keep_connection >= REPLACEMENT_TIME
+        };
+        if !std::mem::take(&mut self.has_delivered)
+            || self.connection.as_ref().is_some_and(is_in_use)
+        {
+            return false;
+        }
+        let Ok(peer) = context.store.read_now(|view| view.peer(self.peer)) else { return false };
+        let known = peer.address_sequence;
+        let has_moved = look_up(context, peer).await.is_ok_and(|it| it.address_sequence > known);
+        self.connection.take_if(|_| has_moved);
+        has_moved
+    }
+
     /// Ensures a connection on which the peer has answered recently.
     pub(crate) async fn ensure_connection(
         &mut self,
         context: &MessengerContext,
         peer: &mut Peer,
     ) -> Result<AttemptOutcome, DeliveryError> {
-        if self.connection.as_ref().is_some_and(|active| !active.connection.is_open()) {
+        let known = std::mem::replace(&mut self.device_changes, peer.state.device_changes);
+        if known != self.device_changes
+            || self.connection.as_ref().is_some_and(|active| !active.connection.is_open())
+        {
             self.connection = None;
         }
         if let Some(active) = &self.connection
@@ -219,12 +251,17 @@ impl DeliverySession {
         self.needs_announcement = false;
         context.receive_from(peer.number);
         context.record_acceptance(peer, reply.has_accepted).await?;
+        context.set_gone(peer, false).await?;
         let Some(statement) = reply.address else { return Ok(()) };
-        if let Ok((addresses, sequence)) = context.verify_address(&statement, &peer.public_key()?)
-            && sequence > peer.address_sequence
-        {
+        let verified = context.verify_address(&statement, &peer.public_key()?);
+        let Ok((addresses, sequence)) = verified else { return Ok(()) };
+        if sequence > peer.address_sequence {
             peer.set_addresses(&addresses, sequence);
             context.update_address(peer.number, addresses, sequence).await?;
+        }
+        if context.meet(peer.number, &statement, reply.has_accepted).await? {
+            peer.state = context.store.read_now(|view| view.peer(self.peer))?.state;
+            self.device_changes = peer.state.device_changes;
         }
         Ok(())
     }
@@ -288,6 +325,10 @@ async fn look_up(context: &MessengerContext, peer: Peer) -> Result<Peer, Deliver
         Ok(PinResult::KeyChanged { peer: found, .. }) if found.number == peer.number => Ok(found),
         // The name was given to another account by our own decision, or belongs to another one.
         Ok(_) => Ok(peer),
+        Err(LookupError::Directory(DirectoryError::Unknown)) if peer.username.is_some() => {
+            context.set_gone(&peer, true).await?;
+            Ok(context.store.read_now(|view| view.peer(peer.number))?)
+        }
         Err(error @ LookupError::Directory(_)) => {
             tracing::debug!(peer = peer.number, %error, "not found in the directory");
             Ok(peer)

@@ -95,6 +95,12 @@ impl DeliveryWorker {
         let keep = self.registry.context.config.keep_connection;
         let until = Instant::now() + keep;
         while self.signal.is_clear() {
+            if Instant::now() >= until
+                && Box::pin(self.session.has_moved(&self.registry.context)).await
+            {
+                self.signal.send(WakeReason::Announce);
+                break;
+            }
             if self.session.connection.is_none()
                 || *outcome == AttemptOutcome::Held
                 || Instant::now() >= until

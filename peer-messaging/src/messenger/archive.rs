@@ -11,7 +11,7 @@ use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
 use crate::store::blob::SealedFile;
 use crate::store::error::StoreError;
-use crate::store::export::{ExportPage, Imported, Records};
+use crate::store::export::{ExportPage, Imported, Merged, Records};
 
 impl Messenger {
     /// Returns a page of an export: first for position 0, then for each [`ExportPage::next`].
@@ -23,9 +23,15 @@ impl Messenger {
     /// Adds the contacts and messages of a page that are missing here, all or none. Pages have to
     /// be of this account, and in their order. Repeating one changes nothing.
     ///
-    /// The messages get numbers after those that are here. None is sent: an undelivered one fails
-    /// with [`crate::message::IMPORTED_UNSENT`]. Fails with [`MessengerError::NotAnExport`].
+    /// The messages get new numbers, and the places of their times. None is sent: an undelivered
+    /// one fails with [`crate::message::IMPORTED_UNSENT`]. Messages that are here take deletions
+    /// for both, and later edits, reactions and stages. Fails with [`MessengerError::NotAnExport`].
     pub async fn import(&self, records: &[u8]) -> Result<Imported, MessengerError> {
+        Ok(self.merge(records).await?.added)
+    }
+
+    /// Like [`Messenger::import`], and also reports on the messages that were here.
+    pub async fn merge(&self, records: &[u8]) -> Result<Merged, MessengerError> {
         let records = Records::decode(records).map_err(|_| MessengerError::NotAnExport)?;
         match self.inner.context.store.write(move |view| view.import(&records)).await {
             Err(StoreError::Damaged(_)) => Err(MessengerError::NotAnExport),

@@ -56,6 +56,13 @@ impl Messenger {
         self.inner.context.events.is_outdated(account)
     }
 
+    /// Returns `true` if the directory did not know a user any more at the last attempt to deliver.
+    /// See [`Event::ContactGone`].
+    pub fn is_gone(&self, account: &AccountId) -> bool {
+        let peer = self.inner.context.store.read_now(|view| view.peer_of(account));
+        matches!(peer, Ok(Some(peer)) if peer.state.is_gone)
+    }
+
     /// Allows a user to continue writing, as an answer does, and unblocks the user. `whom` is a
     /// name, or at least the first eight digits of the account id.
     ///

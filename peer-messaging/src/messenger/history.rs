@@ -9,6 +9,7 @@ use crate::delivery::wake::WakeReason;
 use crate::message::{Message, MessageId};
 use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
+use crate::order::HistoryOrder;
 use crate::search::{self, Query};
 use crate::store::ReadView;
 use crate::store::error::StoreError;
@@ -59,6 +60,22 @@ impl Messenger {
         self.many(move |view| view.history(&peers, page, limit.min(MAX_PAGE))).await
     }
 
+    /// Returns the order of the history. Only an import changes it.
+    pub fn order(&self) -> Result<HistoryOrder, MessengerError> {
+        Ok(self.inner.context.store.read_now(|view| view.order())?)
+    }
+
+    /// Returns the oldest messages from a [`HistoryOrder::place`] on, like [`Messenger::page`].
+    pub async fn page_at(
+        &self,
+        scope: &Scope,
+        place: u64,
+        limit: usize,
+    ) -> Result<Vec<Message>, MessengerError> {
+        let peers = self.peers_of(scope).await?;
+        self.many(move |view| view.history_at(&peers, place, limit.min(MAX_PAGE))).await
+    }
+
     /// Returns the newest `limit` hits (10,000 at most), newest first. Fails with
     /// [`MessengerError::Query`], and with [`MessengerError::UnknownContact`].
     pub async fn search(&self, query: Query, limit: usize) -> Result<Vec<Message>, MessengerError> {
@@ -70,9 +87,18 @@ impl Messenger {
             None => None,
         };
         let hits = self.many(move |view| {
-            let first = query.since_unix_ms.map_or(Ok(0), |since| view.first_row_since(since))?;
-            let rows = first..query.before.unwrap_or(u64::MAX);
-            view.search(&phrases, with.as_ref(), rows, limit.min(MAX_PAGE))
+            let first = query.since_unix_ms.map_or(Ok(0), |since| view.first_place_since(since))?;
+            let (order, mut hits) = (view.order()?, Vec::new());
+            let end = order.place(query.before.unwrap_or(u64::MAX));
+            for rows in order.numbers(first..end).into_iter().rev() {
+                hits.extend(view.search(
+                    &phrases,
+                    with.as_ref(),
+                    rows,
+                    limit.min(MAX_PAGE) - hits.len(),
+                )?);
+            }
+            Ok(hits)
         });
         hits.await
     }

@@ -14,7 +14,7 @@ use crate::message::{DeliveryStage, MessageId};
 use crate::messenger::Messenger;
 use crate::messenger::error::{ComposeError, MessengerError};
 use crate::progress::Report;
-use crate::store::amendment::Amendment;
+use crate::store::amendment::{AmendError, Amendment};
 use crate::store::blob::SealedFile;
 use crate::store::message::OWN;
 use crate::store::outbox::{ComposeResult, OutboxLimits};
@@ -99,8 +99,12 @@ impl Messenger {
     }
 
     /// Tries at once to deliver a pending message with all before it, or sends a failed one again.
-    /// Fails with [`MessengerError::UnknownMessage`].
+    /// Fails with [`MessengerError::UnknownMessage`], and with [`AmendError::KeyReplaced`].
     pub async fn retry(&self, number: u64) -> Result<(), MessengerError> {
+        let message = self.message(number).await?;
+        if message.is_of_former_key && matches!(message.stage, DeliveryStage::Failed(_)) {
+            return Err(AmendError::KeyReplaced.into());
+        }
         let sender = self.inner.context.sender;
         let peer = self.inner.context.store.write(move |view| view.retry(sender, number)).await?;
         self.inner

@@ -47,6 +47,33 @@ impl Messenger {
         self.adopt_key(&peer, false).await.map(drop)
     }
 
+    /// Accepts a new key like [`Messenger::accept_new_key`], but only that of the account `shown`.
+    /// The default is the last one of [`Messenger::mark_key_shown`], or else the first new one.
+    /// Returns `false`, and changes nothing, if the directory has named another since.
+    pub async fn accept_shown_key(
+        &self,
+        username: &Username,
+        shown: Option<AccountId>,
+    ) -> Result<bool, MessengerError> {
+        let peer = self.peer_named(username)?;
+        let peer = peer.ok_or_else(|| MessengerError::UnknownContact(username.to_string()))?;
+        let marked = peer.new_public_key.and(AccountId::from_slice(&peer.state.shown_account).ok());
+        let is_shown = shown.or(marked).is_none_or(|it| it == newest_account(&peer));
+        Ok(is_shown && self.adopt_key(&peer, false).await?)
+    }
+
+    /// Records that our user has looked at the new key of a conversation, if it has one.
+    pub async fn mark_key_shown(&self, conversation: &Conversation) -> Result<(), MessengerError> {
+        let Some(new) = conversation.new_account_id else { return Ok(()) };
+        let pinned = conversation.with.account_id;
+        let mark = self.inner.context.store.write(move |view| {
+            let Some(mut peer) = view.peer_of(&pinned)? else { return Ok(()) };
+            peer.state.shown_account = new.as_bytes().to_vec();
+            view.put_peer(&peer)
+        });
+        Ok(mark.await?)
+    }
+
     async fn number_with(&self, whom: &str) -> Result<(Peer, SafetyNumber), MessengerError> {
         let peer = self.find_contact(whom).await?;
         if peer.state.is_self {

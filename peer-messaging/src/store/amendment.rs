@@ -78,6 +78,7 @@ impl<C: WritableRows> View<'_, C> {
             Amendment::React(_) if !peer.is_contact() => return Ok(Err(AmendError::NotAContact)),
             Amendment::React(emoji) => {
                 record.own_reaction.clone_from(emoji);
+                record.own_reaction_unix_ms = origin.unix_ms;
                 self.save_message(UpdateKind::Reacted, &peer, row, &record)?;
                 let (is_own_message, emoji) = (record.is_outgoing, emoji.clone());
                 of_kind(Kind::Reaction(Reaction { message_id: id, is_own_message, emoji }))
@@ -103,7 +104,8 @@ impl<C: WritableRows> View<'_, C> {
     }
 
     /// Applies the effect that a content from `peer` has on other data. A change to a message that
-    /// is missing, or that the peer may not change, has none. The caller has to save the peer.
+    /// the peer may not change has none, and one to a missing message waits for an import. The
+    /// caller has to save the peer.
     pub(crate) fn apply_incoming(
         &self,
         peer: &mut Peer,
@@ -137,7 +139,9 @@ impl<C: WritableRows> View<'_, C> {
             }
             Some(Kind::File(_) | Kind::ContactRequest(_)) | None => return Ok(()),
         };
-        let Some((row, mut record)) = self.find_in(peer, author, id)? else { return Ok(()) };
+        let Some((row, mut record)) = self.find_in(peer, author, id)? else {
+            return self.keep_change(peer, (author, id), content, now_unix_ms);
+        };
         if row <= self.indexed()? && !matches!(content.kind, Some(Kind::Reaction(_))) {
             peer.state.controls += INDEXED_CHANGE_COST;
         }
@@ -145,6 +149,7 @@ impl<C: WritableRows> View<'_, C> {
             _ if !is_changeable(&record)? => Ok(()),
             Some(Kind::Reaction(reaction)) => {
                 record.their_reaction.clone_from(&reaction.emoji);
+                record.their_reaction_unix_ms = now_unix_ms;
                 self.save_message(UpdateKind::Reacted, peer, row, &record)
             }
             Some(Kind::DeletionOf(_)) => self.delete(peer, row, &mut record, now_unix_ms),
@@ -154,7 +159,7 @@ impl<C: WritableRows> View<'_, C> {
         }
     }
 
-    fn edit(
+    pub(super) fn edit(
         &self,
         peer: &Peer,
         row: u64,
@@ -173,7 +178,7 @@ impl<C: WritableRows> View<'_, C> {
     }
 
     /// Leaves only the place of a message in the history.
-    fn delete(
+    pub(super) fn delete(
         &self,
         peer: &Peer,
         row: u64,
@@ -182,21 +187,17 @@ impl<C: WritableRows> View<'_, C> {
     ) -> Result<(), StoreError> {
         if record.is_unread() {
             self.set_unread(peer.number, row, false)?;
-            record.read_at(now_unix_ms);
-            record.is_read_privately = true;
         }
         self.start_timer(row, record, now_unix_ms)?;
         self.set_file(row, None)?;
         self.replace_content(row, record, &Content::default())?;
-        (record.is_deleted, record.edited_unix_ms) = (true, 0);
-        record.own_reaction.clear();
-        record.their_reaction.clear();
+        record.set_deleted(now_unix_ms);
         self.save_message(UpdateKind::Deleted, peer, row, record)
     }
 
     /// Removes all former texts of a message from the outbox. Envelopes keep their numbers, so that
     /// the recipient sees no gap.
-    fn replace_queued(&self, row: u64, record: &MessageRow) -> Result<(), StoreError> {
+    pub(super) fn replace_queued(&self, row: u64, record: &MessageRow) -> Result<(), StoreError> {
         for Queued { id, sequence, mut entry } in
             self.queued(record.peer, |it| it.entry.row == row)?
         {
@@ -219,6 +220,6 @@ impl<C: WritableRows> View<'_, C> {
 }
 
 /// A change of the timer stays visible, so that neither side can make one unnoticed.
-fn is_changeable(record: &MessageRow) -> Result<bool, StoreError> {
+pub(super) fn is_changeable(record: &MessageRow) -> Result<bool, StoreError> {
     Ok(!record.is_deleted && !matches!(record.open()?.1.kind, Some(Kind::Timer(_))))
 }

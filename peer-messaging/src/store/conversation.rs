@@ -29,7 +29,10 @@ impl<R: Rows> View<'_, R> {
                 all.push(conversation);
             }
         }
-        all.sort_by_key(|it| Reverse((it.is_pinned, it.last_message.as_ref().map(|it| it.number))));
+        let order = self.order()?;
+        all.sort_by_key(|it| {
+            Reverse((it.is_pinned, it.last_message.as_ref().map(|it| order.place(it.number))))
+        });
         Ok(all)
     }
 
@@ -126,6 +129,12 @@ impl<C: WritableRows> View<'_, C> {
             state.is_pinned = new.is_pinned.unwrap_or(state.is_pinned);
             Ok(())
         })
+    }
+
+    /// Sets the display name of our user, unless one was set or removed on this device.
+    pub(crate) fn adopt_display_name(&self, name: &str) -> Result<(), StoreError> {
+        let is_unset = !name.is_empty() && self.rows.get(Table::Meta, PROFILE)?.is_none();
+        if is_unset { self.set_display_name(name) } else { Ok(()) }
     }
 
     pub(crate) fn set_display_name(&self, name: &str) -> Result<(), StoreError> {

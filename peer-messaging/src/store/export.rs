@@ -11,11 +11,12 @@ use crate::store::error::StoreError;
 use crate::store::file::Offer;
 use crate::store::message::{CHUNK, OWN};
 use crate::store::peer::Peer;
+use crate::store::placement::Placement;
 use crate::store::record::{
     ConversationRow, DeviceRow, FileRow, MessageRow, PeerRow, content_of, decode, id_of,
 };
-use crate::store::table::{Rows, Table, WritableRows, number};
-use crate::store::view::{View, decode_record};
+use crate::store::table::{Rows, Table, WritableRows};
+use crate::store::view::View;
 
 /// Key of the highest imported row in [`Table::Meta`].
 const IMPORTED: &[u8] = b"imported";
@@ -45,12 +46,27 @@ pub struct Imported {
     pub other_keys: Vec<Username>,
 }
 
+/// Result of the import of one page, with its effect on the messages that were here.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Merged {
+    /// Additions.
+    pub added: Imported,
+    /// Number of messages that took an edit, a deletion, a reaction or a stage from the export.
+    pub changed: u64,
+    /// Number of messages that keep another text or reaction than the export has.
+    pub kept: u64,
+}
+
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Records {
     #[prost(message, repeated, tag = "1")]
     contacts: Vec<PeerRow>,
     #[prost(message, repeated, tag = "2")]
     messages: Vec<MessageRecord>,
+    /// Display name of our user, with the contacts. Older exports have only the one sent to each.
+    #[prost(string, optional, tag = "3")]
+    display_name: Option<String>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -71,7 +87,7 @@ struct MessageRecord {
 }
 
 impl<R: Rows> View<'_, R> {
-    /// Returns the contacts for position 0, and otherwise messages from that row on.
+    /// Returns the contacts for position 0, and otherwise messages from that place on.
     pub(crate) fn export(&self, from: u64) -> Result<ExportPage, StoreError> {
         let (mut page, mut records) = (ExportPage::default(), Records::default());
         if from == 0 {
@@ -80,12 +96,13 @@ impl<R: Rows> View<'_, R> {
             })?;
             peers.sort_by_key(|it| (it.state.is_superseded, it.number));
             records.contacts = peers.iter().map(Peer::to_row).collect();
+            records.display_name = Some(self.display_name()?);
             return Ok(ExportPage { records: records.encode_to_vec(), next: Some(1), ..page });
         }
-        for (key, value) in self.rows_from(Table::Messages, from, CHUNK)? {
-            let (number, row) = (number(&key)?, decode_record::<MessageRow>(&value)?);
+        let order = self.order()?;
+        for (number, row) in self.records_in(order.numbers(from..u64::MAX), CHUNK)? {
             let (peer, envelope) = (self.peer(row.peer)?, decode(&row.envelope)?);
-            page.next = Some(number + 1);
+            page.next = Some(order.place(number) + 1);
             if row.expires_unix_ms > 0 || content_of(&envelope)?.expires_after_seconds > 0 {
                 page.disappearing += 1;
             } else if peer.is_known {
@@ -112,27 +129,41 @@ impl<R: Rows> View<'_, R> {
 }
 
 impl<C: WritableRows> View<'_, C> {
-    /// Adds what is missing. Fails with [`StoreError::Damaged`] if a record is invalid.
-    pub(crate) fn import(&self, records: &Records) -> Result<Imported, StoreError> {
-        let mut result = Imported::default();
+    /// Adds what is missing or later. Fails with [`StoreError::Damaged`] if a record is invalid.
+    pub(crate) fn import(&self, records: &Records) -> Result<Merged, StoreError> {
+        let mut result = Merged::default();
+        let mut placement = Placement { order: self.order()?, previous: None };
+        let sent = records
+            .contacts
+            .iter()
+            .map(|it| &it.state.sent_display_name)
+            .rfind(|it| !it.is_empty());
+        if let Some(name) = records.display_name.as_ref().or(sent)
+            && content::check_label(name).is_ok()
+        {
+            self.adopt_display_name(name)?;
+        }
         for contact in &records.contacts {
-            result.other_keys.extend(self.import_contact(Peer::from_row(0, contact.clone())?)?);
+            result
+                .added
+                .other_keys
+                .extend(self.import_contact(Peer::from_row(0, contact.clone())?)?);
         }
         for record in &records.messages {
-            let (row, is_new) = self.import_message(record)?;
-            result.messages += u64::from(is_new);
+            let row = self.import_message(record, &mut placement, &mut result)?;
             // A file that was withdrawn must not be fetched after all.
             let is_withdrawn = |it: &Offer| it.is_outgoing && it.file.ours() == Decision::Removed;
             if self.offer(row)?.is_some_and(|it| !it.is_stored() && !is_withdrawn(&it)) {
-                result.files.push((record.number, row));
+                result.added.files.push((record.number, row));
             }
         }
-        Ok(result)
+        self.put_order(&placement.order).map(|()| result)
     }
 
     /// Adds a contact. Returns its name if that has another key here.
     fn import_contact(&self, old: Peer) -> Result<Option<Username>, StoreError> {
         let mut peer = self.peer_with_key(&old.public_key()?)?;
+        let here = peer.state.clone();
         if !peer.is_known && !peer.is_blocked {
             peer.state = ConversationRow {
                 is_superseded: peer.state.is_superseded,
@@ -142,6 +173,7 @@ impl<C: WritableRows> View<'_, C> {
             peer.is_blocked = old.is_blocked;
             peer.new_public_key = peer.new_public_key.or(old.new_public_key);
         }
+        merge_state(&mut peer.state, here, &old.state);
         if old.is_known {
             self.make_known(&mut peer)?;
         }
@@ -180,8 +212,13 @@ impl<C: WritableRows> View<'_, C> {
         self.put_peer(&peer).map(|()| other_key)
     }
 
-    /// Adds a message, and sends nothing for it. Returns its row, and whether it was missing.
-    fn import_message(&self, old: &MessageRecord) -> Result<(u64, bool), StoreError> {
+    /// Adds or merges a message, and sends nothing for it. Returns its row.
+    fn import_message(
+        &self,
+        old: &MessageRecord,
+        placement: &mut Placement,
+        result: &mut Merged,
+    ) -> Result<u64, StoreError> {
         let invalid = || StoreError::Damaged("an imported message");
         let mut peer = self
             .peer_of(&AccountId::from_slice(&old.with).map_err(|_| invalid())?)?
@@ -190,24 +227,32 @@ impl<C: WritableRows> View<'_, C> {
         let envelope = decode(&record.envelope)?;
         let id_key =
             self.id_key(if record.is_outgoing { OWN } else { peer.number }, id_of(&envelope)?);
-        let former = self.number(Table::Ids, &id_key)?;
-        if let Some(row) = former
-            && (row == 0 || self.message_row(row)?.is_some())
-        {
-            return Ok((row, false));
-        }
         let content = match record.is_deleted {
             true => Some(content_of(&envelope)?),
             false => content::parse(&envelope.content).map_err(|_| invalid())?,
         };
         record.is_unknown = content.as_ref().is_none_or(content::is_control);
+        if let Some(row) = self.number(Table::Ids, &id_key)?
+            && let here = self.message_row(row)?
+            && (row == 0 || here.is_some())
+        {
+            if let Some(here) = here {
+                let (is_changed, differs) = self.merge_message(row, &here, &record)?;
+                result.changed += u64::from(is_changed);
+                result.kept += u64::from(differs);
+            }
+            return Ok(row);
+        }
+        self.apply_kept(&mut record)?;
         // The exporting device may have shown it since, or sent it.
         record.is_showing = true;
         if record.is_pending() {
             IMPORTED_UNSENT.clone_into(&mut record.failed);
         }
         let row = self.next_row()?;
-        if content.is_some_and(|it| matches!(it.kind, Some(Kind::File(_)))) {
+        self.place(placement, row, record.added_unix_ms()?)?;
+        result.added.messages += 1;
+        if !record.is_deleted && content.is_some_and(|it| matches!(it.kind, Some(Kind::File(_)))) {
             self.set_file(
                 row,
                 Some(&FileRow { theirs: old.their_decision, ..FileRow::default() }),
@@ -226,7 +271,19 @@ impl<C: WritableRows> View<'_, C> {
         peer.state.is_archived = false;
         self.add_message(&mut peer, row, &record)?;
         self.put_number(Table::Ids, &id_key, row)?;
-        self.put_number(Table::Meta, IMPORTED, row).map(|()| (row, true))
+        self.put_number(Table::Meta, IMPORTED, row).map(|()| row)
+    }
+}
+
+/// Completes the state of a conversation. The later timer holds, and names that are here stay.
+fn merge_state(state: &mut ConversationRow, here: ConversationRow, exported: &ConversationRow) {
+    (state.timer_revision, state.timer_seconds) = (here.timer_revision, here.timer_seconds)
+        .max((exported.timer_revision, exported.timer_seconds));
+    let either = |here: String, other: &str| if here.is_empty() { other.to_owned() } else { here };
+    state.nickname = either(here.nickname, &exported.nickname);
+    state.display_name = either(here.display_name, &exported.display_name);
+    if !here.shown_account.is_empty() {
+        state.shown_account = here.shown_account;
     }
 }
 

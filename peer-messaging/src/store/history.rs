@@ -1,13 +1,14 @@
 //! Message history and unread messages, as shown to users.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use crate::conversation::Page;
 use crate::message::Message;
+use crate::order::HistoryOrder;
 use crate::store::error::StoreError;
-use crate::store::record::MessageRow;
-use crate::store::table::{Order, Rows, Table, number, pair, second};
-use crate::store::view::{View, decode_record};
+use crate::store::table::{Order, Rows, Table, pair, second};
+use crate::store::view::View;
 
 impl<R: Rows> View<'_, R> {
     /// Returns the oldest `limit` messages of these peers that were not shown. `passed` maps the
@@ -36,8 +37,9 @@ impl<R: Rows> View<'_, R> {
     /// oldest.
     pub(crate) fn unread_of(&self, peers: &[u64]) -> Result<(u64, Option<u64>), StoreError> {
         let counts = peers.iter().map(|peer| Ok(self.counts(*peer)?.unread));
-        let oldest = self.unread(peers, &mut HashMap::new(), 1)?.pop();
-        Ok((counts.sum::<Result<_, StoreError>>()?, oldest.map(|message| message.number)))
+        let all = self.order()?.numbers(0..u64::MAX);
+        let oldest = self.listed(Table::Unread, peers, all, Order::Ascending, 1)?.pop();
+        Ok((counts.sum::<Result<_, StoreError>>()?, oldest))
     }
 
     /// Returns the contacts that have unread messages.
@@ -63,43 +65,72 @@ impl<R: Rows> View<'_, R> {
         page: Page,
         limit: usize,
     ) -> Result<Vec<Message>, StoreError> {
-        let (first, last, order) = match page {
-            Page::Before(row) => (0, row.saturating_sub(1), Order::Descending),
-            Page::From(row) => (row, u64::MAX, Order::Ascending),
-            Page::Since(unix_ms) => (self.first_row_since(unix_ms)?, u64::MAX, Order::Ascending),
+        let places = self.order()?;
+        let (runs, order) = match page {
+            Page::Before(row) => (places.numbers(0..places.place(row)), Order::Descending),
+            Page::From(row) => (HistoryOrder::default().numbers(row..u64::MAX), Order::Ascending),
+            Page::Since(unix_ms) => {
+                return self.history_at(peers, self.first_place_since(unix_ms)?, limit);
+            }
             Page::Around(row) => {
                 let mut messages = self.history(peers, Page::Before(row), limit / 2)?;
-                messages.extend(self.history(peers, Page::From(row), limit - messages.len())?);
+                messages.extend(self.history_at(
+                    peers,
+                    places.place(row),
+                    limit - messages.len(),
+                )?);
                 return Ok(messages);
             }
         };
-        let mut rows = Vec::new();
-        for peer in peers {
-            let (first, last) = (pair(*peer, first), pair(*peer, last));
-            for (key, _) in self.rows.scan(Table::Conversations, &first, &last, order, limit)? {
-                rows.push(second(&key)?);
-            }
-            rows.sort_unstable();
-            match order {
-                Order::Ascending => rows.truncate(limit),
-                Order::Descending => drop(rows.drain(..rows.len().saturating_sub(limit))),
-            }
-        }
-        rows.into_iter().filter_map(|row| self.message(row).transpose()).collect()
+        self.messages(self.listed(Table::Conversations, peers, runs, order, limit)?)
     }
 
-    /// Returns the first row that was added at this time or later, by bisection. Only the clock of
-    /// this device counts, so a sender cannot disturb the order.
-    pub(crate) fn first_row_since(&self, unix_ms: u64) -> Result<u64, StoreError> {
-        let (mut low, mut high) = (1, self.highest(Table::Messages)? + 1);
-        while low < high {
-            let middle = u64::midpoint(low, high);
-            let Some((key, value)) = self.rows_from(Table::Messages, middle, 1)?.pop() else {
-                break;
-            };
-            let record: MessageRow = decode_record(&value)?;
-            if record.added_unix_ms()? < unix_ms { low = number(&key)? + 1 } else { high = middle }
+    /// Returns the first `limit` messages exchanged with these peers from a place on.
+    pub(crate) fn history_at(
+        &self,
+        peers: &[u64],
+        place: u64,
+        limit: usize,
+    ) -> Result<Vec<Message>, StoreError> {
+        let runs = self.order()?.numbers(place..u64::MAX);
+        self.messages(self.listed(Table::Conversations, peers, runs, Order::Ascending, limit)?)
+    }
+
+    /// Returns the first or last `limit` rows in `runs` that a table lists for these peers, in the
+    /// order of the runs.
+    pub(crate) fn listed(
+        &self,
+        table: Table,
+        peers: &[u64],
+        mut runs: Vec<Range<u64>>,
+        order: Order,
+        limit: usize,
+    ) -> Result<Vec<u64>, StoreError> {
+        let (mut found, is_backward) = (Vec::new(), order == Order::Descending);
+        if !is_backward {
+            runs.reverse();
         }
-        Ok(low)
+        while found.len() < limit
+            && let Some(run) = runs.pop()
+        {
+            let (mut rows, more) = (Vec::new(), limit - found.len());
+            for peer in peers {
+                let (first, last) = (pair(*peer, run.start), pair(*peer, run.end - 1));
+                for (key, _) in self.rows.scan(table, &first, &last, order, more)? {
+                    rows.push(second(&key)?);
+                }
+                rows.sort_unstable_by(|a, b| if is_backward { b.cmp(a) } else { a.cmp(b) });
+                rows.truncate(more);
+            }
+            found.extend(rows);
+        }
+        if is_backward {
+            found.reverse();
+        }
+        Ok(found)
+    }
+
+    fn messages(&self, rows: Vec<u64>) -> Result<Vec<Message>, StoreError> {
+        rows.into_iter().filter_map(|row| self.message(row).transpose()).collect()
     }
 }

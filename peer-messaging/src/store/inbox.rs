@@ -15,6 +15,9 @@ use crate::store::view::View;
 /// Size that a control message counts for at least. It can leave the record of a new stranger.
 const MIN_CONTROL_BYTES: u64 = 1024;
 
+/// Number of control messages from which a repeated timer counts as a message, for their limit.
+const MAX_SILENT_TIMERS: u64 = 10_000;
+
 /// Limits for messages from others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct InboxLimits {
@@ -37,8 +40,8 @@ pub(crate) struct InboxResult {
     /// Highest number used by the device, if the next message was refused because its number was
     /// used before. `None` if it was refused for lack of space.
     pub(crate) used: Option<UsedSequence>,
-    /// Whether a message was already stored and its device has to receive the read receipt again,
-    /// because it may have lost it.
+    /// Whether the device has to be sent something again, such as the read receipt of a message
+    /// that was already stored.
     pub(crate) has_repeated: bool,
     /// Whether the sender is blocked. No messages are accepted then.
     pub(crate) is_blocked: bool,
@@ -176,8 +179,15 @@ impl<C: WritableRows> View<'_, C> {
         device.received_up_to = checked.sequence;
         device.received_hash = envelope::link(checked.id);
         if let Some(content) = &checked.content {
+            let seconds = peer.state.timer_seconds;
             self.apply_incoming(peer, content, now_unix_ms)?;
-            if is_control(content) {
+            // A repeated timer is shown only if it changes the one here.
+            let is_silent = matches!(content.kind, Some(Kind::Timer(_)))
+                && content.is_forwarded
+                && peer.is_known
+                && peer.state.timer_seconds == seconds
+                && peer.state.controls < MAX_SILENT_TIMERS;
+            if is_control(content) || is_silent {
                 peer.state.controls += 1;
                 return Ok(0);
             }

@@ -38,6 +38,7 @@ impl<R: Rows> View<'_, R> {
             }
             Err(_) => None,
         };
+        let is_forwarded = content.is_forwarded && !matches!(content.kind, Some(Kind::Timer(_)));
         let offer =
             if matches!(content.kind, Some(Kind::File(_))) { self.offer(row)? } else { None };
         Ok(Some(Message {
@@ -63,7 +64,7 @@ impl<R: Rows> View<'_, R> {
             text: content.text,
             spans: content.spans,
             in_reply_to,
-            is_forwarded: content.is_forwarded,
+            is_forwarded,
             own_reaction: optional(&record.own_reaction),
             their_reaction: optional(&record.their_reaction),
             composed_unix_ms: envelope.composed_unix_ms,
@@ -210,6 +211,10 @@ impl<C: WritableRows> View<'_, C> {
     pub(crate) fn remove_message(&self, row: u64) -> Result<(), StoreError> {
         let Some(record) = self.message_row(row)? else { return Ok(()) };
         self.put_number(Table::Meta, REMOVED, self.next_row()? - 1)?;
+        self.stop_handing_on(row, &record)?;
+        if record.is_deleted {
+            self.keep_deletion(&record)?;
+        }
         self.set_indexed(row, &record, false)?;
         if record.is_unread() {
             self.set_unread(record.peer, row, false)?;

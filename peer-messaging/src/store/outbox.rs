@@ -137,8 +137,10 @@ impl<C: WritableRows> View<'_, C> {
         self.make_known(&mut peer)?;
         self.share_profile(origin, &mut peer)?;
         if let Some(Kind::Timer(timer)) = &mut content.kind {
-            // The time lets a new device, which knows no revision, overrule older settings.
-            timer.revision = origin.unix_ms.max(peer.state.timer_revision.saturating_add(1));
+            if !content.is_forwarded {
+                // The time lets a new device, which knows no revision, overrule older settings.
+                timer.revision = origin.unix_ms.max(peer.state.timer_revision.saturating_add(1));
+            }
             (peer.state.timer_revision, peer.state.timer_seconds) = (timer.revision, timer.seconds);
             self.journal_conversation(&peer);
         } else {
@@ -159,7 +161,10 @@ impl<C: WritableRows> View<'_, C> {
             (record.delivered_unix_ms, record.read_unix_ms) = (origin.unix_ms, origin.unix_ms);
             self.start_timer(row, &mut record, origin.unix_ms)?;
         }
-        peer.state.controls = 0;
+        // A repeated timer is no act of our user.
+        if !(content.is_forwarded && matches!(content.kind, Some(Kind::Timer(_)))) {
+            peer.state.controls = 0;
+        }
         self.add_message(&mut peer, row, &record)?;
         self.put_number(Table::Ids, &id_key, row)?;
         self.put_peer(&peer)?;
@@ -327,7 +332,8 @@ impl<C: WritableRows> View<'_, C> {
     ) -> Result<(), StoreError> {
         let (old, row) = (decode(&entry.envelope)?, entry.row);
         let origin = Origin { sender, unix_ms: old.composed_unix_ms };
-        let envelope = self.enqueue(origin, to, row, id_of(&old)?, &content_of(&old)?)?;
+        let envelope =
+            self.enqueue_as(origin, to, (row, entry.is_control), id_of(&old)?, &content_of(&old)?)?;
         let Some(old) = self.message_row(row)?.filter(|_| !entry.is_control) else { return Ok(()) };
         let new = MessageRow { peer: to.number, envelope, failed: String::new(), ..old.clone() };
         if old.peer != new.peer {
@@ -354,12 +360,23 @@ impl<C: WritableRows> View<'_, C> {
         id: MessageId,
         content: &Content,
     ) -> Result<Vec<u8>, StoreError> {
+        self.enqueue_as(origin, peer, (row, is_control(content)), id, content)
+    }
+
+    /// Like [`View::enqueue`], with a choice of [`OutboxRow::is_control`].
+    pub(crate) fn enqueue_as(
+        &self,
+        origin: Origin,
+        peer: &mut Peer,
+        (row, is_control): (u64, bool),
+        id: MessageId,
+        content: &Content,
+    ) -> Result<Vec<u8>, StoreError> {
         peer.last_sequence += 1;
         let previous = std::mem::replace(&mut peer.last_hash, envelope::link(id));
         let (to, link) = (peer.account_id(), (peer.last_sequence, previous.as_slice()));
         let envelope = envelope::compose(&origin.sender, &to, id, link, origin.unix_ms, content);
-        let entry =
-            OutboxRow { envelope: envelope.encode_to_vec(), row, is_control: is_control(content) };
+        let entry = OutboxRow { envelope: envelope.encode_to_vec(), row, is_control };
         if !peer.state.is_self {
             self.put_record(Table::Outbox, &pair(peer.number, peer.last_sequence), &entry)?;
             self.count_pending(peer.number, (!entry.is_control).into())?;

@@ -275,7 +275,7 @@ impl<C: WritableRows> View<'_, C> {
         if peer.account_id == contact.account_id {
             let before = peer.clone();
             let is_released = peer.new_public_key.take().is_some();
-            if is_released {
+            if std::mem::take(&mut peer.state.is_gone) || is_released {
                 self.journal_conversation(&peer);
             }
             peer.set_addresses(&contact.addresses, contact.address_sequence);
@@ -286,6 +286,11 @@ impl<C: WritableRows> View<'_, C> {
         }
         let is_new_key = peer.new_public_key != Some(contact.public_key);
         if is_new_key {
+            if peer.state.shown_account.is_empty() {
+                let first = peer.new_public_key.unwrap_or(contact.public_key);
+                peer.state.shown_account = first.account_id().as_bytes().to_vec();
+            }
+            peer.state.is_gone = false;
             peer.new_public_key = Some(contact.public_key);
             self.journal_conversation(&peer);
             self.put_peer(&peer)?;
@@ -309,6 +314,8 @@ impl<C: WritableRows> View<'_, C> {
             display_name: String::new(),
             sent_display_name: String::new(),
             is_verified: false,
+            shown_account: Vec::new(),
+            is_gone: false,
             ..old.state.clone()
         };
         old.state.is_superseded = true;

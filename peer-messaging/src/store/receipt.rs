@@ -116,9 +116,14 @@ impl<C: WritableRows> View<'_, C> {
         receipts: &[ReadReceipt],
         now_unix_ms: u64,
     ) -> Result<Vec<MessageId>, StoreError> {
-        let (peer, mut ids) = (self.set_awaiting(peer, false)?, Vec::new());
+        let (mut peer, mut ids) = (self.set_awaiting(peer, false)?, Vec::new());
         for receipt in receipts {
             let Some((row, mut record)) = self.find_in(&peer, OWN, &receipt.message_id)? else {
+                self.keep_receipt(
+                    &mut peer,
+                    &receipt.message_id,
+                    receipt.read_unix_ms.min(now_unix_ms),
+                )?;
                 continue;
             };
             // The receipt can overtake the answer to the delivery.

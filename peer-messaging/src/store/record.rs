@@ -89,6 +89,24 @@ pub(crate) struct ConversationRow {
     /// Whether our user has compared the safety number of this key.
     #[prost(bool, tag = "16")]
     pub(crate) is_verified: bool,
+    /// Device that this person was last seen with.
+    #[prost(bytes = "vec", tag = "17")]
+    pub(crate) device: Vec<u8>,
+    /// Number of times that another device has taken its place.
+    #[prost(uint64, tag = "18")]
+    pub(crate) device_changes: u64,
+    /// Whether that device has yet to be sent our earlier changes.
+    #[prost(bool, tag = "19")]
+    pub(crate) lacks_changes: bool,
+    /// Revision of the timer that was repeated in the history, because a message did not have it.
+    #[prost(uint64, tag = "20")]
+    pub(crate) shown_revision: u64,
+    /// Account of the new key that our user was warned of first, or has looked at since.
+    #[prost(bytes = "vec", tag = "21")]
+    pub(crate) shown_account: Vec<u8>,
+    /// Whether the directory's last answer was that it has no such account.
+    #[prost(bool, tag = "22")]
+    pub(crate) is_gone: bool,
 }
 
 /// Incoming or outgoing message.
@@ -140,6 +158,11 @@ pub(crate) struct MessageRow {
     /// Whether a program was about to show this message.
     #[prost(bool, tag = "19")]
     pub(crate) is_showing: bool,
+    /// Times at which the reactions were set or removed; 0 if unknown.
+    #[prost(uint64, tag = "20")]
+    pub(crate) own_reaction_unix_ms: u64,
+    #[prost(uint64, tag = "21")]
+    pub(crate) their_reaction_unix_ms: u64,
 }
 
 /// File that a message offers.
@@ -168,6 +191,7 @@ pub(crate) struct OutboxRow {
     /// Row of the message that the envelope contains or changes; 0 if there is none.
     #[prost(uint64, tag = "2")]
     pub(crate) row: u64,
+    /// Whether no pending message depends on it: it is a control message, or a repetition.
     #[prost(bool, tag = "3")]
     pub(crate) is_control: bool,
 }
@@ -211,6 +235,17 @@ impl MessageRow {
 
     pub(crate) fn is_unread(&self) -> bool {
         !self.is_outgoing && self.read_unix_ms == 0
+    }
+
+    /// Marks a message whose content was removed as deleted. It then needs no reading.
+    pub(crate) fn set_deleted(&mut self, now_unix_ms: u64) {
+        if self.is_unread() {
+            self.read_at(now_unix_ms);
+            self.is_read_privately = true;
+        }
+        (self.is_deleted, self.is_unknown, self.edited_unix_ms) = (true, false, 0);
+        self.own_reaction.clear();
+        self.their_reaction.clear();
     }
 
     /// Sets the time of reading, which may come from the clock of either side. It is never earlier

@@ -10,7 +10,8 @@ pub(crate) enum Table {
     /// Maps fixed texts to values: `check`, `owner` and `profile`; and to numbers (unencrypted):
     /// `format`, `generation`, `revision`, `blobs` (changes that left one unused), `keep-messages`
     /// and `keep-files` (seconds), `restored`, `journal` (last dropped cursor), `contents` (version
-    /// last interpreted), `removed`, `imported` and `indexed` (highest rows).
+    /// last interpreted), `removed`, `imported` and `indexed` (highest rows). `order` has runs of
+    /// rows (unencrypted), and keys that begin with `changes` are for messages that are not here.
     Meta,
     /// Maps a peer number to a [`crate::store::record::PeerRow`].
     Peers,

@@ -1,6 +1,6 @@
 //! Tests for changed keys, which the user has to accept.
 
-use crate::tests::harness::{Person, TIMEOUT, TestDirectory, next};
+use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts, eventually, next};
 use crate::{AccountKey, DeliveryStage, Event};
 
 #[tokio::test]
@@ -68,8 +68,48 @@ async fn what_is_held_goes_to_the_old_key_when_the_directory_comes_to_its_senses
     let bob = &bob;
     bob.receives(2).await;
     let alice = &alice;
-    super::harness::eventually("the receipt", async || {
+    eventually("the receipt", async || {
         (alice.stage(id).await == DeliveryStage::Delivered).then_some(())
     })
     .await;
+}
+
+#[tokio::test]
+async fn only_the_key_that_was_shown_is_accepted() {
+    let (alice, mut bob) = contacts().await;
+    bob.stop().await;
+    let messenger = alice.messenger();
+    let replace_key = async || {
+        let new = Some(Person::new(&alice.directory, "bob").key.account_id());
+        alice.send(&bob, "secret").await;
+        eventually("the key is held", async || {
+            messenger.report_online(&bob.name);
+            Some(alice.conversation(&bob).await).filter(|it| it.new_account_id == new)
+        })
+        .await
+    };
+    let (first, second) = (replace_key().await, replace_key().await);
+    assert!(!messenger.accept_shown_key(&bob.name, None).await.unwrap());
+    messenger.mark_key_shown(&second).await.unwrap();
+    assert!(!messenger.accept_shown_key(&bob.name, first.new_account_id).await.unwrap());
+    assert!(messenger.accept_shown_key(&bob.name, None).await.unwrap());
+    assert_eq!(
+        Some(messenger.conversation("bob").await.unwrap().with.account_id),
+        second.new_account_id
+    );
+}
+
+#[tokio::test]
+async fn a_deleted_account_is_reported_and_its_messages_wait() {
+    let (alice, mut bob) = contacts().await;
+    bob.stop().await;
+    alice.directory.delete(&bob.name);
+    let mut events = alice.messenger().events();
+    let id = alice.send(&bob, "hello").await;
+    next(&mut events, |it| matches!(it, Event::ContactGone { .. }).then_some(())).await;
+    assert!(alice.messenger().is_gone(&bob.key.account_id()));
+    alice.directory.register(&bob);
+    bob.start().await;
+    alice.reaches(id, DeliveryStage::Delivered).await;
+    assert!(!alice.messenger().is_gone(&bob.key.account_id()));
 }

@@ -51,6 +51,10 @@ impl TestDirectory {
         self.people.lock().unwrap().insert(person.name.clone(), contact);
     }
 
+    pub(crate) fn delete(&self, name: &Username) {
+        self.people.lock().unwrap().remove(name);
+    }
+
     pub(crate) fn set_address(&self, name: &Username, address: SocketAddr) -> u64 {
         let mut people = self.people.lock().unwrap();
         let contact = people.get_mut(name).unwrap();
@@ -225,7 +229,7 @@ impl Person {
         let body = AddressBody {
             addresses: vec![address.to_string()],
             device_id: self.device.as_bytes().to_vec(),
-            issued_unix_ms: 1,
+            issued_unix_ms: self.config.clock.unix_ms(),
         };
         self.key.sign(CLUSTER, StatementKind::Address, sequence, &body)
     }

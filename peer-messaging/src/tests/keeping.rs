@@ -12,7 +12,7 @@ use crate::tests::harness::{Person, TIMEOUT, contacts, eventually};
 use crate::{DeliveryStage, MessengerError, Restore, StoreError};
 
 /// Returns a new device of a person, which is not online.
-fn other_device(of: &Person) -> Person {
+pub(super) fn other_device(of: &Person) -> Person {
     let mut new = Person::new(&of.directory, "spare");
     (new.name, new.key, new.device) = (of.name.clone(), of.key.clone(), DeviceId::new([9; 16]));
     new
@@ -41,6 +41,8 @@ async fn an_older_backup_doubles_nothing_gets_its_receipts_and_shows_what_is_mis
     bob.show_all().await;
     alice.reaches(waiting, DeliveryStage::Read).await;
     bob.deliver(&alice, "lost").await;
+    // A recent message would be handed on.
+    bob.restart(|config| config.clock.advance(Duration::from_secs(3600))).await;
     alice.stop().await;
 
     new.start().await;
@@ -104,6 +106,8 @@ async fn an_import_sends_nothing_keeps_the_keys_here_and_leaves_disappearing_mes
     assert_eq!(import(0).await.unwrap().other_keys, std::slice::from_ref(&bob.name));
     assert_eq!((import(1).await.unwrap().messages, import(1).await.unwrap().messages), (3, 0));
     assert!(new.history(Some(&other)).await.iter().map(|it| &it.text).eq(["kept", "unsent", ""]));
+    let retried = new.messenger().retry(new.message(unsent).await.number).await;
+    assert!(matches!(retried, Err(MessengerError::Amend(crate::AmendError::KeyReplaced))));
     assert!(
         matches!(new.stage(unsent).await, DeliveryStage::Failed(_))
             && new.messenger().pending() == 0

@@ -1,0 +1,118 @@
+//! Tests for imports into a profile that is in use.
+
+use std::time::Duration;
+
+use crate::conversation::{Page, Scope};
+use crate::search::Query;
+use crate::store::table::{Table, WritableRows};
+use crate::tests::harness::{Person, contacts};
+use crate::tests::keeping::other_device;
+use crate::{DeliveryStage, Message};
+
+async fn export(of: &Person) -> [Vec<u8>; 2] {
+    let page = async |at| of.messenger().export(at).await.unwrap().records;
+    [page(0).await, page(1).await]
+}
+
+/// Returns the numbers of added, changed and kept messages.
+async fn import(into: &Person, [contacts, messages]: &[Vec<u8>; 2]) -> [u64; 3] {
+    into.messenger().merge(contacts).await.unwrap();
+    let merged = into.messenger().merge(messages).await.unwrap();
+    [merged.added.messages, merged.changed, merged.kept]
+}
+
+fn texts(messages: Vec<Message>) -> String {
+    messages.into_iter().map(|it| it.text).collect::<Vec<_>>().join(",")
+}
+
+#[tokio::test]
+async fn a_newer_export_brings_its_changes_and_an_older_one_undoes_none() {
+    let (alice, bob) = contacts().await;
+    bob.messenger().set_display_name("Bob B.".into()).await.unwrap();
+    alice.send_all(&bob, ["five", "code"].map(String::from).into_iter()).await;
+    alice.messenger().react(1, "👍").await.unwrap();
+    alice.deliver(&bob, "last").await;
+    let older = export(&bob).await;
+    bob.config.clock.advance(Duration::from_secs(1));
+    alice.messenger().edit(1, "seven".into()).await.unwrap();
+    alice.messenger().react(1, "").await.unwrap();
+    alice.messenger().delete_for_both(2).await.unwrap();
+    let timer = alice.messenger().set_timer(&bob.name, 60).await.unwrap();
+    alice.reaches(timer, DeliveryStage::Delivered).await;
+    bob.show_all().await;
+    let (newer, mut new) = (export(&bob).await, other_device(&bob));
+    new.start_quietly().await;
+    assert_eq!(import(&new, &older).await, [3, 0, 0]);
+    assert_eq!(import(&new, &newer).await, [1, 3, 0]);
+    assert_eq!(import(&new, &older).await, [0, 0, 2]);
+    new.messenger().delete_for_me(2).await.unwrap();
+    import(&new, &older).await;
+    assert_eq!(texts(new.history(None).await).replace(',', ""), "sevenlast");
+    assert_eq!(new.history(None).await[0].their_reaction, None);
+    let conversation = new.conversation(&alice).await;
+    assert_eq!((conversation.timer_seconds, conversation.unread), (60, 0));
+    assert_eq!(new.messenger().display_name().unwrap(), "Bob B.");
+}
+
+#[tokio::test]
+async fn changes_since_the_export_are_applied_by_the_import() {
+    let (mut alice, mut bob) = contacts().await;
+    for text in ["five", "code", "pin"] {
+        alice.deliver(&bob, text).await;
+    }
+    let own = bob.deliver(&alice, "own").await.id;
+    let archive = export(&bob).await;
+    alice.messenger().delete_for_both(3).await.unwrap();
+    alice.deliver(&bob, "not exported").await;
+    bob.stop().await;
+    alice.restart(|config| config.clock.advance(Duration::from_secs(600))).await;
+    let mut new = other_device(&bob);
+    new.start().await;
+    let moved = new.deliver(&alice, "moved").await.id;
+    alice.messenger().edit(1, "seven".into()).await.unwrap();
+    alice.messenger().delete_for_both(2).await.unwrap();
+    alice.messenger().react(4, "👍").await.unwrap();
+    alice.deliver(&new, "last").await;
+    alice.show_all().await;
+    new.reaches(moved, DeliveryStage::Read).await;
+    import(&new, &archive).await;
+    assert_eq!(texts(new.history(None).await), "seven,,,own,moved,last");
+    let own = new.message(own).await;
+    assert_eq!((own.stage, own.their_reaction.as_deref()), (DeliveryStage::Read, Some("👍")));
+}
+
+#[tokio::test]
+async fn imported_messages_stand_where_they_happened_also_those_of_an_older_program() {
+    let (mut alice, bob) = contacts().await;
+    alice.stop().await;
+    let (mut new, clock) = (other_device(&bob), &bob.config.clock);
+    new.config.clock = clock.clone();
+    new.start_quietly().await;
+    let mut times = Vec::new();
+    for (at, device) in [&bob, &bob, &new, &bob, &new].into_iter().enumerate() {
+        clock.advance(Duration::from_secs(5));
+        times.push(clock.unix_ms());
+        device.send(&alice, &format!("m{at}")).await;
+    }
+    import(&new, &export(&bob).await).await;
+    for _ in 0..2 {
+        let messenger = new.messenger();
+        for (page, expected) in [
+            (Page::Before(u64::MAX), "m2,m3,m4"),
+            (Page::Before(1), "m0,m1"),
+            (Page::Around(1), "m1,m2,m3"),
+            (Page::Since(times[1]), "m1,m2,m3"),
+            (Page::From(2), "m4,m0,m1"),
+        ] {
+            assert_eq!(texts(messenger.page(&Scope::All, page, 3).await.unwrap()), expected);
+        }
+        let query =
+            Query { text: "m*".into(), with: None, since_unix_ms: Some(times[1]), before: Some(2) };
+        assert_eq!(texts(messenger.search(query, 9).await.unwrap()), "m3,m2,m1");
+        assert_eq!(texts(messenger.export(1).await.unwrap().messages), "m0,m1,m2,m3,m4");
+        assert_eq!(new.conversation(&alice).await.last_message.unwrap().text, "m4");
+        new.stop().await;
+        new.open_store().write(|view| view.rows.remove(Table::Meta, b"order")).await.unwrap();
+        new.start_quietly().await;
+    }
+}
