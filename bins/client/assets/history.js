@@ -114,7 +114,7 @@ function settle() {
   if (isAtEnd) scrollTo($('#scroller').scrollHeight);
   const visible = visibleRows();
   $('#jumps').classList.toggle('scrolled', !isAtEnd);
-  $('#jumps').classList.toggle('passed', open.firstUnread < Number(visible[0]?.dataset.at));
+  $('#jumps').classList.toggle('passed', open.unreadPlace < Number(visible[0]?.dataset.place));
   for (const image of visible.flatMap((row) => $$('img', row))) loadPicture(image).catch(report);
   markShown().catch(report);
 }

@@ -3,7 +3,8 @@
 
 ## Values on the command line
 
-not-a-date = not a date such as 2026-11-23
+not-a-date = not a date such as 2026-11-23 or 2026-11-23+09:00, nor today or yesterday
+since-utc = (that day is in UTC, and begins at { $when } here; for your own: --since { $date })
 not-a-duration = not a duration such as 30s, 5m, 8h, 1d or 4w, nor off
 not-a-message = neither the number of a message, as `read` shows it, nor its id
 
@@ -11,6 +12,7 @@ not-a-message = neither the number of a message, as `read` shows it, nor its id
 
 not-accepted = { $who } has not accepted you yet
 contact-outdated = { $who } must update telegraph: their version is too old for yours (peer protocol 1). Messages wait until then
+contact-gone = the managers no longer know { $who }: the account was deleted or disabled. Messages wait here until you cancel them
 held-blocked = { $who } is blocked
 held-key-changed = the managers name another key for { $who }: a new account of that name, or an impostor. See `verify { $who }`
 refused = the program of { $who } refuses it ({ $why })
@@ -127,7 +129,7 @@ note-reply-gone = reply to a message that is not here
 note-forwarded = forwarded
 note-edited = edited
 note-own-reaction = you { $emoji }
-gap = what { $with } sent before this is missing in this profile
+gap = what { $with } sent before this is missing in this profile; a former device may have it
 empty-lines = ({ $many } empty lines)
 more-older = (older ones: --before { $number }, or --all)
 more-new = ({ $next } more are new)
@@ -157,6 +159,7 @@ error-conflict = { $flag } cannot be used with { $other }
 error-no-events = no connection to `telegraph run`: start it, and resume with --after and the last cursor
 new-password = New password
 logged-in = logged in as { $name }
+new-device = Earlier contacts and messages are on your other device, also any that reach it in the next seconds: `telegraph export FILE` there, then `telegraph import FILE` here
 deletion-word = delete
 error-ca = --ca { $path }: { $why }
 error-stdin = the message on stdin cannot be read: { $error }
@@ -173,7 +176,7 @@ error-usage = the arguments do not fit: see --help
 
 authority-added = a manager has named a new authority, which is trusted from now on. Ask the operator whether this fingerprint is theirs: { $fingerprints }
 few-compared = who { $username } is was asked of { $compared } of the { $wanted } managers that should agree on it: if that is a bad one, it can have named a stranger
-session-replaced = { $why }. Messages go there from now on; this client is offline. What waits to be sent stays in this profile until `telegraph login`
+session-replaced = { $why }. Messages go there from now on; this client is offline. What waits to be sent stays in this profile until `telegraph login`. So does what has arrived here: `telegraph read` shows it, and `telegraph export` takes it along
 session-ended = { $why }. With people already known messages go on; for a new session: Ctrl-C, then `telegraph login`
 managers-away = no manager can be reached ({ $why }). With people already known messages go on
 managers-back = managers are back
@@ -287,7 +290,8 @@ exported-plain = { $path } is written, NOT encrypted and without files. Messages
 exported-without = Disappearing messages are left out: { $disappearing }
 exported-unreadable = The file of #{ $number } cannot be read, and is left out
 imported = Imported. New messages: { $messages }, new files: { $files }
-imported-after = They keep their dates, and stand after #{ $number } in the history
+imported-changed = Messages that took an edit, a deletion, a reaction or a read mark from it: { $count }
+imported-kept = Messages that differ from the export, and stay as they are here: { $count }
 imported-other-key = { $who } has another key here than in the export. Before you write: `telegraph verify { $who }`
 note-former-key = with a former key
 note-repeated = perhaps shown before
@@ -373,6 +377,8 @@ ui-login-anew = Use a password changed elsewhere
 ui-recover = Reset a forgotten password
 ui-locked = This page is locked. Messages still arrive, and commands in your terminal can read them.
 ui-ended = Your session has ended, here or from another device. Your messages are kept.
+ui-ended-because = The managers say: { $why }. If you did not expect that, log in and change your password. Messages that arrived here until then may be on no other device: an export takes them along.
+ui-taken-back = You are logged in here again, and your other device is logged out. The managers had said: { $why }. If that was not you, change your password. Messages of the meantime are on that device.
 ui-welcome = Messages go straight to the other person, encrypted. No server sees or keeps them.
 ui-username = Username
 ui-login-note = This logs your other device out. Earlier messages stay there.
@@ -571,6 +577,8 @@ page-error-link = That is neither a username nor a whole contact link, which beg
 page-error-blocked = You have blocked { $who }. Unblock them first.
 page-error-maybe-sent = The message cannot be stored yet, and is tried again. Check that the disk has room.
 page-held-key-changed = { $who } has a new key
+page-new-device = Your earlier contacts and messages are on your other device. Export them there, and import them here. Until then, contacts appear as requests.
+page-error-number-needed = The key of { $who } has changed again, and is not accepted. Close this, and compare the new number.
 page-blocked = { $who } is blocked
 page-ignored = The request of { $who } is put aside
 page-deleted-here = Deleted on this device

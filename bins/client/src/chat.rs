@@ -60,6 +60,7 @@ pub(crate) async fn run(
 ) -> Result<(), CommandError> {
     let online = Online::start(client, settings.online).await?;
     stdout::disable_styles();
+    crate::time::use_local_dates();
     let mut chat = Chat::new(online.clone(), Palette::of(theme), keys).await?;
     let mut terminal = enter().map_err(ClientError::Output)?;
     let outcome = tokio::select! {
@@ -81,6 +82,7 @@ pub(crate) async fn run(
     }
     online.stop().await.and(outcome)?;
     if has_ended {
+        online.ending().iter().for_each(|it| output::note(it));
         Err(CommandError::new(AUTHENTICATION, phrase!("error-chat-ended")))
     } else {
         Ok(())

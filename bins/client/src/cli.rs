@@ -275,16 +275,17 @@ pub(crate) struct SendArguments {
 pub(crate) struct ReadArguments {
     /// Username; default: all contacts. A request is shown only if its sender is named.
     pub(crate) username: Option<String>,
-    /// Shows older messages: the newest below this number.
+    /// Shows older messages: the newest before the one with this number.
     #[arg(long, group = "page", value_name = "NUMBER", env = "TELEGRAPH_BEFORE")]
     pub(crate) before: Option<u64>,
-    /// Shows newer messages: the oldest above this number.
+    /// Shows newer messages: the oldest after the one with this number.
     #[arg(long, group = "page", value_name = "NUMBER")]
     pub(crate) after: Option<u64>,
     /// Shows the messages around the one with this number.
     #[arg(long, group = "page", value_name = "NUMBER")]
     pub(crate) around: Option<u64>,
-    /// Begins on this day (UTC), such as 2026-11-23.
+    /// Begins on this day: today, yesterday, 2026-11-23+09:00, or 2026-11-23, which is in UTC
+    /// (in `chat`: local).
     #[arg(long, group = "page", value_name = "DATE", value_parser = parse_date)]
     pub(crate) since: Option<u64>,
     /// Shows all messages from the first one on; with --json, in objects of at most --limit

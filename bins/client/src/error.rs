@@ -142,7 +142,10 @@ pub enum ClientError {
     #[error("wrong name or recovery code: each code works only once")]
     WrongRecoveryCode,
     /// The user has a new key, which may not be the one whose number was compared.
-    #[error("{0} has a new key: enter the digits with `telegraph verify {0} --number '…'`")]
+    #[error(
+        "{0} has a new key, perhaps not the one that you saw: `telegraph verify {0}` shows it, and \
+         takes their digits with --number '…'"
+    )]
     NumberNeeded(String),
     /// The retention is so short that it is probably a mistake.
     #[error("a retention is at least 1d; m means minutes, and half a year is 26w")]

@@ -1,9 +1,14 @@
 //! Makes text of other users safe for a terminal.
 
+pub(crate) use telegraph_proto::text::printable as on_one_line;
+use unicode_segmentation::UnicodeSegmentation;
+
 use crate::language::t;
 
 /// Length of the preview of a message, in characters.
 const PREVIEW_CHARACTERS: usize = 40;
+/// Number of bytes that a character of an excerpt may take on average. Marks can pile up on one.
+const CHARACTER_BYTES: usize = 40;
 /// Maximum number of consecutive empty lines that are shown as such. Longer runs are replaced by
 /// their count.
 const EMPTY_LINES: usize = 3;
@@ -15,14 +20,14 @@ const EMPTY_LINES: usize = 3;
 /// line with their number.
 pub(crate) fn for_terminal(text: &str, indent: &str) -> String {
     let mut lines: Vec<String> = Vec::new();
-    let mut rest = text.split('\n').peekable();
+    let mut rest = split_lines(text).map(on_one_line).peekable();
     while let Some(line) = rest.next() {
         let mut empty = usize::from(line.trim().is_empty());
         while empty > 0 && rest.next_if(|line| line.trim().is_empty()).is_some() {
             empty += 1;
         }
         match empty {
-            0 | 1 => lines.push(on_one_line(line)),
+            0 | 1 => lines.push(line),
             few @ 2..=EMPTY_LINES => lines.resize(lines.len() + few, String::new()),
             many => lines.push(t!("empty-lines", many)),
         }
@@ -32,10 +37,20 @@ pub(crate) fn for_terminal(text: &str, indent: &str) -> String {
 
 /// Returns the beginning of a message, on one line and in quotation marks.
 pub(crate) fn preview(text: &str) -> String {
-    let mut characters = text.chars();
-    let begun: String = characters.by_ref().take(PREVIEW_CHARACTERS).collect();
-    let more = if characters.next().is_some() { "…" } else { "" };
-    format!("\"{}{more}\"", for_terminal(&begun.replace('\n', " "), " "))
+    format!("\"{}\"", beginning(text, PREVIEW_CHARACTERS))
+}
+
+/// Returns the first characters of a text on one line. An emoji, or a letter with its marks, counts
+/// as one and stays whole.
+pub(crate) fn beginning(text: &str, characters: usize) -> String {
+    let end = text.grapheme_indices(true).nth(characters).map_or(text.len(), |(at, _)| at);
+    let end = text.floor_char_boundary(end.min(characters * CHARACTER_BYTES));
+    on_one_line(&join_lines(&text[..end], " ")) + if end < text.len() { "…" } else { "" }
+}
+
+/// Replaces each line break.
+pub(crate) fn join_lines(text: &str, separator: &str) -> String {
+    split_lines(text).collect::<Vec<_>>().join(separator)
 }
 
 /// Returns a text in quotation marks that it cannot end itself.
@@ -43,30 +58,32 @@ pub(crate) fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// Escapes like [`for_terminal`], and line breaks, too.
-pub(crate) fn on_one_line(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '\t' => shown.push(' '),
-            c if c.is_control() || is_deceptive(c) => shown.extend(c.escape_unicode()),
-            c => shown.push(c),
-        }
-    }
-    shown
-}
-
-/// Characters that change the order of others or cannot be seen (Unicode UAX #9 and UTS #39).
-fn is_deceptive(character: char) -> bool {
-    matches!(character,
-        '\u{061c}' | '\u{180e}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{feff}' | '\u{00ad}'
-        | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{fff9}'..='\u{fffb}'
-        | '\u{e0000}'..='\u{e007f}')
+fn split_lines(text: &str) -> impl Iterator<Item = &str> {
+    text.split('\n').map(|line| line.strip_suffix('\r').unwrap_or(line))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::for_terminal;
+    use super::*;
+
+    const SCOTLAND: &str = "🏴\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f}";
+
+    #[test]
+    fn hints_are_left_out_and_only_the_tags_of_a_flag_pass() {
+        assert_eq!(
+            for_terminal("!\u{200f}\r\nDo\u{ad}nau \u{202a}+1\u{202c}\r", "|"),
+            "!\n|Donau +1"
+        );
+        assert_eq!(for_terminal(&"\u{200b}\r\n".repeat(9), ""), "(10 empty lines)");
+        assert_eq!(on_one_line(&format!("{SCOTLAND}\u{e0061}")), format!("{SCOTLAND}\\u{{e0061}}"));
+        assert!(on_one_line(&format!("🏴{}\u{e007f}", "\u{e0061}".repeat(7)))[4..].is_ascii());
+    }
+
+    #[test]
+    fn an_excerpt_cuts_no_emoji_and_is_bounded() {
+        assert_eq!(beginning(&format!("a\r\n{SCOTLAND}b"), 3), format!("a {SCOTLAND}…"));
+        assert!(beginning(&"\u{301}".repeat(8000), 3).len() < 200);
+    }
 
     #[test]
     fn a_message_cannot_command_the_terminal() {
@@ -96,7 +113,9 @@ mod tests {
 
     #[test]
     fn ordinary_text_of_any_script_stays_as_it_is() {
-        for text in ["¿Qué tal?", "שלום", "你好", "👍🏽", "a b"] {
+        for text in
+            ["¿Qué tal?", "שלום", "你好", "👍🏽", "a b", SCOTLAND, "👨\u{200d}👧", "می\u{200c}روم"]
+        {
             assert_eq!(for_terminal(text, ""), text);
         }
     }

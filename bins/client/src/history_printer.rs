@@ -33,7 +33,7 @@ impl HistoryPrinter {
         }
         let mut is_first = true;
         loop {
-            let response = executor.request(&request).await?;
+            let response = fetch(executor, request.clone()).await?;
             let Response::Messages { messages, more_unread } = &response else { return Ok(()) };
             let last = messages.last().map(|message| message.number);
             if last.is_some() || is_first {
@@ -44,8 +44,10 @@ impl HistoryPrinter {
             }
             is_first = false;
             match (&mut request, last) {
-                (Request::Read { page: HistoryPage::From(number), .. }, Some(last)) if self.all => {
-                    *number = last.saturating_add(1);
+                (Request::Read { page: HistoryPage::After(number), .. }, Some(last))
+                    if self.all =>
+                {
+                    *number = last;
                 }
                 (Request::Read { limit, page, .. }, _) if !self.all && !self.json => {
                     let next = if *page == HistoryPage::Next { *more_unread } else { 0 };
@@ -118,7 +120,7 @@ impl HistoryPrinter {
     /// They follow only after those on the page were marked as read.
     fn hint_more(&self, messages: &[MessageRow], limit: u32, next: u64) {
         let is_full = u32::try_from(messages.len()).is_ok_and(|count| count >= limit);
-        if let Some(first) = messages.first().filter(|first| is_full && first.number > 1) {
+        if let Some(first) = messages.first().filter(|_| is_full) {
             output::note(&t!("more-older", number = first.number));
         }
         match (next, self.peek) {
@@ -129,6 +131,19 @@ impl HistoryPrinter {
             }
         }
     }
+}
+
+/// Requests a page, also from an older program that holds the profile and knows no `after`.
+async fn fetch(executor: &Executor, mut request: Request) -> Result<Response, CommandError> {
+    let outcome = executor.request(&request).await;
+    if outcome.as_ref().is_err_and(|it| it.phrase.code == "error-request")
+        && let Request::Read { page, .. } = &mut request
+        && let HistoryPage::After(number) = *page
+    {
+        *page = HistoryPage::From(number.saturating_add(1));
+        return executor.request(&request).await;
+    }
+    outcome
 }
 
 /// Prints a text, and waits until it is consumed.

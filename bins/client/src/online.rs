@@ -20,14 +20,16 @@ use crate::cli::staying::OnlineSettings;
 use crate::client::Client;
 use crate::control::ControlServer;
 use crate::error::ClientError;
+use crate::escape::on_one_line;
 use crate::event::ClientEvent;
 use crate::event_text::describe;
-use crate::language::{Phrase, phrase};
+use crate::language::{Phrase, phrase, t};
 use crate::online::availability::{Availability, INTERVAL, Outage, Survey};
 use crate::perform::perform;
 use crate::request::Request;
 use crate::response::Response;
 use crate::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
+use crate::session::SessionState;
 use crate::subscription;
 
 /// Time for which a report of typing holds.
@@ -64,6 +66,8 @@ pub(crate) struct Arrival {
 struct State {
     control: Option<ControlServer>,
     survey: Survey,
+    /// Reason that the managers gave for the end of the session.
+    end_reason: Option<String>,
     last_request: Option<Instant>,
     /// User whose conversation is open.
     focus: Option<String>,
@@ -101,6 +105,10 @@ impl Online {
                 () = this.follow(events) => {}
                 () = this.keep_surveying() => {}
                 () = this.messenger.ended() => {}
+            }
+            if let Ok(SessionState::Over { why }) = this.client.whoami().await.map(|it| it.session)
+            {
+                this.state().end_reason = Some(on_one_line(&why));
             }
             this.ended.cancel();
         });
@@ -152,6 +160,16 @@ impl Online {
             all.push(phrase!("store-waiting", why));
         }
         all
+    }
+
+    /// Explains why the managers have ended the session. This names a device that replaced it.
+    pub(crate) fn ending(&self) -> Option<String> {
+        self.state().end_reason.as_ref().map(|why| t!("ui-ended-because", why))
+    }
+
+    pub(crate) fn notify(&self, notice: Phrase) {
+        self.state().warnings.insert("notice", notice);
+        self.changes.send_replace(());
     }
 
     pub(crate) fn dismiss_warnings(&self) {

@@ -15,7 +15,7 @@ use crate::language::t;
 use crate::response::{Response, Safety};
 use crate::row::{DeviceRow, PeerRow, SessionRow};
 use crate::stdout;
-use crate::time::{date_and_clock, duration};
+use crate::time::{date_and_clock, duration, localized};
 
 /// Prints an answer on stdout. A closed pipe is not an error.
 pub(crate) fn print(response: &Response, json: bool) -> io::Result<()> {
@@ -85,7 +85,15 @@ pub(crate) fn to_text(response: &Response) -> String {
         Response::Enrolled { username, recovery_code, .. } => {
             format!("{}\n\n    {recovery_code}\n", t!("enrolled", username))
         }
-        Response::Done { phrase, .. } => phrase.to_string(),
+        Response::Done { phrase, .. } => {
+            let mut phrase = phrase.clone();
+            if let Some(when) = phrase.arguments.get_mut("when")
+                && let Some(here) = localized(when)
+            {
+                *when = here;
+            }
+            phrase.to_string()
+        }
     }
 }
 

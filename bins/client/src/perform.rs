@@ -55,7 +55,9 @@ pub(crate) async fn perform(client: &Client, request: Request) -> Result<Respons
             contacts::list(client, Some(ContactStanding::Blocked)).await
         }
         Request::Unblock(Whom { whom }) => contacts::unblock(client, &whom).await,
-        Request::AcceptKey { username } => contacts::accept_key(client, &username).await,
+        Request::AcceptKey { username, account } => {
+            contacts::accept_key(client, &username, account).await
+        }
         Request::Verify(request) => contacts::verify(client, request).await,
         Request::Link => Ok(Response::Link { link: client.link().await?.to_string() }),
         Request::Add { link } => contacts::add(client, &link).await,

@@ -178,6 +178,8 @@ async fn execute(global: &Global, options: Options, command: Command) -> Result<
         _ => None,
     };
     let request = request(global, command)?;
+    let since = request.since_unix_ms().filter(|_| !global.json);
+    since.and_then(crate::time::utc_note).iter().for_each(|it| output::note(it));
     executor.prepare(global, &request).await?;
     let outcome = match (printer, request.followed_file().cloned()) {
         (Some(printer), _) => printer.run(&executor, request).await.map(|()| 0),
@@ -220,10 +222,10 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
         }) => {
             let pages = [
                 before.map(HistoryPage::Before),
-                after.map(|number| HistoryPage::From(number.saturating_add(1))),
+                after.map(HistoryPage::After),
                 around.map(HistoryPage::Around),
                 since.map(HistoryPage::Since),
-                all.then_some(HistoryPage::From(0)),
+                all.then_some(HistoryPage::After(0)),
             ];
             let page = pages.into_iter().flatten().next().unwrap_or_default();
             Request::Read { with: username, page, limit: Some(limit), peek: None }
@@ -316,7 +318,9 @@ fn exit_code(response: &Response) -> u8 {
     let Response::Sent(SendStatus { done: false, progress, .. }) = response else { return 0 };
     match &progress.cause {
         Some(cause) if cause.code == "not-accepted" => error::NOT_ACCEPTED,
-        Some(cause) if cause.code == "contact-outdated" => error::TEMPORARY,
+        Some(cause) if ["contact-outdated", "contact-gone"].contains(&&*cause.code) => {
+            error::TEMPORARY
+        }
         None if progress.stage != "cancelled" => error::TEMPORARY,
         _ => error::ERROR,
     }

@@ -314,6 +314,10 @@ impl Prompt {
                 serde_json::json!({ "event": "profile-outdated", "with": with.to_string() }),
                 &t!("profile-outdated", with),
             ),
+            Event::ContactGone { with } => self.report(
+                serde_json::json!({ "event": "contact-gone", "with": with.to_string() }),
+                &t!("contact-gone", who = with),
+            ),
             Event::ContactOutdated { with } => self.report(
                 serde_json::json!({ "event": "contact-outdated", "with": with.to_string() }),
                 &t!("contact-outdated", who = with),

@@ -109,9 +109,15 @@ pub(crate) enum Request {
     Unblock(Whom),
     /// Sends to the new key that the managers name for a user. It belongs to a new account of that
     /// name, or to an impostor: first ask the user in another way.
+    ///
+    /// If the key has changed once more, this is refused until `verify` has shown the newest.
     AcceptKey {
         /// Username.
         username: String,
+        /// Accepts only the key of this account: `new_account_id` in `contacts --json`.
+        #[arg(long, value_name = "ID")]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        account: Option<String>,
     },
     /// Shows the safety number that you share with a user, or marks the user as verified.
     ///
@@ -278,6 +284,15 @@ impl Request {
             }
             Self::Export { .. } | Self::Import { .. } | Self::Backup { .. } => true,
             other => matches!(other, Self::Compact | Self::Retention { .. }),
+        }
+    }
+
+    /// Returns the time from which the request reads or searches.
+    pub(crate) fn since_unix_ms(&self) -> Option<u64> {
+        match self {
+            Self::Read { page: HistoryPage::Since(unix_ms), .. } => Some(*unix_ms),
+            Self::Search(search) => search.since_unix_ms,
+            _ => None,
         }
     }
 

@@ -117,7 +117,13 @@ pub(crate) struct Exported {
 pub(crate) struct Imported {
     pub(crate) messages: u64,
     pub(crate) files: u64,
-    /// Number of the newest message that was here before. The imported ones follow it.
+    /// Number of messages here that took an edit, a deletion, a reaction or a stage.
+    #[serde(default)]
+    pub(crate) changed: u64,
+    /// Number of messages here that keep another text or reaction than the export has.
+    #[serde(default)]
+    pub(crate) kept: u64,
+    /// Number of the newest message that was here before. The imported ones have higher numbers.
     pub(crate) after: Option<u64>,
     /// Contacts who have another key here than in the export.
     pub(crate) other_keys: Vec<String>,

@@ -15,7 +15,7 @@ pub(crate) use crate::row::account::{DeviceRow, PeerRow, SessionRow};
 /// One message of the history.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct MessageRow {
-    /// Position in the history of this profile, starting at 1.
+    /// Number in this profile, from 1, in the order of arrival or import.
     pub(crate) number: u64,
     /// UUIDv7.
     pub(crate) message_id: String,
@@ -131,7 +131,7 @@ pub(crate) struct Progress {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<String>,
     /// Reason with the code `not-accepted`, `held-blocked`, `held-key-changed`, `imported-unsent`,
-    /// `contact-outdated` or `refused`.
+    /// `contact-outdated`, `contact-gone` or `refused`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cause: Option<Phrase>,
 }
@@ -372,12 +372,14 @@ impl Progress {
         Self { stage: stage.to_owned(), reason: cause.as_ref().map(Phrase::english), cause }
     }
 
-    /// Adds the reason of a message that is pending because the program of `who` is outdated.
+    /// Adds the reason of a message that is pending because `who` is outdated or gone.
     pub(crate) fn explained(self, messenger: &Messenger, who: &Correspondent) -> Self {
-        if self.stage != "pending" || !messenger.is_outdated(&who.account_id) {
-            return self;
-        }
-        let cause = phrase!("contact-outdated", who);
+        let cause = match &who.account_id {
+            _ if self.stage != "pending" => return self,
+            it if messenger.is_gone(it) => phrase!("contact-gone", who),
+            it if messenger.is_outdated(it) => phrase!("contact-outdated", who),
+            _ => return self,
+        };
         Self { reason: Some(cause.english()), cause: Some(cause), ..self }
     }
 }

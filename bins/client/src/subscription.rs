@@ -77,6 +77,11 @@ pub(crate) fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'stat
                         with: Some(with.to_string()),
                         ..EventRow::default()
                     },
+                    Event::ContactGone { with } => EventRow {
+                        event: "contact-gone",
+                        with: Some(with.to_string()),
+                        ..EventRow::default()
+                    },
                     Event::ContactOutdated { with } => EventRow {
                         event: "contact-outdated",
                         with: Some(with.to_string()),

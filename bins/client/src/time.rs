@@ -1,37 +1,75 @@
-//! Times formatted for people, in UTC: the standard library supports no other time zone.
+//! Times as people read and type them, in the zone of this machine.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use chrono::{
+    DateTime, FixedOffset, Local, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone, Utc,
+};
 
 use crate::account::unix_ms as now;
 use crate::language::{Phrase, phrase, t};
 
-const SECONDS_A_DAY: u64 = 86_400;
+/// Whether a date without an offset is local. For commands it is in UTC, as scripts expect.
+static HAS_LOCAL_DATES: AtomicBool = AtomicBool::new(false);
 /// Units of a duration, with their seconds.
 const UNITS: [(char, u32); 5] = [('w', 604_800), ('d', 86_400), ('h', 3600), ('m', 60), ('s', 1)];
 
-/// Returns date and time, such as `2026-11-23 21:08`, in UTC.
+/// Formats a time with the specifiers of `strftime`.
+pub(crate) fn local(unix_ms: u64, format: &str) -> String {
+    moment(unix_ms).with_timezone(&Local).format(format).to_string()
+}
+
+/// Returns date and time, such as `2026-11-23 21:08`.
 pub(crate) fn date_and_clock(unix_ms: u64) -> String {
-    let (year, month, day) = civil(unix_ms / 1000 / SECONDS_A_DAY);
-    format!("{year:04}-{month:02}-{day:02} {}", hours_and_minutes(unix_ms))
+    local(unix_ms, "%F %R")
 }
 
-/// Returns only the time, such as `21:08`, for today, and date and time for any other day. UTC.
+/// Returns only the time, such as `21:08`, for today, and date and time for any other day.
 pub(crate) fn clock(unix_ms: u64) -> String {
-    clock_at(unix_ms, now())
+    local(unix_ms, if local(unix_ms, "%F") == local(now(), "%F") { "%R" } else { "%F %R" })
 }
 
-/// Returns date and time with seconds, such as `2026-11-23 21:08:05 UTC`.
+/// Returns date and time with seconds and offset, such as `2026-11-23 21:08:05 +09:00`.
 pub(crate) fn precise(unix_ms: u64) -> String {
-    format!("{}:{:02} UTC", date_and_clock(unix_ms), unix_ms / 1000 % 60)
+    local(unix_ms, "%F %T %:z")
 }
 
-/// Returns the beginning of a day such as `2026-11-23` in UTC, in milliseconds since 1970.
+/// Returns a time for a reply, which programs read too: `2026-11-23 21:08:05 UTC`.
+pub(crate) fn in_utc(unix_ms: u64) -> String {
+    moment(unix_ms).format("%F %T UTC").to_string()
+}
+
+/// Converts the time in a reply, from [`in_utc`] or in RFC 3339.
+pub(crate) fn localized(text: &str) -> Option<String> {
+    let time = DateTime::parse_from_rfc3339(text).map(|it| it.naive_utc());
+    let time = time.or_else(|_| NaiveDateTime::parse_from_str(text, "%F %T UTC")).ok()?;
+    Some(date_and_clock(time.and_utc().timestamp_millis().try_into().ok()?))
+}
+
+/// Makes dates without an offset local, for the rest of this process.
+pub(crate) fn use_local_dates() {
+    HAS_LOCAL_DATES.store(true, Ordering::Relaxed);
+}
+
+/// Explains a day that begins at midnight in UTC, unless it does so here, too.
+pub(crate) fn utc_note(unix_ms: u64) -> Option<String> {
+    let (day, when) = (moment(unix_ms), date_and_clock(unix_ms));
+    let date = format!("{}{}", day.format("%F"), local(unix_ms, "%:z"));
+    (day.time() == NaiveTime::MIN && !when.ends_with("00:00")).then(|| t!("since-utc", when, date))
+}
+
+/// Returns the beginning of a day in milliseconds since 1970: `today`, `yesterday`, `2026-11-23`,
+/// or that with an offset such as `+09:00`.
 pub(crate) fn parse_date(text: &str) -> Result<u64, String> {
-    let parse = || {
-        let mut parts = text.splitn(3, '-').map(|part| part.parse::<u16>().ok().map(u64::from));
-        let date = (parts.next()??, parts.next()??, parts.next()??);
-        let years = date.0.checked_sub(1970)?;
-        (years * 365..(years + 1) * 366).find(|days| civil(*days) == date)
+    let (text, today) = (text.trim().to_lowercase(), Local::now().date_naive());
+    let start = match (text.as_str(), NaiveDate::parse_and_remainder(&text, "%F")) {
+        ("today" | "hoy", _) => start_of(today, &Local),
+        ("yesterday" | "ayer", _) => today.pred_opt().and_then(|day| start_of(day, &Local)),
+        (_, Ok((day, ""))) if HAS_LOCAL_DATES.load(Ordering::Relaxed) => start_of(day, &Local),
+        (_, Ok((day, rest))) => parse_offset(rest.trim()).and_then(|zone| start_of(day, &zone)),
+        _ => None,
     };
-    parse().map(|days| days * SECONDS_A_DAY * 1000).ok_or_else(|| t!("not-a-date"))
+    start.ok_or_else(|| t!("not-a-date"))
 }
 
 /// Returns the seconds of a duration such as `90s` or `1w`, and 0 for `off`.
@@ -54,28 +92,23 @@ pub(crate) fn duration(seconds: u32) -> Option<String> {
     Some(format!("{}{unit}", seconds / size))
 }
 
-fn clock_at(unix_ms: u64, now_unix_ms: u64) -> String {
-    let is_today = unix_ms / 1000 / SECONDS_A_DAY == now_unix_ms / 1000 / SECONDS_A_DAY;
-    if is_today { hours_and_minutes(unix_ms) } else { date_and_clock(unix_ms) }
+fn moment(unix_ms: u64) -> DateTime<Utc> {
+    // A sender's clock may show anything. This is in the year 8307.
+    DateTime::from_timestamp_millis(unix_ms.min(200_000_000_000_000).cast_signed())
+        .unwrap_or_default()
 }
 
-fn hours_and_minutes(unix_ms: u64) -> String {
-    let second = unix_ms / 1000 % SECONDS_A_DAY;
-    format!("{:02}:{:02}", second / 3600, second / 60 % 60)
+fn parse_offset(text: &str) -> Option<FixedOffset> {
+    let text = if matches!(text, "" | "z" | "utc") { "+00" } else { text };
+    let time = DateTime::parse_from_str(&format!("2000-01-01 00:00 {text}"), "%F %R %#z");
+    time.ok().map(|it| *it.offset())
 }
 
-/// Returns year, month and day of the date that is `days` days after 1970-01-01 in the proleptic
-/// Gregorian calendar. Counts from 1 March of the year 0, so that the leap day is the last day of
-/// its year.
-fn civil(days: u64) -> (u64, u64, u64) {
-    let days = days + 719_468;
-    let (era, of_era) = (days / 146_097, days % 146_097);
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    (era * 400 + year_of_era + u64::from(month <= 2), month, day)
+/// Returns the first moment of a day. In some zones, summer time skips its midnight.
+fn start_of(day: NaiveDate, zone: &impl TimeZone) -> Option<u64> {
+    let at = |hour| day.and_time(NaiveTime::MIN + TimeDelta::hours(hour));
+    let start = (0..3).find_map(|hour| zone.from_local_datetime(&at(hour)).earliest())?;
+    start.timestamp_millis().try_into().ok()
 }
 
 #[cfg(test)]
@@ -92,18 +125,26 @@ mod tests {
             (1_735_689_599, "2024-12-31 23:59"),
             (4_107_542_400, "2100-03-01 00:00"),
         ] {
-            assert_eq!(date_and_clock(seconds * 1000), expected);
+            assert_eq!(&in_utc(seconds * 1000)[..16], expected);
             assert_eq!(parse_date(&expected[..10]), Ok(seconds / 86_400 * 86_400_000));
         }
     }
 
     #[test]
     fn a_time_of_another_day_has_its_date() {
-        let (midnight, day) = (1_709_164_800_000, SECONDS_A_DAY * 1000);
-        let noon = midnight + day / 2;
-        assert_eq!(clock_at(midnight, noon), "00:00");
-        assert_eq!(clock_at(midnight - 1, noon), "2024-02-28 23:59");
-        assert_eq!(clock_at(midnight + day, noon), "2024-03-01 00:00");
+        let yesterday = parse_date(" Yesterday").unwrap();
+        assert_eq!(clock(yesterday), date_and_clock(yesterday));
+        assert_eq!(localized(&in_utc(yesterday)), Some(date_and_clock(yesterday)));
+    }
+
+    #[test]
+    fn a_date_takes_an_offset() {
+        for (offset, minutes) in [("Z", 1440), ("+09:00", 900), (" +09", 900), ("-0330", 1650)] {
+            assert_eq!(parse_date(&format!("1970-01-02{offset}")), Ok(minutes * 60_000));
+        }
+        for wrong in ["", "2026-02-30", "1969-12-31", "2026-01-01+25:00", "2026-01-01+09:00x"] {
+            assert!(parse_date(wrong).is_err(), "{wrong}");
+        }
     }
 
     #[test]

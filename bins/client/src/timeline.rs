@@ -4,9 +4,9 @@
 use std::collections::HashMap;
 
 use peer_messaging::conversation::{Page, Scope};
-use peer_messaging::{Messenger, MessengerError};
+use peer_messaging::{HistoryOrder, Messenger, MessengerError};
 
-use crate::escape::on_one_line;
+use crate::escape::{beginning, on_one_line};
 use crate::language::t;
 use crate::online::availability::Availability;
 use crate::output::message::name;
@@ -42,6 +42,9 @@ pub(crate) struct Timeline {
     pub(crate) is_concealed: bool,
     /// Whether the program of the other user is too old to exchange messages with.
     pub(crate) is_outdated: bool,
+    /// Whether the managers no longer know the other user.
+    pub(crate) is_gone: bool,
+    pub(crate) order: HistoryOrder,
 }
 
 impl Timeline {
@@ -53,6 +56,8 @@ impl Timeline {
     ) -> Result<Self, MessengerError> {
         let conversation = messenger.conversation(whom).await?;
         let is_outdated = messenger.is_outdated(&conversation.with.account_id);
+        let (is_gone, order) =
+            (messenger.is_gone(&conversation.with.account_id), messenger.order()?);
         let (conversation, scope) =
             (ConversationRow::from(&conversation), Scope::With(whom.into()));
         let first_unread = messenger.count_unread(&scope).await?.1;
@@ -62,7 +67,7 @@ impl Timeline {
             Position::End => u64::MAX,
         };
         let older = messenger.page(&scope, Page::Before(middle), REACH + 1).await?;
-        let newer = messenger.page(&scope, Page::From(middle), REACH + 1).await?;
+        let newer = messenger.page_at(&scope, order.place(middle), REACH + 1).await?;
         let is_concealed = !conversation.is_accepted() && !reveals && older.len() + newer.len() > 0;
         let (older, newer) = if is_concealed { Default::default() } else { (older, newer) };
         let (has_older, has_newer) = (older.len() > REACH, newer.len() > REACH);
@@ -90,6 +95,8 @@ impl Timeline {
             has_newer,
             is_concealed,
             is_outdated,
+            is_gone,
+            order,
         })
     }
 
@@ -117,6 +124,7 @@ impl Timeline {
 
         let why = match availability {
             _ if count == 0 || with.new_account_id.is_some() || !with.is_accepted() => return None,
+            _ if self.is_gone => String::new(),
             Availability::Offline { .. } => t!("ui-peer-offline", who),
             _ if !self.is_stalled() => return None,
             _ if with.awaits_acceptance || self.is_outdated => String::new(),
@@ -172,8 +180,7 @@ pub(crate) fn attributed(row: &MessageRow) -> String {
 }
 
 pub(crate) fn shorten(text: &str) -> String {
-    let begun: String = text.chars().take(EXCERPT).collect();
-    on_one_line(&begun.replace('\n', " ")) + if begun.len() < text.len() { "…" } else { "" }
+    beginning(text, EXCERPT)
 }
 
 /// Returns the word for a stage of a sent message.

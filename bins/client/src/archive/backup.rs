@@ -18,7 +18,7 @@ use crate::password::Password;
 use crate::profile::settings::Settings;
 use crate::profile::vault::Vault;
 use crate::profile::{AUTHORITY, Profile, ProfileError, RESTORING, STORE, STORE_FILES};
-use crate::time::precise;
+use crate::time::in_utc;
 
 /// Files of the profile besides the store.
 const FILES: [&str; 5] = ["profile.toml", "vault.json", "config.toml", AUTHORITY, "managers.json"];
@@ -62,7 +62,7 @@ pub(crate) fn restore(
     passphrase: &Password,
 ) -> Result<Phrase, ClientError> {
     let archive = Reader::open(path, passphrase, Purpose::Backup)?;
-    let (profile, when) = (Profile::open(directory)?, precise(archive.manifest.created_unix_ms));
+    let (profile, when) = (Profile::open(directory)?, in_utc(archive.manifest.created_unix_ms));
     check_empty(directory)?;
     // Fails for another program's file of that name.
     profile.vault()?;

@@ -10,7 +10,7 @@ use std::path::Path;
 use peer_messaging::conversation::Retention;
 use peer_messaging::file::safe_name;
 use peer_messaging::link::ContactLink;
-use peer_messaging::{ExportPage, Message, Messenger};
+use peer_messaging::{ExportPage, Merged, Message, Messenger};
 use tokio::runtime::Handle;
 
 use crate::archive::container::{self, Purpose, Reader, invalid, read_part};
@@ -106,8 +106,11 @@ pub(crate) fn import(
         let mut parts = name.split('/');
         match (parts.next(), parts.next().and_then(|it| wanted.get(&it.parse::<u64>().ok()?))) {
             (Some("records"), _) => {
-                let page = runtime.block_on(messenger.import(&read_part(entry)?))?;
+                let Merged { added: page, changed, kept, .. } =
+                    runtime.block_on(messenger.merge(&read_part(entry)?))?;
                 result.messages += page.messages;
+                result.changed += changed;
+                result.kept += kept;
                 result.other_keys.extend(page.other_keys.iter().map(ToString::to_string));
                 wanted = HashMap::from_iter(page.files);
             }

@@ -7,14 +7,14 @@ use std::path::Path;
 use crate::archive::backup::unpack;
 use crate::archive::container::{Purpose, Reader, invalid};
 use crate::profile::{Profile, RESTORING};
-use crate::time::precise;
+use crate::time::in_utc;
 
 /// Restores the decrypted bytes of a backup into a new profile in `directory`; returns `true` if
 /// they are accepted. The entries yield no more bytes than the container has.
 pub fn archive(plain: &[u8], directory: &Path) -> bool {
     let open = || Reader::of_plain(Cursor::new(plain), Purpose::Backup);
     let (Ok(first), Ok(second)) = (open(), open()) else { return false };
-    precise(first.manifest.created_unix_ms);
+    in_utc(first.manifest.created_unix_ms);
     let mut left = plain.len() as u64;
     _ = first.for_each(|_, _, entry| {
         let length = io::copy(&mut io::Read::take(entry, left + 1), &mut io::sink());

@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use crate::language::t;
 use crate::output::message::{notes, progress};
 use crate::row::MessageRow;
-use crate::time::date_and_clock;
+use crate::time::local;
 
 const HEAD: &str = r#"<meta charset="utf-8">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
@@ -36,8 +36,8 @@ impl Document {
     pub(super) fn add(&mut self, row: &MessageRow) {
         let (with, MessageRow { number, direction, .. }) = (escape(&row.with), row);
         let author = if direction == "out" { &self.owner } else { &with };
-        let (when, stage) = (date_and_clock(row.composed_unix_ms), progress(&row.progress));
-        let about = escape(&format!("{when} UTC · #{number} · {stage}{}", notes(row)));
+        let (when, stage) = (local(row.composed_unix_ms, "%F %R %:z"), progress(&row.progress));
+        let about = escape(&format!("{when} · #{number} · {stage}{}", notes(row)));
         let header = format!("<header><b>{author}</b> {about}</header>");
         let text = format!("<p dir=auto>{}</p>", escape(&row.text));
         *self.conversations.entry(with).or_default() +=

@@ -164,7 +164,8 @@ impl Chat {
         let (timeline, palette) = (&self.history.timeline, &self.palette);
         let (with, who) = (&timeline.conversation, title(&timeline.conversation));
         if self.online.ended.is_cancelled() {
-            return vec![(t!("error-chat-ended"), palette.bad)];
+            let all = [t!("error-chat-ended")].into_iter().chain(self.online.ending());
+            return all.map(|it| (it, palette.bad)).collect();
         }
         let retry = |why: String, at: Option<u64>| {
             let seconds = at.unwrap_or(0).saturating_sub(unix_ms()).div_ceil(1000);
@@ -179,6 +180,7 @@ impl Chat {
                 .then(|| t!("ui-request", who) + " /read /accept /ignore /block"),
             (with.standing == "blocked").then(|| t!("ui-blocked", who) + " /unblock"),
             with.new_account_id.as_ref().map(|_| t!("ui-new-key", who) + " /verify"),
+            timeline.is_gone.then(|| t!("contact-gone", who)),
             timeline.is_outdated.then(|| t!("contact-outdated", who)),
             with.awaits_acceptance.then(|| t!("not-accepted", who)),
             self.online.outage().map(|it| retry(it.to_string(), Some(it.next_try_unix_ms))),

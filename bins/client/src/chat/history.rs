@@ -1,18 +1,18 @@
 //! Messages as lines, and the position in them. Text of a message always stands behind a bar, so it
 //! cannot pass for a heading.
 
-use chrono::{DateTime, Local};
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 use unicode_segmentation::UnicodeSegmentation;
 use unicode_width::UnicodeWidthStr;
 
 use crate::chat::palette::Palette;
-use crate::escape::{for_terminal, on_one_line};
+use crate::escape::{for_terminal, join_lines, on_one_line};
 use crate::language::t;
 use crate::output::file;
 use crate::rich_text::runs;
 use crate::row::{ContentRow, MessageRow};
+use crate::time::local;
 use crate::timeline::{Position, REACH, Timeline, author, remark, stage_name};
 
 /// Width of the bar that shows the progress of a file.
@@ -77,7 +77,8 @@ impl History {
             self.divider = timeline.first_unread.or(self.divider);
         }
         // The view follows new messages until the first unread one reaches its top.
-        let first = timeline.first_unread.filter(|it| Some(*it) > self.passed);
+        let place = |number| timeline.order.place(number);
+        let first = timeline.first_unread.filter(|it| Some(place(*it)) > self.passed.map(place));
         self.top = self.top.or(first.map(|it| (it, 0)));
         self.timeline = timeline;
         // More keys may scroll before the next frame.
@@ -139,9 +140,10 @@ impl History {
     }
 
     fn start(&self) -> usize {
+        let place = |number| self.timeline.order.place(number);
         let find = |(number, above): (u64, usize)| {
             let own = self.rows.iter().position(|it| it.number == number).map(|it| it + above);
-            own.or_else(|| self.rows.iter().position(|it| it.number > number))
+            own.or_else(|| self.rows.iter().position(|it| place(it.number) > place(number)))
         };
         self.top.and_then(find).unwrap_or(usize::MAX).min(self.last_start())
     }
@@ -220,7 +222,7 @@ impl History {
             all.push(
                 runs.map(|it| {
                     Span::styled(
-                        for_terminal(&it.text.replace('\n', line_break), ""),
+                        for_terminal(&join_lines(it.text, line_break), ""),
                         it.styles.iter().fold(Style::new(), add),
                     )
                 })
@@ -271,13 +273,6 @@ fn gauge(message: &MessageRow) -> Option<String> {
         .contains(&done_bytes)
         .then(|| (done_bytes * GAUGE as u64 / size_bytes) as usize)?;
     Some(format!("{:░<GAUGE$}", "█".repeat(filled)))
-}
-
-/// Formats a time in the zone of this machine.
-pub(super) fn local(unix_ms: u64, format: &str) -> String {
-    // A sender's clock may show anything. This is in the year 8307.
-    let time = DateTime::from_timestamp_millis(unix_ms.min(200_000_000_000_000).cast_signed());
-    time.unwrap_or_default().with_timezone(&Local).format(format).to_string()
 }
 
 /// Breaks a paragraph at line breaks, after spaces, and within words that are wider than a line.

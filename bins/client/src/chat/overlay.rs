@@ -4,7 +4,6 @@
 use ratatui::style::{Color, Style};
 use ratatui::text::{Line, Span};
 
-use crate::chat::history::local;
 use crate::chat::keymap::Keymap;
 use crate::chat::palette::Palette;
 use crate::escape::on_one_line;
@@ -15,6 +14,7 @@ use crate::picture::Thumbnail;
 use crate::request::Search;
 use crate::response::Response;
 use crate::row::{ConversationRow, MessageRow};
+use crate::time::local;
 use crate::timeline::{attributed, title};
 
 /// Destination of a click or a choice.

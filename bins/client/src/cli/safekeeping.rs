@@ -27,8 +27,8 @@ pub(crate) enum Safekeeping {
     },
     /// Adds the contacts, messages and files of an encrypted export of yours that are missing here.
     ///
-    /// Do it right after `login`: they stand after the messages that are here already. Importing
-    /// twice adds nothing twice.
+    /// They stand where they happened. Messages that are here take later edits, reactions and read
+    /// marks, and deletions for both. Importing twice adds nothing twice.
     Import(Archive),
     /// Writes the whole profile to an encrypted file, for `restore`. Works beside `run`.
     Backup(Archive),

@@ -71,7 +71,8 @@ pub(super) fn exported(it: &Exported) -> String {
 
 pub(super) fn imported(it: &Imported) -> String {
     let mut lines = vec![t!("imported", messages = it.messages, files = it.files)];
-    lines.extend(it.after.filter(|_| it.messages > 0).map(|number| t!("imported-after", number)));
+    lines.extend((it.changed > 0).then(|| t!("imported-changed", count = it.changed)));
+    lines.extend((it.kept > 0).then(|| t!("imported-kept", count = it.kept)));
     lines.extend(it.has_retention.then(|| t!("imported-retention")));
     lines.extend(it.other_keys.iter().map(|who| t!("imported-other-key", who)));
     lines.join("\n")

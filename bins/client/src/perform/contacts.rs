@@ -1,5 +1,6 @@
 //! Requests about contacts and conversations.
 
+use peer_messaging::Correspondent;
 use peer_messaging::conversation::{ContactStanding, Conversation, Preferences};
 
 use crate::client::Client;
@@ -62,7 +63,18 @@ pub(super) async fn typing(client: &Client, to: &str) -> Result<Response, Client
 
 pub(super) async fn connect(client: &Client, whom: &str) -> Result<Response, ClientError> {
     let who = client.messenger().await?.retry_all(whom).await?;
-    Ok(phrase!("trying", who).into())
+    trying(client, &who).await
+}
+
+/// Answers a request to deliver now, with the obstacle if one is known.
+pub(super) async fn trying(client: &Client, who: &Correspondent) -> Result<Response, ClientError> {
+    let messenger = client.messenger().await?;
+    Ok(Response::from(match messenger.conversation(&who.account_id.to_string()).await? {
+        it if it.standing == ContactStanding::Blocked => phrase!("held-blocked", who),
+        it if it.new_account_id.is_some() => phrase!("held-key-changed", who),
+        _ if messenger.is_gone(&who.account_id) => phrase!("contact-gone", who),
+        _ => phrase!("trying", who),
+    }))
 }
 
 pub(super) async fn accept(client: &Client, whom: &str) -> Result<Response, ClientError> {
@@ -90,8 +102,15 @@ pub(super) async fn add(client: &Client, link: &str) -> Result<Response, ClientE
     Ok(phrase!("added", who).into())
 }
 
-pub(super) async fn accept_key(client: &Client, who: &str) -> Result<Response, ClientError> {
-    client.messenger().await?.accept_new_key(&who.parse()?).await?;
+pub(super) async fn accept_key(
+    client: &Client,
+    who: &str,
+    account: Option<String>,
+) -> Result<Response, ClientError> {
+    let shown = account.map(|it| it.trim().parse()).transpose()?;
+    if !client.messenger().await?.accept_shown_key(&who.parse()?, shown).await? {
+        return Err(ClientError::NumberNeeded(who.to_owned()));
+    }
     Ok(phrase!("key-accepted", who).into())
 }
 
@@ -114,6 +133,7 @@ pub(super) async fn verify(
         messenger.verify(&whom, &theirs).await?;
         return Ok(phrase!("verified", who).into());
     }
+    messenger.mark_key_shown(&conversation).await?;
     Ok(Response::SafetyNumber(Safety {
         with: who,
         digits: own.digits(),

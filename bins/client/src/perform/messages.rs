@@ -14,6 +14,7 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::language::phrase;
 use crate::local_file::{self, blocking};
+use crate::perform::contacts::trying;
 use crate::request::{HistoryPage, MessageRef, Outgoing, Search, TargetStage};
 use crate::response::{Response, SendStatus};
 use crate::row::{MessageRow, Progress, is_unread};
@@ -123,19 +124,22 @@ pub(super) async fn read(
         scope = Scope::With(account_id);
     }
     let (unread, oldest) = messenger.count_unread(&scope).await?;
-    let wanted = match page {
-        HistoryPage::Next => Page::Before(u64::MAX),
-        HistoryPage::Before(number) => Page::Before(number),
-        HistoryPage::From(number) => Page::From(number),
-        HistoryPage::Around(number) => Page::Around(number),
-        HistoryPage::Since(unix_ms) => Page::Since(unix_ms),
+    let (order, part) = (messenger.order()?, |page| messenger.page(&scope, page, limit));
+    let mut messages = match page {
+        HistoryPage::Next => part(Page::Before(u64::MAX)).await?,
+        HistoryPage::Before(number) => part(Page::Before(number)).await?,
+        HistoryPage::After(number) => {
+            messenger.page_at(&scope, order.place(number).saturating_add(1), limit).await?
+        }
+        HistoryPage::From(number) => part(Page::From(number)).await?,
+        HistoryPage::Around(number) => part(Page::Around(number)).await?,
+        HistoryPage::Since(unix_ms) => part(Page::Since(unix_ms)).await?,
     };
-    let mut messages = messenger.page(&scope, wanted, limit).await?;
     if let (HistoryPage::Next, Some(oldest), Some(first)) = (page, oldest, messages.first())
-        && oldest < first.number
+        && order.place(oldest) < order.place(first.number)
         && peek.is_none()
     {
-        messages = messenger.page(&scope, Page::From(oldest), limit).await?;
+        messages = messenger.page_at(&scope, order.place(oldest), limit).await?;
     }
     let here = messages.iter().filter(|message| is_unread(message)).count() as u64;
     if peek == Some(false) {
@@ -205,7 +209,7 @@ pub(super) async fn retry(client: &Client, message: &MessageRef) -> Result<Respo
         return Err(MessengerError::from(AmendError::KeyReplaced).into());
     }
     client.messenger().await?.retry(number).await?;
-    Ok(phrase!("trying", who = with).into())
+    trying(client, &with).await
 }
 
 pub(super) async fn find(client: &Client, message: &MessageRef) -> Result<Message, ClientError> {

@@ -46,6 +46,7 @@ pub(super) async fn login(
     options: Options,
     username: Option<&str>,
 ) -> Result<u8, CommandError> {
+    let is_new_device = !crate::profile::Profile::has_account(&options.profile);
     let username = username.map(parse_name).transpose()?;
     let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
@@ -54,6 +55,9 @@ pub(super) async fn login(
     let who = client.whoami().await?;
     let name = who.username.unwrap_or_default();
     print(global, &phrase!("logged-in", name).into())?;
+    if is_new_device && !global.json {
+        output::note(&t!("new-device"));
+    }
     Ok(0)
 }
 

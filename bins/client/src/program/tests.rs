@@ -13,7 +13,7 @@ use telegraph_manager::{Manager, ManagerConfig};
 use super::*;
 use crate::client::Client;
 use crate::control::ControlServer;
-use crate::time::date_and_clock;
+use crate::time::in_utc;
 
 const TIMEOUT: Duration = Duration::from_secs(300);
 const DAY_MS: u64 = 86_400_000;
@@ -63,7 +63,7 @@ impl Story {
                 let clock = &self.options.clock;
                 clock
                     .advance(Duration::from_millis(DAY_MS - clock.unix_ms() % DAY_MS + DAY_MS / 2));
-                self.dates.push(date_and_clock(clock.unix_ms())[..10].to_owned());
+                self.dates.push(in_utc(clock.unix_ms())[..10].to_owned());
             }
             (name, how @ ("stops" | "crashes")) => {
                 let (client, control) = self.running.remove(name).unwrap();

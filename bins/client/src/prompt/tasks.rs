@@ -132,7 +132,7 @@ impl Task {
                 | Request::Ignore(Whom { whom })
                 | Request::Unblock(Whom { whom })
                 | Request::Block { whom: Some(whom) }
-                | Request::AcceptKey { username: whom }
+                | Request::AcceptKey { username: whom, .. }
                 | Request::Timer { username: whom, .. },
             ) => whom,
             Self::Perform(Request::Peers | Request::Whoami | Request::Logout) => "(managers)",

@@ -28,10 +28,11 @@ pub(crate) struct Search {
     /// Searches only the conversation with this user.
     #[arg(long, value_name = "NAME")]
     pub(crate) with: Option<String>,
-    /// Begins on this day (UTC), such as 2026-11-23.
+    /// Begins on this day: today, yesterday, 2026-11-23+09:00, or 2026-11-23, which is in UTC
+    /// (in `chat`: local).
     #[arg(long = "since", value_name = "DATE", value_parser = parse_date)]
     pub(crate) since_unix_ms: Option<u64>,
-    /// Shows older messages: the newest below this number.
+    /// Shows older messages: the newest before the one with this number.
     #[arg(long, value_name = "NUMBER")]
     pub(crate) before: Option<u64>,
     /// Maximum number of messages: 50 unless given, 1,000 at most.
@@ -131,9 +132,11 @@ pub(crate) enum HistoryPage {
     /// ones.
     #[default]
     Next,
-    /// Newest messages below a number.
+    /// Newest messages before the one with a number.
     Before(u64),
-    /// Oldest messages from a number on.
+    /// Oldest messages after the one with a number; 0 for the beginning.
+    After(u64),
+    /// Messages from a number on, by their numbers: imported ones come when they were imported.
     From(u64),
     /// Messages on both sides of a number.
     Around(u64),

@@ -14,6 +14,7 @@ use crate::cli::Global;
 use crate::cli::staying::OnlineSettings;
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::language::Phrase;
 use crate::online::Online;
 use crate::options::Options;
 
@@ -40,6 +41,8 @@ pub(super) struct Stage {
     pub(super) is_locked: bool,
     /// Whether a session has ended while this program ran.
     pub(super) has_ended: bool,
+    /// Explanation of that end, if the managers have caused it.
+    pub(super) ending: Option<String>,
 }
 
 /// Client of a page that is open. Routes that take it answer 423 otherwise.
@@ -109,11 +112,20 @@ impl App {
         Box::pin(Online::start(client, self.settings)).await.map(|it| self.open(it))
     }
 
+    /// Shows a notice above the conversations.
+    pub(super) fn notify(&self, notice: Option<Phrase>) {
+        if let (Some(online), Some(notice)) = (self.current().online, notice) {
+            online.notify(notice);
+        }
+    }
+
     /// Goes offline, and gives up the profile with its keys.
     pub(super) async fn leave(&self) -> Result<(), ClientError> {
         let Some(online) = self.current().online else { return Ok(()) };
         let stopped = online.stop().await;
-        self.advance(|stage| (stage.online, stage.has_ended) = (None, true));
+        self.advance(|stage| {
+            (stage.online, stage.has_ended, stage.ending) = (None, true, online.ending());
+        });
         stopped
     }
 

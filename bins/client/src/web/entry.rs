@@ -10,6 +10,7 @@ use telegraph_proto::rest::Secret;
 
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::escape::on_one_line;
 use crate::executor::open_profile;
 use crate::language::phrase;
 use crate::managers::error::ManagerError;
@@ -65,6 +66,7 @@ async fn take_way(app: &App, form: Form) -> Outcome {
         return Ok(Box::pin(unlock(app, &password)).await?);
     }
     let (username, options) = (form.username.trim().parse()?, app.options.lock().await);
+    let is_new_device = form.way != Way::Register && !Profile::has_account(&options.profile);
     // Behind a lock, the client goes on until the code has proved right.
     let running = app.current().online.map(|it| it.client.clone());
     let client = match running {
@@ -94,7 +96,9 @@ async fn take_way(app: &App, form: Form) -> Outcome {
     }
 
     app.leave().await?;
-    Ok(app.go_online(client).await?)
+    app.go_online(client).await?;
+    app.notify(is_new_device.then(|| phrase!("new-device")));
+    Ok(())
 }
 
 /// Opens the page of a profile that has an account. Needs the managers only without a session.
@@ -104,17 +108,21 @@ pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientE
         return online.client.check_password(password).await.map(|()| app.open(online));
     }
     let client = open_profile(&app.global, options.clone()).await?;
+    let mut notice = None;
     match resume(app, &client, password).await {
         Err(ClientError::Unconfirmed(name)) => {
             client.keep_recovery_code(&client.register(&name.parse()?, password).await?).await?
         }
         // The end of the session may have come with a new password.
         Err(ClientError::WrongPassword) if !client.whoami().await?.logged_in => {}
+        Err(ClientError::Managers(why)) if why.is_replaced() => {
+            notice = Some(phrase!("ui-taken-back", why = on_one_line(&why.to_string())));
+        }
         Err(ClientError::NotLoggedIn | ClientError::Managers(ManagerError::SessionEnded(_))) => {}
         outcome => return outcome,
     }
     client.login(None, password).await?;
-    app.go_online(client).await
+    app.go_online(client).await.map(|()| app.notify(notice))
 }
 
 async fn resume(app: &App, client: &Client, password: &Password) -> Result<(), ClientError> {

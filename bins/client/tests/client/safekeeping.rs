@@ -167,3 +167,30 @@ async fn a_linked_store_is_compacted_in_its_place_and_a_lost_log_is_reported() {
     let refused = json(&alice.line("import /dev/null").output().unwrap());
     assert!(refused["message"].as_str().unwrap().contains("save its content"), "{refused}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_imported_history_is_read_in_its_order_and_in_the_zone_of_the_reader() {
+    let site = Site::new();
+    let _manager = site.manager().await;
+    let (old, new) = (person(&site, "old"), person(&site, "new"));
+    old.register("alice");
+    old.ok("send alice first");
+    old.ok("export export --passphrase-file password");
+    new.ok("login alice");
+    let _running = new.run();
+    new.ok("send alice second");
+    new.ok("import export --passphrase-file password");
+    let in_japan = |line: &str| {
+        let output =
+            new.command(&line.split(' ').collect::<Vec<_>>()).env("TZ", "JST-9").output().unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    let minutes = new.history()[1]["composed_unix_ms"].as_u64().unwrap() / 60_000 + 9 * 60;
+    let second = format!("{:02}:{:02} #1 ", minutes / 60 % 24, minutes % 60);
+    for line in ["read --after 2", "read --since yesterday", "conversations", "search second"] {
+        assert!(in_japan(line).contains(&second), "{line}");
+    }
+    let all = in_japan("read --all --limit 1");
+    assert!(all.lines().map(|it| it.contains("second")).eq([false, true]), "{all}");
+    assert!(in_japan("read --since 2026-11-23").contains("UTC, and begins at 2026-11-23 09:00"));
+}

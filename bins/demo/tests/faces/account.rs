@@ -66,6 +66,7 @@ fn a_fresh_profile_registers_writes_restarts_and_recovers() {
     let mut laptop = site.web("laptop");
     let other = Browser::open(&mut laptop);
     other.press("Log in").see("#login", "").fill(&["alice", new, manager, fingerprint.trim()]);
+    other.see("#warnings", "on your other device").click("#warnings button", "Close");
     other.dialog("account").click("summary", "Import").choose("#import [type=file]", text(&export));
     other.click("#import [name=passphrase]", "").fill(&[old]).see(".outcome", "New messages: 1");
     other
@@ -73,7 +74,9 @@ fn a_fresh_profile_registers_writes_restarts_and_recovers() {
         .see(".panel", "logged out")
         .see(".panel", "now, by this page")
         .check("sessions");
-    page.see("main", "Your session has ended");
+    page.see("main", "Your session has ended")
+        .see("#ending", "newer login on another device")
+        .see("#unlock", "logs your other device out");
     change_and_delete(&other, new, old);
 }
 

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use chrono::{DateTime, Local};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use telegraph_manager::admin;
@@ -10,6 +11,7 @@ use telegraph_proto::admin::{
     Account, ChangeAccountRequest, DescribeAccountRequest, Invitation, InviteRequest,
     ListAccountsRequest,
 };
+use telegraph_proto::text::printable;
 
 use crate::cli::duration::DurationFlag;
 use crate::cli::member::SocketArgs;
@@ -112,7 +114,7 @@ async fn change(act: ActArgs, action: Action, done: &str) -> anyhow::Result<()> 
 /// Prints page by page, so that a million accounts need no more memory than a hundred.
 async fn list(socket: &SocketArgs) -> anyhow::Result<()> {
     let row = |name: &str, state: &str, created: &str, seen: &str| {
-        format!("{name:32}  {state:8}  {created:24}  {seen}")
+        format!("{name:32}  {state:8}  {created:25}  {seen}")
     };
     let mut manager = admin::connect(&socket.data_dir()?).await?;
     let mut after = String::new();
@@ -124,7 +126,12 @@ async fn list(socket: &SocketArgs) -> anyhow::Result<()> {
             print::line(&row("USERNAME", "STATE", "CREATED", "LAST SEEN"));
         }
         for it in &page.accounts {
-            let text = row(&it.username, state(it), &it.created, last_seen(it).unwrap_or("never"));
+            let text = row(
+                &it.username,
+                state(it),
+                &local(&it.created),
+                &local(last_seen(it).unwrap_or("never")),
+            );
             print::result(socket.json, &as_json(it), &text);
         }
         after = page.next;
@@ -142,14 +149,15 @@ async fn show(account: String, socket: &SocketArgs) -> anyhow::Result<()> {
         format!("username   {}", account.username),
         format!("id         {}", account.account_id),
         format!("state      {}", state(&account)),
-        format!("created    {}", account.created),
-        format!("last seen  {}", last_seen(&account).unwrap_or("never")),
+        format!("created    {}", local(&account.created)),
+        format!("last seen  {}", local(last_seen(&account).unwrap_or("never"))),
     ];
     let mut sessions = Vec::new();
     for it in &account.sessions {
         // Quoted and escaped, because the user has chosen the name.
         let (id, device) = (&it.session_id, &it.device_name);
-        lines.push(format!("session    {id}, {} to {}, {device:?}", it.created, it.expires));
+        let (since, until) = (local(&it.created), local(&it.expires));
+        lines.push(format!("session    {id}, {since} to {until}, \"{}\"", printable(device)));
         sessions.push(json!({
             "session_id": id, "device_name": device, "created": it.created, "expires": it.expires,
         }));
@@ -166,6 +174,12 @@ fn state(account: &Account) -> &'static str {
         (false, true) => "online",
         (false, false) => "offline",
     }
+}
+
+/// Converts a time in RFC 3339 to the zone of this machine. Any other text stays.
+fn local(text: &str) -> String {
+    let time = DateTime::parse_from_rfc3339(text).map(|it| it.with_timezone(&Local));
+    time.map_or_else(|_| text.to_owned(), |it| it.format("%FT%T%:z").to_string())
 }
 
 fn last_seen(account: &Account) -> Option<&str> {

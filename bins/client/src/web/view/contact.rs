@@ -89,7 +89,9 @@ pub(super) async fn verification(online: &Online, who: &str) -> Outcome<Markup> 
     // The mark is for the number on display, even if the key changes meanwhile.
     let mark = json!({ "command": "verify", "whom": who, "number": digits });
     let clear = json!({ "command": "verify", "whom": who, "clear": true });
-    let accept = json!({ "command": "accept-key", "username": who });
+    online.messenger.mark_key_shown(&with).await?;
+    let account = with.new_account_id.map(|it| it.to_string());
+    let accept = json!({ "command": "accept-key", "username": who, "account": account });
     Ok(dialog(
         &t!("ui-safety-number", who),
         html! {

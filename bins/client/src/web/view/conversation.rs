@@ -17,6 +17,7 @@ pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Marku
         "whom": with.whom(),
         "draft": with.draft,
         "firstUnread": timeline.first_unread,
+        "unreadPlace": timeline.first_unread.map(|it| timeline.order.place(it)),
         "hasOlder": timeline.has_older,
         "hasNewer": timeline.has_newer,
         "canWrite": with.standing != "blocked" && with.username.is_some() && !timeline.is_concealed,
@@ -111,6 +112,8 @@ fn standing(timeline: &Timeline) -> Markup {
                 p role="alert" { (t!("ui-new-key", who)) }
                 button data-do="verify" { (t!("ui-compare")) }
             }
+        } @else if timeline.is_gone {
+            p #gone .banner role="status" { (t!("contact-gone", who)) }
         } @else if timeline.is_outdated {
             p #outdated .banner role="status" { (t!("contact-outdated", who)) }
         } @else if with.awaits_acceptance {

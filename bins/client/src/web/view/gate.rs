@@ -39,6 +39,7 @@ pub(super) fn form(stage: &Stage, options: &Options, way: Option<Way>) -> Markup
             @else if stage.has_ended && owner.is_some() { (t!("ui-ended")) }
             @else { (t!("ui-welcome")) }
         }
+        @if let Some(why) = &stage.ending { p #ending .banner role="alert" { (why) } }
         form #(name) .stack data-post="enter" data-body=(json!({ "way": name })) {
             h2 { (title) }
             @if let Some(owner) = &owner {
@@ -60,7 +61,9 @@ pub(super) fn form(stage: &Stage, options: &Options, way: Option<Way>) -> Markup
                 (t!("ui-invitation"))
                 input name="invitation" autocomplete="off" autocapitalize="none" spellcheck="false";
             } }
-            @if way == Way::Login { small { (t!("ui-login-note")) } }
+            @if way == Way::Login || (way == Way::Unlock && stage.has_ended) {
+                small { (t!("ui-login-note")) }
+            }
             (submit(&title))
         }
         div .row {

@@ -87,6 +87,9 @@ pub(super) fn warnings(online: &Online) -> Markup {
         @for warning in online.warnings() {
             div .banner.row {
                 p role="alert" { (wording(&warning)) }
+                @if warning.code == "new-device" {
+                    button data-do="account" { (t!("ui-import")) }
+                }
                 button data-post="dismiss" { (t!("ui-close")) }
             }
         }

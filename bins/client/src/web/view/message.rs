@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use peer_messaging::Message;
 use serde_json::{Value, json};
+use unicode_segmentation::UnicodeSegmentation;
 
 use crate::language::t;
 use crate::output::file::{progress, size};
@@ -15,8 +16,8 @@ use crate::web::view::widgets::{button, dialog, stage, time, tool};
 const REACTIONS: [&str; 6] = ["👍", "❤️", "😂", "😮", "😢", "🙏"];
 /// Maximum size of a picture that is shown in the history.
 const MAX_PICTURE_BYTES: u64 = 16 << 20;
-/// Number of bytes that a snippet shows before the first hit.
-const LEAD_BYTES: usize = 20;
+/// Number of characters that a snippet shows before the first hit.
+const LEAD: usize = 20;
 
 /// Returns an item whose accessible name is sender, text, time and stage.
 pub(super) fn render(row: &MessageRow, timeline: &Timeline, query: &str) -> Markup {
@@ -26,7 +27,7 @@ pub(super) fn render(row: &MessageRow, timeline: &Timeline, query: &str) -> Mark
         @if row.gap { li #{ "g" (number) } .divider { (t!("gap", with = row.with)) } }
         li #{ "m" (number) } .message.own[row.is_own()].unread[row.is_unread()] data-at=(number)
             data-id=(row.message_id) data-excerpt=(attributed(row))
-            aria-labelledby={ "b" (number) } {
+            data-place=(timeline.order.place(number)) aria-labelledby={ "b" (number) } {
             div #{ "b" (number) } .bubble {
                 span .unseen { (author(row)) ": " }
                 @if let Some(quote) = timeline.quote(row) {
@@ -79,10 +80,10 @@ pub(super) fn snippet(row: &MessageRow, query: &str) -> Markup {
         return html! { (excerpt(row)) };
     };
     let lead: String = runs[..first].iter().map(|it| it.text).collect();
-    let start = lead.floor_char_boundary(lead.len().saturating_sub(LEAD_BYTES));
+    let start = lead.grapheme_indices(true).nth_back(LEAD - 1).map_or(0, |(at, _)| at);
     html! {
         @if start > 0 { "…" }
-        (lead[start..])
+        (shorten(&lead[start..]))
         @for run in runs[first..].iter().take(8) {
             @if run.styles.contains("hit") { mark { (run.text) } } @else { (shorten(run.text)) }
         }
