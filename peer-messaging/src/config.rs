@@ -16,9 +16,9 @@ pub struct MessengerConfig {
     pub first_retry: Duration,
     /// Highest upper bound of a pause.
     pub max_retry: Duration,
-    /// Time limit for connecting to one address, including the handshake.
+    /// Time limit for connecting to one address, including the handshake: two round trips.
     pub connect_timeout: Duration,
-    /// Time limit for one call.
+    /// Time limit for one call. On a narrow line, a call carries fewer messages.
     pub call_timeout: Duration,
     /// Time for which a connection stays open after its last use.
     pub keep_connection: Duration,

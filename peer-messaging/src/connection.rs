@@ -21,9 +21,9 @@ use crate::tls::{ALPN, Identity, is_wrong_key};
 
 /// Maximum size of a reply in bytes: a reason for each envelope of a call.
 const MAX_REPLY_BYTES: usize = 64 << 10;
-/// Interval between keep-alive pings on an idle connection.
+/// Interval between keep-alive pings on an idle connection, so that no gateway forgets it.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
-/// Time limit for the answer to a ping.
+/// Time limit for the answer to a ping: five round trips of 2 s.
 const KEEP_ALIVE_ANSWER: Duration = Duration::from_secs(10);
 
 /// Reason for which a peer was not reached at an address. Nothing but a handshake was sent.

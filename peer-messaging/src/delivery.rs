@@ -3,6 +3,7 @@
 
 pub(crate) mod backoff;
 pub(crate) mod error;
+mod pace;
 mod registry;
 pub(crate) mod send;
 pub(crate) mod session;

@@ -42,7 +42,7 @@ const MAX_HEADER_BYTES: u32 = 16 * 1024;
 /// much this process buffers for each connection.
 const WINDOW: u32 = MAX_MESSAGE_BYTES as u32 + 64 * 1024;
 /// Interval between keep-alive pings on a silent connection, followed by the time limit for the
-/// answer.
+/// answer: five round trips of 2 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(30);
 const KEEP_ALIVE_ANSWER: Duration = Duration::from_secs(10);
 /// Time without a valid call after which a connection is closed, at the latest after twice this
@@ -50,7 +50,8 @@ const KEEP_ALIVE_ANSWER: Duration = Duration::from_secs(10);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Percentage of this process's file descriptors that incoming connections can use.
 const DESCRIPTORS_PERCENT: usize = 25;
-/// Time limit for unfinished calls when a connection or the listener is closed.
+/// Time limit for unfinished calls when a connection or the listener is closed. Their callers
+/// repeat them.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Encrypted stream of a caller that has a slot.

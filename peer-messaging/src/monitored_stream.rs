@@ -2,14 +2,16 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_util::sync::CancellationToken;
 
-/// Flag that is set when the stream of a [`MonitoredStream`] has ended.
+/// Flag that is set when the stream of a [`MonitoredStream`] has ended, and its count of bytes.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Liveness(CancellationToken);
+pub(crate) struct Liveness(CancellationToken, Arc<AtomicUsize>);
 
 /// Stream that forwards all data and detects its end.
 #[derive(Debug)]
@@ -27,6 +29,11 @@ impl Liveness {
     /// Waits until the stream has ended.
     pub(crate) async fn ended(&self) {
         self.0.cancelled().await;
+    }
+
+    /// Returns the number of bytes that were read so far. It may wrap around.
+    pub(crate) fn received(&self) -> usize {
+        self.1.load(Ordering::Relaxed)
     }
 
     fn end(&self) {
@@ -48,6 +55,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for MonitoredStream<S> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let read = ready!(Pin::new(&mut self.stream).poll_read(context, buffer));
+        self.liveness.1.fetch_add(buffer.filled().len() - before, Ordering::Relaxed);
         if read.is_err() || (buffer.filled().len() == before && buffer.remaining() > 0) {
             self.liveness.end();
         }

@@ -18,6 +18,7 @@ mod imports;
 mod impostor;
 mod keeping;
 mod malformed_input;
+mod narrow_line;
 mod privacy;
 mod proxy;
 mod read_receipts;

@@ -4,6 +4,7 @@
 
 mod download;
 mod report;
+mod stall;
 pub(crate) mod upload;
 
 use std::collections::HashMap;

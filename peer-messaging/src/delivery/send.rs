@@ -2,9 +2,11 @@
 
 use telegraph_proto::peer::receipt::Outcome;
 use telegraph_proto::peer::{DeliverReply, DeliverRequest, MarkReadRequest, Receipt};
+use tokio::time::Instant;
 
 use crate::context::MessengerContext;
 use crate::delivery::error::DeliveryError;
+use crate::delivery::pace::Pace;
 use crate::delivery::session::DeliverySession;
 use crate::envelope::{MAX_SEQUENCE, PROTOCOL_VERSION};
 use crate::event::Event;
@@ -37,6 +39,7 @@ impl DeliverySession {
     /// Makes one call at a time. The answer to each is recorded while the next one is under way.
     async fn send_batches(&mut self, context: &MessengerContext) -> Result<(), DeliveryError> {
         let (peer, mut after, mut unrecorded) = (self.peer, 0, None);
+        let mut pace = Pace::new(context.config.call_timeout);
         let to = (peer, self.device_changes);
         loop {
             if context.store.read_now(|view| view.peer(peer))?.state.device_changes != to.1 {
@@ -47,6 +50,7 @@ impl DeliverySession {
                 true => Ok(Vec::new()),
                 false => view.next_batch(peer, after),
             })?;
+            let (bytes, begun) = (pace.fit(&mut batch), Instant::now());
             let Some(last) = batch.last() else {
                 return Ok(record(context, to, unrecorded).await?);
             };
@@ -61,6 +65,7 @@ impl DeliverySession {
             let call =
                 self.call(context, |mut client| async move { client.deliver(request).await });
             let (reply, recorded) = tokio::join!(call, record(context, to, unrecorded));
+            pace.record(bytes, begun.elapsed());
             recorded?;
             let DeliverReply { receipts, is_request } = reply?;
             self.has_delivered = true;

@@ -45,7 +45,7 @@ pub(crate) struct DeliverySession {
 
 /// Connection, and the time of the last answer on it.
 pub(crate) struct ActiveConnection {
-    connection: Connection,
+    pub(crate) connection: Connection,
     last_answer: Instant,
 }
 

@@ -1,8 +1,9 @@
 //! TCP proxy that records the data sent by callers. It can cut connections and drop answers.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -18,6 +19,8 @@ struct Wire {
     /// Data sent by callers, with one entry for each connection.
     recorded: Mutex<Vec<Vec<u8>>>,
     drops_answers: AtomicBool,
+    /// Bytes a second in each direction; 0 for no limit.
+    rate: AtomicU32,
     cut: Notify,
 }
 
@@ -29,6 +32,7 @@ impl Proxy {
             target: Mutex::new(target),
             recorded: Mutex::default(),
             drops_answers: AtomicBool::new(false),
+            rate: AtomicU32::new(0),
             cut: Notify::new(),
         });
         let shared = wire.clone();
@@ -49,6 +53,10 @@ impl Proxy {
         self.wire.drops_answers.store(is_dropping, Ordering::SeqCst);
     }
 
+    pub(crate) fn limit(&self, bytes_a_second: u32) {
+        self.wire.rate.store(bytes_a_second, Ordering::SeqCst);
+    }
+
     /// Cuts all connections.
     pub(crate) fn cut(&self) {
         self.wire.cut.notify_waiters();
@@ -60,6 +68,14 @@ impl Proxy {
 }
 
 impl Wire {
+    async fn carry(&self, bytes: usize) {
+        if let Some(time) =
+            Duration::from_secs(bytes as u64).checked_div(self.rate.load(Ordering::SeqCst))
+        {
+            tokio::time::sleep(time).await;
+        }
+    }
+
     async fn pass(self: Arc<Self>, caller: TcpStream) {
         let target = *self.target.lock().unwrap();
         let Ok(called) = TcpStream::connect(target).await else { return };
@@ -74,6 +90,7 @@ impl Wire {
             let mut bytes = vec![0; 16 * 1024];
             while let Ok(count @ 1..) = from_caller.read(&mut bytes).await {
                 self.recorded.lock().unwrap()[at].extend_from_slice(&bytes[..count]);
+                self.carry(count).await;
                 if to_called.write_all(&bytes[..count]).await.is_err() {
                     break;
                 }
@@ -86,6 +103,7 @@ impl Wire {
                 if self.drops_answers.load(Ordering::SeqCst) {
                     continue;
                 }
+                self.carry(count).await;
                 if to_caller.write_all(&bytes[..count]).await.is_err() {
                     break;
                 }

@@ -21,9 +21,8 @@ use crate::store::blob::{BlobWriter, CHUNK_BYTES};
 use crate::store::error::{StoreError, is_disk_full};
 use crate::store::file::Offer;
 use crate::transfer::report::Reporter;
+use crate::transfer::stall;
 
-/// Time limit for one chunk, which allows for 2 KiB a second. Pings find a dead connection earlier.
-const CHUNK_TIMEOUT: Duration = Duration::from_secs(120);
 /// Minimum pause between two attempts. A peer that keeps calling must not cause more.
 const MIN_PAUSE: Duration = Duration::from_millis(200);
 /// Interval at which a disk without room is asked again.
@@ -132,10 +131,14 @@ impl Download {
             client.max_decoding_message_size(2 * CHUNK_BYTES as usize).fetch(request).await
         });
         let mut chunks = call.await?;
+        let active = session.connection.as_ref().ok_or(DeliveryError::Unreachable(None))?;
+        let mut stalled =
+            Box::pin(stall::watch(active.connection.clone(), context.config.call_timeout));
         while let Some((_, length)) = self.missing() {
-            let next = timeout(CHUNK_TIMEOUT, chunks.message())
-                .await
-                .map_err(|_| DeliveryError::Timeout)?;
+            let next = tokio::select! {
+                next = chunks.message() => next,
+                () = &mut stalled => return Err(DeliveryError::Timeout.into()),
+            };
             let chunk =
                 next.map_err(DeliveryError::CallFailed)?.ok_or(DeliveryError::Unreachable(None))?;
             if chunk.data.len() != length {
