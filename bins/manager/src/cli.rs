@@ -27,9 +27,10 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::error::ContextKind;
-use clap::{ArgMatches, Args, CommandFactory as _, Parser, Subcommand};
+use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use raft_core::error::{StartError, StopReason};
+use telegraph_input::any_case;
 use telegraph_manager::admin::AdminError;
 use telegraph_manager::certs::rotation::RotationStep;
 use telegraph_manager::certs::{self, Files};
@@ -61,14 +62,16 @@ impl Program {
     /// Parses the arguments of this process. Exits if they are wrong or ask for help, including
     /// help about `help` itself.
     pub(crate) fn read() -> Self {
-        Self::try_parse().unwrap_or_else(|error| {
+        let command = || any_case(Self::command());
+        let matches = command().try_get_matches().unwrap_or_else(|error| {
             let unknown = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);
             if !unknown.is_some_and(|word| HELP.contains(&word.as_str())) {
                 error.exit();
             }
             let words = std::env::args_os();
-            Self::parse_from(words.filter(|word| !HELP.iter().any(|flag| word == flag)))
-        })
+            command().get_matches_from(words.filter(|word| !HELP.iter().any(|flag| word == flag)))
+        });
+        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
 }
 
@@ -237,7 +240,7 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
 
 /// Returns the arguments of the innermost command of this process, with their sources.
 fn innermost_arguments() -> ArgMatches {
-    let mut arguments = Program::command().get_matches();
+    let mut arguments = any_case(Program::command()).get_matches();
     while let Some((_, inner)) = arguments.remove_subcommand() {
         arguments = inner;
     }

@@ -18,7 +18,8 @@ struct Rule {
     not_at_all: &'static [&'static str],
 }
 
-const RULES: [Rule; 21] = [
+const RULES: [Rule; 22] = [
+    Rule { name: "telegraph-input", uses: &[], not_itself: &[], not_at_all: &["tokio"] },
     Rule { name: "telegraph-checks", uses: &[], not_itself: &[], not_at_all: &[] },
     Rule { name: "telegraph-compatibility", uses: &[], not_itself: &[], not_at_all: &[] },
     Rule {
@@ -131,6 +132,7 @@ const RULES: [Rule; 21] = [
             "raft-core-net",
             "identity-store",
             "telegraph-proto",
+            "telegraph-input",
             "telegraph-web",
         ],
         not_itself: &["openraft", "sled"],
@@ -144,6 +146,7 @@ const RULES: [Rule; 21] = [
             "raft-core-disk",
             "raft-core-net",
             "telegraph-proto",
+            "telegraph-input",
             "telegraph-web",
         ],
         not_itself: &[],

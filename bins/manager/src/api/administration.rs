@@ -43,6 +43,7 @@ impl Api {
     /// Returns the account with a username or an account id. No name is as long as an id.
     pub(crate) async fn find_account(&self, name_or_id: &str) -> Result<Account, ApiError> {
         self.barrier().await?;
+        let name_or_id = telegraph_input::name(name_or_id);
         match name_or_id.parse() {
             Ok(account_id) => self.look_up_id(&account_id),
             Err(_) => self.look_up(&name_or_id.parse()?),

@@ -1,42 +1,37 @@
 //! Settings of a manager that finds its cluster by itself, in the syntax of the command line.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::str::FromStr;
 
 use raft_core::membership::Assembly;
 use raft_core_discovery::{AddressRange, Discovery, DnsAlias, Sweep};
 use serde::Deserialize;
+use telegraph_input::Host;
 
 /// Port for other managers' calls, unless another one is given.
 pub(crate) const RAFT_PORT: u16 = 7000;
+/// Port for clients, unless another one is given.
+pub(crate) const REST_PORT: u16 = 8000;
 
 /// Host with an optional port: `manager-1`, `10.0.0.1:7001`, `::1` or `[::1]:7001`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
-pub(crate) struct HostFlag {
-    /// Name or IP address, without brackets.
-    host: String,
-    port: Option<u16>,
-}
+pub(crate) struct HostFlag(Host);
 
 impl HostFlag {
     /// Returns `true` if a port was given.
     pub(crate) fn has_port(&self) -> bool {
-        self.port.is_some()
+        self.0.port.is_some()
     }
 
     /// Returns the host with the name of a manager.
     pub(crate) fn named(name: &str) -> Self {
-        Self { host: name.to_owned(), port: None }
+        Self(Host::named(name))
     }
 
     /// Returns `host:port`, with `port` if no other one was given.
     pub(crate) fn address(&self, port: u16) -> String {
-        let port = self.port.unwrap_or(port);
-        match self.host.parse::<Ipv6Addr>() {
-            Ok(address) => format!("[{address}]:{port}"),
-            Err(_) => format!("{}:{port}", self.host),
-        }
+        self.0.address(port)
     }
 }
 
@@ -44,17 +39,8 @@ impl FromStr for HostFlag {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let whole = || (text, None);
-        let (host, port) = match text.rsplit_once(':') {
-            _ if text.parse::<Ipv6Addr>().is_ok() => whole(),
-            Some((host, port)) if !port.ends_with(']') => (host, Some(port)),
-            _ => whole(),
-        };
-        let port = port.map(|port| {
-            port.parse().ok().filter(|port| *port != 0).ok_or(format!("{port:?} is not a port"))
-        });
-        let bare = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(host);
-        let host = Self { host: bare.to_owned(), port: port.transpose()? };
+        let host =
+            Self(Host::parse(text).ok_or_else(|| format!("{text:?} is not HOST or HOST:PORT"))?);
         let sound = Discovery::fixed([host.address(RAFT_PORT)]).validate();
         sound.map_err(|error| format!("{text:?} is not a host: {error}"))?;
         Ok(host)
@@ -70,7 +56,7 @@ impl FromStr for ScanFlag {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        text.parse().map(Self).map_err(|error| format!("{error}"))
+        text.trim().parse().map(Self).map_err(|error| format!("{error}"))
     }
 }
 
@@ -96,7 +82,7 @@ pub(crate) fn assembly(
         sources.scan.as_ref().map(|ScanFlag(range)| Sweep { port, ..Sweep::new(*range, port) });
     let dns = sources
         .dns
-        .map(|HostFlag { host, port: given }| DnsAlias { name: host, port: given.unwrap_or(port) });
+        .map(|HostFlag(host)| DnsAlias { name: host.name, port: host.port.unwrap_or(port) });
     Assembly {
         name,
         address: host.address(port),
@@ -122,6 +108,7 @@ fn for_sweeps(listen: IpAddr) -> IpAddr {
 #[cfg(test)]
 mod tests {
     use std::fmt::Display;
+    use std::net::Ipv6Addr;
 
     use super::*;
 

@@ -42,16 +42,7 @@ impl FromStr for BytesFlag {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let digits = text.trim_end_matches(['k', 'M', 'G']);
-        let factor: u64 = match text.strip_prefix(digits) {
-            Some("") => 1,
-            Some("k") => 1_000,
-            Some("M") => 1_000_000,
-            Some("G") => 1_000_000_000,
-            _ => 0,
-        };
-        let bytes = digits.parse::<u64>().ok().and_then(|number| number.checked_mul(factor));
-        let bytes = bytes.filter(|bytes| *bytes > 0);
+        let bytes = telegraph_input::bytes(text).filter(|bytes| *bytes > 0);
         bytes.map(Self).ok_or_else(|| format!("{text:?} is no number of bytes as 500k, 20M or 1G"))
     }
 }
@@ -143,12 +134,16 @@ mod tests {
 
     #[test]
     fn a_rate_is_a_number_with_or_without_a_unit() {
-        for (text, bytes) in
-            [("7", 7), ("500k", 500_000), ("20M", 20_000_000), ("1G", 1_000_000_000)]
-        {
+        for (text, bytes) in [
+            ("7", 7),
+            ("2 KB", 2000),
+            ("500k", 500_000),
+            ("20M", 20_000_000),
+            ("1G", 1_000_000_000),
+        ] {
             assert_eq!(text.parse(), Ok(BytesFlag(bytes)));
         }
-        for text in ["", "0", "M", "1.5M", "20MB", "20kM", "-1"] {
+        for text in ["", "0", "M", "1.5M", "20Mb", "20kM", "-1"] {
             assert!(text.parse::<BytesFlag>().is_err(), "{text}");
         }
     }

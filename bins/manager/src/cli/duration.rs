@@ -14,20 +14,8 @@ impl FromStr for DurationFlag {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is not a time as 250ms, 15s, 10m, 12h or 30d");
-        let split = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
-        let (number, unit) = text.split_at(split);
-        let number: u64 = number.parse().map_err(|_| wrong())?;
-        let unit_ms: u64 = match unit {
-            "ms" => 1,
-            "s" => 1000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            "d" => 86_400_000,
-            _ => return Err(wrong()),
-        };
-        let ms = number.checked_mul(unit_ms).ok_or_else(wrong)?;
-        Ok(Self(Duration::from_millis(ms)))
+        let wrong = || format!("{text:?} is not a time as 250ms, 15s, 10min, 1h30m or 30d");
+        telegraph_input::duration(text).map(Self).ok_or_else(wrong)
     }
 }
 
@@ -39,7 +27,7 @@ mod tests {
     fn times_need_a_number_and_a_unit() {
         assert_eq!("250ms".parse(), Ok(DurationFlag(Duration::from_millis(250))));
         assert_eq!("30d".parse(), Ok(DurationFlag(Duration::from_secs(30 * 86_400))));
-        for bad in ["", "15", "s", "1.5s", "-1s", "15 s", "99999999999999999999d", "9s9"] {
+        for bad in ["", "15", "s", "6M", "-1s", "99999999999999999999d", "9s9"] {
             assert!(bad.parse::<DurationFlag>().is_err(), "{bad:?}");
         }
     }

@@ -1,13 +1,16 @@
 //! Values of settings, as they are written on the command line and in the file.
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::str::FromStr;
 
+use clap::ValueEnum;
 use raft_core::membership::ClusterId;
+use raft_core_discovery::Sweep;
 use raft_core_net::{OwnNetwork, OwnNetworkError};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
-use crate::cli::assembly::{HostFlag, ScanFlag};
+use crate::cli::assembly::{HostFlag, REST_PORT, ScanFlag};
 use crate::cli::duration::DurationFlag;
 use crate::cli::members::MemberFlag;
 
@@ -19,10 +22,11 @@ pub(crate) struct DiscoveryListen(pub(crate) Option<SocketAddr>);
 impl FromStr for DiscoveryListen {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        if text == "off" {
+        if telegraph_input::is_word(text, "off") {
             return Ok(Self(None));
         }
-        let address = text.parse().map_err(|_| format!("{text:?} is neither IP:PORT nor `off`"))?;
+        let address = telegraph_input::socket_address(text, Sweep::DEFAULT_PORT)
+            .ok_or_else(|| format!("{text:?} is neither IP:PORT nor `off`"))?;
         Ok(Self(Some(address)))
     }
 }
@@ -35,7 +39,7 @@ pub(crate) struct ClusterFlag(pub(crate) ClusterId);
 impl FromStr for ClusterFlag {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        text.parse().map(Self).map_err(|error| format!("{text:?} is no cluster id: {error}"))
+        text.trim().parse().map(Self).map_err(|error| format!("{text:?} is no cluster id: {error}"))
     }
 }
 
@@ -47,8 +51,25 @@ pub(crate) struct OwnNetworkFlag(pub(crate) OwnNetwork);
 impl FromStr for OwnNetworkFlag {
     type Err = OwnNetworkError;
     fn from_str(text: &str) -> Result<Self, OwnNetworkError> {
-        text.parse().map(Self)
+        text.trim().to_ascii_lowercase().parse().map(Self)
     }
+}
+
+/// Completes the address at which a manager serves clients. A wrong one fails when it is used.
+pub(crate) fn manager(text: &str) -> Result<String, Infallible> {
+    Ok(telegraph_input::address(text, REST_PORT))
+}
+
+/// Reads one of a list of words from the file, in any case.
+pub(crate) fn word<'de, D: Deserializer<'de>, T: ValueEnum>(
+    from: D,
+) -> Result<Option<T>, D::Error> {
+    let text = String::deserialize(from)?;
+    T::from_str(text.trim(), true).map(Some).map_err(|_| {
+        let words = T::value_variants().iter().filter_map(T::to_possible_value);
+        let words: Vec<_> = words.map(|word| word.get_name().to_owned()).collect();
+        serde::de::Error::custom(format!("{text:?} is not one of {}", words.join(", ")))
+    })
 }
 
 /// Lets the file contain the same texts as the command line.

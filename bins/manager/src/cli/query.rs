@@ -37,6 +37,7 @@ pub(crate) struct QueryArgs {
     /// Address of the manager to ask over the network, instead of --data-dir. With --ca alone:
     /// 127.0.0.1:8000.
     #[arg(long, env = "TELEGRAPH_MANAGER", value_name = "HOST:PORT")]
+    #[arg(value_parser = crate::cli::flags::manager)]
     manager: Option<String>,
     /// Certificate of the authority to trust, for --manager.
     #[arg(long, env = "TELEGRAPH_CA", value_name = "FILE")]

@@ -157,6 +157,7 @@ pub(crate) struct Settings {
     pub(crate) attempts_per_network: Option<u32>,
     /// Callers who can register at this manager. Give all managers the same [default: open].
     #[arg(long, env = "TELEGRAPH_REGISTRATION", value_name = "WHO")]
+    #[serde(deserialize_with = "crate::cli::flags::word")]
     pub(crate) registration: Option<RegistrationPolicy>,
     /// Directory for backups, which this manager makes by itself.
     #[arg(long, env = "TELEGRAPH_BACKUP_DIR", value_name = "DIR")]
@@ -169,6 +170,7 @@ pub(crate) struct Settings {
     pub(crate) backup_keep: Option<usize>,
     /// Format of the logs: lines for people, or JSON [default: pretty].
     #[arg(long, env = "TELEGRAPH_LOG_FORMAT", value_name = "FORMAT")]
+    #[serde(deserialize_with = "crate::cli::flags::word")]
     pub(crate) log_format: Option<LogFormat>,
     /// Filter for the logs, for example `info,telegraph_manager=debug` [default: info for
     /// Telegraph, warn for other libraries].
@@ -398,7 +400,7 @@ mod tests {
     fn a_file_says_what_flags_say_and_flags_win() {
         let file = from_toml(
             "node-id = 1\nlease = \"20s\"\nmembers = [\"1=a:7000/a:8000\"]\n\
-             discovery-listen = \"off\"\nlog-format = \"json\"\n",
+             discovery-listen = \"Off\"\nlog-format = \"JSON\"\n",
         )
         .unwrap();
         let flags = Settings { node_id: Some(2), ..Settings::default() };
