@@ -2,7 +2,7 @@
 // of the form. `data-do` names one of the actions below, or else a dialog.
 
 import * as composer from './composer.js';
-import { closeDialog, coalesce, fetchPart, report, say, signal } from './display.js';
+import { closeDialog, coalesce, fetchPart, report, say, signal, unmarkField } from './display.js';
 import * as timeline from './history.js';
 import { newId } from './journal.js';
 import { patchById } from './patch.js';
@@ -154,13 +154,14 @@ async function post(control) {
 /** Performs an action, or the post of `control`, and shows its error. */
 export async function perform(name, control) {
   for (const old of $$('.outcome, #toast')) old.replaceChildren();
+  unmarkField();
   try {
     await (name ? actions[name] ?? (() => showDialog(name)) : post)(control);
   } catch (error) {
     const isAway = error instanceof Disconnected;
     if (isAway && $('#disconnected').hidden) return;
     const text = isAway ? $('#disconnected').textContent : error.message;
-    say(text, { form: control?.closest('form'), isError: true });
+    say(text, { form: control?.closest('form'), field: error.field, isError: true });
   }
 }
 

@@ -86,14 +86,33 @@ export const signal = (name, detail) => dispatchEvent(new CustomEvent(name, { de
 let toastTimer;
 
 /** Shows a result where the user is looking. An error stays until the next action. */
-export function say(text, { form, isError = false } = {}) {
-  const place = (form?.checkVisibility() && $('.outcome', form))
+export function say(text, { form, field, isError = false } = {}) {
+  const place = (form?.checkVisibility() && (markField(form, field) ?? $('.outcome', form)))
     || $('dialog[open] > * > .outcome') || $('#toast') || $('.outcome') || $('#root');
   place.textContent = text;
   place.classList.toggle('bad', isError);
   place.scrollIntoView({ block: 'nearest' });
   clearTimeout(toastTimer);
   if (!isError) toastTimer = setTimeout(() => $('#toast')?.replaceChildren(), TOAST_MS);
+}
+
+/** Marks the field of a form as wrong, if it has one of that name. Returns the place below it. */
+function markField(form, name) {
+  const input = name && $(`label > [name=${name}]`, form);
+  if (!input) return null;
+  const place = document.createElement('p');
+  Object.assign(place, { id: 'mistake', className: 'outcome', role: 'alert' });
+  input.parentElement.after(place);
+  input.setAttribute('aria-describedby', place.id);
+  input.ariaInvalid = 'true';
+  return place;
+}
+
+export function unmarkField() {
+  const input = $('[aria-describedby=mistake]');
+  input?.removeAttribute('aria-describedby');
+  input?.removeAttribute('aria-invalid');
+  $('#mistake')?.remove();
 }
 
 /** Shows the error of work in the background, unless the banner explains it already. */

@@ -5,7 +5,8 @@
 
 not-a-date = not a date such as 2026-11-23 or 2026-11-23+09:00, nor today or yesterday
 since-utc = (that day is in UTC, and begins at { $when } here; for your own: --since { $date })
-not-a-duration = not a duration such as 30s, 5m, 8h, 1d or 4w, nor off
+not-a-duration = not a duration such as 30s, 5min, 1h30m, 1d, 4w or 6months, nor off
+not-a-timeout = not a time from 1 second to 1 hour, such as 30 or 2min
 not-a-message = neither the number of a message, as `read` shows it, nor its id
 
 ## Stages of a message
@@ -382,7 +383,7 @@ ui-taken-back = You are logged in here again, and your other device is logged ou
 ui-welcome = Messages go straight to the other person, encrypted. No server sees or keeps them.
 ui-username = Username
 ui-login-note = This logs your other device out. Earlier messages stay there.
-ui-manager = Address of a manager (host:port)
+ui-manager = Address of a manager (host, or host:port)
 ui-fingerprint = Fingerprint of the managers
 ui-manager-note = Managers are the address book of your group. Ask the person who runs them for address and fingerprint. To try it alone, “telegraph-manager serve --dev” prints both.
 ui-code-note = This code is the only way back if you forget your password. Write it down and keep it apart from this computer. It is not shown again, and replaces any earlier code.
@@ -571,8 +572,11 @@ page-error-wrong-credentials = Wrong username or password. Try again, or reset t
 page-error-name-taken = That username is taken. Choose another, or log in if it is yours.
 page-error-unavailable = No manager can serve you now. Check their address and your network, and try again ({ $why }).
 page-error-lookup = No manager can be asked for that name now. Try again later, or use a contact link.
-page-error-address = An address looks like example.org:8000. Separate several with commas.
+page-error-address = An address looks like example.org or example.org:8000. Separate several with commas.
 page-error-untrusted = { $address } does not prove to be one of your managers. Check address and fingerprint ({ $reason }).
+page-error-other-authority = This fingerprint does not belong to the manager at { $address }.
+page-error-other-port = { $address } is not the port at which a manager serves people. That is usually 8000.
+page-error-fingerprint = A fingerprint has 64 characters, from 0 to 9 and a to f.
 page-error-link = That is neither a username nor a whole contact link, which begins with “telegraph:”.
 page-error-blocked = You have blocked { $who }. Unblock them first.
 page-error-maybe-sent = The message cannot be stored yet, and is tried again. Check that the disk has room.

@@ -4,7 +4,8 @@
 
 not-a-date = no es una fecha como 2026-11-23 o 2026-11-23+09:00, ni hoy o ayer
 since-utc = (ese día es en UTC y aquí empieza el { $when }; para el tuyo: --since { $date })
-not-a-duration = no es una duración como 30s, 5m, 8h, 1d o 4w, ni off
+not-a-duration = no es una duración como 30s, 5min, 1h30m, 1d, 4w o 6months, ni off
+not-a-timeout = no es un tiempo de 1 segundo a 1 hora, como 30 o 2min
 not-a-message = no es el número de un mensaje, como lo muestra `read`, ni su id
 
 ## Stages of a message
@@ -370,14 +371,14 @@ help-help = Muestra esta ayuda, o la de un comando
 help--help = Muestra la ayuda
 help--version = Muestra la versión
 help--profile = Directorio del perfil [por defecto: ~/.telegraph]
-help--manager = Dirección de un gestor; se puede repetir
+help--manager = Dirección de un gestor; el puerto es 8000 si no se indica. Se puede repetir
 help--ca = Archivo PEM de la autoridad que firma los certificados de los gestores
 help--ca-fingerprint = SHA-256 del certificado de esa autoridad, si no se tiene el archivo
 help--dns = Nombre DNS que lleva a todos los gestores; el puerto es 8000 si no se indica
 help--sweep = Rango IPv4 donde buscar gestores por UDP como último recurso: 10.0.0.0/24 o PRIMERA-ÚLTIMA, con puerto opcional
 help--password-file = Lee la contraseña de un archivo en vez de pedirla
 help--json = Escribe JSON en la salida: un objeto, o con `run` uno por línea
-help--timeout = Segundos de espera a los gestores y, con `send`, al destinatario
+help--timeout = Espera a los gestores y, con `send`, al destinatario: segundos, o un tiempo como 2min
 help--log = Filtro del registro en stderr, como `warn`, `debug` o `telegraph_client=trace`
 help--language = Idioma de los textos en lugar del del sistema: en o es. El registro y --json siguen en inglés
 help--hidden = Apareces sin conexión y no anuncias dirección. Solo puede responder quien reciba algo tuyo
@@ -680,7 +681,7 @@ ui-taken-back = Vuelves a tener sesión aquí, y la de tu otro dispositivo ha te
 ui-welcome = Los mensajes van directos a la otra persona, cifrados. Ningún servidor los ve ni los guarda.
 ui-username = Nombre de usuario
 ui-login-note = Esto cierra la sesión de tu otro dispositivo. Los mensajes anteriores se quedan allí.
-ui-manager = Dirección de un gestor (equipo:puerto)
+ui-manager = Dirección de un gestor (equipo, o equipo:puerto)
 ui-fingerprint = Huella de los gestores
 ui-manager-note = Los gestores son la agenda de tu grupo. Pide la dirección y la huella a quien los administra. Para probar por tu cuenta, «telegraph-manager serve --dev» muestra ambas.
 ui-code-note = Este código es la única forma de volver si olvidas tu contraseña. Anótalo y guárdalo lejos de este equipo. No se volverá a mostrar, y sustituye a cualquier código anterior.
@@ -875,8 +876,11 @@ page-error-wrong-credentials = Usuario o contraseña incorrectos. Vuelve a inten
 page-error-name-taken = Ese nombre ya está ocupado. Elige otro, o inicia sesión si es tuyo.
 page-error-unavailable = Ningún gestor puede atenderte ahora. Revisa su dirección y tu red, y vuelve a intentarlo ({ $why }).
 page-error-lookup = Ahora no se puede preguntar ese nombre a ningún gestor. Inténtalo más tarde o usa un enlace de contacto.
-page-error-address = Una dirección tiene la forma example.org:8000. Separa varias con comas.
+page-error-address = Una dirección tiene la forma example.org o example.org:8000. Separa varias con comas.
 page-error-untrusted = { $address } no demuestra ser uno de tus gestores. Revisa la dirección y la huella ({ $reason }).
+page-error-other-authority = Esta huella no corresponde al gestor de { $address }.
+page-error-other-port = { $address } no es el puerto en el que un gestor atiende a las personas. Suele ser el 8000.
+page-error-fingerprint = Una huella tiene 64 caracteres, de 0 a 9 y de a a f.
 page-error-link = Eso no es un nombre de usuario ni un enlace de contacto completo, que empieza por «telegraph:».
 page-error-blocked = Has bloqueado a { $who }. Quita antes el bloqueo.
 page-error-maybe-sent = El mensaje aún no se puede guardar, y se reintentará. Comprueba que hay espacio en el disco.

@@ -48,7 +48,8 @@ impl Arguments {
         config::language(&words, file.as_ref().ok()).choose();
         let file = file?;
         config::check_switches(&words)?;
-        let command = help::translate(file.apply(Self::command())?, Language::current());
+        let command = telegraph_input::any_case(Self::command());
+        let command = help::translate(file.apply(command)?, Language::current());
         let matches = command.clone().try_get_matches_from(&words).or_else(|error| {
             let unknown = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);
             if !unknown.is_some_and(|word| HELP.contains(&word.as_str())) {
@@ -85,7 +86,7 @@ pub(crate) struct Global {
     /// The user's profile directory [default: ~/.telegraph]
     #[arg(long, global = true, value_name = "DIR", env = "TELEGRAPH_PROFILE")]
     pub(crate) profile: Option<PathBuf>,
-    /// A manager's address; may be repeated.
+    /// A manager's address; the port is 8000 unless given. May be repeated.
     #[arg(
         long,
         global = true,
@@ -119,14 +120,14 @@ pub(crate) struct Global {
     /// Prints JSON on stdout: one object, or with `run` one object per line.
     #[arg(long, global = true, env = "TELEGRAPH_JSON", value_parser = BoolishValueParser::new())]
     pub(crate) json: bool,
-    /// Seconds to wait for managers and, with `send`, for the recipient.
+    /// Wait for managers and, with `send`, for the recipient: seconds, or a time such as 2min.
     #[arg(
         long,
         global = true,
         value_name = "SECONDS",
         env = "TELEGRAPH_TIMEOUT",
         default_value_t = 15,
-        value_parser = clap::value_parser!(u64).range(1..=3600)
+        value_parser = crate::time::parse_timeout
     )]
     pub(crate) timeout: u64,
     /// Filter for the log on stderr, such as `warn`, `debug` or `telegraph_client=trace`.

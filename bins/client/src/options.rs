@@ -1,11 +1,13 @@
 //! Client options: values from the command line or configuration, which override those saved in the
 //! profile.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use peer_messaging::Clock;
 use raft_core_discovery::{AddressRange, Discovery, DnsAlias, Sweep};
+use telegraph_input::Host;
 
 use crate::profile::settings::Settings;
 use crate::profile::{Profile, ProfileError};
@@ -21,7 +23,7 @@ const DEFAULT_PORT: u16 = 8000;
 pub struct Options {
     /// The user's profile directory. It is created if it does not exist.
     pub profile: PathBuf,
-    /// Addresses of managers, host:port.
+    /// Addresses of managers, `host` or `host:port`.
     pub managers: Vec<String>,
     /// Authority whose managers are trusted.
     pub trust: Option<Trust>,
@@ -31,7 +33,8 @@ pub struct Options {
     pub sweep: Option<String>,
     /// Name of this device in lists of sessions; at most 64 bytes.
     pub device_name: String,
-    /// Maximum time for a request to the managers, with all its attempts.
+    /// Maximum time for a request to the managers, with all its attempts. It grows while the reply
+    /// arrives.
     pub timeout: Duration,
     /// First delay before an undelivered message is sent again.
     pub first_retry: Duration,
@@ -119,7 +122,10 @@ impl Options {
     /// saved ones.
     pub(crate) fn apply_to(&self, settings: &mut Settings) {
         if !self.managers.is_empty() {
-            settings.managers.clone_from(&self.managers);
+            // Their number counts as that of the voters, so two spellings must not make two.
+            let mut seen = HashSet::new();
+            let given = self.managers.iter().map(|it| telegraph_input::address(it, DEFAULT_PORT));
+            settings.managers = given.filter(|it| seen.insert(it.to_lowercase())).collect();
         }
         if self.dns.is_some() {
             settings.dns.clone_from(&self.dns);
@@ -174,27 +180,21 @@ pub(crate) fn discovery(
 }
 
 fn parse_alias(text: &str) -> Result<DnsAlias, OptionsError> {
-    let (name, port) = with_port("--dns", text, DEFAULT_PORT)?;
-    Ok(DnsAlias { name: name.to_owned(), port })
+    let reason = format!("{text:?} is not NAME or NAME:PORT");
+    let host = Host::parse(text).ok_or(OptionsError::Address { flag: "--dns", reason })?;
+    Ok(DnsAlias { name: host.name, port: host.port.unwrap_or(DEFAULT_PORT) })
 }
 
 fn parse_sweep(text: &str) -> Result<Sweep, OptionsError> {
-    let (range, port) = with_port("--sweep", text, Sweep::DEFAULT_PORT)?;
-    let range: AddressRange = range
-        .parse()
-        .map_err(|e| OptionsError::Address { flag: "--sweep", reason: format!("{e}") })?;
+    let wrong = |reason| OptionsError::Address { flag: "--sweep", reason };
+    let (range, port) = match text.trim().rsplit_once(':') {
+        Some((range, port)) => {
+            (range, port.parse().map_err(|_| wrong(format!("{port:?} is not a port")))?)
+        }
+        None => (text.trim(), Sweep::DEFAULT_PORT),
+    };
+    let range = range.parse::<AddressRange>().map_err(|error| wrong(error.to_string()))?;
     Ok(Sweep { port, ..Sweep::new(range, DEFAULT_PORT) })
-}
-
-fn with_port<'a>(
-    flag: &'static str,
-    text: &'a str,
-    default: u16,
-) -> Result<(&'a str, u16), OptionsError> {
-    let Some((name, port)) = text.rsplit_once(':') else { return Ok((text, default)) };
-    let reason = || format!("{port:?} is not a port");
-    let port = port.parse().map_err(|_| OptionsError::Address { flag, reason: reason() })?;
-    Ok((name, port))
 }
 
 #[cfg(test)]
@@ -211,9 +211,9 @@ mod tests {
         settings.managers = vec!["old:1".into()];
         settings.dns = Some("name".into());
         let mut options = Options::new("p");
-        options.managers = vec!["new:2".into()];
+        options.managers = vec!["new:2".into(), "https://NEW:2/".into(), " b".into()];
         options.apply_to(&mut settings);
-        assert_eq!(settings.managers, ["new:2"]);
+        assert_eq!(settings.managers, ["new:2", "b:8000"]);
         assert_eq!(settings.dns.as_deref(), Some("name"));
     }
 

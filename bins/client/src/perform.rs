@@ -18,7 +18,7 @@ use crate::row::is_request;
 
 /// Performs a request.
 pub(crate) async fn perform(client: &Client, request: Request) -> Result<Response, ClientError> {
-    match request {
+    match request.with_plain_name() {
         Request::Send(outgoing) => messages::send(client, outgoing).await,
         Request::Read { with, page, limit, peek } => {
             messages::read(client, with, page, limit, peek).await

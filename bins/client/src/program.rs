@@ -333,7 +333,7 @@ fn confirm_deletion() -> Result<(), CommandError> {
     output::note(&t!("confirm-deletion"));
     let mut typed = String::new();
     io::stdin().read_line(&mut typed).map_err(|error| usage(phrase!("error-stdin", error)))?;
-    if typed.trim() == t!("deletion-word") {
+    if telegraph_input::is_word(&typed, &t!("deletion-word")) {
         Ok(())
     } else {
         Err(usage(phrase!("error-not-deleted")))

@@ -15,7 +15,7 @@ pub(crate) use crate::request::arguments::{
     ConversationSettings, ExportFormat, HistoryPage, MessageRef, Outgoing, Search, TargetStage,
     Verification, Whom,
 };
-use crate::request::files::FileCommand;
+use crate::request::files::{FileCommand, NewFile};
 use crate::time::parse_duration;
 
 /// Request to the program that holds a profile.
@@ -254,6 +254,29 @@ pub(crate) enum Request {
 }
 
 impl Request {
+    /// Returns the request with the user that it names as the store spells them: `bob` for `@bob`.
+    pub(crate) fn with_plain_name(mut self) -> Self {
+        if let Self::Search(Search { with: Some(name), .. })
+        | Self::Conversation(ConversationSettings { whom: name, .. })
+        | Self::Timer { username: name, .. }
+        | Self::Connect(Whom { whom: name })
+        | Self::Accept(Whom { whom: name })
+        | Self::Ignore(Whom { whom: name })
+        | Self::Block { whom: Some(name) }
+        | Self::Unblock(Whom { whom: name })
+        | Self::AcceptKey { username: name, .. }
+        | Self::Verify(Verification { whom: name, .. })
+        | Self::Files { action: Some(FileCommand::Send(NewFile { username: name, .. })) }
+        | Self::Seen { username: name }
+        | Self::Send(Outgoing { to: name, .. })
+        | Self::Read { with: Some(name), .. }
+        | Self::Typing { to: name } = &mut self
+        {
+            *name = telegraph_input::name(name).to_owned();
+        }
+        self
+    }
+
     /// Returns `true` if the request can leave something to deliver, and does not wait for that.
     pub(crate) fn starts_delivery(&self) -> bool {
         matches!(

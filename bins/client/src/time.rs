@@ -12,7 +12,15 @@ use crate::language::{Phrase, phrase, t};
 /// Whether a date without an offset is local. For commands it is in UTC, as scripts expect.
 static HAS_LOCAL_DATES: AtomicBool = AtomicBool::new(false);
 /// Units of a duration, with their seconds.
-const UNITS: [(char, u32); 5] = [('w', 604_800), ('d', 86_400), ('h', 3600), ('m', 60), ('s', 1)];
+const UNITS: [(&str, u32); 7] = [
+    ("w", 604_800),
+    ("y", 31_557_600),
+    ("d", 86_400),
+    ("month", 2_630_016),
+    ("h", 3600),
+    ("m", 60),
+    ("s", 1),
+];
 
 /// Formats a time with the specifiers of `strftime`.
 pub(crate) fn local(unix_ms: u64, format: &str) -> String {
@@ -74,10 +82,17 @@ pub(crate) fn parse_date(text: &str) -> Result<u64, String> {
 
 /// Returns the seconds of a duration such as `90s` or `1w`, and 0 for `off`.
 pub(crate) fn parse_duration(text: &str) -> Result<u32, String> {
-    let with =
-        |(unit, seconds): (char, u32)| seconds.checked_mul(text.strip_suffix(unit)?.parse().ok()?);
-    let seconds = if text == "off" { Some(0) } else { UNITS.into_iter().find_map(with) };
-    seconds.ok_or_else(|| t!("not-a-duration"))
+    if telegraph_input::is_word(text, "off") {
+        return Ok(0);
+    }
+    let time = telegraph_input::duration(text).filter(|time| time.subsec_nanos() == 0);
+    time.and_then(|time| time.as_secs().try_into().ok()).ok_or_else(|| t!("not-a-duration"))
+}
+
+/// Returns the seconds of a time limit, which needs no unit.
+pub(crate) fn parse_timeout(text: &str) -> Result<u64, String> {
+    let seconds = text.trim().parse().ok().or_else(|| parse_duration(text).ok());
+    seconds.filter(|it| (1..=3600).contains(it)).map(u64::from).ok_or_else(|| t!("not-a-timeout"))
 }
 
 /// Describes a timer of disappearing messages.

@@ -47,12 +47,9 @@ pub enum TrustError {
 
 impl Trust {
     /// Parses a fingerprint as tools print it: hexadecimal, in upper or lower case, with or without
-    /// colons and a leading `sha256:`. Fails with [`TrustError::Fingerprint`].
+    /// colons and a label such as `sha256:`. Fails with [`TrustError::Fingerprint`].
     pub fn parse_fingerprint(text: &str) -> Result<Self, TrustError> {
-        let lower = text.trim().to_ascii_lowercase();
-        let digits = lower.strip_prefix("sha256:").unwrap_or(&lower).replace(':', "");
-        let bytes = hex::decode(digits).map_err(|_| TrustError::Fingerprint)?;
-        bytes.try_into().map(Self::Fingerprint).map_err(|_| TrustError::Fingerprint)
+        telegraph_input::fingerprint(text).map(Self::Fingerprint).ok_or(TrustError::Fingerprint)
     }
 
     /// Returns `true` if one of the certificates in `pem` is trusted.

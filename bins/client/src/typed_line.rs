@@ -6,6 +6,7 @@ use clap::{Command, FromArgMatches, Subcommand};
 use crate::cli::{help, words};
 use crate::language::{Language, t};
 use crate::request::{HistoryPage, MessageRef, Request};
+use crate::time::parse_duration;
 
 /// Number of messages that `/read` shows.
 const READ_LIMIT: u32 = 10;
@@ -59,11 +60,13 @@ impl<'a> TypedLine<'a> {
         let rest = Some(rest.trim()).filter(|rest| !rest.is_empty());
         let about = rest.and_then(|rest| rest.split_once(char::is_whitespace));
         let about = about.and_then(|(message, text)| Some((message.parse().ok()?, text)));
+        let name = &*name.to_ascii_lowercase();
         match (name, rest, about) {
             ("quit" | "q", None, _) => Self::Quit,
             ("help" | "h" | "?", ..) => Self::Help,
             ("quit" | "q", ..) => Self::Invalid(t!("typed-alone", name)),
-            ("to", ..) => Self::SetRecipient(rest),
+            ("to", ..) => Self::SetRecipient(rest.map(telegraph_input::name)),
+            ("timer", Some(rest), _) if let Some(timer) = parse_timer(rest) => Self::Perform(timer),
             ("read", Some(rest), _) if rest.starts_with('-') || rest.contains(' ') => {
                 Self::Invalid(t!("typed-read"))
             }
@@ -84,10 +87,16 @@ impl<'a> TypedLine<'a> {
     }
 }
 
+/// Parses a name and a duration, which may have spaces without being quoted.
+fn parse_timer(arguments: &str) -> Option<Request> {
+    let (name, time) = arguments.split_once(' ').filter(|_| !arguments.starts_with(['-', '"']))?;
+    Some(Request::Timer { username: name.into(), seconds: parse_duration(time).ok()? })
+}
+
 /// Parses a command of `telegraph`.
 fn parse_request(name: &str, arguments: &str) -> Result<Request, String> {
     let commands = help::translate(
-        Request::augment_subcommands(Command::new("telegraph")),
+        telegraph_input::any_case(Request::augment_subcommands(Command::new("telegraph"))),
         Language::current(),
     );
     if commands.find_subcommand(name).is_none() {
@@ -122,6 +131,11 @@ mod tests {
             ("@@bob", TypedLine::Send("@bob")),
             ("/to bob", TypedLine::SetRecipient(Some("bob"))),
             ("/to bob smith", TypedLine::SetRecipient(Some("bob smith"))),
+            ("/TO @bob ", TypedLine::SetRecipient(Some("bob"))),
+            (
+                "/timer bob 5 min",
+                TypedLine::Perform(Request::Timer { username: "bob".into(), seconds: 300 }),
+            ),
             ("/to", TypedLine::SetRecipient(None)),
             ("/peers", TypedLine::Perform(Request::Peers)),
             (

@@ -11,6 +11,7 @@ use crate::language::t;
 use crate::output;
 use crate::request::{MessageRef, Outgoing, Request};
 use crate::response::Response;
+use crate::time::parse_duration;
 use crate::timeline::Position;
 use crate::typed_line::TypedLine;
 
@@ -101,6 +102,7 @@ impl Chat {
 
     /// Returns the name of a user who is stored from now on.
     pub(super) async fn look_up(&self, name: &str) -> Result<String, ClientError> {
+        let name = telegraph_input::name(name);
         let found = self.online.messenger.set_preferences(name, Default::default());
         let late = |why: tokio::time::error::Elapsed| {
             MessengerError::DirectoryUnavailable(why.to_string())
@@ -138,17 +140,26 @@ impl Chat {
     }
 }
 
+/// Returns `true` if the arguments of `/timer` can be a name and a duration, as in `1h 30m`.
+fn names_a_user(arguments: &str) -> bool {
+    arguments.split_once(' ').is_some_and(|(_, time)| parse_duration(time).is_ok())
+}
+
 /// Adds what the screen implies to a line.
 fn complete(typed: &str, whom: &str, is_command: bool) -> String {
     let typed =
         if is_command { format!("/{}", typed.trim_start_matches('/')) } else { typed.into() };
     let (name, rest) =
         typed.split_once(' ').map_or((&*typed, ""), |(name, rest)| (name, rest.trim()));
+    let name = &*name.to_ascii_lowercase();
     match name {
         "/file" if rest.is_empty() || rest == "--help" => "/files --help".into(),
         "/file" => format!("/files send {whom} \"{}\"", rest.trim_matches(['"', '\''])),
         "/search" if rest.ends_with(char::is_alphanumeric) && !rest.contains("--") => {
             format!("/search {rest}*")
+        }
+        "/timer" if parse_duration(rest).is_ok() && !names_a_user(rest) => {
+            format!("/timer {whom} {rest}")
         }
         "/timer" if !rest.contains(' ') => format!("/timer {whom} {rest}"),
         _ if ABOUT_A_USER.contains(&name) && (rest.is_empty() || rest.starts_with('-')) => {

@@ -62,7 +62,7 @@ impl ConfigFile {
             };
             let alone =
                 Command::new("").arg(Arg::new("it").value_parser(flag.get_value_parser().clone()));
-            if alone.try_get_matches_from(["", "--", value]).is_err() {
+            if telegraph_input::any_case(alone).try_get_matches_from(["", "--", value]).is_err() {
                 return Err(CommandError::usage(phrase!("error-config-value", path, key, value)));
             }
         }
@@ -144,7 +144,7 @@ pub(super) fn check_switches(words: &[OsString]) -> Result<(), CommandError> {
         if let (
             Some(flag @ ("--hidden" | "--accept-all" | "--port-mapping")),
             Some(value @ ("on" | "off")),
-        ) = (pair[0].to_str(), pair[1].to_str())
+        ) = (pair[0].to_str(), pair[1].to_ascii_lowercase().to_str())
         {
             return Err(CommandError::usage(phrase!("error-switch", flag, value)));
         }
@@ -162,7 +162,7 @@ pub(crate) fn wants_json(words: &[OsString]) -> bool {
 pub(super) fn language(words: &[OsString], file: Option<&ConfigFile>) -> Language {
     let given = early(words, "language").and_then(|it| it.into_string().ok());
     let name = given.or_else(|| file?.values.get("language").cloned());
-    let chosen = name.and_then(|name| Language::from_str(&name, false).ok());
+    let chosen = name.and_then(|name| Language::from_str(&name, true).ok());
     if wants_json(words) { Language::English } else { chosen.unwrap_or_else(Language::of_locale) }
 }
 

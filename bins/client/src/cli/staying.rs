@@ -14,6 +14,7 @@ pub(crate) struct OnlineSettings {
     /// Address at which to listen for other clients. Port 0 selects a free port; the default is
     /// every address, IPv4 and IPv6.
     #[arg(long, value_name = "IP:PORT", env = "TELEGRAPH_LISTEN", default_value = "[::]:0")]
+    #[arg(value_parser = socket_address)]
     pub(crate) listen: SocketAddr,
     /// Address to announce to others, if it differs from the one that this machine sees.
     #[arg(long, value_name = "IP:PORT", env = "TELEGRAPH_ADVERTISE", value_parser = address)]
@@ -76,10 +77,14 @@ pub(crate) enum Theme {
     None,
 }
 
+fn socket_address(text: &str) -> Result<SocketAddr, String> {
+    telegraph_input::socket_address(text, 0).ok_or_else(|| t!("not-an-address"))
+}
+
 /// Parses an address that belongs to one machine. For any other text, returns the reason why it is
 /// refused.
 fn address(text: &str) -> Result<SocketAddr, String> {
-    let address: SocketAddr = text.parse().map_err(|_| t!("not-an-address"))?;
+    let address = socket_address(text)?;
     let ip = address.ip();
     let broadcast = ip == IpAddr::V4(Ipv4Addr::BROADCAST);
     if ip.is_unspecified() || ip.is_multicast() || broadcast {

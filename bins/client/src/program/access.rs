@@ -106,7 +106,7 @@ pub(super) async fn restore(
 }
 
 fn parse_name(text: &str) -> Result<Username, CommandError> {
-    Username::parse(text).map_err(|error| ClientError::Name(error).into())
+    Username::parse(telegraph_input::name(text)).map_err(|error| ClientError::Name(error).into())
 }
 
 fn print(global: &Global, response: &Response) -> Result<(), CommandError> {

@@ -61,7 +61,7 @@ pub(crate) struct FileRef {
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewFile {
     /// Username of the recipient.
-    username: String,
+    pub(super) username: String,
     /// File to send. It is sent as it is, with any place and time that a photo contains.
     #[arg(value_parser = parse_path)]
     path: PathBuf,

@@ -65,7 +65,8 @@ async fn take_way(app: &App, form: Form) -> Outcome {
     if form.way == Way::Unlock {
         return Ok(Box::pin(unlock(app, &password)).await?);
     }
-    let (username, options) = (form.username.trim().parse()?, app.options.lock().await);
+    let (username, options) =
+        (telegraph_input::name(&form.username).parse()?, app.options.lock().await);
     let is_new_device = form.way != Way::Register && !Profile::has_account(&options.profile);
     // Behind a lock, the client goes on until the code has proved right.
     let running = app.current().online.map(|it| it.client.clone());
@@ -136,13 +137,13 @@ pub(super) async fn confirm_code(
     Open(online): Open,
     Json(form): Json<Confirmation>,
 ) -> Outcome {
-    let last_group = |code: &str| code.trim().rsplit('-').next().map(str::to_uppercase);
-    if online
-        .client
-        .kept_recovery_code()
-        .await?
-        .is_some_and(|it| last_group(&it) != last_group(&form.group))
-    {
+    // The code's checksum proves the group, in every spelling that a recovery takes.
+    let group = form.group.rsplit('-').next().unwrap_or_default();
+    let is_end_of = |code: &str| {
+        let (start, _) = code.rsplit_once('-').unwrap_or_default();
+        RecoveryCode::parse(&zeroize::Zeroizing::new(format!("{start}{group}"))).is_ok()
+    };
+    if online.client.kept_recovery_code().await?.is_some_and(|it| !is_end_of(&it)) {
         return Err(Failure::of(phrase!("error-code-group")));
     }
     Ok(online.client.finish_recovery().map(|()| app.reload())?)
@@ -151,16 +152,11 @@ pub(super) async fn confirm_code(
 impl Form {
     fn complete(&self, mut options: Options) -> Result<Options, ClientError> {
         if let Some(list) = &self.manager {
-            let bare = |it: &str| {
-                it.trim().trim_start_matches("https://").trim_end_matches('/').to_owned()
-            };
-            options.managers = list.split(',').map(bare).collect();
+            options.managers = list.split(',').map(Into::into).collect();
         }
         if let Some(hex) = &self.fingerprint {
-            options.trust = Some(
-                Trust::parse_fingerprint(hex.trim())
-                    .map_err(|it| ClientError::Options(it.into()))?,
-            );
+            options.trust =
+                Some(Trust::parse_fingerprint(hex).map_err(|it| ClientError::Options(it.into()))?);
         }
         Ok(options)
     }

@@ -3,12 +3,13 @@
 use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use telegraph_proto::diagnosis::{OTHER_AUTHORITY, RIGHT_PORT};
 
 use crate::command_error::CommandError;
 use crate::error::ClientError;
 use crate::language::{Language, Phrase};
 
-/// Answer with the status 422, and the `code` and `message` of an error.
+/// Answer with the status 422, and the `code`, `message` and perhaps `field` of an error.
 #[derive(Debug)]
 pub(super) struct Failure(pub(super) CommandError);
 
@@ -28,10 +29,36 @@ impl<E: Into<ClientError>> From<E> for Failure {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        let message = reworded(&self.0.phrase).unwrap_or_else(|| self.0.to_string());
-        let body = serde_json::json!({ "code": self.0.phrase.code, "message": message });
+        let phrase = precise(&self.0.phrase);
+        let message = reworded(&phrase).unwrap_or_else(|| self.0.to_string());
+        let mut body = serde_json::json!({ "code": self.0.phrase.code, "message": message });
+        if let Some(name) = field(&phrase.code) {
+            body["field"] = name.into();
+        }
         (StatusCode::UNPROCESSABLE_ENTITY, Json(body)).into_response()
     }
+}
+
+/// Narrows the failed proof of a manager down to the mistake in the form, if it is one.
+fn precise(phrase: &Phrase) -> Phrase {
+    let code = match phrase.arguments.get("reason") {
+        Some(reason) if reason == OTHER_AUTHORITY => "error-other-authority",
+        Some(reason) if reason.ends_with(RIGHT_PORT) => "error-other-port",
+        _ => &phrase.code,
+    };
+    Phrase { code: code.to_owned(), ..phrase.clone() }
+}
+
+/// Returns the field of a form that an error is about.
+fn field(code: &str) -> Option<&'static str> {
+    Some(match code {
+        "error-address" | "error-other-port" | "error-unavailable" => "manager",
+        "error-fingerprint" | "error-other-authority" => "fingerprint",
+        "error-name" | "error-name-taken" => "username",
+        "error-recovery-code" | "error-wrong-code" => "code",
+        "error-invitation-needed" => "invitation",
+        _ => return None,
+    })
 }
 
 /// Returns a text in the words of the page.
@@ -42,4 +69,22 @@ pub(super) fn wording(phrase: &Phrase) -> String {
 /// Returns the text `page-CODE`, which takes the place of one that names commands or flags.
 fn reworded(phrase: &Phrase) -> Option<String> {
     Language::current().text(&Phrase { code: format!("page-{}", phrase.code), ..phrase.clone() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::managers::error::ManagerError;
+
+    #[tokio::test]
+    async fn a_wrong_fingerprint_or_port_is_a_plain_sentence_at_its_field() {
+        for (reason, field) in [(OTHER_AUTHORITY, "fingerprint"), (RIGHT_PORT, "manager")] {
+            let error = ManagerError::Untrusted { address: "a:1".into(), reason: reason.into() };
+            let body = Failure::from(error).into_response().into_body();
+            let body = axum::body::to_bytes(body, 1000).await.unwrap();
+            let body: serde_json::Value = serde_json::from_slice(&body).unwrap();
+            assert!(body["code"] == "error-untrusted" && body["field"] == field, "{body}");
+            assert!(!body["message"].as_str().unwrap().contains(reason), "{body}");
+        }
+    }
 }

@@ -98,7 +98,7 @@ async fn request(
 
 /// Looks up a name, or adds a contact link.
 async fn begin(Open(online): Open, Json(Whom { whom }): Json<Whom>) -> Outcome<Json<Value>> {
-    let with = match whom.trim().trim_start_matches('@') {
+    let with = match telegraph_input::name(&whom) {
         link if link.contains(':') => online.messenger.add_contact(link.parse()?).await?,
         name => online.messenger.set_preferences(name, Default::default()).await?.with,
     };
@@ -148,7 +148,7 @@ async fn save_settings(
 }
 
 fn parse_language(tag: &str) -> Outcome<Language> {
-    Language::from_str(tag, false).map_err(|_| Failure::of(phrase!("error-usage")))
+    Language::from_str(tag, true).map_err(|_| Failure::of(phrase!("error-usage")))
 }
 
 /// Streams `{epoch}` first and when it changes, `{}` for any other change, and `{arrival}`.

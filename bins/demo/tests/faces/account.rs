@@ -27,7 +27,7 @@ fn a_fresh_profile_registers_writes_restarts_and_recovers() {
         (String::from_utf8(fingerprint).unwrap(), &site.system.addresses()[0]);
     let (page, old, new) = (Browser::open(&mut program), "first secret", "second secret");
     page.see("#register", "").fill(&["bob", old, old, manager, fingerprint.trim()]);
-    page.see(".outcome", "taken. Choose another").check("errors");
+    page.see("label:has([name=username]) + .outcome", "taken. Choose another").check("errors");
     page.click("[name=username]", "").fill(&["alice"]);
     let code = page.text("#code");
     page.check("recovery-code");

@@ -107,7 +107,7 @@ impl Routers {
         search.bind_addr = SocketAddr::new(local.ip(), 0);
         search.broadcast_address = self.search_at;
         search.timeout = Some(SEARCH_TIMEOUT);
-        // Any machine of the network can answer a search.
+        // An answer may point to its own sender, or to the gateway.
         search.allowed_gateway_ips = vec![gateway.into()];
         let router = Box::new(search_gateway(search).await?);
         // Asked first, so that a router without a line collects no permanent mappings.
