@@ -86,9 +86,17 @@ impl ClusterJoiner {
     /// Repeats rounds until the node belongs to a cluster.
     async fn gather(&mut self, discovery: &Discovery) {
         let mut lonely = 0_u32;
+        let mut awaits_names = self.formation_state.settings.bootstrap_expect == 1;
         loop {
             let answers = self.look(discovery, lonely >= LONELY_ROUNDS).await;
             self.events.awaited.set_silent(self.hello_client.silent());
+            // A node that can form a cluster alone must not take a slow lookup for solitude.
+            if answers.is_empty()
+                && std::mem::take(&mut awaits_names)
+                && await_names(discovery).await
+            {
+                continue;
+            }
             lonely = if answers.is_empty() { lonely.saturating_add(1) } else { 0 };
             let heard: Vec<HelloResult> = answers.into_iter().map(|answer| answer.heard).collect();
             for fresh in heard.iter().filter(|h| matches!(h.state, PeerState::Fresh { .. })) {
@@ -352,6 +360,17 @@ impl ClusterJoiner {
 /// Returns the event that reports a promise.
 pub(crate) fn promised(formation: &InitialMembers) -> Event {
     Event::Promised { cluster_id: formation.cluster_id(), members: formation.public() }
+}
+
+/// Waits for the lookups that a round has left without an answer. Returns `true` if there were any.
+async fn await_names(discovery: &Discovery) -> bool {
+    let mut names = discovery.static_list.clone();
+    names.extend(discovery.dns.iter().map(|alias| format!("{}:{}", alias.name, alias.port)));
+    names.retain(|name| raft_core_net::lookup_problem(name).is_some());
+    for name in &names {
+        let _ = raft_core_net::resolve(name).await;
+    }
+    !names.is_empty()
 }
 
 async fn candidates(discovery: &Discovery, sweep: bool) -> Vec<String> {

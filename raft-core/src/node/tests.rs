@@ -13,6 +13,7 @@ use crate::error::ReadError;
 use crate::state_machine::{Entry, MachineError, RecordChanges, Records, SnapshotWriter};
 use crate::transport::{Acceptor, AnyConnection, Tcp, Transport};
 use crate::types::read_level::ReadLevel;
+use crate::types::status::Role;
 
 /// Timeout for any single step, long enough for a very busy machine.
 const TIMEOUT: Duration = Duration::from_secs(300);
