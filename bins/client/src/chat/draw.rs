@@ -9,7 +9,7 @@ use ratatui::widgets::{Block, BorderType, Borders, Padding};
 use ratatui_textarea::CursorMove;
 
 use crate::account::unix_ms;
-use crate::chat::history::{local, wrap};
+use crate::chat::history::wrap;
 use crate::chat::keymap::Action;
 use crate::chat::overlay::Target;
 use crate::chat::state::{Chat, text_of};
@@ -17,7 +17,7 @@ use crate::escape::on_one_line;
 use crate::language::t;
 use crate::online::availability::Availability;
 use crate::row::ConversationRow;
-use crate::time::timer;
+use crate::time::{local, timer};
 use crate::timeline::{Position, title};
 
 /// Width of the list, and the least width of a screen that has one.

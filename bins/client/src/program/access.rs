@@ -46,7 +46,7 @@ pub(super) async fn login(
     options: Options,
     username: Option<&str>,
 ) -> Result<u8, CommandError> {
-    let is_new_device = !crate::profile::Profile::has_account(&options.profile);
+    let is_new_device = !Profile::has_account(&options.profile);
     let username = username.map(parse_name).transpose()?;
     let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
