@@ -1,6 +1,7 @@
 //! Advice for operators where an error message does not suggest a remedy.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use raft_core::membership::{BlockReason, JoinRejection};
 
@@ -59,6 +60,12 @@ pub fn advice_on_member_list(
 pub const RENEW_CERTIFICATE: &str = "\
     `telegraph-manager certs renew` issues a new certificate where the authority's key is; copy it \
     and its key over the old ones of each manager, which takes them up while it runs";
+
+/// Returns advice for managers that are too far apart for their timing, which should be `advised`.
+#[must_use]
+pub fn advice_on_distance(advised: Duration) -> String {
+    format!("give all managers --max-round-trip {}ms", advised.as_millis())
+}
 
 /// Returns advice on a refusal by another manager, if its reason is the data of one of them.
 pub fn advice_on_refusal(why: &str) -> Option<&'static str> {

@@ -15,7 +15,7 @@ use crate::clock::unix_ms;
 use crate::edge::operations::checks;
 use crate::edge::state::Edge;
 
-/// Maximum time to wait for another manager.
+/// Shortest time to wait for another manager, which may be busy or farther than configured.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Describes this manager.
@@ -51,7 +51,7 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
         stop_requested: edge.is_stop_requested(),
         requests: Some(timing(count, seconds)),
         syncs: syncs(&page),
-        observations: observations::of(&page),
+        observations: observations::of(node, &page),
         lacks_discovery: edge.discovery_addr.is_none(),
     }
 }
@@ -124,7 +124,9 @@ async fn describe_member(edge: &Edge, member: Member) -> Member {
     let request = DescribeManagerRequest { caller: Some(own_identity(edge)) };
     let (began, began_unix_ms) = (Instant::now(), unix_ms());
     let mut client = AdminServiceClient::new(channel);
-    let error = match timeout(ANSWER_TIMEOUT, client.describe_manager(request)).await {
+    // A call on a new connection takes three round trips.
+    let limit = ANSWER_TIMEOUT.max(edge.api.node.max_round_trip() * 4);
+    let error = match timeout(limit, client.describe_manager(request)).await {
         // Its successor, for example, which has an empty disk and is no voter yet.
         Ok(Ok(reply)) if reply.get_ref().node_id != member.node_id => {
             format!("node {} answers in its place", reply.get_ref().node_id)
@@ -138,7 +140,7 @@ async fn describe_member(edge: &Edge, member: Member) -> Member {
             return Member { status: Some(status), clock_offset_ms, round_trip_us, ..member };
         }
         Ok(Err(status)) => status.message().to_owned(),
-        Err(_) => format!("no answer within {} s", ANSWER_TIMEOUT.as_secs()),
+        Err(_) => format!("no answer within {limit:?}"),
     };
     Member { error, ..member }
 }

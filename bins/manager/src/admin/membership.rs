@@ -19,7 +19,7 @@ use crate::edge::state::Edge;
 /// Maximum time for a change: a new member may have to receive a large state first.
 const TIMEOUT_MAX: Duration = Duration::from_secs(600);
 
-/// Time beyond that for the leader's answer.
+/// Time beyond that for the leader's answer: over twice the highest `--max-round-trip`.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Pause before the leader is looked for again, for example after it has handed over to be removed.

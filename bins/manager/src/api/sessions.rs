@@ -15,8 +15,8 @@ use crate::api::{Api, unexpected};
 use crate::passwords::Password;
 use crate::token::{self, RandomnessError};
 
-/// Time limit for extending the session during a heartbeat: a quarter of the time that clients wait
-/// for the response.
+/// Time for which a heartbeat waits for the extension of its session. A command that is on its way
+/// to a far leader takes effect all the same, and else the next heartbeat repeats it.
 const EXTEND_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Data of a login.

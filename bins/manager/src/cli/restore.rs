@@ -166,7 +166,8 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
     }
     let is_alone = wanted.members.len() == 1;
     let recovered = tokio::task::spawn_blocking(move || {
-        let mut recovered = recover_only(&wanted, &["view", "admin.sock"])?;
+        let mut recovered =
+            recover_only(&wanted, &["view", "admin.sock", "admin.removed", "admin.backed-up"])?;
         // It goes on in the new cluster.
         recovered.left.retain(|path| !path.ends_with("audit.log"));
         finish(&wanted.data_dir, "recover", String::new(), &recovered.left)?;

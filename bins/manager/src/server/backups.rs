@@ -29,7 +29,8 @@ const UNFINISHED: [&str; 2] = [Replacement::EXTENSION, "partial"];
 /// Age at which an unfinished backup counts as abandoned.
 const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
 
-/// Maximum time to wait until this manager knows everything that was acknowledged.
+/// Maximum time to wait until this manager knows everything that was acknowledged. That takes
+/// two round trips, of at most 2 s each.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Pause before a failed backup is tried again.

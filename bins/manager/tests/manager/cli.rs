@@ -2,8 +2,10 @@
 
 mod administering;
 mod assembling;
+mod diagnosing;
 mod fleet;
 mod operating;
+mod starting;
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;

@@ -247,3 +247,31 @@ async fn discovery_is_answered_while_the_manager_runs() {
     server.manager.shutdown().await.unwrap();
     assert!(UdpSocket::bind(address).is_ok(), "the port is given back");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_manager_whose_node_has_ended_sends_its_clients_elsewhere() {
+    let environment = TestEnvironment::new(1, LONG);
+    let server = environment.start(1).await;
+    server.wait_until_ready().await;
+    let alice = TestUser::new("alice", server.manager.node().cluster_id());
+    let token = alice.register_and_connect(&server).await;
+    server.manager.node().halt().await;
+    wait_until("the view is closed", async || server.manager.reader().counts().is_err()).await;
+    for path in ["/users/alice", "/account", "/metrics"] {
+        let refused = server.send_request("GET", path, Some(&token), None).await;
+        assert_eq!(refused.status, 503, "{path}: {refused:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_by_command_counts_as_the_last_one() {
+    let environment = TestEnvironment::new(1, LONG);
+    let (server, data) = (environment.start(1).await, environment.data_dir(1));
+    server.wait_until_ready().await;
+    let has = |line| server.manager.metrics().unwrap().lines().any(|it| it.starts_with(line));
+    assert!(has("telegraph_manager_votes 1") && !has("telegraph_last_backup"));
+    let mut backup = Command::new(env!("CARGO_BIN_EXE_telegraph-manager"));
+    backup.arg("backup").arg(data.join("copy")).arg("--data-dir").arg(data);
+    assert!(backup.output().unwrap().status.success());
+    assert!(has("telegraph_last_backup"));
+}

@@ -24,8 +24,8 @@ const NEWER_BACKUP: &str = "recovery.backup.new";
 const KEPT: &str = "before-recovery-";
 
 /// Names that a node gives in its data directory, besides its lock and identity (`identity.rs`).
-const NODE_FILES: &str = "log log.restoring snapshots signing-key promise seen starts retired \
-    reached lost peers addresses reserve";
+pub(super) const NODE_FILES: &str = "log log.restoring snapshots signing-key promise seen starts \
+    retired reached lost peers addresses reserve";
 
 /// Result of a recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]

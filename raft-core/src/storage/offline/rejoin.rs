@@ -11,10 +11,10 @@ use crate::identity::text_file::DataFiles;
 use crate::storage::offline::error::{OfflineError, of_start};
 use crate::storage::offline::identity::identity;
 use crate::storage::offline::locked_dir::lock_data_dir;
+use crate::storage::offline::recover::NODE_FILES;
 
-/// Files that belong to one identity. The log is the first, so that no node starts from a part.
-const FILES: [&str; 8] =
-    ["log", "snapshots", "signing-key", "promise", "starts", "reached", "lost", "peers"];
+/// Files of a node that also serve its successor.
+const INHERITED: [&str; 3] = ["seen", "addresses", "reserve"];
 
 /// Moves the files of a stopped node, and the application's that `also` names, into the folder
 /// `replaced-ID` of its data directory, and returns that. Other files stay, and none is deleted.
@@ -35,7 +35,9 @@ pub fn set_aside(data_dir: &Path, also: &[&str]) -> Result<PathBuf, OfflineError
     let move_all = || -> io::Result<()> {
         files.file("seen").write(&[cluster_line(former.cluster_id)])?;
         RealDisk.create_dir(&kept)?;
-        for name in FILES.iter().chain(also).chain(&["identity"]) {
+        // The log is the first and the identity the last, so that no node starts from a part.
+        let own = NODE_FILES.split_whitespace().filter(|name| !INHERITED.contains(name));
+        for name in own.chain(also.iter().copied()).chain(["identity"]) {
             match RealDisk.rename(&data_dir.join(name), &kept.join(name)) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 moved => moved?,

@@ -6,8 +6,10 @@ use std::net::{SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use raft_core::Config;
 use raft_core_net::listen;
 use telegraph_manager::ManagerConfig;
+use telegraph_manager::troubleshooting::advice_on_distance;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
@@ -81,17 +83,17 @@ pub(super) async fn names(config: &ManagerConfig, state: &State) -> Vec<Finding>
         own = Some(&assembly.address);
     }
     let resting = own.filter(|_| !matches!(state, State::Running(_)));
-    join_all(names.iter().map(|name| check(name, resting == Some(name)))).await
+    join_all(names.iter().map(|name| check(node, name, resting == Some(name)))).await
 }
 
 /// Checks one name. With `is_resting` it is that of this manager, which need not answer.
-async fn check(name: &str, is_resting: bool) -> Finding {
+async fn check(node: &Config, name: &str, is_resting: bool) -> Finding {
     let (addresses, mut doubts) = look_up(name).await;
     let mut facts = Vec::new();
     if is_resting {
         facts.push("this manager's own address".to_owned());
     } else {
-        for answer in join_all(addresses.into_iter().map(|at| call(name, at))).await {
+        for answer in join_all(addresses.into_iter().map(|at| call(node, name, at))).await {
             answer.map_or_else(|it| doubts.push(it), |it| facts.push(it));
         }
     }
@@ -124,11 +126,17 @@ async fn look_up(name: &str) -> (BTreeSet<SocketAddr>, Vec<String>) {
     (answers.into_iter().flatten().collect(), doubts)
 }
 
-async fn call(name: &str, address: SocketAddr) -> Result<String, String> {
+async fn call(node: &Config, name: &str, address: SocketAddr) -> Result<String, String> {
     let who = if name == address.to_string() { "it".into() } else { address.ip().to_string() };
     let began = Instant::now();
     match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
-        Ok(Ok(_)) => Ok(format!("{who} connects in {:.1?}", began.elapsed())),
+        Ok(Ok(_)) => {
+            let said = format!("{who} connects in {:.1?}", began.elapsed());
+            match node.advised_round_trip(began.elapsed()) {
+                None => Ok(said),
+                Some(it) => Err(format!("{said}: if that is usual, {}", advice_on_distance(it))),
+            }
+        }
         Ok(Err(error)) => Err(format!("{who} does not answer: {error}")),
         Err(_) => Err(format!("{who} does not answer within {CONNECT_TIMEOUT:?}")),
     }

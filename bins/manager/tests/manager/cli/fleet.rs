@@ -69,6 +69,37 @@ impl Fleet {
         settings
     }
 
+    /// Starts a manager that is told the addresses of three. Its settings are in `NAME.toml`.
+    pub(crate) fn start_from_file(&mut self, host: u8, known: [u8; 3]) {
+        let (name, known) = (name(host), known.map(address));
+        let mut text = format!("name = {name:?}\nadvertise = {:?}\n", address(host));
+        text += &format!("bootstrap-expect = 3\ndiscovery-hosts = {known:?}\n");
+        for flag in self.files_of(&name, host) {
+            let (key, value) = flag[2..].split_once('=').unwrap();
+            text += &format!("{key} = {value:?}\n");
+        }
+        let file = self.path(&format!("{name}.toml"));
+        fs::write(&file, text).unwrap();
+        self.serve(&name, host, &["--config", &file]);
+    }
+
+    /// Repeats a command with that file until it prints `words`. Returns its exit code and output.
+    pub(crate) fn says(&self, host: u8, command: &str, words: &str) -> (Option<i32>, String) {
+        let file = self.path(&format!("{}.toml", name(host)));
+        let arguments: Vec<&str> = command.split(' ').chain(["--config", &file]).collect();
+        let mut said = (None, String::new());
+        wait_until(words, || {
+            let ended = output(&arguments);
+            said = (ended.status.code(), text(&ended.stdout) + &text(&ended.stderr));
+            said.1.contains(words)
+        });
+        said
+    }
+
+    pub(crate) fn process(&self, host: u8) -> &Child {
+        &self.running[&host]
+    }
+
     /// Sends a signal to the manager at an address.
     pub(crate) fn signal(&self, host: u8, signal: &str) {
         let kill = format!("kill -{signal} {}", self.running[&host].id());
