@@ -62,6 +62,8 @@ impl Call for ReadIndex {
 
     async fn ask(&self, member: &Connection, deadline: Instant) -> Result<Position, NotProcessed> {
         let unavailable = |why: &str| NotProcessed::Unavailable(why.to_owned());
+        // A silent connection is left for another one while there is time.
+        let deadline = deadline.min(Instant::now() + member.step + member.round_trip);
         let left = deadline.saturating_duration_since(Instant::now());
         let deadline_ms = allowance_ms(left);
         let request = raft::ReadIndexRequest { caller: Some(member.caller.clone()), deadline_ms };

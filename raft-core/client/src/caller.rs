@@ -1,15 +1,20 @@
 //! The caller: finds the leader and sends it the call, until it is processed.
 
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, Shared};
 use raft_core_discovery::Discovery;
+use raft_core_net::lookup_problem;
 use raft_core_rpc::propose::RETRY_PAUSE;
 use raft_core_rpc::reply::{NotProcessed, Outcome};
 use raft_core_types::error::ProposeError;
 use raft_core_types::member::ClusterId;
 use telegraph_proto::raft;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::{debug, warn};
 
 use crate::call::{Call, LeaderClue};
@@ -30,10 +35,13 @@ struct Inner {
     config: ClientConfig,
     dialer: Option<Dialer>,
     route: Mutex<Route>,
-    /// Held while members are searched for and connected, so that a thousand calls starting at once
-    /// make one connection and not a thousand.
-    connecting: tokio::sync::Mutex<()>,
+    /// Connections being made, by address, so that a thousand calls starting at once make one
+    /// connection and not a thousand.
+    connecting: Mutex<HashMap<String, Attempt>>,
 }
+
+/// Result of a task that connects to a member.
+type Attempt = Shared<BoxFuture<'static, Result<Arc<Connection>, String>>>;
 
 impl fmt::Debug for Caller {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -50,7 +58,7 @@ impl Caller {
         config.validate()?;
         let dialer = config.tls.as_ref().map(Dialer::new).transpose()?;
         let route = Mutex::new(Route::new(config.cluster_id));
-        let connecting = tokio::sync::Mutex::new(());
+        let connecting = Mutex::default();
         let caller = Caller { inner: Arc::new(Inner { config, dialer, route, connecting }) };
         match caller.next_member(&mut Search::new(deadline)).await {
             Ok(_) => Ok(caller),
@@ -61,6 +69,11 @@ impl Caller {
     /// Id of the cluster that the caller is connected to.
     pub(crate) fn cluster_id(&self) -> Option<ClusterId> {
         self.route().cluster_id()
+    }
+
+    /// Returns the longest round trip to a connected member.
+    pub(crate) fn round_trip(&self) -> Duration {
+        self.route().round_trip()
     }
 
     /// Proposes a command. Sends it again only while it certainly was not proposed.
@@ -88,11 +101,18 @@ impl Caller {
                 // Boxed, because the state of a handshake would be copied with every call.
                 None => Box::pin(self.next_member(&mut search)).await?,
             };
+            let is_hasty = Instant::now() + member.round_trip > deadline;
+            // A deadline that left no time for a reply says nothing about the connection.
+            let lose = || {
+                if !is_hasty || Instant::now() < deadline {
+                    self.route().lose(&member);
+                }
+            };
             match call.ask(&member, deadline).await {
                 Ok(output) => {
                     match C::clue(&output) {
                         LeaderClue::Leads => self.found_leader(&member.address).await,
-                        LeaderClue::Lost => self.route().lose(&member.address),
+                        LeaderClue::Lost => lose(),
                         LeaderClue::Nothing => {}
                     }
                     return Ok(output);
@@ -108,7 +128,7 @@ impl Caller {
                 }
                 Err(NotProcessed::Unavailable(why)) => {
                     debug!(address = %member.address, %why, "asking another member");
-                    self.route().lose(&member.address);
+                    lose();
                     search.failed(&member.address, why);
                 }
             }
@@ -131,22 +151,49 @@ impl Caller {
                 self.look_around(search).await?;
                 continue;
             };
-            match timeout_at(search.deadline(), self.connection(&address)).await {
+            let left = search.deadline().saturating_duration_since(Instant::now());
+            let patience = left.min(self.inner.config.connect_timeout);
+            match timeout(patience, self.connection(&address)).await {
                 Ok(Ok(connection)) => return Ok(connection),
                 Ok(Err(why)) => search.failed(&address, why),
-                Err(_) => return Err(search.give_up()),
+                Err(_) => {
+                    let why =
+                        lookup_problem(&address).unwrap_or_else(|| "no answer in time".into());
+                    search.postponed(&address, format!("{address}: {why}"));
+                    if patience == left {
+                        return Err(search.give_up());
+                    }
+                }
             }
         }
     }
 
+    /// Returns the connection to `address`. An attempt to make one outlives this future, so that a
+    /// distant member serves a later lap or call.
     async fn connection(&self, address: &str) -> Result<Arc<Connection>, String> {
-        if let Some(connection) = self.route().connection(address) {
-            return Ok(connection);
-        }
-        let _connecting = self.inner.connecting.lock().await;
-        if let Some(connection) = self.route().connection(address) {
-            return Ok(connection);
-        }
+        let attempt = {
+            let mut connecting = self.connecting();
+            if let Some(connection) = self.route().connection(address) {
+                return Ok(connection);
+            }
+            // A task that ended with its runtime has not removed itself.
+            connecting.retain(|_, attempt| attempt.peek().is_none());
+            connecting.entry(address.to_owned()).or_insert_with(|| self.attempt(address)).clone()
+        };
+        attempt.await
+    }
+
+    fn attempt(&self, address: &str) -> Attempt {
+        let (caller, address) = (self.clone(), address.to_owned());
+        let task = tokio::spawn(async move {
+            let opened = Box::pin(caller.open(&address)).await;
+            caller.connecting().remove(&address);
+            opened
+        });
+        task.map(|ended| ended.unwrap_or_else(|error| Err(error.to_string()))).boxed().shared()
+    }
+
+    async fn open(&self, address: &str) -> Result<Arc<Connection>, String> {
         let expected = self.route().cluster_id();
         let (config, dialer) = (&self.inner.config, self.inner.dialer.as_ref());
         let connection = Connection::open(address, config, dialer, expected).await?;
@@ -175,6 +222,7 @@ impl Caller {
             sleep_until(deadline.min(Instant::now() + search.next_lap())).await;
         };
         let outcome = timeout_at(deadline, looking).await;
+        search.unresolved(self.inner.config.discovery.lookup_problem());
         if outcome.is_err() || Instant::now() >= deadline {
             return Err(search.give_up());
         }
@@ -190,6 +238,10 @@ impl Caller {
             route.addresses().cloned().collect()
         };
         Box::pin(remember(&self.inner.config.discovery, &addresses)).await;
+    }
+
+    fn connecting(&self) -> MutexGuard<'_, HashMap<String, Attempt>> {
+        self.inner.connecting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn route(&self) -> MutexGuard<'_, Route> {

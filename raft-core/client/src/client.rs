@@ -31,7 +31,7 @@ pub struct Client {
 
 impl Client {
     /// Creates a client and connects it to the first member that answers, so that wrong addresses
-    /// and credentials fail here.
+    /// and credentials fail here. `timeout` must cover a name lookup and three round trips.
     pub async fn connect(config: ClientConfig, timeout: Duration) -> Result<Client, ConnectError> {
         Ok(Client { caller: Caller::connect(config, deadline(timeout)).await? })
     }
@@ -95,6 +95,9 @@ impl Client {
     ///
     /// Another command under the same key is not applied: it returns the first command's reply. To
     /// distinguish commands, make them part of the key.
+    ///
+    /// By default, a cluster sustains 423 new keys a second, and refuses more with
+    /// [`ProposeError::Overloaded`]. A member raises that with `Node::set_key_limits`.
     pub async fn propose_once(
         &self,
         key: impl Into<IdempotencyKey>,
@@ -150,6 +153,10 @@ impl Propose for Client {
         deadline: Instant,
     ) -> Result<Applied, ProposeError> {
         self.caller.propose(command, deadline).await
+    }
+
+    fn round_trip(&self) -> Duration {
+        self.caller.round_trip()
     }
 
     fn random_id(&self) -> Result<SessionId, ProposeError> {

@@ -21,7 +21,9 @@ pub struct ClientConfig {
     /// Id of the cluster to connect to. `None` accepts the cluster of the first trusted member that
     /// answers, and stays with it.
     pub cluster_id: Option<ClusterId>,
-    /// Timeout of one connection attempt, handshakes included; default 1 s.
+    /// Time for which a call waits for a connection before it tries the next member; default 1 s.
+    /// The attempt goes on meanwhile, and fails if TCP, TLS or the greeting takes five times as
+    /// long. Raise it for round trips above 2 s.
     pub connect_timeout: Duration,
     /// Maximum size of a command, in bytes; default 1 MiB, the same as for members.
     pub max_entry_bytes: usize,

@@ -4,13 +4,14 @@ use std::io;
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
+use raft_core_net::lookup_problem;
 use raft_core_rpc::propose_stream::{MESSAGE_BYTES, ProposeStream};
 use raft_core_rpc::status::explain;
 use raft_core_types::member::ClusterId;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
 use telegraph_proto::raft::{Caller, HelloRequest};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tonic::transport::{Channel, Endpoint, Uri};
 
 use crate::config::ClientConfig;
@@ -24,8 +25,15 @@ const PROTOCOL_VERSION: u32 = 1;
 const FRAME_BYTES: usize = 64 << 10;
 /// Maximum size of a reply, in bytes: the entry limit, with room to spare.
 const REPLY_MAX_BYTES: usize = 16 << 20;
-/// Idle time after which a keep-alive ping is sent, and the timeout for its reply.
-const KEEP_ALIVE: Duration = Duration::from_secs(10);
+/// Silence after which a ping is sent. Members ping more often, so only a doubtful connection does.
+const PING_AFTER: Duration = Duration::from_secs(5);
+/// Minimum timeout of a ping, which may wait behind a command of 1 MiB at 1 Mbit/s.
+const PING_TIMEOUT_MIN: Duration = Duration::from_secs(10);
+/// Time allowed for one round trip, in multiples of `connect_timeout`. By default, a round trip of
+/// two seconds may lose a packet.
+const STEP_TIMEOUTS: u32 = 5;
+/// Upper limit of that time, so that adding it to the current time cannot overflow.
+const STEP_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// A connection to a member that has identified itself.
 ///
@@ -40,6 +48,10 @@ pub(crate) struct Connection {
     pub(crate) caller: Caller,
     pub(crate) service: RaftServiceClient<Channel>,
     pub(crate) stream: ProposeStream,
+    /// Duration of the greeting.
+    pub(crate) round_trip: Duration,
+    /// Time allowed for one round trip.
+    pub(crate) step: Duration,
 }
 
 impl Connection {
@@ -54,21 +66,31 @@ impl Connection {
         dialer: Option<&Dialer>,
         expected: Option<ClusterId>,
     ) -> Result<Connection, String> {
+        let step = step(config);
         let attempt = async {
-            let stream = dial(address, dialer).await.map_err(|error| error.to_string())?;
-            let channel = single(stream).await.map_err(|error| explain(&error))?;
-            send_hello(address, channel, config, expected).await
+            let stream = dial(address, dialer, step).await.map_err(|error| error.to_string())?;
+            let greeted = within(step, async {
+                let channel = single(stream, step).await.map_err(|error| explain(&error))?;
+                send_hello(address, channel, config, expected).await
+            });
+            greeted.await.map_err(|late| late.to_string())?
         };
-        match timeout(config.connect_timeout, attempt).await {
-            Ok(outcome) => outcome.map_err(|why| format!("{address}: {why}")),
-            Err(_) => Err(format!("{address}: no answer in {:?}", config.connect_timeout)),
-        }
+        attempt.await.map_err(|why| format!("{address}: {why}"))
     }
 
     /// Returns whether the member has this node id.
     pub(crate) fn is(&self, node_id: u64) -> bool {
         self.caller.to_node_id == node_id
     }
+}
+
+fn step(config: &ClientConfig) -> Duration {
+    config.connect_timeout.saturating_mul(STEP_TIMEOUTS).min(STEP_MAX)
+}
+
+async fn within<T>(step: Duration, work: impl Future<Output = T>) -> io::Result<T> {
+    let late = |_| io::Error::new(io::ErrorKind::TimedOut, format!("no answer in {step:?}"));
+    timeout(step, Box::pin(work)).await.map_err(late)
 }
 
 fn caller(cluster_id: Option<ClusterId>, to_node_id: u64) -> Caller {
@@ -87,10 +109,15 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 /// Opens a connection. The host name is resolved each time, because a container may have another
 /// address after a restart.
-async fn dial(address: &str, dialer: Option<&Dialer>) -> io::Result<Box<dyn Stream>> {
-    let tcp = raft_core_net::dial(address).await?;
+async fn dial(
+    address: &str,
+    dialer: Option<&Dialer>,
+    step: Duration,
+) -> io::Result<Box<dyn Stream>> {
+    let tcp = within(step, raft_core_net::dial(address)).await;
+    let tcp = tcp.map_err(|late| lookup_problem(address).map_or(late, io::Error::other))??;
     match dialer {
-        Some(dialer) => Ok(Box::new(dialer.secure(tcp).await?)),
+        Some(dialer) => Ok(Box::new(within(step, dialer.secure(tcp)).await??)),
         None => Ok(Box::new(tcp)),
     }
 }
@@ -98,15 +125,19 @@ async fn dial(address: &str, dialer: Option<&Dialer>) -> io::Result<Box<dyn Stre
 /// Creates a channel over `stream` that never reconnects. tonic would reconnect on its own; here a
 /// second attempt is an error, which distinguishes a call that was not sent from one whose reply
 /// was lost.
-async fn single(stream: Box<dyn Stream>) -> Result<Channel, tonic::transport::Error> {
+async fn single(
+    stream: Box<dyn Stream>,
+    step: Duration,
+) -> Result<Channel, tonic::transport::Error> {
     let mut stream = Some(stream);
     let connector = tower::service_fn(move |_: Uri| {
         let stream = stream.take().map(TokioIo::new);
         async move { stream.ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected)) }
     });
     Endpoint::from_static("http://member")
-        .http2_keep_alive_interval(KEEP_ALIVE)
-        .keep_alive_timeout(KEEP_ALIVE)
+        .http2_keep_alive_interval(PING_AFTER)
+        .keep_alive_timeout(step.max(PING_TIMEOUT_MIN))
+        .keep_alive_while_idle(true)
         .connect_with_connector(connector)
         .await
 }
@@ -123,6 +154,7 @@ async fn send_hello(
         )
         .max_decoding_message_size(REPLY_MAX_BYTES);
     let request = HelloRequest { caller: Some(caller(expected, 0)), ..HelloRequest::default() };
+    let asked = Instant::now();
     let reply = service.hello(request).await.map_err(|status| explain(&status))?.into_inner();
     let Some(there) = reply.caller else {
         return Err("it does not say who it is".to_owned());
@@ -141,5 +173,6 @@ async fn send_hello(
     let (stream, task) = ProposeStream::new(move || Some(target.clone()));
     // It ends with the connection.
     tokio::spawn(task);
-    Ok(Connection { address: address.to_owned(), cluster_id, caller, service, stream })
+    let (address, round_trip, step) = (address.to_owned(), asked.elapsed(), step(config));
+    Ok(Connection { address, round_trip, step, cluster_id, caller, service, stream })
 }

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use raft_core_types::member::ClusterId;
 
@@ -72,10 +73,18 @@ impl Route {
         ours
     }
 
-    /// Removes a failed connection. Its address no longer counts as the leader.
-    pub(crate) fn lose(&mut self, address: &str) {
-        self.connections.remove(address);
-        self.unseat(address);
+    /// Returns the longest round trip of the connections.
+    pub(crate) fn round_trip(&self) -> Duration {
+        self.connections.values().map(|connection| connection.round_trip).max().unwrap_or_default()
+    }
+
+    /// Removes a failed connection, unless it was replaced already. Its address no longer counts as
+    /// the leader.
+    pub(crate) fn lose(&mut self, failed: &Arc<Connection>) {
+        if self.connections.get(&failed.address).is_none_or(|kept| Arc::ptr_eq(kept, failed)) {
+            self.connections.remove(&failed.address);
+            self.unseat(&failed.address);
+        }
     }
 
     /// Records that `address` is not the leader, or no longer is.
@@ -111,7 +120,7 @@ mod tests {
         assert_eq!(route.untried(&["b:1".to_owned()]).as_deref(), Some("a:1"));
         route.unseat("a:1");
         assert!(route.addresses().eq(["b:1", "a:1", "c:1"]));
-        route.lose("b:1");
+        route.unseat("b:1");
         assert!(route.addresses().eq(["a:1", "b:1", "c:1"]));
     }
 

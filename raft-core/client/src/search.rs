@@ -30,6 +30,8 @@ pub(crate) struct Search {
     lap_pause: Duration,
     /// Result of the last attempt, for a human.
     last: Option<String>,
+    /// Connection or lookup that was last waited for in vain, for a human.
+    awaited: Option<String>,
 }
 
 impl Search {
@@ -43,6 +45,7 @@ impl Search {
             hints: 0,
             lap_pause: FIRST_LAP_PAUSE,
             last: None,
+            awaited: None,
         }
     }
 
@@ -103,9 +106,23 @@ impl Search {
         self.last = Some(why);
     }
 
+    /// Records that the connection to `address` is not ready yet.
+    pub(crate) fn postponed(&mut self, address: &str, why: String) {
+        self.tried.push(address.to_owned());
+        self.awaited = Some(why);
+    }
+
+    /// Records the reason why discovery has no address.
+    pub(crate) fn unresolved(&mut self, why: Option<String>) {
+        self.awaited = why.or(self.awaited.take());
+    }
+
     /// Result of the last attempt, to report at the deadline. Nothing was processed.
     pub(crate) fn give_up(&mut self) -> String {
-        self.last.take().unwrap_or_else(|| "no address is known".to_owned())
+        match (self.last.take(), self.awaited.take()) {
+            (Some(last), Some(awaited)) if last != awaited => format!("{last}; {awaited}"),
+            (last, awaited) => last.or(awaited).unwrap_or_else(|| "no address is known".to_owned()),
+        }
     }
 }
 

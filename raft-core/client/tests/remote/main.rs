@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
 
 mod calls;
+mod distance;
 mod examples;
+mod names;
 mod real_member;
 mod tls;

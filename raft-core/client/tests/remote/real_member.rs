@@ -16,14 +16,14 @@ use raft_core_discovery::Discovery;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use tokio::time::timeout;
 
-const TIMEOUT: Duration = Duration::from_secs(300);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
 const NAME: &str = "telegraph-manager";
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// State machine that replies with the command itself and stores only its records.
 #[derive(Default)]
-struct Echo {
+pub(crate) struct Echo {
     records: Pairs,
 }
 
@@ -63,7 +63,7 @@ impl OnDiskStateMachine for Echo {
     }
 }
 
-fn credentials() -> Tls {
+pub(crate) fn credentials() -> Tls {
     let mut authority = CertificateParams::new(Vec::new()).unwrap();
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let authority_key = KeyPair::generate().unwrap();
@@ -81,7 +81,7 @@ fn credentials() -> Tls {
     }
 }
 
-async fn single_node(directory: &Path, tls: &Tls) -> Node {
+pub(crate) async fn single_node(directory: &Path, tls: &Tls) -> Node {
     let address = "127.0.0.1:0".to_owned();
     let config = Config {
         node_id: 1,
@@ -210,5 +210,19 @@ async fn a_command_of_a_session_is_applied_once_also_over_a_restart() {
     assert_eq!((replayed.position, &replayed.reply), (first.position, &first.reply));
     let next = again.propose("second", TIMEOUT).await.unwrap();
     assert!(next.position > first.position);
+    node.halt().await;
+}
+
+#[tokio::test]
+async fn a_key_takes_one_entry_once_a_member_has_set_limits() {
+    let (directory, tls) = (tempfile::tempdir().unwrap(), credentials());
+    let node = single_node(directory.path(), &tls).await;
+    let client = Client::connect(config(&node, &tls), TIMEOUT).await.unwrap();
+    node.set_key_limits(10, TIMEOUT, TIMEOUT).await.unwrap();
+    let before = node.applied().index;
+    let first = client.propose_once("key", "first", TIMEOUT).await.unwrap();
+    assert_eq!(first.position.index, before + 1);
+    let again = client.propose_once("key", "second", TIMEOUT).await.unwrap();
+    assert_eq!((again.position, again.reply, again.replayed), (first.position, first.reply, true));
     node.halt().await;
 }
