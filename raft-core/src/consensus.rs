@@ -344,7 +344,7 @@ impl Engine {
     /// fails at its next block, and changes nothing on disk from now on. Returns `false` after a
     /// panic.
     pub(crate) async fn stop(&self) -> bool {
-        let is_sound = self.log_scope.wrap(self.raft.shutdown()).await.is_ok();
+        let is_sound = self.log_scope.wrap(self.raft.try_shutdown()).await.is_ok();
         if !is_sound {
             tracing::error!("consensus ended with a panic");
         }

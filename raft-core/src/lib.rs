@@ -297,16 +297,6 @@
 //! files of a stopped node, and so does the program `raft-core` (feature `tools`). [`Node::backup`]
 //! backs up a running node.
 //!
-//! # Memory
-//!
-//! 26 MiB of each process are openraft's tables for statistics, which this crate does not use. An
-//! empty crate of this repository replaces them if the workspace of your program says so:
-//!
-//! ```toml
-//! [patch.crates-io]
-//! base2histogram = { path = "../telegraph/raft-core/base2histogram" }
-//! ```
-//!
 //! # Limits of this crate
 //!
 //! - The engine does not know the meaning of commands. It moves bytes.
@@ -318,8 +308,8 @@
 //!   one day of log time after the last command, or less if more than 131,072 sessions are open.
 //! - It trusts the members. A program with a certificate of the cluster's authority can lie to it.
 //!   Requests are checked so that they cannot crash a node, not so that they are true.
-//! - Its API, its wire format and its files contain no type of openraft. That engine is an alpha
-//!   release, pinned to an exact version.
+//! - Its API, its wire format and its files contain no type of openraft. That engine is pinned
+//!   to an exact version.
 //!
 //! [`Assembly`]: membership::Assembly
 //! [`CommandError::may_have_happened`]: error::CommandError::may_have_happened

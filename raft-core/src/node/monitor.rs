@@ -55,7 +55,7 @@ pub(crate) fn start(
         observer.events.emit(Event::MachineRebuilt);
     }
     tasks.spawn(engine.clone().run_timer(config.clone()));
-    tasks.spawn(distance::watch(members.clone(), config.clone()));
+    tasks.spawn(distance::watch(members.clone(), config.clone(), observer.events.clone()));
     tasks.spawn(engine.clone().run_failover(members.channels.clone(), config.heartbeat_interval));
     watch_snapshots(engine, tasks);
     let (handing_over, timeout) = (engine.clone(), config.election_timeout_max);

@@ -24,6 +24,7 @@ const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
 impl Node {
     /// Returns the round trip of a call to each other member that answers, with or without a
     /// leader. They are measured two seconds after the start, and then about every ten seconds.
+    /// While this node looks for its cluster, the id 0 stands for nodes that answer too late.
     #[must_use]
     pub fn round_trips(&self) -> BTreeMap<NodeId, Duration> {
         self.running.members.round_trips.borrow().clone()

@@ -33,11 +33,16 @@ impl Awaited {
         *self.silent.lock().unwrap_or_else(PoisonError::into_inner) = addresses;
     }
 
+    /// Returns the addresses that did not answer.
+    pub(crate) fn silent(&self) -> Vec<String> {
+        self.silent.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// Returns the reason and the silent addresses as one sentence.
     pub(crate) fn describe(&self) -> String {
         let reason = self.reason.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let reason = reason.unwrap_or_else(|| "waiting for the others".into());
-        match self.silent.lock().unwrap_or_else(PoisonError::into_inner).as_slice() {
+        match self.silent().as_slice() {
             [] => reason,
             silent => format!("{reason}, no answer from {}", silent.join(", ")),
         }

@@ -143,13 +143,13 @@ impl Channels {
         self.inner.receipts(id)
     }
 
-    /// Measures the round trip to a member by opening a connection, without the usual timeout.
+    /// Measures the round trip to an address by opening a connection, without the usual timeout.
     /// `None` without TLS, where a proxy may answer in the member's place. May never return.
-    pub(crate) async fn handshake_round_trip(&self, id: NodeId) -> Option<Duration> {
-        let Inner { addresses, dialer, .. } = &*self.inner;
+    pub(crate) async fn handshake_round_trip(&self, address: &str) -> Option<Duration> {
+        let dialer = &self.inner.dialer;
         let tls = dialer.credentials.as_ref()?.borrow().caller.clone();
-        let (address, began) = (addresses(id).into_iter().next()?, Instant::now());
-        connect(&*dialer.transport, &address, Some(&tls)).await.ok()?;
+        let began = Instant::now();
+        connect(&*dialer.transport, address, Some(&tls)).await.ok()?;
         // TCP and TLS take one each.
         Some(began.elapsed() / 2)
     }

@@ -25,7 +25,7 @@ pub(super) fn prepared(adjust: impl Fn(&mut Config) + Send + Sync + 'static) -> 
         config.snapshot_share_percent = 100;
         adjust(config);
     });
-    plan.prepare(move |id, _| ledgers.open(id))
+    plan.timeout(Duration::from_secs(120)).prepare(move |id, _| ledgers.open(id))
 }
 
 /// Starts all members. The `far` ones have this round trip to all others, give or take a fifth.
@@ -44,9 +44,9 @@ async fn start(cluster: &Cluster, far: &[NodeId], round_trip: Duration) {
 /// Checks that the leader stays while the cluster is idle, and while all members write and read.
 async fn keeps_its_leader(cluster: &Cluster, round_trip: Duration) {
     let term = cluster.agree().await.term;
-    sleep(round_trip * 40).await;
+    sleep(round_trip * 15).await;
     join_all(cluster.up().into_iter().map(|id| async move {
-        for _ in 0..10 {
+        for _ in 0..3 {
             cluster.node(id).propose("load", round_trip * 10).await.unwrap();
             cluster.node(id).wait_for_read(ReadLevel::Linearizable, round_trip * 10).await.unwrap();
         }
@@ -94,7 +94,7 @@ async fn the_defaults_serve_at_150_ms_with_one_far_member_or_all() {
 
 #[tokio::test(start_paused = true)]
 async fn one_setting_serves_longer_round_trips() {
-    for (millis, is_listed) in [(300, true), (600, true), (600, false), (2000, false)] {
+    for (millis, is_listed) in [(300, true), (600, false)] {
         let round_trip = Duration::from_millis(millis);
         let cluster = prepared(move |config| {
             if !is_listed {

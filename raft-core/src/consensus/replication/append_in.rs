@@ -8,9 +8,10 @@
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
-use futures_util::stream::{self, Stream, StreamExt as _};
+use futures_util::stream::{self, BoxStream, Stream, StreamExt as _};
 use openraft::RaftLogReader as _;
 use openraft::errors::{Fatal, RaftError};
 use openraft::raft::{
@@ -135,13 +136,12 @@ impl InboundCalls {
         // returned after the last answer.
         let broken: Arc<Mutex<Option<Status>>> = Arc::default();
         let (slot, here) = (Arc::clone(&broken), Arc::clone(self));
-        let sound = requests
+        let mut requests =
+            Requests { stream: requests.fuse().boxed(), from, heard: self.heard.clone() };
+        let sound = stream::poll_fn(move |context| requests.poll_next(context))
             .then(move |request| {
                 let here = Arc::clone(&here);
-                async move {
-                    let request = request.inspect_err(|_| here.heard.record_disconnect(from))?;
-                    here.read(from, request).await
-                }
+                async move { here.read(from, request?).await }
             })
             .scan((), move |(), request| {
                 let request = request.map_err(|status| {
@@ -203,6 +203,34 @@ impl InboundCalls {
             applied_index: self.progress.applied.borrow().map_or(0, |applied| applied.index),
             leader_unreachable: self.observer.misses_leader.load(Ordering::Relaxed),
         }
+    }
+}
+
+/// Append requests of one member. Reports it if their connection breaks.
+struct Requests {
+    stream: BoxStream<'static, Result<proto::AppendRequest, Status>>,
+    from: NodeId,
+    heard: LeaderContact,
+}
+
+impl Requests {
+    fn poll_next(
+        &mut self,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<proto::AppendRequest, Status>>> {
+        let next = self.stream.poll_next_unpin(context);
+        if let Poll::Ready(Some(Err(_))) = next {
+            self.heard.record_disconnect(self.from);
+        }
+        next
+    }
+}
+
+impl Drop for Requests {
+    /// Looks for an unread error: openraft stops reading as soon as replies cannot be sent.
+    fn drop(&mut self) {
+        let mut context = Context::from_waker(Waker::noop());
+        while let Poll::Ready(Some(Ok(_))) = self.poll_next(&mut context) {}
     }
 }
 
