@@ -71,7 +71,7 @@ pub enum Event {
         /// Contact whose program needs an update.
         with: Correspondent,
     },
-    /// The directory no longer knows a contact, whose account was deleted or disabled. Messages
+    /// The directory no longer knows a contact, whose account was deleted or lost. Messages
     /// stay pending, in case it returns.
     ContactGone {
         /// Contact whose account is gone.

@@ -13,7 +13,7 @@ not-a-message = neither the number of a message, as `read` shows it, nor its id
 
 not-accepted = { $who } has not accepted you yet
 contact-outdated = { $who } must update telegraph: their version is too old for yours (peer protocol 1). Messages wait until then
-contact-gone = the managers no longer know { $who }: the account was deleted or disabled. Messages wait here until you cancel them
+contact-gone = the managers no longer know { $who }: the account was deleted, or they have lost it. Messages wait here until you cancel them
 held-blocked = { $who } is blocked
 held-key-changed = the managers name another key for { $who }: a new account of that name, or an impostor. See `verify { $who }`
 refused = the program of { $who } refuses it ({ $why })

@@ -12,7 +12,7 @@ not-a-message = no es el número de un mensaje, como lo muestra `read`, ni su id
 
 not-accepted = { $who } aún no te ha aceptado
 contact-outdated = { $who } debe actualizar telegraph: su versión es demasiado antigua para la tuya (protocolo entre pares 1). Los mensajes esperan hasta entonces
-contact-gone = los gestores ya no conocen a { $who }: la cuenta se eliminó o se desactivó. Los mensajes esperan aquí hasta que los canceles
+contact-gone = los gestores ya no conocen a { $who }: la cuenta se eliminó o la han perdido. Los mensajes esperan aquí hasta que los canceles
 held-blocked = has bloqueado a { $who }
 held-key-changed = los gestores dan otra clave para { $who }: una cuenta nueva con ese nombre, o un impostor. Mira `verify { $who }`
 refused = el programa de { $who } lo rechaza ({ $why })

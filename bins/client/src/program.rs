@@ -129,7 +129,9 @@ async fn unlocked(global: &Global, options: Options) -> Result<Client, CommandEr
     let client = open_profile(global, options).await?;
     let password = password(global)?;
     unlock(&client, &password).await?;
-    client.renew(&password).await?;
+    if let Some(why) = client.take_back(&password).await? {
+        output::note(&t!("ui-taken-back", why));
+    }
     Ok(client)
 }
 

@@ -173,13 +173,24 @@ impl Client {
     /// on purpose, by a logout or from another session, stays ended. Does nothing if the managers
     /// do not answer soon.
     pub async fn renew(&self, password: &Password) -> Result<(), ClientError> {
+        self.take_back(password).await.map(drop)
+    }
+
+    /// Like [`Client::renew`]. Returns the managers' reason if another device had taken over.
+    pub(crate) async fn take_back(
+        &self,
+        password: &Password,
+    ) -> Result<Option<String>, ClientError> {
         if self.state().await.account()?.token()?.is_none() {
-            return Ok(());
+            return Ok(None);
         }
         let asked = self.managers().account();
         match self.managers().distance().briefly(SESSION_CHECK_TIMEOUT, asked).await {
-            Some(Err(over)) if over.may_be_renewed() => self.login(None, password).await,
-            _ => Ok(()),
+            Some(Err(over)) if over.may_be_renewed() => {
+                self.login(None, password).await?;
+                Ok(over.is_replaced().then(|| crate::escape::on_one_line(&over.to_string())))
+            }
+            _ => Ok(None),
         }
     }
 

@@ -10,7 +10,6 @@ use telegraph_proto::rest::Secret;
 
 use crate::client::Client;
 use crate::error::ClientError;
-use crate::escape::on_one_line;
 use crate::executor::open_profile;
 use crate::language::phrase;
 use crate::managers::error::ManagerError;
@@ -109,27 +108,23 @@ pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientE
         return online.client.check_password(password).await.map(|()| app.open(online));
     }
     let client = open_profile(&app.global, options.clone()).await?;
-    let mut notice = None;
     match resume(app, &client, password).await {
         Err(ClientError::Unconfirmed(name)) => {
             client.keep_recovery_code(&client.register(&name.parse()?, password).await?).await?
         }
         // The end of the session may have come with a new password.
         Err(ClientError::WrongPassword) if !client.whoami().await?.logged_in => {}
-        Err(ClientError::Managers(why)) if why.is_replaced() => {
-            notice = Some(phrase!("ui-taken-back", why = on_one_line(&why.to_string())));
-        }
         Err(ClientError::NotLoggedIn | ClientError::Managers(ManagerError::SessionEnded(_))) => {}
         outcome => return outcome,
     }
     client.login(None, password).await?;
-    app.go_online(client).await.map(|()| app.notify(notice))
+    app.go_online(client).await
 }
 
 async fn resume(app: &App, client: &Client, password: &Password) -> Result<(), ClientError> {
     client.unlock(password).await?;
-    client.renew(password).await?;
-    app.go_online(client.clone()).await
+    let notice = client.take_back(password).await?.map(|why| phrase!("ui-taken-back", why));
+    app.go_online(client.clone()).await.map(|()| app.notify(notice))
 }
 
 pub(super) async fn confirm_code(

@@ -38,6 +38,22 @@ fn texts_receipts_and_edits_pass_between_releases() {
 
 #[test]
 #[ignore = "needs a release: mixed.sh"]
+fn a_timer_follows_to_a_new_device_between_releases() {
+    in_every_mix(|site| {
+        site.play(
+            r#"alice timer bob 1h
+            bob conversations => "timer_seconds":3600
+            bob offline
+            bob/new login bob
+            bob/new online
+            alice send bob again
+            bob/new contacts => "timer_seconds":3600"#,
+        );
+    });
+}
+
+#[test]
+#[ignore = "needs a release: mixed.sh"]
 fn a_file_passes_between_releases() {
     let content: Vec<u8> = (0..600_000_u32).flat_map(u32::to_le_bytes).collect();
     in_every_mix(|site| {
