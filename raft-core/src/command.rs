@@ -1,8 +1,8 @@
 //! Sessions, which apply each command once, and subscriptions to applied commands.
 
-pub use raft_core_types::codec;
 pub use raft_core_types::id::{InvalidId, SessionId};
 pub use raft_core_types::key::IdempotencyKey;
+pub use raft_core_types::{codec, schema};
 
 pub use crate::node::session::Session;
 pub use crate::reads::subscription::Subscription;

@@ -12,6 +12,7 @@ pub use raft_core_types::answer::ReplyError;
 pub use raft_core_types::error::{CommandError, ProposeError};
 use raft_core_types::member::{Member, NodeId};
 use raft_core_types::position::Position;
+pub use raft_core_types::schema::SchemaChange;
 pub use raft_core_types::stop_reason::StopReason;
 use thiserror::Error;
 
@@ -86,6 +87,9 @@ pub enum StartError {
     /// The consensus engine did not start.
     #[error("consensus engine: {0}")]
     Engine(Box<dyn StdError + Send + Sync>),
+    /// The types of this build cannot read the stored data, which is unchanged and not damaged.
+    #[error("the types differ from the stored data: {0}")]
+    Schema(#[from] SchemaChange),
 }
 
 impl StartError {
@@ -288,6 +292,9 @@ pub(crate) enum CallerRejected {
         /// Format in which this node sends.
         sent: u32,
     },
+    /// One of the two nodes would read the data of the other wrong.
+    #[error("the types of the two members differ: {0}")]
+    Types(#[from] SchemaChange),
     /// The caller's incarnation could not be stored durably.
     #[error("this node cannot remember the caller")]
     Unremembered,
@@ -354,6 +361,7 @@ impl CallerRejected {
                 RejectionReason::Address
             }
             CallerRejected::Formats { .. }
+            | CallerRejected::Types(_)
             | CallerRejected::Unremembered
             | CallerRejected::Anonymous(_) => RejectionReason::Other,
         }

@@ -4,9 +4,13 @@
 //! |---|---|
 //! | [`guarantees`] | guarantees of the library, and their limits |
 //! | [`recipes`] | following the log, and locks with leases |
+//! | [`evolution`] | changing commands, replies and state |
 //! | [`operations`] | running a cluster, monitoring and recovery |
 //! | [`features`] | available and missing features, each with its tests |
 //! | [`paper`] | differences from the Raft paper, with reasons |
+
+#[doc = include_str!("../docs/evolution.md")]
+pub mod evolution {}
 
 #[doc = include_str!("../docs/features.md")]
 pub mod features {}

@@ -12,6 +12,7 @@
 //! DATA/lost        the entries that the log has lost (`high_water.rs`), if any
 //! DATA/peers       the known incarnation of each member (`known_incarnations.rs`)
 //! DATA/addresses   last known addresses of the cluster (`formation/joiner.rs`), if it was searched
+//! DATA/schema      the types of a typed service (`schema_file.rs`)
 //! DATA/log/        the write-ahead log
 //! DATA/snapshots/  snapshots, complete and partly received
 //! DATA/reserve     reserved space for a start on a full disk
@@ -27,6 +28,7 @@ pub(crate) mod high_water;
 pub(crate) mod known_incarnations;
 pub(crate) mod lineage;
 pub(crate) mod retired;
+pub(crate) mod schema_file;
 pub(crate) mod signing_key;
 pub(crate) mod starts;
 pub(crate) mod text_file;

@@ -2,6 +2,7 @@
 //!
 //! - `start.rs`: assembles a node from the other parts of this crate (`parts.rs`). `storage.rs` and
 //!   `disk_at_start.rs` open and check the data directory, `serve.rs` starts the gRPC server.
+//! - `schema.rs`: checks the types of a typed service against the stored data.
 //! - `bootstrap.rs`, `formation.rs`: the first start of a cluster.
 //! - `proposals.rs`, `reads.rs`, `session.rs`, `membership.rs`, `operations.rs`, `backup.rs`,
 //!   `key_limits.rs`, `stop.rs`: methods of [`Node`] by topic.
@@ -29,6 +30,7 @@ mod promises;
 mod proposals;
 mod reads;
 mod running;
+mod schema;
 mod serve;
 pub(crate) mod session;
 mod shutdown;

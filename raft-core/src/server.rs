@@ -212,6 +212,10 @@ impl RaftService for Service {
         let (at, mut chunks) = (remote(&request), request.into_inner());
         let first = first_message(&mut chunks).await?;
         let from = self.admit(Rpc::Snapshot, at, first.caller.as_ref()).await?.id;
+        if let (Some(types), Some(meta)) = (&self.members.types, &first.meta) {
+            let checked = types.check(&meta.schema);
+            checked.map_err(|change| self.refuse(at, first.caller.as_ref(), &change.into()))?;
+        }
         self.engine.install_snapshot(from, first, chunks).await.map(Response::new)
     }
 

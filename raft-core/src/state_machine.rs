@@ -5,8 +5,10 @@ use std::fmt;
 use std::io::{Read, Write};
 
 use bytes::Bytes;
+use raft_core_types::codec::Undecodable;
 use raft_core_types::member::ClusterId;
 use raft_core_types::position::Position;
+use raft_core_types::schema::{SchemaChange, Subject, Types};
 
 /// Key and value of a record.
 type KeyValue = (Vec<u8>, Vec<u8>);
@@ -88,6 +90,13 @@ pub trait OnDiskStateMachine: Send + 'static {
     /// Removes the state and all records.
     fn reset(&mut self) -> Result<(), MachineError>;
 
+    /// Declares the types of a machine that encodes with [`codec`](crate::command::codec). The node
+    /// then checks them against its data and the other members. Such a machine must read commands
+    /// with [`Entry::decode`]. Called once, before the start. By default, nothing is checked.
+    fn types(&self) -> Option<Types> {
+        None
+    }
+
     /// Returns whether the state is lost when the process ends. A rebuild at every start is then
     /// expected, and neither logged as a warning nor counted. The default is false.
     fn is_volatile(&self) -> bool {
@@ -121,13 +130,36 @@ pub struct Entry {
     pub version: u32,
     /// Proposed command. It shares its memory with other commands, so copy what is kept.
     pub payload: Bytes,
+    /// Whether the leader could decode the command; `None` if it did not try.
+    pub(crate) decodable: Option<bool>,
 }
 
 impl Entry {
     /// Creates an entry, for tests of a state machine.
     #[must_use]
     pub fn new(position: Position, time_unix_ms: u64, version: u32, payload: Bytes) -> Entry {
-        Entry { position, time_unix_ms, version, payload }
+        Entry { position, time_unix_ms, version, payload, decodable: None }
+    }
+
+    /// Decodes the command in agreement with the leader. After the inner error, no member applies
+    /// it. After the outer one, the others do, so this machine must stop.
+    pub fn decode<C>(
+        &self,
+        decode: impl FnOnce(u32, &[u8]) -> Result<C, Undecodable>,
+    ) -> Result<Result<C, Undecodable>, MachineError> {
+        if self.decodable == Some(false) {
+            return Ok(Err(Undecodable::new("the leader could not decode it")));
+        }
+        match decode(self.version, &self.payload) {
+            Err(error) if self.decodable.is_some() => {
+                let what =
+                    format!("the leader read the command at {}; here {error}", self.position);
+                let mut change = SchemaChange::new(Subject::Command, self.version, what);
+                change.remedy = "Start a build that has the types of the other members".into();
+                Err(MachineError::new(change))
+            }
+            decoded => Ok(decoded),
+        }
     }
 }
 

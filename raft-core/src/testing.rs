@@ -8,6 +8,7 @@
 //!
 //! - [`MachineSuite`] tests the laws of state machines on yours. Begin here: a machine that breaks
 //!   a law makes replicas diverge, and nothing else detects it.
+//! - [`assert_schema`] catches an edit of your types that a node would refuse.
 //! - [`Cluster`] runs real nodes in one process, and can crash and restart them. They use a
 //!   [`Network`] in memory that can be cut, delayed and healed. [`ClusterPlan::start_typed`] starts
 //!   one for a [`StateMachine`](crate::StateMachine), with an example.
@@ -29,6 +30,7 @@ mod cluster;
 mod history;
 mod memory_logs;
 mod network;
+mod schema;
 mod seed;
 mod seeded;
 mod simulated;
@@ -49,6 +51,7 @@ pub use crate::testing::history::anomaly::{Anomaly, Shown};
 pub use crate::testing::history::{Call, Done, History, Model, Summary};
 pub use crate::testing::memory_logs::MemoryLogs;
 pub use crate::testing::network::Network;
+pub use crate::testing::schema::assert_schema;
 pub use crate::testing::seeded::{SeededRandom, ShiftedClock};
 pub use crate::testing::simulated::simulate_on_this_thread;
 pub use crate::testing::suite::MachineSuite;

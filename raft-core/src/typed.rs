@@ -24,6 +24,7 @@ use std::{fmt, io};
 use raft_core_rpc::propose::deadline;
 use raft_core_types::answer::Answer;
 use raft_core_types::position::Position;
+use raft_core_types::schema::Schema;
 use raft_core_types::stop_reason::StopReason;
 use tokio::time::timeout_at;
 
@@ -143,6 +144,13 @@ impl<M: StateMachine> TypedNode<M> {
     #[must_use]
     pub fn node(&self) -> &Node {
         &self.node
+    }
+
+    /// Returns the description of the types, which lists their unchecked parts; `None` without
+    /// [`CHECKS_TYPES`](StateMachine::CHECKS_TYPES).
+    #[must_use]
+    pub fn schema(&self) -> Option<&Schema> {
+        self.node.types().map(|types| &types.own)
     }
 
     /// Returns the current status of the node.

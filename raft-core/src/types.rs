@@ -8,11 +8,13 @@
 //! - `status.rs`: a node as it sees itself.
 //! - `applied_command.rs`, `read_level.rs`: what callers receive, and ask for.
 //! - `assembly.rs`: settings of a node that finds its cluster by itself.
+//! - `checked_types.rs`: the types of a typed service, here and on the other members.
 //!
 //! May use no other part of this crate.
 
 pub(crate) mod applied_command;
 pub(crate) mod assembly;
+pub(crate) mod checked_types;
 pub(crate) mod key_limits;
 pub(crate) mod membership;
 pub(crate) mod name;

@@ -29,6 +29,7 @@ mod cluster {
     mod dead_links;
     mod elections;
     mod events;
+    mod evolution;
     mod identities;
     mod inline;
     mod keys;

@@ -93,6 +93,11 @@ impl Engine {
         self.change_lock.versions.claim(version, || self.view.not_reading(version))
     }
 
+    /// Returns whether a member votes in the newest membership.
+    pub(crate) fn has_voter(&self, id: NodeId) -> bool {
+        self.view.seen().membership.membership().voter_ids().any(|voter| voter == id)
+    }
+
     pub(crate) fn not_leading(
         &self,
         to: &ForwardToLeader<TypeConfig>,

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use raft_core_types::member::NodeId;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
 use telegraph_proto::raft::{Caller, HelloReply, HelloRequest};
@@ -20,6 +21,7 @@ use crate::telemetry::metrics::{Metrics, Rpc};
 use crate::telemetry::observer::Observer;
 use crate::transport::channels::{Channels, MESSAGE_MAX_BYTES};
 use crate::transport::format::{FORMAT, check_reader};
+use crate::types::checked_types::CheckedTypes;
 
 /// Generated client of one node.
 pub(crate) type RaftClient = RaftServiceClient<Channel>;
@@ -35,6 +37,8 @@ pub(crate) struct MemberClient {
     pub(crate) refusals: Arc<Refusals>,
     /// Last measured round trip to each member that has answered.
     pub(crate) round_trips: watch::Sender<BTreeMap<NodeId, Duration>>,
+    /// Types of a typed service, which are compared in each hello.
+    pub(crate) types: Option<Arc<CheckedTypes>>,
     metrics: Arc<Metrics>,
 }
 
@@ -43,11 +47,12 @@ impl MemberClient {
     pub(crate) fn new(
         registry: Arc<MemberRegistry>,
         channels: Channels,
+        types: Option<Arc<CheckedTypes>>,
         observer: &Observer,
     ) -> MemberClient {
         let refusals = Arc::new(Refusals::new(&observer.events, &registry));
         let (round_trips, metrics) = (watch::Sender::default(), Arc::clone(&observer.metrics));
-        MemberClient { registry, channels, refusals, round_trips, metrics }
+        MemberClient { registry, channels, types, refusals, round_trips, metrics }
     }
 
     /// Returns a client for calls over the application's connection to a member; `None` for an
@@ -116,24 +121,30 @@ impl MemberClient {
         }
     }
 
+    /// Returns the description of this node's types; empty if it has none.
+    pub(crate) fn schema(&self) -> Bytes {
+        self.types.as_ref().map(|types| types.text.clone()).unwrap_or_default()
+    }
+
     fn hello_request(&self, caller: Caller) -> HelloRequest {
         HelloRequest {
             caller: Some(caller),
             member: Some(self.registry.own().into()),
             oldest_readable_version: FORMAT,
             newest_readable_version: FORMAT,
-            schema: Default::default(),
+            schema: self.schema(),
         }
     }
 
     /// Checks that an answer comes from the member `id`, and records what the member says about
     /// itself.
     async fn recognise(&self, id: NodeId, reply: HelloReply) -> Result<HelloReply, Status> {
-        let registry = Arc::clone(&self.registry);
+        let (registry, types) = (Arc::clone(&self.registry), self.types.clone());
         // Recording a member syncs a file.
         let recognised = self.registry.spawn_blocking(move || {
             registry.recognise(id, reply.caller.as_ref())?;
             check_reader(reply.oldest_readable_version, reply.newest_readable_version)?;
+            types.map_or(Ok(()), |types| types.meet(id, &reply.schema))?;
             if let (Some(caller), Some(said)) = (&reply.caller, &reply.member) {
                 registry.record(caller, said.clone().into());
             }

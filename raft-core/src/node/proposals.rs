@@ -1,5 +1,6 @@
 //! Proposals of a node.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::Stream;
@@ -12,6 +13,7 @@ use telegraph_proto::raft as proto;
 use tokio::time::Instant;
 
 use crate::node::Node;
+use crate::types::checked_types::CheckedTypes;
 
 impl Node {
     /// Proposes a command, here or on the leader, and waits until the leader has applied it. If
@@ -75,6 +77,11 @@ impl Node {
         let command = wire_command(command.into(), None);
         let outcome = self.running.forward.propose_in_term(term, command, deadline(timeout)).await;
         self.record(began, outcome)
+    }
+
+    /// Returns the types of a typed service.
+    pub(crate) fn types(&self) -> Option<&Arc<CheckedTypes>> {
+        self.running.members.types.as_ref()
     }
 }
 

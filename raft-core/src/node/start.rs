@@ -16,6 +16,7 @@ use crate::consensus::apply::machine::Machine;
 use crate::consensus::{Engine, EngineParts};
 use crate::error::StartError;
 use crate::identity::retired::Retirement;
+use crate::identity::schema_file;
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
@@ -25,7 +26,7 @@ use crate::node::parts::NodeParts;
 use crate::node::running::Running;
 use crate::node::shutdown::Shutdown;
 use crate::node::storage::NodeStorage;
-use crate::node::{formation, monitor, serve};
+use crate::node::{formation, monitor, schema, serve};
 use crate::proposals::forward::Forward;
 use crate::proposals::proposer::Proposer;
 use crate::proposals::streams::ProposeStreams;
@@ -51,7 +52,8 @@ pub(crate) async fn start(
     let mut config = with_effective_heartbeat(config);
     let prepared = {
         let (config, environment, node) = (config.clone(), environment.clone(), Span::current());
-        let prepare = move || node.in_scope(|| NodeStorage::prepare(&config, &environment));
+        let types = machine.types();
+        let prepare = move || node.in_scope(|| NodeStorage::prepare(&config, &environment, types));
         spawn_blocking(prepare).await
     };
     let storage = prepared.map_err(|error| StartError::Engine(error.into()))??;
@@ -92,7 +94,7 @@ pub(crate) async fn start(
     let addresses = Arc::new(move |id| addresses.addresses(id));
     let (transport, timeout) = (&environment.transport, config.connect_timeout);
     let channels = Channels::new(transport, addresses, credentials.clone(), &config, &tasks);
-    let members = MemberClient::new(registry, channels, &storage.observer);
+    let members = MemberClient::new(registry, channels, storage.types.clone(), &storage.observer);
     let owner = Arc::clone(&members.registry);
     let machine = WithLineage::new(machine, move || owner.identity().lineage_id());
     let machine = Machine::start(machine).map_err(|error| {
@@ -109,7 +111,7 @@ pub(crate) async fn start(
         clock: Arc::clone(&environment.clock),
         observer: storage.observer.clone(),
     };
-    let engine = match Engine::start(&config, parts).await {
+    let engine = match start_engine(&config, parts, &storage).await {
         Ok(engine) => engine,
         Err(error) => {
             machine.stop(true).await;
@@ -141,6 +143,24 @@ pub(crate) async fn start(
     Ok(open(parts, status, sockets, services))
 }
 
+/// Starts consensus, and records the types once they have read the stored data.
+async fn start_engine(
+    config: &Config,
+    parts: EngineParts,
+    storage: &NodeStorage,
+) -> Result<Engine, StartError> {
+    let engine = Engine::start(config, parts).await?;
+    if let Some(text) = storage.unrecorded_schema.clone() {
+        let files = storage.directory.files.clone();
+        let written = spawn_blocking(move || schema_file::write(&files, text.as_bytes())).await;
+        if let Err(error) = written.unwrap_or_else(|error| Err(StartError::Engine(error.into()))) {
+            engine.stop().await;
+            return Err(error);
+        }
+    }
+    Ok(engine)
+}
+
 fn with_effective_heartbeat(config: Config) -> Config {
     let heartbeat_interval = config.effective_heartbeat_interval();
     if heartbeat_interval < config.heartbeat_interval {
@@ -158,7 +178,7 @@ fn open(
 ) -> Running {
     let NodeParts { config, storage, members, engine, tasks, .. } = &parts;
     let observer = storage.observer.clone();
-    let proposer = Proposer::new(config, engine.clone(), Arc::clone(&members.registry));
+    let proposer = Proposer::new(config, engine.clone(), members);
     let proposer = Arc::new(proposer);
     let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
     let assembly = formation::assembling(&parts);
@@ -172,6 +192,7 @@ fn open(
     };
     // Before any call is served, so that no caller can pass for one of the members in the log.
     monitor::membership::follow(engine, members, &observer.events, tasks);
+    schema::follow_upgrades(members, tasks);
     let (serving, server) = serve::start(service, services, sockets, tasks);
     let (stop_requests, received_requests) = mpsc::channel(1);
     let tls = monitor::start(&parts, &reads, assembly.as_ref(), &stop_requests);

@@ -8,6 +8,7 @@ use raft_core_disk::RealDisk;
 use raft_core_log::LogStore;
 use raft_core_rpc::tls::MemberTls;
 use raft_core_types::member::ClusterId;
+use raft_core_types::schema::Types;
 use tokio::sync::watch;
 
 use crate::config::Config;
@@ -18,13 +19,14 @@ use crate::identity::signing_key::SigningKey;
 use crate::identity::starts::StartHistory;
 use crate::identity::{DataDir, Identity};
 use crate::node::environment::Environment;
-use crate::node::{disk_at_start, lost_entries, program};
+use crate::node::{disk_at_start, lost_entries, program, schema};
 use crate::runtime::random::RandomSource;
 use crate::runtime::tasks;
 use crate::storage::log_opener::OpenedLog;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
+use crate::types::checked_types::CheckedTypes;
 
 /// Creates the data directory; see [`NodeBuilder::prepare`](crate::NodeBuilder::prepare).
 pub(crate) fn prepare_data_dir(config: &Config) -> Result<ClusterId, StartError> {
@@ -49,6 +51,10 @@ pub(crate) struct NodeStorage {
     pub(crate) lost_vote: Option<Bytes>,
     /// Checksum of this program.
     pub(crate) program: u32,
+    /// Types of a typed service.
+    pub(crate) types: Option<Arc<CheckedTypes>>,
+    /// New content for the file that describes them, if it is outdated.
+    pub(crate) unrecorded_schema: Option<String>,
     /// Snapshot directory.
     pub(crate) snapshots: SnapshotDir,
     /// TLS credentials, updated when they are renewed; `None` without TLS.
@@ -64,6 +70,7 @@ impl NodeStorage {
     pub(crate) fn prepare(
         config: &Config,
         environment: &Environment,
+        types: Option<Types>,
     ) -> Result<NodeStorage, StartError> {
         let credentials = config.tls.as_ref().map(MemberTls::new).transpose()?;
         let observer = Observer::default();
@@ -79,6 +86,9 @@ impl NodeStorage {
         if cluster_id != NO_CLUSTER {
             tasks::mark_cluster(cluster_id);
         }
+        // Before the first write, so that a refusal changes no file.
+        let checked = types.map(|types| schema::check(types, &directory, &observer));
+        let (types, unrecorded_schema) = checked.transpose()?.unzip();
         let starts = directory.record_start(environment.random.as_ref())?;
         let signing_key = directory.signing_key(environment.random.as_ref())?;
         disk_at_start::check(config, disk, &observer);
@@ -95,7 +105,10 @@ impl NodeStorage {
         let path = directory.snapshots_path();
         let snapshots = SnapshotDir::open(Arc::clone(&environment.disk), &path)
             .map_err(|source| StartError::Io { path, source })?;
-        let snapshots = snapshots.with_random(Arc::clone(&environment.random));
+        let mut snapshots = snapshots.with_random(Arc::clone(&environment.random));
+        if let Some(types) = &types {
+            snapshots.schema = types.own.of_snapshots().to_string().into();
+        }
         Ok(NodeStorage {
             directory,
             starts,
@@ -104,6 +117,8 @@ impl NodeStorage {
             lost,
             lost_vote,
             program: program::checksum(),
+            types,
+            unrecorded_schema: unrecorded_schema.flatten(),
             snapshots,
             credentials: credentials.map(watch::Sender::new),
             observer,

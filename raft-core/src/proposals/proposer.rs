@@ -15,8 +15,10 @@ use crate::consensus::Engine;
 use crate::consensus::in_flight::{InFlight, Load, Permit};
 use crate::consensus::propose::{ProposalResult, Submitted};
 use crate::consensus::refusal::NotLeading;
+use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::storage::disk_space::LowDisk;
+use crate::types::checked_types::CheckedTypes;
 
 /// Length of a session id, in bytes.
 const CLIENT_ID_BYTES: usize = 16;
@@ -32,16 +34,18 @@ pub(crate) struct Proposer {
     pub(crate) in_flight: Arc<InFlight>,
     entry_bytes: usize,
     low_disk: Arc<LowDisk>,
+    types: Option<Arc<CheckedTypes>>,
 }
 
 impl Proposer {
     /// Creates a proposer with the configured limits.
-    pub(crate) fn new(config: &Config, engine: Engine, registry: Arc<MemberRegistry>) -> Proposer {
+    pub(crate) fn new(config: &Config, engine: Engine, members: &MemberClient) -> Proposer {
         let (commands, bytes) = (config.max_pending_proposals, config.max_pending_bytes);
         Proposer {
             low_disk: Arc::clone(&engine.observer().low_disk),
             engine,
-            registry,
+            registry: Arc::clone(&members.registry),
+            types: members.types.clone(),
             in_flight: InFlight::new(Load { commands, bytes }),
             entry_bytes: config.max_entry_bytes,
         }
@@ -90,7 +94,11 @@ impl Proposer {
             Ok(permit) => permit,
             Err(error) => return Pending::Answered(Ok(Err(error))),
         };
-        let command = Command { time_unix_ms, ..command };
+        let decodable = match self.judge(&command) {
+            Ok(decodable) => decodable,
+            Err(error) => return Pending::Answered(Ok(Err(error))),
+        };
+        let command = Command { time_unix_ms, decodable, ..command };
         match self.engine.submit(&command, term, permit).await {
             Ok(submitted) => Pending::Submitted(submitted),
             Err(why) => Pending::Answered(Err(why)),
@@ -151,6 +159,25 @@ impl Proposer {
         }
         let room = metrics.sessions_room.get().saturating_sub(unapplied as u64);
         (room <= RESERVED_SESSIONS).then_some(Err(ProposeError::Overloaded))
+    }
+
+    /// Decides for all members whether a typed command can be decoded. Fails if a voter is known to
+    /// lack it. The engine's own commands have no payload.
+    fn judge(&self, command: &Command) -> Result<Option<bool>, ProposeError> {
+        let (version, payload) = (command.version, &command.payload);
+        let Some(types) = self.types.as_ref().filter(|_| !payload.is_empty()) else {
+            return Ok(None);
+        };
+        if !types.types.reads_command(version, payload) {
+            return Ok(Some(false));
+        }
+        let mut by = types.narrower(|schema| schema.rejects(version, payload));
+        by.retain(|id| self.engine.has_voter(*id));
+        if by.is_empty() {
+            return Ok(Some(true));
+        }
+        types.held_back.notify_one();
+        Err(ProposeError::VersionNotReadable { version, by })
     }
 
     /// Counts a command as in flight. Fails if it cannot be accepted now: too many others are in

@@ -41,6 +41,10 @@ impl Service {
         }
         check_reader(request.oldest_readable_version, request.newest_readable_version)
             .map_err(|rejection| self.refuse(at, caller, &rejection))?;
+        if let Some(types) = self.members.types.as_ref().filter(|_| admitted.is_member) {
+            let met = types.meet(admitted.id, &request.schema);
+            met.map_err(|change| self.refuse(at, caller, &change.into()))?;
+        }
         if let (true, Some(caller), Some(said)) = (admitted.is_member, caller, request.member) {
             self.members.registry.record(caller, said.into());
         }
@@ -60,6 +64,7 @@ impl Service {
             leader_node_id: self.engine.leader().unwrap_or_default(),
             time_unix_ms: self.engine.now_unix_ms(),
             bootstrap_expect: u32::try_from(registry.members().len()).unwrap_or(u32::MAX),
+            schema: self.members.schema(),
             ..proto::HelloReply::default()
         };
         if let Some(FormationService { formation_state, .. }) = &self.assembly {

@@ -9,6 +9,7 @@ use std::io::Read;
 use bytes::Bytes;
 use raft_core_types::codec::Undecodable;
 use raft_core_types::position::Position;
+use raft_core_types::schema::Types;
 use raft_core_types::typed_reply::TypedReply;
 
 use crate::consensus::apply::recovery::applied_in;
@@ -67,6 +68,10 @@ impl<M: StateMachine> Adapter<M> {
 type Decoded<M> = Result<<M as StateMachine>::Command, Undecodable>;
 
 impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
+    fn types(&self) -> Option<Types> {
+        M::CHECKS_TYPES.then(types_of::<M>)
+    }
+
     fn is_volatile(&self) -> bool {
         true
     }
@@ -127,6 +132,13 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
 }
 
 fn decode<M: StateMachine>(entry: &Entry) -> Result<Decoded<M>, MachineError> {
-    let version = readable::<M>(entry.version, "command")?;
-    Ok(M::decode_command(version, &entry.payload))
+    readable::<M>(entry.version, "command")?;
+    entry.decode(M::decode_command)
+}
+
+/// Returns the types of a state machine.
+pub(crate) fn types_of<M: StateMachine>() -> Types {
+    Types::new::<_, M::Reply, _>(M::VERSION, M::decode_command)
+        .with_state(M::decode_state, |from| image::read::<M>(from).is_ok())
+        .accepting(M::ACCEPTED_CHANGES)
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::marker::PhantomData;
+use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_types::answer::Answer;
@@ -16,11 +17,13 @@ use serde::de::DeserializeOwned;
 use crate::node::session::Session;
 use crate::typed::TypedNode;
 use crate::typed::state_machine::StateMachine;
+use crate::types::checked_types::CheckedTypes;
 
 /// Client session that applies each command exactly once, regardless of retries, and returns its
 /// first reply. Like [`Session`], but with typed commands; cheap to clone.
 pub struct TypedSession<M> {
     session: Session,
+    types: Option<Arc<CheckedTypes>>,
     machine: PhantomData<fn() -> M>,
 }
 
@@ -37,7 +40,7 @@ impl<M: StateMachine> TypedNode<M> {
         command: &M::Command,
         timeout: Duration,
     ) -> Result<Answer<M::Reply>, CommandError> {
-        answered(self.node().propose(proposed::<M>(command)?, timeout).await)
+        answered(self.node().propose(checked::<M>(self.node().types(), command)?, timeout).await)
     }
 
     /// Proposes several commands together to reduce the cost of each, and returns their outcomes in
@@ -52,12 +55,12 @@ impl<M: StateMachine> TypedNode<M> {
         let mut batch = Vec::with_capacity(commands.len());
         for command in commands {
             // `None` is replaced below with the outcome of the proposal.
-            outcomes.push(match proposed::<M>(command) {
+            outcomes.push(match checked::<M>(self.node().types(), command) {
                 Ok(command) => {
                     batch.push(command);
                     None
                 }
-                Err(error) => Some(Err(error.into())),
+                Err(error) => Some(Err(error)),
             });
         }
         let mut applied = self.node().propose_batch(batch, timeout).await.into_iter();
@@ -74,13 +77,17 @@ impl<M: StateMachine> TypedNode<M> {
         command: &M::Command,
         timeout: Duration,
     ) -> Result<Answer<M::Reply>, CommandError> {
-        answered(self.node().propose_once(key, proposed::<M>(command)?, timeout).await)
+        answered(
+            self.node()
+                .propose_once(key, checked::<M>(self.node().types(), command)?, timeout)
+                .await,
+        )
     }
 
     /// Opens a new session. Fails like [`propose`](TypedNode::propose).
     pub async fn open_session(&self, timeout: Duration) -> Result<TypedSession<M>, CommandError> {
         let session = self.node().open_session(timeout).await?;
-        Ok(TypedSession { session, machine: PhantomData })
+        Ok(TypedSession { session, types: self.node().types().cloned(), machine: PhantomData })
     }
 
     /// Opens a session under a name chosen by the caller; see
@@ -91,7 +98,7 @@ impl<M: StateMachine> TypedNode<M> {
         timeout: Duration,
     ) -> Result<TypedSession<M>, CommandError> {
         let session = self.node().open_session_as(name, timeout).await?;
-        Ok(TypedSession { session, machine: PhantomData })
+        Ok(TypedSession { session, types: self.node().types().cloned(), machine: PhantomData })
     }
 
     /// Resumes a session that was opened earlier; see
@@ -99,7 +106,7 @@ impl<M: StateMachine> TypedNode<M> {
     #[must_use]
     pub fn resume_session(&self, id: SessionId, next_sequence: u64) -> TypedSession<M> {
         let session = self.node().resume_session(id, next_sequence);
-        TypedSession { session, machine: PhantomData }
+        TypedSession { session, types: self.node().types().cloned(), machine: PhantomData }
     }
 }
 
@@ -111,7 +118,7 @@ impl<M: StateMachine> TypedSession<M> {
         command: &M::Command,
         timeout: Duration,
     ) -> Result<Answer<M::Reply>, CommandError> {
-        answered(self.session.propose(proposed::<M>(command)?, timeout).await)
+        answered(self.session.propose(checked::<M>(self.types.as_ref(), command)?, timeout).await)
     }
 
     /// Returns the underlying session, with its id and the sequence number of its next command.
@@ -123,7 +130,11 @@ impl<M: StateMachine> TypedSession<M> {
 
 impl<M> Clone for TypedSession<M> {
     fn clone(&self) -> TypedSession<M> {
-        TypedSession { session: self.session.clone(), machine: PhantomData }
+        TypedSession {
+            session: self.session.clone(),
+            types: self.types.clone(),
+            machine: PhantomData,
+        }
     }
 }
 
@@ -136,6 +147,18 @@ impl<M> fmt::Debug for TypedSession<M> {
 /// Encodes a typed command for proposing.
 pub(crate) fn proposed<M: StateMachine>(command: &M::Command) -> Result<Command, Unencodable> {
     Ok(Command::new(codec::encode(command)?).with_version(M::version_of(command)))
+}
+
+/// Encodes a typed command, unless the decoder of its version would read it wrong.
+fn checked<M: StateMachine>(
+    types: Option<&Arc<CheckedTypes>>,
+    command: &M::Command,
+) -> Result<Command, CommandError> {
+    let encoded = proposed::<M>(command)?;
+    if let Some(types) = types.filter(|types| types.converted.contains(&encoded.version)) {
+        types.own.check_command(encoded.version, command).map_err(Box::new)?;
+    }
+    Ok(encoded)
 }
 
 /// Decodes the reply to a proposed command.

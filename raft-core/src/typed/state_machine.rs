@@ -17,7 +17,8 @@ use serde::de::DeserializeOwned;
 /// - `apply` should report invalid commands in its reply. A panic stops the node, and the same
 ///   command then stops every other node.
 /// - [`VERSION`](StateMachine::VERSION) must increase whenever the encoding of commands or state
-///   changes, and whenever the effect of a command changes.
+///   changes, and whenever the effect of a command changes. See
+///   [`evolution`](crate::guide::evolution).
 ///
 /// # Memory and start time
 ///
@@ -61,6 +62,15 @@ pub trait StateMachine:
     /// then lost at the next start**, so leave it on in tests. Members may differ in it.
     const READS_SNAPSHOTS_BACK: bool = true;
 
+    /// Digests of refusals to override, each from the message of a
+    /// [`SchemaChange`](crate::error::SchemaChange). One covers exactly one pair of layouts. Old
+    /// data is then read with the new type, right or wrong.
+    const ACCEPTED_CHANGES: &'static [&'static str] = &[];
+
+    /// Whether the types are [checked](crate::guide::evolution) against the stored data and the
+    /// other members. Turn it off only for a `Deserialize` that must not run without real data.
+    const CHECKS_TYPES: bool = true;
+
     /// Applies a command. The context is the same on every node.
     fn apply(&mut self, command: Self::Command, context: &Context) -> Self::Reply;
 
@@ -76,7 +86,7 @@ pub trait StateMachine:
 
     /// Decodes a command of any `version` up to [`VERSION`](StateMachine::VERSION). A command that
     /// cannot be decoded changes nothing, and its proposer receives an error. All builds that
-    /// support a version must reject the same bytes.
+    /// support a version must reject the same bytes. The leader also calls it before proposing.
     fn decode_command(version: u32, bytes: &[u8]) -> Result<Self::Command, Undecodable> {
         let _ = version;
         codec::decode(bytes)

@@ -57,6 +57,9 @@ impl<M: StateMachine> TypedSubscription<M> {
         &mut self,
     ) -> Result<Option<TypedAppliedCommand<M::Command, M::Reply>>, SubscriptionError> {
         while let Some(change) = self.subscription.next().await? {
+            if change.is_void {
+                continue;
+            }
             let Ok(command) = M::decode_command(change.version, &change.payload) else { continue };
             let reply = match self.replies.to(change.position).map(|it| TypedReply::decode(&it)) {
                 Some(Ok(TypedReply::Reply(reply))) => Some(reply),

@@ -25,4 +25,6 @@ pub struct AppliedCommand {
     pub session: Option<(SessionId, u64)>,
     /// Payload, as proposed. It shares its memory with other commands, so copy what is kept.
     pub payload: Bytes,
+    /// Whether the leader could not decode the command, so that it changed nothing.
+    pub(crate) is_void: bool,
 }

@@ -1,9 +1,8 @@
 //! Encoding of typed commands, replies and states.
 //!
 //! The encoding is postcard, a compact serde format with a published and frozen specification. It
-//! is not self-describing: bytes must be decoded as the type that was encoded. A variant may be
-//! added at the end of an enum; any other change of a type is a new version of it
-//! (`StateMachine::VERSION`).
+//! is not self-describing: bytes must be decoded as the type that was encoded. Nodes and typed
+//! clients check that by the descriptions of the module `schema`.
 
 mod encoder;
 mod sinks;
@@ -16,6 +15,7 @@ use thiserror::Error;
 #[doc(hidden)]
 pub use crate::codec::sinks::Outline;
 use crate::codec::sinks::{InMemory, Outlined};
+use crate::schema::trace::intercept;
 
 /// Advice for a type that needs a self-describing format.
 #[doc(hidden)]
@@ -49,6 +49,9 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Unencodable> 
 /// proportional to the input, not to the lengths it claims. Decoding recurses as deeply as the
 /// value is nested, so never decode a recursive type from untrusted bytes.
 pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Undecodable> {
+    if intercept::<T>(bytes) {
+        return Err(Undecodable::new("raft-core only traces the type"));
+    }
     match postcard::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),
         Ok((_, rest)) => Err(Undecodable(format!("{} bytes are left over", rest.len()))),

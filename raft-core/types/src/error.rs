@@ -5,6 +5,7 @@ use thiserror::Error;
 use crate::answer::ReplyError;
 use crate::codec::Unencodable;
 use crate::member::{Member, NodeId};
+use crate::schema::SchemaChange;
 use crate::stop_reason::StopReason;
 
 /// Error of proposing a command.
@@ -120,6 +121,9 @@ pub enum CommandError {
     /// The command was not proposed, or its outcome is unknown.
     #[error(transparent)]
     Propose(#[from] ProposeError),
+    /// The command or its reply would be read wrong. Nothing was proposed.
+    #[error("the types differ from the members': {0}")]
+    Schema(#[from] Box<SchemaChange>),
 }
 
 impl CommandError {
@@ -128,7 +132,7 @@ impl CommandError {
     #[must_use]
     pub fn may_have_happened(&self) -> bool {
         match self {
-            CommandError::Unencodable(_) => false,
+            CommandError::Unencodable(_) | CommandError::Schema(_) => false,
             CommandError::Reply(error) => error.may_have_happened(),
             CommandError::Propose(error) => error.may_have_happened(),
         }

@@ -174,6 +174,7 @@ impl DecidedBatch {
             time_unix_ms,
             version: command.version,
             payload: command.payload,
+            decodable: command.decodable,
         });
         EntryReply::Reply(self.entries.len() - 1)
     }

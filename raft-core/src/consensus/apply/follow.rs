@@ -172,7 +172,8 @@ pub(super) fn change(record: Record) -> io::Result<Option<AppliedCommand>> {
         None => None,
     };
     let (time_unix_ms, version) = (command.time_unix_ms, command.version);
-    Ok(Some(AppliedCommand { position, time_unix_ms, version, session, payload: command.payload }))
+    let (payload, is_void) = (command.payload, command.decodable == Some(false));
+    Ok(Some(AppliedCommand { position, time_unix_ms, version, session, payload, is_void }))
 }
 
 fn gap(index: u64) -> io::Error {

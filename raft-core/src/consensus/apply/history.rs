@@ -218,7 +218,7 @@ mod tests {
         let last = history.last();
         let position = Position { term: 1, index: last.index + 1 };
         let payload = Bytes::from_static(command.as_bytes());
-        let entry = Entry { position, time_unix_ms: 5, version: 1, payload };
+        let entry = Entry::new(position, 5, 1, payload);
         let mut sums = add_commands(last, &[entry]);
         add_replies(&mut sums, &[Bytes::from_static(reply.as_bytes())]);
         history.add(sums, position.index);

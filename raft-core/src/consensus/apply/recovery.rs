@@ -25,7 +25,7 @@ use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::snapshot_build::blocking;
 use crate::consensus::apply::{records_of, restore};
 use crate::consensus::types::{LogId, log_id, position};
-use crate::error::StartError;
+use crate::error::{SchemaChange, StartError};
 use crate::runtime::fatal_error::Cause;
 use crate::state_machine::MachineError;
 use crate::storage::snapshot::directory::SnapshotDir;
@@ -96,7 +96,8 @@ fn is_replayable(
             return Ok(false);
         };
         for record in records {
-            if change(record)?.is_some_and(|command| !reads(command.version, &command.payload)) {
+            let command = change(record)?.filter(|command| !command.is_void);
+            if command.is_some_and(|command| !reads(command.version, &command.payload)) {
                 return Ok(false);
             }
         }
@@ -161,6 +162,10 @@ pub(crate) fn applied_in(records: &[(Vec<u8>, Vec<u8>)]) -> Position {
 /// Returns the reason why consensus did not start. `cause` is the fatal error recorded by its
 /// parts, if any.
 pub(crate) fn not_started(error: &dyn std::error::Error, cause: Option<Cause>) -> StartError {
+    if let Some(change) = cause.as_ref().and_then(|it| it.source()?.downcast_ref::<SchemaChange>())
+    {
+        return change.clone().into();
+    }
     match cause {
         Some(cause) if cause.is::<NewerVersion>() => StartError::TooNew(cause),
         _ => damaged(error.to_string()),

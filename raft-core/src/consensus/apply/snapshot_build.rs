@@ -84,6 +84,7 @@ impl SnapshotBuild {
             session_bytes: sessions.encoded_len(),
             command_version: engine_records.version,
             history_sum: engine_records.history,
+            schema: self.snapshots.schema.clone(),
             ..proto::SnapshotMeta::default()
         };
         let snapshots = self.snapshots.clone();

@@ -53,7 +53,13 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     async fn new_client(&mut self, id: NodeId, info: &MemberInfo) -> MemberNetwork {
         self.0.members.registry.list(record_of(id, info));
         let metrics = self.0.observer.metrics.peer(id);
-        let peer = PeerClient { id, outbound: Arc::clone(&self.0), metrics, bulk: None };
+        let peer = PeerClient {
+            id,
+            outbound: Arc::clone(&self.0),
+            metrics,
+            bulk: None,
+            owes_hello: Arc::default(),
+        };
         MemberNetwork { bulk: peer.for_bulk(), peer, heartbeats: None }
     }
 }

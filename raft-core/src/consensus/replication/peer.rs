@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use openraft::RPCTypes;
@@ -88,6 +88,9 @@ pub(crate) struct PeerClient {
     pub(crate) metrics: Arc<PeerMetrics>,
     /// Receipts of the connection for entries and snapshots, if this client uses that one.
     pub(crate) bulk: Option<ReceiptCount>,
+    /// Whether the types are yet to be compared. The member may run another build than at its last
+    /// hello, so a new leader greets it again before it sends entries.
+    pub(crate) owes_hello: Arc<AtomicBool>,
 }
 
 /// Error of a failed call, as openraft expects it.
@@ -96,7 +99,12 @@ pub(crate) type CallError = RPCError<TypeConfig>;
 impl PeerClient {
     /// Returns a client of the same member for entries and snapshots.
     pub(crate) fn for_bulk(&self) -> PeerClient {
-        PeerClient { bulk: Some(self.outbound.members.channels.receipts(self.id)), ..self.clone() }
+        let owes_hello = Arc::new(self.outbound.members.types.is_some().into());
+        PeerClient {
+            owes_hello,
+            bulk: Some(self.outbound.members.channels.receipts(self.id)),
+            ..self.clone()
+        }
     }
 
     /// Returns a gRPC client of the member. The first call on a connection exchanges identities,
@@ -107,7 +115,8 @@ impl PeerClient {
         };
         let mut client =
             raft_client(if self.bulk.is_some() { channels.bulk } else { channels.consensus });
-        if !channels.is_verified.load(Ordering::Acquire) {
+        if !channels.is_verified.load(Ordering::Acquire) || self.owes_hello.load(Ordering::Acquire)
+        {
             if let Err(status) = self.outbound.members.hello_on(self.id, &mut client).await {
                 if status.code() == Code::FailedPrecondition {
                     self.outbound.members.channels.try_next_address(self.id);
@@ -115,6 +124,7 @@ impl PeerClient {
                 return Err(self.failed(status));
             }
             channels.is_verified.store(true, Ordering::Release);
+            self.owes_hello.store(false, Ordering::Release);
         }
         Ok(client)
     }

@@ -12,7 +12,7 @@ use telegraph_proto::raft as proto;
 use telegraph_proto::raft::BackupHead;
 
 use crate::identity::text_file::DataFiles;
-use crate::identity::{Identity, read_identity};
+use crate::identity::{Identity, read_identity, schema_file};
 use crate::runtime::clock::{SystemClock, WallClock as _};
 use crate::storage::offline::backup_file::reader::BackupReader;
 use crate::storage::offline::backup_file::writer::BackupWriter;
@@ -91,7 +91,7 @@ pub fn backup(data_dir: &Path, to: &Path, tail: Tail) -> Result<BackupSummary, O
     let log = open(&dir)?;
     let (snapshot, passed_over) = newest_sound(files.disk(), &data_dir.join("snapshots"))?;
     let source = BackupContent::new(&log, dir.path(), snapshot, tail)?;
-    let head = head_of(identity, &source).map_err(|source| OfflineError::io(to, source))?;
+    let head = head_of(&files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
     write_aside(to, |aside| source.write(aside, to, &head, &mut |_, _| {}))?;
     Ok(BackupSummary { passed_over, ..summary_of(&head) })
 }
@@ -174,7 +174,7 @@ fn copy_snapshot(
     };
     let term = term.max(last.term);
     let source = BackupContent { log: None, snapshot: Some(snapshot), from: 0, to: 0, last, term };
-    let head = head_of(identity, &source).map_err(|source| OfflineError::io(to, source))?;
+    let head = head_of(files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
     write_aside(to, |aside| source.write(aside, to, &head, progress))?;
     Ok(BackupSummary { passed_over, ..summary_of(&head) })
 }
@@ -283,7 +283,11 @@ fn log_position(
     Ok(found.map(|record| proto::Position { term: record.term, index }))
 }
 
-fn head_of(identity: Identity, source: &BackupContent<'_>) -> io::Result<BackupHead> {
+fn head_of(
+    files: &DataFiles,
+    identity: Identity,
+    source: &BackupContent<'_>,
+) -> io::Result<BackupHead> {
     let mut backup_id = [0; 16];
     getrandom::fill(&mut backup_id).map_err(io::Error::other)?;
     Ok(BackupHead {
@@ -296,7 +300,7 @@ fn head_of(identity: Identity, source: &BackupContent<'_>) -> io::Result<BackupH
         last: Some(source.last),
         term: source.term,
         lineage_id: identity.restored.map(Into::into).unwrap_or_default(),
-        schema: Default::default(),
+        schema: schema_file::read(files).map_err(io::Error::other)?.into(),
     })
 }
 

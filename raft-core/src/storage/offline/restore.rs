@@ -18,7 +18,7 @@ use telegraph_proto::raft::BackupHead;
 use telegraph_proto::raft::entry::Payload;
 
 use crate::config::Config;
-use crate::identity::{DataDir, Identity};
+use crate::identity::{DataDir, Identity, schema_file};
 use crate::runtime::clock::{SystemClock, WallClock as _};
 use crate::storage::offline::backup::{BackupSummary, lineage_of, verify_backup};
 use crate::storage::offline::backup_file::reader::{BackupItem, BackupReader};
@@ -86,6 +86,8 @@ pub(crate) fn restore_into(from: &Path, restore: &Restore) -> Result<Restored, O
     let (data_dir, identity) = (&restore.data_dir, new_identity(&head, restore)?);
     let directory =
         DataDir::create(data_dir, identity).map_err(|error| of_start(data_dir, error))?;
+    schema_file::write(&directory.files, &head.schema)
+        .map_err(|error| of_start(data_dir, error))?;
     let leftover = restore_snapshot(&mut reader, &directory.snapshots_path(), restore)?;
     let staged = data_dir.join(STAGED_LOG);
     restore_log(reader, leftover, &staged, restore)?;

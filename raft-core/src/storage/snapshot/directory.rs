@@ -6,6 +6,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use prost::Message as _;
 use raft_core_disk::{Disk, FileReader, FileWriter, remove_unsynced};
 use telegraph_proto::raft::{Position, SnapshotMeta};
@@ -26,6 +27,8 @@ const SYNC_BYTES: usize = 1 << 20;
 /// - Files that are being written have unique names, also across processes.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotDir {
+    /// Description of the types in the snapshots that this node writes; may be empty.
+    pub(crate) schema: Bytes,
     disk: Arc<dyn Disk>,
     path: Arc<Path>,
     random: Arc<dyn RandomSource>,
@@ -39,6 +42,7 @@ impl SnapshotDir {
         disk.create_dir(path)?;
         disk.restrict_dir(path);
         let directory = SnapshotDir {
+            schema: Bytes::new(),
             disk,
             path: path.into(),
             random: Arc::new(SystemRandom),

@@ -58,7 +58,7 @@ pub(super) fn batches(commands: &[Command], random: &mut Random) -> Vec<Batch> {
                 let hurry = if random.below(8) == 0 { STEP_MAX_MS } else { 2000 };
                 time_unix_ms += random.below(hurry);
                 let Command { payload, version } = command.clone();
-                Entry { position: at, time_unix_ms, version, payload }
+                Entry::new(at, time_unix_ms, version, payload)
             })
             .collect();
         at.index += 1;

@@ -44,7 +44,7 @@ impl StateMachine for Tally {
 
 fn entry(index: u64, version: u32, payload: Vec<u8>) -> Entry {
     let position = Position { term: 1, index };
-    Entry { position, time_unix_ms: 1000 + index, version, payload: payload.into() }
+    Entry::new(position, 1000 + index, version, payload.into())
 }
 
 fn add(index: u64, name: &str, amount: u64) -> Entry {

@@ -1,0 +1,51 @@
+//! Catches an edit of stored types before it is deployed.
+
+use std::path::Path;
+use std::{fs, io};
+
+use raft_core_types::schema::Schema;
+
+use crate::typed::adapter::types_of;
+use crate::typed::state_machine::StateMachine;
+
+/// Asserts that `M` reads all data of the types described in a file, which you commit. Creates the
+/// file if it is missing, and updates it after a harmless edit.
+///
+/// Knowing no data, it is stricter than a node: it also panics if a last variant was removed, an
+/// integer narrowed, or a name changed without `#[serde(alias = "old")]`. To accept such an edit,
+/// delete the file.
+#[track_caller]
+pub fn assert_schema<M: StateMachine>(path: impl AsRef<Path>) {
+    if let Err(why) = update::<M>(path.as_ref()) {
+        panic!("{}: {why}", path.as_ref().display());
+    }
+}
+
+fn update<M: StateMachine>(path: &Path) -> Result<(), Box<dyn std::error::Error>> {
+    let recorded = match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+        text => Some(Schema::parse(&text?).ok_or("it is no description of types")?),
+    };
+    let mut own = types_of::<M>().describe(&recorded);
+    if let Some(recorded) = &recorded {
+        if recorded.version() > M::VERSION {
+            return Err(
+                format!("VERSION fell from {} to {}", recorded.version(), M::VERSION).into()
+            );
+        }
+        let changes = own.reads(recorded)?;
+        if let Some(change) = changes.narrowed.into_iter().next() {
+            return Err(change.into());
+        }
+        if let Some(renamed) = changes.renamed.first() {
+            let remedy = "If it means the same, keep the old name as #[serde(alias)]";
+            return Err(format!("{renamed}. {remedy}; otherwise raise VERSION and convert").into());
+        }
+        own.keep(recorded, M::VERSION);
+    }
+    if recorded.as_ref() != Some(&own) {
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        fs::write(path, own.to_string())?;
+    }
+    Ok(())
+}

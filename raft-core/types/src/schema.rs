@@ -1,0 +1,29 @@
+//! Descriptions of commands, replies and states, and the check that one build reads the data of
+//! another. The encoding stores neither names nor types, so the bytes alone reveal no edit.
+//!
+//! - `layout.rs`: the description of one type; `text.rs`: its stored form.
+//! - `trace.rs` finds the layout of a type through its `Deserialize`, which `probe.rs` answers.
+//!   `request.rs` has the calls, and `sample.rs` makes values where the probe needs them.
+//! - `compare.rs` checks a layout against another, `payload.rs` against bytes, and `value.rs`
+//!   against a value.
+//! - `description.rs`: the layouts of a service; `types.rs`: their source; `change.rs`: the error.
+
+mod change;
+mod compare;
+mod description;
+mod layout;
+mod payload;
+mod probe;
+mod request;
+mod sample;
+mod text;
+pub(crate) mod trace;
+mod types;
+mod value;
+
+#[cfg(test)]
+mod tests;
+
+pub use change::{SchemaChange, Subject};
+pub use description::{Comparison, Schema, Unchecked};
+pub use types::Types;
