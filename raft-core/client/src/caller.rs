@@ -13,6 +13,7 @@ use raft_core_rpc::propose::RETRY_PAUSE;
 use raft_core_rpc::reply::{NotProcessed, Outcome};
 use raft_core_types::error::ProposeError;
 use raft_core_types::member::ClusterId;
+use raft_core_types::schema::Schema;
 use telegraph_proto::raft;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::{debug, warn};
@@ -74,6 +75,12 @@ impl Caller {
     /// Returns the longest round trip to a connected member.
     pub(crate) fn round_trip(&self) -> Duration {
         self.route().round_trip()
+    }
+
+    /// Returns the types of the leader, or else of the member that described them last.
+    pub(crate) fn schema(&self) -> Option<Arc<Schema>> {
+        let route = self.route();
+        route.leader().and_then(|leader| leader.schema.clone()).or_else(|| route.schema.clone())
     }
 
     /// Proposes a command. Sends it again only while it certainly was not proposed.
@@ -201,7 +208,10 @@ impl Caller {
         let mut route = self.route();
         route.learn(address);
         match route.keep(&connection) {
-            true => Ok(connection),
+            true => {
+                route.schema = connection.schema.clone().or(route.schema.take());
+                Ok(connection)
+            }
             false => Err(format!("{address}: it belongs to another cluster")),
         }
     }

@@ -26,7 +26,7 @@ pub type Session = session::Session<Client>;
 /// A client of one cluster. Cheap to clone; clones share connections.
 #[derive(Clone, Debug)]
 pub struct Client {
-    caller: Caller,
+    pub(crate) caller: Caller,
 }
 
 impl Client {

@@ -1,6 +1,7 @@
 //! One TCP connection to one member, after its handshake.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
@@ -8,6 +9,7 @@ use raft_core_net::lookup_problem;
 use raft_core_rpc::propose_stream::{MESSAGE_BYTES, ProposeStream};
 use raft_core_rpc::status::explain;
 use raft_core_types::member::ClusterId;
+use raft_core_types::schema::Schema;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
 use telegraph_proto::raft::{Caller, HelloRequest};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -48,6 +50,8 @@ pub(crate) struct Connection {
     pub(crate) caller: Caller,
     pub(crate) service: RaftServiceClient<Channel>,
     pub(crate) stream: ProposeStream,
+    /// Types of the member, if it has described them.
+    pub(crate) schema: Option<Arc<Schema>>,
     /// Duration of the greeting.
     pub(crate) round_trip: Duration,
     /// Time allowed for one round trip.
@@ -174,5 +178,6 @@ async fn send_hello(
     // It ends with the connection.
     tokio::spawn(task);
     let (address, round_trip, step) = (address.to_owned(), asked.elapsed(), step(config));
-    Ok(Connection { address, round_trip, step, cluster_id, caller, service, stream })
+    let schema = Schema::parse(&reply.schema).map(Arc::new);
+    Ok(Connection { address, round_trip, step, cluster_id, caller, service, stream, schema })
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_types::member::ClusterId;
+use raft_core_types::schema::Schema;
 
 use crate::connection::Connection;
 
@@ -17,6 +18,8 @@ const ADDRESSES_MAX: usize = 64;
 /// - Holds at most [`ADDRESSES_MAX`] addresses, each once, and connections to these only.
 #[derive(Debug, Default)]
 pub(crate) struct Route {
+    /// Types of the member that described them last.
+    pub(crate) schema: Option<Arc<Schema>>,
     addresses: Vec<String>,
     leader: Option<String>,
     connections: HashMap<String, Arc<Connection>>,

@@ -1,42 +1,36 @@
 //! A client that encodes a service's commands and decodes its replies.
 
 use std::fmt;
-use std::marker::PhantomData;
+use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_types::answer::Answer;
-use raft_core_types::applied::Applied;
-use raft_core_types::codec::{self, Unencodable};
 use raft_core_types::command::Command;
-use raft_core_types::error::{CommandError, ProposeError};
+use raft_core_types::error::CommandError;
 use raft_core_types::id::SessionId;
 use raft_core_types::key::IdempotencyKey;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::client::{Client, Session};
+use crate::form::Form;
 
 /// A client of a typed service (`StateMachine`) with commands of type `C` and replies of type `R`.
 /// Cheap to clone; clones share connections.
 ///
-/// `C` and `R` must be the members' own types, or types with the same encoding ([`codec`]). The
-/// encoding is not self-describing, so a wrong type may decode without an error.
+/// `C` and `R` must be the members' own types, or types with the same encoding
+/// ([`codec`](raft_core_types::codec)). A command that the members would read wrong, or whose reply
+/// this client would, fails with [`CommandError::Schema`] and is not sent.
 pub struct TypedClient<C, R> {
     client: Client,
-    form: Form<C, R>,
+    form: Arc<Form<C, R>>,
 }
 
 /// A session of typed commands. Each command is applied once, however often it is sent, and returns
 /// its first reply. Cheap to clone; clones share the [`Session`].
 pub struct TypedSession<C, R> {
     session: Session,
-    form: Form<C, R>,
-}
-
-/// Encodes commands and decodes replies.
-struct Form<C, R> {
-    version_of: fn(&C) -> u32,
-    reply: PhantomData<fn() -> R>,
+    form: Arc<Form<C, R>>,
 }
 
 impl<C: Serialize, R: DeserializeOwned> TypedClient<C, R> {
@@ -45,7 +39,13 @@ impl<C: Serialize, R: DeserializeOwned> TypedClient<C, R> {
     /// is 1 for a service whose command format has never changed.
     #[must_use]
     pub fn new(client: Client, version_of: fn(&C) -> u32) -> TypedClient<C, R> {
-        TypedClient { client, form: Form { version_of, reply: PhantomData } }
+        TypedClient { form: Arc::new(Form::new(version_of, Some(client.clone()))), client }
+    }
+
+    /// Turns off the comparison with the members' types.
+    #[must_use]
+    pub fn unchecked(self) -> TypedClient<C, R> {
+        TypedClient { form: Arc::new(Form::new(self.form.version_of, None)), ..self }
     }
 
     /// Proposes a command to the leader and waits until it is applied. The command is then on the
@@ -56,7 +56,8 @@ impl<C: Serialize, R: DeserializeOwned> TypedClient<C, R> {
     /// See [`CommandError`]; [`CommandError::may_have_happened`] returns whether the command may
     /// have been applied.
     pub async fn propose(&self, command: &C, timeout: Duration) -> Result<Answer<R>, CommandError> {
-        self.form.read(self.client.propose(self.form.write(command)?, timeout).await)
+        let (command, timeout) = self.form.write(command, timeout).await?;
+        self.form.read(self.client.propose(command, timeout).await)
     }
 
     /// Proposes commands together and returns the outcome of each, in order:
@@ -66,12 +67,12 @@ impl<C: Serialize, R: DeserializeOwned> TypedClient<C, R> {
         commands: &[C],
         timeout: Duration,
     ) -> Vec<Result<Answer<R>, CommandError>> {
-        let written: Vec<_> = commands.iter().map(|command| self.form.write(command)).collect();
+        let (written, timeout) = self.form.write_all(commands, timeout).await;
         let sound = written.iter().filter_map(|command| command.as_ref().ok().cloned());
         let mut applied = self.client.propose_batch(sound, timeout).await.into_iter();
-        let outcome = |command: Result<Command, Unencodable>| match command {
+        let outcome = |command: Result<Command, CommandError>| match command {
             Ok(_) => applied.next().map(|outcome| self.form.read(outcome)),
-            Err(error) => Some(Err(error.into())),
+            Err(error) => Some(Err(error)),
         };
         written.into_iter().filter_map(outcome).collect()
     }
@@ -84,7 +85,7 @@ impl<C: Serialize, R: DeserializeOwned> TypedClient<C, R> {
         command: &C,
         timeout: Duration,
     ) -> Result<Answer<R>, CommandError> {
-        let command = self.form.write(command)?;
+        let (command, timeout) = self.form.write(command, timeout).await?;
         self.form.read(self.client.propose_once(key, command, timeout).await)
     }
 
@@ -119,7 +120,8 @@ impl<C: Serialize, R: DeserializeOwned> TypedSession<C, R> {
     /// Proposes a command and sends it again until its reply arrives or the timeout
     /// expires: [`Session::propose`].
     pub async fn propose(&self, command: &C, timeout: Duration) -> Result<Answer<R>, CommandError> {
-        self.form.read(self.session.propose(self.form.write(command)?, timeout).await)
+        let (command, timeout) = self.form.write(command, timeout).await?;
+        self.form.read(self.session.propose(command, timeout).await)
     }
 
     /// The underlying session, with its id and the number of its next command.
@@ -129,23 +131,7 @@ impl<C: Serialize, R: DeserializeOwned> TypedSession<C, R> {
     }
 }
 
-impl<C: Serialize, R: DeserializeOwned> Form<C, R> {
-    fn write(&self, command: &C) -> Result<Command, Unencodable> {
-        Ok(Command::new(codec::encode(command)?).with_version((self.version_of)(command)))
-    }
-
-    fn read(&self, outcome: Result<Applied, ProposeError>) -> Result<Answer<R>, CommandError> {
-        Ok(outcome?.answer()?)
-    }
-}
-
 // Implemented by hand, because a derived `Clone` would require it of commands and replies too.
-impl<C, R> Clone for Form<C, R> {
-    fn clone(&self) -> Form<C, R> {
-        Form { version_of: self.version_of, reply: PhantomData }
-    }
-}
-
 impl<C, R> Clone for TypedClient<C, R> {
     fn clone(&self) -> TypedClient<C, R> {
         TypedClient { client: self.client.clone(), form: self.form.clone() }

@@ -8,3 +8,4 @@ mod examples;
 mod names;
 mod real_member;
 mod tls;
+mod types;
