@@ -25,7 +25,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft_core_types::position::Position;
 
-use crate::consensus::apply::sessions::fill::IdleCount;
 use crate::consensus::apply::sessions::keys::{KeyChanges, Keys};
 use crate::consensus::apply::sessions::limits::{LIMITS, Limits};
 use crate::consensus::apply::sessions::record::{ClientId, KeptReply, SessionHead};
@@ -91,7 +90,9 @@ pub(crate) struct Sessions {
     kept: usize,
     changed_heads: BTreeSet<ClientId>,
     changed_replies: BTreeSet<(ClientId, u64)>,
-    idle: IdleCount,
+    /// Number of sessions last used before `idle_before_unix_ms`. No replicated decision uses it.
+    idle: usize,
+    idle_before_unix_ms: u64,
     /// Table of keys, once its limits were set.
     keys: Option<Keys>,
 }
@@ -141,7 +142,8 @@ impl Sessions {
             kept: 0,
             changed_heads: BTreeSet::new(),
             changed_replies: BTreeSet::new(),
-            idle: IdleCount::default(),
+            idle: 0,
+            idle_before_unix_ms: 0,
             keys: None,
         }
     }
@@ -254,7 +256,7 @@ impl Sessions {
         session.head = after;
         self.changed_heads.insert(stamp.client);
         if before.last_used_unix_ms != time_unix_ms {
-            self.idle.forget(before.last_used_unix_ms);
+            self.idle -= usize::from(before.last_used_unix_ms < self.idle_before_unix_ms);
             self.by_use.remove(&(before.last_used_unix_ms, stamp.client));
             self.by_use.insert((time_unix_ms, stamp.client));
         }
@@ -292,7 +294,7 @@ impl Sessions {
     fn remove(&mut self, client: ClientId) {
         let Some(session) = self.open.remove(&client) else { return };
         self.by_use.remove(&(session.head.last_used_unix_ms, client));
-        self.idle.forget(session.head.last_used_unix_ms);
+        self.idle -= usize::from(session.head.last_used_unix_ms < self.idle_before_unix_ms);
         self.kept -= session.replies.len();
         self.changed_heads.insert(client);
         let sequences = session.replies.iter().map(|kept| (client, kept.sequence));
