@@ -177,9 +177,8 @@ fn open(
     services: Routes,
 ) -> Running {
     let NodeParts { config, storage, members, engine, tasks, .. } = &parts;
-    let observer = storage.observer.clone();
-    let proposer = Proposer::new(config, engine.clone(), members);
-    let proposer = Arc::new(proposer);
+    let (observer, end_of_tasks) = (storage.observer.clone(), tasks.ended().clone());
+    let proposer = Arc::new(Proposer::new(config, engine.clone(), members));
     let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
     let assembly = formation::assembling(&parts);
     let service = Service {
@@ -196,9 +195,7 @@ fn open(
     let (serving, server) = serve::start(service, services, sockets, tasks);
     let (stop_requests, received_requests) = mpsc::channel(1);
     let tls = monitor::start(&parts, &reads, assembly.as_ref(), &stop_requests);
-    if let Some(assembly) = &assembly {
-        formation::assemble(assembly, &parts, &status);
-    }
+    assembly.inspect(|assembly| formation::assemble(assembly, &parts, &status));
     let forward = Forward {
         propose_streams: ProposeStreams::new(members.clone(), tasks),
         proposer,
@@ -207,7 +204,6 @@ fn open(
     };
     let NodeParts { config, storage, members, engine, machine, tasks, .. } = parts;
     let (span, files) = (tasks.span().clone(), storage.directory.files.clone());
-    let end_of_tasks = tasks.ended().clone();
     let shutdown = Shutdown {
         engine: engine.clone(),
         machine: machine.clone(),
