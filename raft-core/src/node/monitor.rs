@@ -30,6 +30,7 @@ use crate::node::monitor::reconcile::MembershipReconciler;
 use crate::node::monitor::stalled_disk::StallWatch;
 use crate::node::monitor::status::StatusMonitor;
 use crate::node::parts::NodeParts;
+use crate::node::schema::follow_upgrades;
 use crate::node::shutdown::StopRequest;
 use crate::reads::Reads;
 use crate::runtime::tasks::TaskSet;
@@ -58,6 +59,7 @@ pub(crate) fn start(
     tasks.spawn(distance::watch(members.clone(), config.clone(), observer.events.clone()));
     tasks.spawn(engine.clone().run_failover(members.channels.clone(), config.heartbeat_interval));
     watch_snapshots(engine, tasks);
+    follow_upgrades(members, tasks);
     let (handing_over, timeout) = (engine.clone(), config.election_timeout_max);
     tasks.spawn(async move { handing_over.retry_transfer(timeout).await });
     let (regaining, registry) = (engine.clone(), Arc::clone(&members.registry));

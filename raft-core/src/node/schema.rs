@@ -128,7 +128,7 @@ impl Stored<'_> {
             // After a rollback, a version that left no command is free for other types.
             schema.keep(recorded, newest.max(schema.version()));
         }
-        Ok(format!("{schema}sound {}..{}\n", self.sound.start, self.sound.end))
+        Ok(format!("{}sound {}..{}\n", schema.of_data(), self.sound.start, self.sound.end))
     }
 
     fn check_snapshot(&self, file: &SnapshotFile) -> Result<(), StartError> {

@@ -26,7 +26,7 @@ use crate::node::parts::NodeParts;
 use crate::node::running::Running;
 use crate::node::shutdown::Shutdown;
 use crate::node::storage::NodeStorage;
-use crate::node::{formation, monitor, schema, serve};
+use crate::node::{formation, monitor, serve};
 use crate::proposals::forward::Forward;
 use crate::proposals::proposer::Proposer;
 use crate::proposals::streams::ProposeStreams;
@@ -191,7 +191,6 @@ fn open(
     };
     // Before any call is served, so that no caller can pass for one of the members in the log.
     monitor::membership::follow(engine, members, &observer.events, tasks);
-    schema::follow_upgrades(members, tasks);
     let (serving, server) = serve::start(service, services, sockets, tasks);
     let (stop_requests, received_requests) = mpsc::channel(1);
     let tls = monitor::start(&parts, &reads, assembly.as_ref(), &stop_requests);

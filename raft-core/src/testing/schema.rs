@@ -33,7 +33,7 @@ fn update<M: StateMachine>(path: &Path) -> Result<(), Box<dyn std::error::Error>
                 format!("VERSION fell from {} to {}", recorded.version(), M::VERSION).into()
             );
         }
-        let changes = own.reads(recorded)?;
+        let changes = own.reads(&recorded.of_data())?;
         if let Some(change) = changes.narrowed.into_iter().next() {
             return Err(change.into());
         }

@@ -394,6 +394,33 @@ async fn a_member_with_other_types_is_refused_or_stops_and_never_skips() {
     assert_eq!(total(&site.start::<First>(3).await).await, 10);
 }
 
+#[tokio::test]
+async fn a_snapshot_of_other_types_is_refused_even_from_a_member_without_a_description() {
+    let site = Site::of(3);
+    let nodes = [site.start::<First>(1).await, site.start(2).await];
+    let third = site.start::<Unmarked>(3).await;
+    nodes[0].bootstrap().await.unwrap();
+    third.shutdown().await.unwrap();
+    for _ in 0..3 {
+        once(&nodes[0], &TEN).await.unwrap();
+    }
+    let mut senders = Vec::new();
+    for node in &nodes {
+        total(node).await;
+        node.node().take_snapshot().await.unwrap();
+        wait("the purge", || !node.node().metrics().contains("purged_index 0\n")).await;
+        senders.push(site.replace::<Unmarked>(node.node()).await);
+    }
+    let grown = site.start::<Grown>(3).await;
+    let mut events = grown.node().events();
+    wait("the refusal", || {
+        matches!(events.try_recv(), Ok(Event::CallerRejected { why, .. })
+            if why.contains("State.count: was added"))
+    })
+    .await;
+    assert!(files(&site.path(3).join("snapshots")).is_empty());
+}
+
 #[test]
 fn a_test_catches_an_edit_and_follows_harmless_ones() {
     fn refusal<M: StateMachine>(path: &Path) -> String {

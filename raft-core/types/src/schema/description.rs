@@ -73,10 +73,17 @@ impl Schema {
         Schema { version: 0, accepted: BTreeSet::new(), layouts }
     }
 
+    /// Returns the description of this build's data. It lacks the accepted changes, which would
+    /// also let the old build read what this one writes.
+    #[must_use]
+    pub fn of_data(&self) -> Schema {
+        Schema { accepted: BTreeSet::new(), ..self.clone() }
+    }
+
     /// Returns the part that describes a snapshot of this build: its state, and stored replies.
     #[must_use]
     pub fn of_snapshots(&self) -> Schema {
-        let mut part = self.clone();
+        let mut part = self.of_data();
         part.layouts.retain(|key, _| key.0 == self.version && key.1 != Subject::Command);
         part
     }
@@ -156,8 +163,7 @@ impl Schema {
 
     /// Checks that this client reads no reply of a service wrong.
     pub fn check_replies(&self, service: &Schema) -> Result<(), SchemaChange> {
-        // A change that the members have accepted still misleads an old client.
-        let service = Schema { accepted: BTreeSet::new(), ..service.clone() };
+        let service = service.of_data();
         let remedy = "Use the members' type of reply".to_owned();
         self.reads(&service).map(drop).map_err(|it| SchemaChange { remedy, digest: None, ..it })
     }

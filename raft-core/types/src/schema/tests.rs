@@ -212,6 +212,7 @@ fn an_earlier_version_is_compared_with_the_type_that_its_decoder_reads() {
     let digests = vec![&*refused.digest.unwrap().leak()].leak();
     let accepting = types::<Noted>(1).accepting(digests).describe(None);
     assert!(accepting.reads(&old).is_ok() && old.reads(&accepting).is_ok());
+    assert!(old.reads(&accepting.of_data()).is_err());
     assert!(types::<Turned>(1).accepting(digests).describe(None).reads(&old).is_err());
 }
 
