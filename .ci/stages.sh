@@ -84,6 +84,7 @@ stage_power_losses() {
 # bug has to be found.
 stage_simulation() {
   need_compiler
+  cargo test --locked --test nodes -- --ignored slow_state::
   # Clippy turns some optimisations off.
   unset RUSTC_WORKSPACE_WRAPPER
   cargo test --locked --test simulation --config raft-core/sim/optimised.toml -- --ignored --skip a_hundred

@@ -154,7 +154,7 @@ impl Events {
         }
     }
 
-    /// Logs events about snapshots and the membership.
+    /// Logs events about snapshots and the membership. The others are logged above.
     fn log_further(&self, event: &Event) {
         match event {
             Event::SnapshotBuilt { upto, bytes, took } => {
@@ -198,7 +198,6 @@ impl Events {
             Event::Replaced { name, old, new } => {
                 info!(name, old, new, "a member has taken the place of its former self");
             }
-            // Logged above.
             Event::LeaderElected { .. }
             | Event::LeaderLost { .. }
             | Event::TermChanged { .. }

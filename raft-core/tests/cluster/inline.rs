@@ -41,6 +41,7 @@ async fn commands_are_applied_once_beside_snapshots_and_a_crash() {
         (config.snapshot_after_entries, config.keep_entries) = (50, 1);
     });
     let cluster = plan.start_typed::<Sum>().await;
+    cluster.agree().await;
     let crashed = cluster.leader().await;
     cluster.crash(crashed).await;
     let (member, timeout) = (cluster.member(cluster.leader().await), cluster.timeout());

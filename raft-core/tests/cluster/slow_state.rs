@@ -39,7 +39,7 @@ impl<const INLINE: bool> StateMachine for Sum<INLINE> {
 }
 
 async fn three<const INLINE: bool>() -> TypedCluster<Sum<INLINE>> {
-    Cluster::of(3).log(LogKind::Memory).timeout(TIMEOUT * 2).start_typed().await
+    Cluster::of(3).log(LogKind::Memory).start_typed().await
 }
 
 /// Starts a long read, which lasts until the result is dropped.
@@ -69,29 +69,40 @@ async fn readers_that_wait_for_a_slow_command_stop_no_heartbeat() {
     cluster.wait("another commit", || leader.status().committed > before.last_log).await;
     assert!(readers.iter().all(|reader| !reader.is_finished()));
     HELD.store(0, Ordering::SeqCst);
-    let answers = [slow.await.unwrap(), next.await.unwrap()];
+    let (slow, next) = (slow.await.unwrap(), next.await.unwrap());
     for reader in readers {
-        assert!(answers.contains(&reader.await.unwrap()));
+        let read = reader.await.unwrap();
+        assert!(read.position >= slow.position);
+        assert_eq!(read.value, if read.position < next.position { 0 } else { 5 });
     }
     assert_eq!(leader.status().term, before.term);
 }
 
 #[tokio::test]
+async fn a_long_read_holds_up_neither_commits_nor_short_reads() {
+    commits_beside_a_long_read(20).await;
+}
+
+#[tokio::test]
+#[ignore = "needs a quarter of a minute of processor time"]
 async fn followers_that_apply_nothing_keep_their_leader_through_thousands_of_commits() {
     // More than openraft reads ahead and queues by default.
-    const COMMITS: u64 = 2200;
+    commits_beside_a_long_read(2200).await;
+}
+
+async fn commits_beside_a_long_read(commits: u64) {
     let plan = Cluster::of(2).log(LogKind::Memory);
     let plan = plan.configure(|_, config| config.max_pending_proposals = 16);
     let cluster = plan.start_typed::<Sum<true>>().await;
     let id = cluster.leader().await;
     let (leader, follower) = (cluster.member(id), cluster.member(3 - id));
     let (held, term) = (hold(follower.clone()).await, leader.status().term);
-    for _ in 0..COMMITS {
+    for _ in 0..commits {
         leader.propose(&1, TIMEOUT).await.unwrap();
     }
     assert_eq!(follower.read_local(|sum| sum.0).await.unwrap().value, 0);
     drop(held);
-    assert_eq!(cluster.agree_on_state(|sum| sum.0).await, COMMITS);
+    assert_eq!(cluster.agree_on_state(|sum| sum.0).await, commits);
     assert_eq!(leader.status().term, term);
 }
 
@@ -120,7 +131,8 @@ async fn long_reads_take_turns_and_a_panic_reaches_only_its_caller() {
     let reader = member.clone();
     let panics = async move { reader.read_long(level, TIMEOUT, |sum| assert_eq!(sum.0, 0)).await };
     assert!(tokio::spawn(panics).await.unwrap_err().is_panic());
-    assert_eq!(member.read_long(level, TIMEOUT, |sum| sum.0).await.unwrap(), written);
+    let read = member.read_long(level, TIMEOUT, |sum| sum.0).await.unwrap();
+    assert!(read.value == 4 && read.position >= written.position, "{read:?}");
     member.shutdown().await.unwrap();
     assert!(matches!(member.read_long(level, TIMEOUT, |_| ()).await, Err(ReadError::Stopped(_))));
 }

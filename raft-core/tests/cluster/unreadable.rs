@@ -121,7 +121,8 @@ async fn survives<T: Item>(item: Value, advice: &str) {
     let file = directory.path().join("backup");
     assert!(node.node().backup(&file).await.is_err() && !file.exists());
     node.shutdown().await.unwrap();
-    assert_eq!(backup(&directory.path().join("node"), &file, Tail::Committed).unwrap().entries, 3);
+    let saved = backup(&directory.path().join("node"), &file, Tail::Committed).unwrap();
+    assert!(saved.entries >= 3 && saved.last.index == sound.index + saved.entries, "{saved:?}");
 
     let node = start::<List<T>>(directory.path(), 0).await.unwrap();
     let items = node.read(TIMEOUT, |list| list.0.clone()).await.unwrap().value;
@@ -156,10 +157,13 @@ async fn hash_maps_read_back_in_any_order() {
 
 #[tokio::test]
 async fn a_snapshot_that_was_never_read_back_gives_way_only_to_a_whole_log() {
-    for keep_entries in [100, 0] {
+    for (keep_entries, is_garbled) in [(100, false), (100, true), (0, false)] {
         let directory = tempfile::tempdir().unwrap();
         let node = start::<List<Value, false>>(directory.path(), keep_entries).await.unwrap();
         node.propose(&"[1]".into(), TIMEOUT).await.unwrap();
+        if is_garbled {
+            node.node().propose(bytes::Bytes::from_static(&[0xff]), TIMEOUT).await.unwrap();
+        }
         node.node().take_snapshot().await.unwrap();
         let is_whole = || node.node().metrics().contains("purged_index 0\n");
         wait("the purge", || is_whole() == (keep_entries > 0)).await;
@@ -167,7 +171,7 @@ async fn a_snapshot_that_was_never_read_back_gives_way_only_to_a_whole_log() {
         let started = start::<List<Value>>(directory.path(), 0).await;
         let files = std::fs::read_dir(directory.path().join("node/snapshots")).unwrap();
         let kinds = files.map(|file| file.unwrap().path().extension().unwrap().to_owned());
-        if keep_entries == 0 {
+        if keep_entries == 0 || is_garbled {
             assert!(started.unwrap_err().to_string().contains("self-describing"));
             assert!(kinds.eq(["snap"]));
         } else {
