@@ -40,6 +40,7 @@ fn texts_receipts_and_edits_pass_between_releases() {
 #[ignore = "needs a release: mixed.sh"]
 fn a_timer_follows_to_a_new_device_between_releases() {
     in_every_mix(|site| {
+        site.clients.insert("bob/new", site.clients["bob"]);
         site.play(
             r#"alice timer bob 1h
             bob conversations => "timer_seconds":3600
