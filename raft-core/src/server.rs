@@ -190,7 +190,7 @@ impl RaftService for Service {
         request: Request<Streaming<AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
         let (at, mut requests) = (remote(&request), request.into_inner());
-        let first = first_message(&mut requests).await?;
+        let first = first_message(&mut requests, FIRST_MESSAGE_TIMEOUT).await?;
         let from = self.admit(Rpc::Append, at, first.caller.as_ref()).await?.id;
         let requests = stream::once(async { Ok(first) }).chain(requests);
         Ok(Response::new(Box::pin(self.engine.inbound().append(from, requests))))
@@ -210,7 +210,7 @@ impl RaftService for Service {
         request: Request<Streaming<SnapshotChunk>>,
     ) -> Result<Response<SnapshotReply>, Status> {
         let (at, mut chunks) = (remote(&request), request.into_inner());
-        let first = first_message(&mut chunks).await?;
+        let first = first_message(&mut chunks, FIRST_MESSAGE_TIMEOUT).await?;
         let from = self.admit(Rpc::Snapshot, at, first.caller.as_ref()).await?.id;
         if let (Some(types), Some(meta)) = (&self.members.types, &first.meta) {
             let checked = types.check(&meta.schema);
@@ -270,9 +270,9 @@ fn remote<T>(request: &Request<T>) -> Remote {
     request.extensions().get::<Remote>().copied().flatten()
 }
 
-async fn first_message<T>(messages: &mut Streaming<T>) -> Result<T, Status> {
+async fn first_message<T>(messages: &mut Streaming<T>, within: Duration) -> Result<T, Status> {
     let late = |_| Status::deadline_exceeded("nothing came");
-    let first = timeout(FIRST_MESSAGE_TIMEOUT, messages.message()).await.map_err(late)??;
+    let first = timeout(within, messages.message()).await.map_err(late)??;
     first.ok_or_else(|| Status::invalid_argument("the stream is empty"))
 }
 

@@ -22,7 +22,9 @@ use tonic::{Status, Streaming};
 use crate::consensus::propose::ProposalResult;
 use crate::consensus::refusal::NotLeading;
 use crate::proposals::proposer::{Pending, Proposer, late};
-use crate::server::{ProposeReplies, Remote, Service, first_message, requested_timeout};
+use crate::server::{
+    DEADLINE_MAX, ProposeReplies, Remote, Service, first_message, requested_timeout,
+};
 use crate::telemetry::metrics::Rpc;
 
 /// Maximum number of commands in a message; a message with more is invalid.
@@ -66,7 +68,8 @@ impl Service {
         at: Remote,
         mut requests: Streaming<ProposeStreamRequest>,
     ) -> Result<ProposeReplies, Status> {
-        let first = first_message(&mut requests).await?;
+        // It may hold large commands, which take long on a narrow link.
+        let first = first_message(&mut requests, DEADLINE_MAX).await?;
         self.admit(Rpc::Propose, at, first.caller.as_ref()).await?;
         let proposals = ProposalStream {
             proposer: Arc::clone(&self.proposer),
