@@ -150,10 +150,9 @@ impl Password {
 
     /// Returns the other texts from which earlier versions derived secrets, the latest first.
     pub(crate) fn earlier_forms(&self) -> impl Iterator<Item = Zeroizing<String>> + use<> {
-        let bare = self.bare().to_owned().into();
-        distinct([self.prepared.clone(), prepare(&self.typed), self.typed.clone(), bare])
-            .into_iter()
-            .skip(1)
+        let bare = Zeroizing::new(self.bare().to_owned());
+        let whole = if bare == self.typed { self.prepared.clone() } else { prepare(&self.typed) };
+        distinct([self.prepared.clone(), whole, self.typed.clone(), bare]).into_iter().skip(1)
     }
 
     /// Returns the texts under which an archive may be encrypted: by this version, by an earlier

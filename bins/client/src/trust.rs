@@ -61,10 +61,12 @@ impl Trust {
     /// Returns the fingerprints of the trusted authorities, as managers print them.
     pub(crate) fn fingerprints(&self) -> Vec<String> {
         match self {
-            Self::Authority(pem) => CertificateDer::pem_slice_iter(pem)
-                .flatten()
-                .map(|it| hex::encode(Sha256::digest(it)))
-                .collect(),
+            Self::Authority(pem) => {
+                CertificateDer::pem_slice_iter(&text::pem(pem).unwrap_or_default())
+                    .flatten()
+                    .map(|it| hex::encode(Sha256::digest(it)))
+                    .collect()
+            }
             Self::Fingerprint(pinned) => vec![hex::encode(pinned)],
         }
     }
