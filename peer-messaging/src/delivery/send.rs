@@ -33,6 +33,13 @@ impl DeliverySession {
         for id in context.progress.sent_to(self.peer) {
             context.report_stage(self.peer, id, DeliveryStage::Pending, is_request);
         }
+        if is_request {
+            // The answer also holds for the messages that a short call has left out.
+            let rest = context.store.read_now(|view| view.next_batch(self.peer, 0))?;
+            for queued in rest.iter().filter(|it| !it.entry.is_control) {
+                context.progress.report(self.peer, queued.id, (DeliveryStage::Pending, true));
+            }
+        }
         outcome
     }
 

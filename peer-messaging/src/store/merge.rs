@@ -15,8 +15,8 @@ use crate::store::record::{MessageRow, with_content};
 use crate::store::table::{Table, WritableRows};
 use crate::store::view::{View, decode_record};
 
-/// Number of control messages that a kept edit counts for, because it holds a text.
-const EDIT_COST: u64 = 100;
+/// Size of a kept edit that counts as one further control message.
+const CONTROL_BYTES: u64 = 128;
 /// Number of control messages from which no receipt is kept. Receipts have no other limit.
 const MAX_RECEIPTS: u64 = 10_000;
 
@@ -55,7 +55,7 @@ impl<C: WritableRows> View<'_, C> {
                 (it.reaction, it.reacted_unix_ms) = (new.emoji.clone(), now_unix_ms);
             }
             _ if keeps_text => {
-                peer.state.controls += EDIT_COST;
+                peer.state.controls += content.encoded_len() as u64 / CONTROL_BYTES;
                 (it.edit, it.edited_unix_ms) = (Some(content.clone()), now_unix_ms);
             }
             _ => {}
