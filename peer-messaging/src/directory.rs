@@ -41,8 +41,9 @@ pub enum DirectoryError {
 /// Source of addresses and keys of users. The messenger queries it at first contact, and again if a
 /// user is not reached at the known addresses.
 ///
-/// Implementations return only data that the user has signed, and verify it first. Answers may be
-/// outdated, but not forged. Implementations limit the duration of each query themselves.
+/// Implementations return only data that the user has signed, and verify it first. Addresses may
+/// be outdated, but not forged. Any key can sign any name, so the key at a first contact is only as
+/// true as the directory. Implementations limit the duration of each query themselves.
 pub trait Directory: Send + Sync + 'static {
     /// Looks up the user with this name. Fails with [`DirectoryError::Unknown`] only if it is
     /// certain that there is none.

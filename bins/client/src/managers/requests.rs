@@ -47,9 +47,9 @@ impl ManagerClient {
     }
 
     /// `GET /users/{username}`, from a majority of different managers, one answer each. For callers
-    /// that do not want to rely on a single manager. Managers that do not answer are skipped.
-    /// Managers are distinguished by the node id that they claim. Each manager asked may raise the
-    /// size of the majority.
+    /// that compare them. Managers that do not answer are skipped.
+    /// Managers are distinguished by the node id that they claim, so one can pass for several. Each
+    /// manager asked may raise the size of the majority.
     pub async fn user_from_majority(
         &self,
         username: &Username,

@@ -26,7 +26,8 @@ impl FromStr for MemberFlag {
             // A whole address keeps its spelling, which running managers compare.
             let is_whole = |text: &str| {
                 let parts = text.rsplit_once(':').map(|(host, port)| (host, port.parse()));
-                matches!(parts, Some((host, Ok(1_u16..))) if !host.is_empty() && !host.contains('/'))
+                matches!(parts, Some((host, Ok(1_u16..))) if !host.is_empty())
+                    && !text.contains('/')
             };
             let forms = [part.trim().to_owned(), telegraph_input::address(part, port)];
             let whole = forms.into_iter().find(|form| is_whole(form));
