@@ -265,12 +265,12 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         of("Promise", 0, proto::PromiseReply { promised: true, detail: "why".into() }),
         join(join_reply::Result::Joined(joined)),
         join(join_reply::Result::NotLeader(elsewhere)),
-        join(join_reply::Result::Refused(proto::JoinRefused {
-            reason: 1,
-            detail: "why".into(),
-            is_replaced: true,
-        })),
+        join(join_reply::Result::Refused(refusal())),
     ];
     seeds.extend([0, 1, 3, 5].map(refuse));
     seeds
+}
+
+fn refusal() -> proto::JoinRefused {
+    proto::JoinRefused { reason: 1, detail: "why".into(), is_replaced: true }
 }

@@ -1,4 +1,4 @@
-//! Tells a node that was replaced under its name from one that was only removed.
+//! Distinguishes a node that was replaced under its name from one that was only removed.
 
 use raft_core_types::member::NodeId;
 use telegraph_proto::raft::JoinRefused;

@@ -20,7 +20,7 @@ pub(super) enum State {
     Stopped,
     Removed,
     Running(ClusterStatus),
-    /// It may run, but gave no answer, for this reason.
+    /// The manager may run, but gave no answer, for this reason.
     Unknown(String),
 }
 

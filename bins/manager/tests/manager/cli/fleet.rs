@@ -69,7 +69,7 @@ impl Fleet {
         settings
     }
 
-    /// Starts a manager that is told the addresses of three. Its settings are in `NAME.toml`.
+    /// Starts a manager that knows the addresses of three. Its settings are in `NAME.toml`.
     pub(crate) fn start_from_file(&mut self, host: u8, known: [u8; 3]) {
         let (name, known) = (name(host), known.map(address));
         let mut text = format!("name = {name:?}\nadvertise = {:?}\n", address(host));
