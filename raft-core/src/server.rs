@@ -39,9 +39,9 @@ use telegraph_proto::raft::raft_service_server::RaftService;
 use telegraph_proto::raft::{
     AppendReply, AppendRequest, Caller, HelloReply, HelloRequest, JoinReply, JoinRequest,
     PromiseReply, PromiseRequest, ProposeReply, ProposeRequest, ProposeStreamReply,
-    ProposeStreamRequest, ReadIndexReply, ReadIndexRequest, SnapshotChunk, SnapshotOffsetReply,
-    SnapshotOffsetRequest, SnapshotReply, TransferLeaderReply, TransferLeaderRequest, VoteReply,
-    VoteRequest,
+    ProposeStreamRequest, ReadIndexReply, ReadIndexRequest, SnapshotChunk, SnapshotMeta,
+    SnapshotOffsetReply, SnapshotOffsetRequest, SnapshotReply, TransferLeaderReply,
+    TransferLeaderRequest, VoteReply, VoteRequest,
 };
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status, Streaming};
@@ -135,6 +135,17 @@ impl Service {
         Ok(admitted)
     }
 
+    /// Refuses a snapshot that this node would read wrong.
+    fn check_types(
+        &self,
+        from: Remote,
+        caller: Option<&Caller>,
+        meta: Option<&SnapshotMeta>,
+    ) -> Result<(), Status> {
+        let (Some(types), Some(meta)) = (&self.members.types, meta) else { return Ok(()) };
+        types.check(&meta.schema).map(drop).map_err(|it| self.refuse(from, caller, &it.into()))
+    }
+
     fn refuse(&self, from: Remote, caller: Option<&Caller>, rejection: &CallerRejected) -> Status {
         let reason = rejection.reason();
         self.engine.observer().metrics.refused_callers.one(reason.label());
@@ -202,6 +213,7 @@ impl RaftService for Service {
     ) -> Result<Response<SnapshotOffsetReply>, Status> {
         let (at, request) = (remote(&request), request.into_inner());
         let from = self.admit(Rpc::Snapshot, at, request.caller.as_ref()).await?.id;
+        self.check_types(at, request.caller.as_ref(), request.meta.as_ref())?;
         self.engine.snapshot_offset(from, request).await.map(Response::new)
     }
 
@@ -212,10 +224,7 @@ impl RaftService for Service {
         let (at, mut chunks) = (remote(&request), request.into_inner());
         let first = first_message(&mut chunks, FIRST_MESSAGE_TIMEOUT).await?;
         let from = self.admit(Rpc::Snapshot, at, first.caller.as_ref()).await?.id;
-        if let (Some(types), Some(meta)) = (&self.members.types, &first.meta) {
-            let checked = types.check(&meta.schema);
-            checked.map_err(|change| self.refuse(at, first.caller.as_ref(), &change.into()))?;
-        }
+        self.check_types(at, first.caller.as_ref(), first.meta.as_ref())?;
         self.engine.install_snapshot(from, first, chunks).await.map(Response::new)
     }
 

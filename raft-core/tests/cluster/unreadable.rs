@@ -35,6 +35,7 @@ impl<T: Item, const READS_BACK: bool> StateMachine for List<T, READS_BACK> {
     type Reply = ();
 
     const READS_SNAPSHOTS_BACK: bool = READS_BACK;
+    const CHECKS_TYPES: bool = READS_BACK;
 
     fn apply(&mut self, text: String, _: &Context) {
         match serde_json::from_str(&text) {
