@@ -12,12 +12,13 @@ use openraft::RPCTypes;
 use openraft::base::BoxStream;
 use openraft::errors::Unreachable;
 use openraft::raft::AppendResult;
+use tokio::sync::MutexGuard;
 use tokio::time::Instant;
 
 use crate::consensus::replication::append_stream::{AppendStream, Request};
 use crate::consensus::replication::commit_delay::CommitDelay;
 use crate::consensus::replication::peer::{CallError, PeerClient};
-use crate::consensus::types::TypeConfig;
+use crate::consensus::types::{LogId, TypeConfig, position};
 use crate::runtime::planted::PlantedBug;
 
 /// Size of entries from which a request may keep a narrow link busy for long, in bytes.
@@ -47,7 +48,15 @@ where
         return Ok(Box::pin(stream::iter([Ok(reply)])));
     }
     let window = peer.outbound.append_window;
+    // openraft starts anew when a member's record changes, while the former stream still delivers.
+    let sending = match is_large(&first) {
+        true => Some(bulk.metrics.sending.lock().await),
+        false => bulk.metrics.sending.try_lock().ok(),
+    };
     let open = if is_large(&first) {
+        if let Some(held) = held_already(bulk, &first).await? {
+            return Ok(Box::pin(stream::iter([Ok(Ok(Some(held)))])));
+        }
         // Asks first whether the entries fit the member's log, so that they are not sent in vain.
         let question = Request { entries: Vec::new(), ..first };
         let mut open = AppendStream::open(bulk, &question, window).await?;
@@ -70,6 +79,7 @@ where
         under_way: VecDeque::with_capacity(window),
         window,
         peer: bulk,
+        _sending: sending,
     };
     pipe.sent(&first);
     Ok(Box::pin(stream::unfold(Some(pipe), |pipe: Option<AppendPipeline<'_, S>>| async move {
@@ -85,6 +95,17 @@ where
 
 fn is_large(request: &Request) -> bool {
     request.entries.iter().map(|entry| entry.encoded.len()).sum::<usize>() >= LARGE_BYTES
+}
+
+/// Returns the last entry of a request that the member has acknowledged before, if it confirms
+/// that now.
+async fn held_already(peer: &PeerClient, request: &Request) -> Result<Option<LogId>, CallError> {
+    let acknowledged = peer.metrics.acknowledged(request.vote.leader_id.term);
+    let mut ids = request.entries.iter().map(|entry| entry.id);
+    let Some(held) = ids.rfind(|id| Some(position(*id)) <= acknowledged) else { return Ok(None) };
+    let question = Request { prev_log_id: Some(held), entries: Vec::new(), ..*request };
+    let mut open = AppendStream::open(peer, &question, 1).await?;
+    Ok(timely_reply(peer, &mut open).await?.unwrap_or(None))
 }
 
 /// Receives the reply to a request without entries.
@@ -126,6 +147,7 @@ struct AppendPipeline<'p, S> {
     under_way: VecDeque<(Instant, bool)>,
     window: usize,
     peer: &'p PeerClient,
+    _sending: Option<MutexGuard<'p, ()>>,
 }
 
 impl<S> AppendPipeline<'_, S> {

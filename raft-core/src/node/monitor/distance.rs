@@ -32,14 +32,16 @@ const STRANGERS: usize = 8;
 
 /// Keeps the round trips of `members` up to date. Never returns.
 pub(crate) async fn watch(members: MemberClient, config: Config, events: Events) {
-    let mut warned = None;
+    let (mut warned, mut is_in_doubt) = (None, false);
     for round in (0..ROUNDS).cycle() {
         sleep(PAUSE).await;
         let listed = members.registry.members();
         let is_kept = |id: &NodeId| listed.contains_key(id) || !members.registry.belongs();
         members.round_trips.send_modify(|known| known.retain(|id, _| is_kept(id)));
         let mut due = Vec::from_iter(listed.into_keys());
-        due.retain(|id| round == 0 || !members.round_trips.borrow().contains_key(id));
+        due.retain(|id| {
+            round == 0 || is_in_doubt || !members.round_trips.borrow().contains_key(id)
+        });
         join_all(due.into_iter().map(|id| measure(&members, id))).await;
         if !members.registry.belongs() {
             measure_strangers(&members, &events.awaited.silent()).await;
@@ -47,6 +49,11 @@ pub(crate) async fn watch(members: MemberClient, config: Config, events: Events)
         let farthest = members.round_trips.borrow().iter().map(|(id, time)| (*time, *id)).max();
         let Some((round_trip, member)) = farthest else { continue };
         let advised = config.advised_round_trip(round_trip);
+        // A busy moment looks like distance, so the next round must confirm it.
+        is_in_doubt = advised > warned && !is_in_doubt;
+        if is_in_doubt {
+            continue;
+        }
         if let Some(advised) = advised.filter(|_| advised > warned) {
             tracing::warn!(
                 member,

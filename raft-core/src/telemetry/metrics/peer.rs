@@ -25,6 +25,8 @@ pub(crate) struct PeerMetrics {
     pub(crate) misses_us: AtomicBool,
     /// Index of the last entry that the member reported as applied.
     pub(crate) applied: Gauge,
+    /// Held by a stream of entries, so that a later one can wait for its end.
+    pub(crate) sending: tokio::sync::Mutex<()>,
     /// Term and position of the last entry that the member acknowledged to this node.
     acknowledged: Mutex<Option<(u64, Position)>>,
 }
@@ -38,6 +40,7 @@ impl Default for PeerMetrics {
             low_disk: AtomicBool::new(false),
             misses_us: AtomicBool::new(false),
             applied: Gauge::default(),
+            sending: tokio::sync::Mutex::default(),
             acknowledged: Mutex::default(),
         }
     }

@@ -143,6 +143,9 @@ impl ClusterPlan {
         cluster.start_all().await;
         cluster.form().await;
         cluster.leader().await;
+        // A heartbeat may arrive before the first entry, without which a member cannot campaign.
+        let has_it = |id| !cluster.node(id).status().voters.is_empty();
+        cluster.wait("the first entry", || cluster.up().into_iter().all(has_it)).await;
         cluster
     }
 
