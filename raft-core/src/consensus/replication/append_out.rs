@@ -24,7 +24,8 @@ use crate::runtime::planted::PlantedBug;
 /// Size of entries from which a request may keep a narrow link busy for long, in bytes.
 const LARGE_BYTES: usize = 8 << 10;
 
-type Answer = Result<AppendResult<TypeConfig>, CallError>;
+/// Reply to one request, or the reason why there is none.
+pub(crate) type Answer = Result<AppendResult<TypeConfig>, CallError>;
 
 /// Sends the requests of `input` and returns their replies in order. The stream ends after the
 /// first error, or when `input` has ended and all requests are answered. `heartbeats` is the stream
