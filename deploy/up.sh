@@ -35,7 +35,8 @@ deploy "$stack_file"
 wait_until "all managers to run this version" is_settled
 wait_until "a leader, and all voters to answer" has_voters '*'
 [[ -z $port ]] || publish
-manager status
+# An election may be under way.
+manager status || wait_until "a leader" has_voters '*'
 if [[ -n $port ]]; then
   step "for people outside, with the name of any host"
   echo "telegraph --manager HOST:$port --ca-fingerprint $(manager certs fingerprint /run/secrets/ca.pem) register NAME"

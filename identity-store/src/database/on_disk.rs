@@ -172,7 +172,11 @@ impl Table for sled::Tree {
 
 impl From<sled::Error> for StoreError {
     fn from(error: sled::Error) -> StoreError {
-        StoreError::View(Box::new(error))
+        match error {
+            // sled would print the system's error in its debug form.
+            sled::Error::Io(error) => io_error(error),
+            error => StoreError::View(Box::new(error)),
+        }
     }
 }
 

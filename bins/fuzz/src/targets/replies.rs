@@ -235,7 +235,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let refuse = |method| {
         seed(0, [seed(method, [vec![Code::FailedPrecondition as u8], refusal.encode_to_vec()])])
     };
-    let mut seeds = vec![
+    let seeds = vec![
         of("Hello", 2, hello),
         of("Vote", 0, ballot.clone()),
         of("PreVote", 0, ballot),
@@ -267,8 +267,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         join(join_reply::Result::NotLeader(elsewhere)),
         join(join_reply::Result::Refused(refusal())),
     ];
-    seeds.extend([0, 1, 3, 5].map(refuse));
-    seeds
+    seeds.into_iter().chain([0, 1, 3, 5].map(refuse)).collect()
 }
 
 fn refusal() -> proto::JoinRefused {
