@@ -275,7 +275,7 @@ impl Engine {
     /// call costs a round of heartbeats, which `reads/shared_round.rs` shares among readers.
     pub(crate) async fn read_index(&self, timeout: Duration) -> Result<Position, NotLeading> {
         let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(timeout);
-        match self.raft.get_read_linearizer(option).await {
+        match self.log_scope.wrap(self.raft.get_read_linearizer(option)).await {
             Ok(linearizer) => Ok(position(*linearizer.read_log_id().log_id())),
             Err(RaftError::Fatal(_)) => Err(NotLeading::Stopped),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {

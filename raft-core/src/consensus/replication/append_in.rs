@@ -89,8 +89,8 @@ impl InboundCalls {
         if request.leader_transfer && !pre {
             // A successor campaigns in the term after that of the leader who asked it, and a term
             // has one leader. So the request need not name the leader whose lease it overrides.
-            let ours =
-                self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(stopped)?;
+            let ours = self.raft.with_raft_state(|state| *state.vote_ref());
+            let ours = self.log_scope.wrap(ours).await.map_err(stopped)?;
             let is_predecessor = ours.leader_id.term + 1 == vote.leader_id.term;
             asked.leadership_transfer_from = is_predecessor.then_some(ours);
         }

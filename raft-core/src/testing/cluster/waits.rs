@@ -52,7 +52,10 @@ impl Cluster {
                 return false;
             };
             leader = Some(id);
+            // A first leader may be heard before its entries arrive, and could not be replaced yet.
+            let informed = views.iter().filter(|(_, view)| !view.voters.is_empty()).count();
             leads.next().is_none()
+                && informed * 2 > views.len()
                 && views.len() == ids.len()
                 && views.iter().all(|(_, view)| view.leader == Some(leads_as))
         })
