@@ -10,7 +10,7 @@ use crate::conversation::Retention;
 use crate::envelope::Sender;
 use crate::store::Store;
 use crate::store::blob::{is_name, name_of};
-use crate::store::database::{Database, Files, RESTORED, failed, for_each_batch};
+use crate::store::database::{Database, Files, failed, for_each_batch};
 use crate::store::error::StoreError;
 use crate::store::memtable::Memtable;
 use crate::store::table::{Table, WritableRows, second};
@@ -21,6 +21,7 @@ const OWNER: &[u8] = b"owner";
 
 /// Maximum size of a part with rows in bytes, several times that of any that is written.
 pub const MAX_PART_BYTES: u64 = 64 << 20;
+const RESTORED: &[u8] = b"restored";
 
 /// Store that is being restored from the parts of [`crate::Messenger::back_up`]. This needs no key.
 /// All methods block. The files are of no use before [`Restore::finish`].

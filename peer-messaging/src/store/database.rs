@@ -27,10 +27,8 @@ const MIN_FREE_BYTES: usize = 16 << 20;
 /// Size from which a batch of copied rows is complete.
 const BATCH_BYTES: usize = if cfg!(test) { 16 << 10 } else { 4 << 20 };
 
-/// Key in [`Table::Meta`] of the generation of the log that follows the database.
-pub(crate) const GENERATION: &[u8] = b"generation";
-/// Key in [`Table::Meta`] that is present from a restore until a messenger has started.
-pub(crate) const RESTORED: &[u8] = b"restored";
+/// Empty table that exists while the log may have changes. It is no row, so no copy inherits it.
+const LOG_IN_USE: Definition<'static> = Definition::new("log-in-use");
 
 type Definition<'a> = TableDefinition<'a, &'static [u8], &'static [u8]>;
 type Scanned<'a> = Result<
@@ -77,7 +75,7 @@ impl Files {
         let wal = path.with_added_extension("wal");
         if path.exists()
             && !wal.try_exists().map_err(StoreError::disk)?
-            && Database::open(&LockedFile::lock(path)?)?.had_log()?
+            && Database::open(&LockedFile::lock(path)?)?.needs_log()?
         {
             return Err(StoreError::Damaged(LOST_LOG));
         }
@@ -226,6 +224,15 @@ impl Database {
     /// Opens the database in `file`, or creates it. After a crash or a failed write, it is restored
     /// to its last commit.
     pub(crate) fn open(file: &LockedFile) -> Result<Self, StoreError> {
+        Self::open_with(file, None)
+    }
+
+    /// Works like [`Database::open`], and records that the database is incomplete without its log.
+    pub(crate) fn open_for_log(file: &LockedFile) -> Result<Self, StoreError> {
+        Self::open_with(file, Some(LOG_IN_USE))
+    }
+
+    fn open_with(file: &LockedFile, mark: Option<Definition<'static>>) -> Result<Self, StoreError> {
         let mut builder = redb::Database::builder();
         builder.set_cache_size(CACHE_BYTES);
         // Reads the whole file once and refuses a damaged one. Without this check, redb may panic
@@ -233,19 +240,26 @@ impl Database {
         builder.set_check_integrity_on_open(true);
         let database = builder.create_with_backend(file.clone()).map_err(failed)?;
         let transaction = database.begin_write().map_err(failed)?;
-        for table in Table::ALL {
-            transaction.open_table(definition(table)).map_err(failed)?;
+        for table in Table::ALL.into_iter().map(definition).chain(mark) {
+            transaction.open_table(table).map_err(failed)?;
         }
         transaction.commit().map_err(failed)?;
         Ok(Self(database))
     }
 
-    /// Returns `false` for a store of format 1, and for one that was just restored.
-    fn had_log(&self) -> Result<bool, StoreError> {
+    fn needs_log(&self) -> Result<bool, StoreError> {
         let transaction = self.0.begin_read().map_err(failed)?;
-        let meta = transaction.open_table(definition(Table::Meta)).map_err(failed)?;
-        let has = |key: &[u8]| meta.get(key).map(|value| value.is_some()).map_err(failed);
-        Ok(has(GENERATION)? && !has(RESTORED)?)
+        match transaction.open_table(LOG_IN_USE) {
+            Err(redb::TableError::TableDoesNotExist(_)) => Ok(false),
+            found => found.map(|_| true).map_err(failed),
+        }
+    }
+
+    /// Records that the database has everything, so that it opens without its log.
+    pub(crate) fn release_log(&self) -> Result<(), StoreError> {
+        let transaction = self.0.begin_write().map_err(failed)?;
+        transaction.delete_table(LOG_IN_USE).map_err(failed)?;
+        transaction.commit().map_err(failed)
     }
 
     pub(crate) fn snapshot(&self, sealer: Arc<Sealer>) -> Result<Snapshot, StoreError> {

@@ -8,12 +8,15 @@
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
-use crate::store::database::{Database, Files, GENERATION, Snapshot};
+use crate::store::database::{Database, Files, Snapshot};
 use crate::store::error::StoreError;
 use crate::store::memtable::{Memtable, Overlay};
 use crate::store::sealer::Sealer;
 use crate::store::table::{Order, Row, Rows, Table, WritableRows, number};
 use crate::store::wal::Wal;
+
+/// Key in [`Table::Meta`] of the generation of the log that follows the database.
+const GENERATION: &[u8] = b"generation";
 
 /// Number of removed rows from which a checkpoint is made. Until then, every scan has to skip them.
 const MAX_TOMBSTONES: usize = 512;
@@ -61,7 +64,7 @@ pub(crate) enum Commit {
 impl Engine {
     /// Opens the files as of the last synced commit. With a wrong key, the log appears empty.
     pub(crate) fn open(files: &Files, sealer: &Arc<Sealer>) -> Result<Self, StoreError> {
-        let database = Database::open(&files.database)?;
+        let database = Database::open_for_log(&files.database)?;
         let snapshot = Arc::new(database.snapshot(sealer.clone())?);
         let generation = snapshot.get(Table::Meta, GENERATION)?.map_or(Ok(0), |it| number(&it))?;
         let (wal, changes) = Wal::open(files.wal.clone(), sealer.clone(), generation)?;
@@ -107,7 +110,8 @@ impl Engine {
         if !wal.is_empty() {
             self.checkpoint(&mut wal, Memtable::default())?;
         }
-        wal.truncate()
+        wal.truncate()?;
+        self.database.release_log()
     }
 
     fn checkpoint(&self, wal: &mut Wal, mut changes: Memtable) -> Result<(), StoreError> {
@@ -279,5 +283,23 @@ mod tests {
             wal.write(at, &byte).unwrap();
         }
         assert_eq!(all(&open(&disk).unwrap()).len(), 3);
+    }
+
+    #[test]
+    fn a_lost_log_is_reported_unless_the_store_was_closed() {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, log) = (folder.path().join("store"), folder.path().join("store.wal"));
+        let sealer = Arc::new(Sealer::new(&[1; 32]));
+        let open = || Engine::open(&Files::open(&path).unwrap(), &sealer).unwrap();
+        open().write(Commit::Synced, |rows| rows.put(Table::Drafts, &[1], b"x")).unwrap();
+        let changes = std::fs::read(&log).unwrap();
+        std::fs::remove_file(&log).unwrap();
+        for _ in 0..2 {
+            assert!(Files::open(&path).unwrap_err().is_log_missing());
+        }
+        std::fs::write(&log, changes).unwrap();
+        open().close().unwrap();
+        std::fs::remove_file(&log).unwrap();
+        assert_eq!(all(&open()).len(), 1);
     }
 }

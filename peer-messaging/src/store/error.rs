@@ -7,7 +7,7 @@ use crate::cipher::CipherError;
 
 /// Damage of a store that has lost its write-ahead log.
 pub(crate) const LOST_LOG: &str = "its log, the file with .wal after its name, is missing. Put it \
-    back, or create it empty: then the newest changes are lost, unless the store was closed";
+    back, or create it empty to go on without the newest changes";
 
 /// Reason why the store did not open or an operation failed.
 #[derive(Debug, Clone, thiserror::Error)]

@@ -146,7 +146,7 @@ async fn the_recovery_code_replaces_the_password_once_and_ends_other_sessions() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_linked_store_is_compacted_in_its_place_and_a_lost_log_is_reported() {
+async fn a_linked_store_is_compacted_in_its_place_and_a_device_is_not_called_a_folder() {
     let site = Site::new();
     let _manager = site.manager().await;
     let alice = person(&site, "alice");
@@ -157,11 +157,6 @@ async fn a_linked_store_is_compacted_in_its_place_and_a_lost_log_is_reported() {
     std::os::unix::fs::symlink(&elsewhere, &store).unwrap();
     alice.ok("compact");
     assert!(store.is_symlink() && elsewhere.metadata().unwrap().len() > 0);
-
-    let log = store.with_added_extension("wal");
-    fs::remove_file(&log).unwrap();
-    assert_eq!(alice.error("status"), "error-store-log-missing");
-    fs::File::create_new(log).unwrap();
     alice.ok("status");
 
     let refused = json(&alice.line("import /dev/null").output().unwrap());
