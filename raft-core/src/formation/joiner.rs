@@ -35,6 +35,10 @@ use crate::types::waiting::{BlockReason, WaitReason};
 /// Number of rounds without an answer after which the address range is swept as well.
 const LONELY_ROUNDS: u32 = 3;
 
+/// Number of rounds from one sweep to the next while other new nodes answer. A cluster that starts
+/// after them does not look for them.
+const ROUNDS_PER_SWEEP: u32 = 10;
+
 /// Maximum number of addresses per round that are known only from other nodes' answers.
 const REPORTED_MAX: usize = 64;
 
@@ -85,10 +89,11 @@ impl ClusterJoiner {
 
     /// Repeats rounds until the node belongs to a cluster.
     async fn gather(&mut self, discovery: &Discovery) {
-        let mut lonely = 0_u32;
+        let (mut lonely, mut round) = (0_u32, 0);
         let mut awaits_names = self.formation_state.settings.bootstrap_expect == 1;
         loop {
-            let answers = self.look(discovery, lonely >= LONELY_ROUNDS).await;
+            round = (round + 1) % ROUNDS_PER_SWEEP;
+            let answers = self.look(discovery, lonely >= LONELY_ROUNDS || round == 0).await;
             self.events.awaited.set_silent(self.hello_client.silent());
             // A node that can form a cluster alone must not take a slow lookup for solitude.
             if answers.is_empty()

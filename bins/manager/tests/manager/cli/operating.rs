@@ -243,9 +243,12 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
     }
     let restored = output(&[&["restore", &saved], settings.as_slice()].concat());
     assert!(restored.status.success(), "{restored:?}");
-    for (name, host) in managers {
-        fleet.start(name, host);
-    }
+    // The empty ones find each other first, and must go on searching.
+    managers[1..].iter().for_each(|(name, host)| fleet.start(name, *host));
+    wait_until("two to wait", || {
+        [32, 33].iter().all(|it| fleet.status(*it).to_string().contains("2/3 nodes seen"))
+    });
+    fleet.start("manager-1", 31);
     // Clients sign for the id that survives a restore.
     assert_eq!(fleet.cluster_of(hosts), cluster);
 
