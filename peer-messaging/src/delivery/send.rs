@@ -30,14 +30,7 @@ impl DeliverySession {
         }
         let is_request = matches!(outcome, Err(DeliveryError::Busy))
             && context.store.read_now(|view| view.peer(self.peer))?.state.awaits_acceptance;
-        let mut waiting = context.progress.sent_to(self.peer);
-        if is_request {
-            // Messages that did not fit into the call wait for the same decision.
-            let batch = context.store.read_now(|view| view.next_batch(self.peer, 0))?;
-            waiting.retain(|id| batch.iter().all(|queued| queued.id != *id));
-            waiting.extend(batch.iter().filter(|it| !it.entry.is_control).map(|it| it.id));
-        }
-        for id in waiting {
+        for id in context.progress.sent_to(self.peer) {
             context.report_stage(self.peer, id, DeliveryStage::Pending, is_request);
         }
         if is_request {
