@@ -78,7 +78,7 @@ impl Walk<'_> {
             (was, is) if was == is && was != Kind::Struct => {
                 self.parts(was, &old.parts, &new.parts, path);
             }
-            (Kind::List, Kind::Set) | (Kind::Set, Kind::List) => {
+            (Kind::List | Kind::Set | Kind::Map, Kind::List | Kind::Set | Kind::Map) => {
                 self.note(Effect::Regrouped, path, &became);
                 self.parts(Kind::List, &old.parts, &new.parts, path);
             }

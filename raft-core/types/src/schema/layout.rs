@@ -34,8 +34,10 @@ pub(super) enum Kind {
     Primitive(&'static str),
     Option,
     List,
-    /// A set, or a map as a set of pairs. Encoded like a list, but drops duplicates.
+    /// Encoded like a list, but drops duplicates.
     Set,
+    /// Encoded like a list of pairs, but keeps one for each key.
+    Map,
     Array(usize),
     /// Any fixed sequence of parts: also a tuple, a newtype or a unit.
     Struct,
@@ -110,6 +112,7 @@ impl Kind {
             Kind::Option => "option",
             Kind::List => "list",
             Kind::Set => "set",
+            Kind::Map => "map",
             Kind::Array(length) => return format!("array{length}"),
             Kind::Struct => "struct",
             Kind::Enum => "enum",

@@ -36,7 +36,7 @@ impl Reader<'_> {
             }
             Kind::Struct => 1,
             Kind::Array(length) => length,
-            Kind::Option | Kind::List | Kind::Set => self.length()?,
+            Kind::Option | Kind::List | Kind::Set | Kind::Map => self.length()?,
         };
         (0..times).flat_map(|_| &node.parts).try_for_each(|part| self.skip(part.node, depth + 1))
     }

@@ -89,7 +89,7 @@ Command 1
         all: list
           -: see Tree#1
       Leaf: u8
-    map: set
+    map: map
       -: struct
         -: string
         -: option
@@ -176,6 +176,9 @@ fn edits_that_change_a_meaning_are_named() {
     misread::<(u8, u8), (u8, u8, u8)>("T: 2 fields became 3");
     misread::<BTreeMap<u8, f32>, BTreeMap<u8, f64>>("T[].1: f32 became f64");
     assert!(schema::<BTreeSet<u64>>().reads(&schema::<Vec<u64>>()).is_err());
+    let pairs = schema::<BTreeSet<(u8, u8)>>();
+    let refused = schema::<BTreeMap<u8, u8>>().reads(&pairs).unwrap_err();
+    assert_eq!(refused.what, "Command: set became map");
     assert_eq!(edit::<Longer, Sum>(), Some((Effect::Narrowed, "T::Clear: was removed".into())));
     assert_eq!(edit::<u64, u32>(), Some((Effect::Narrowed, "T: u64 became u32".into())));
 }

@@ -64,7 +64,8 @@ pub(super) fn read<'a>(lines: impl Iterator<Item = &'a str>) -> Option<Layout> {
         }
     }
     let is_sound = layout.nodes.iter().all(|node| {
-        let has_one = matches!(node.kind, Kind::Option | Kind::List | Kind::Set | Kind::Array(_));
+        let has_one =
+            matches!(node.kind, Kind::Option | Kind::List | Kind::Set | Kind::Map | Kind::Array(_));
         !has_one || node.parts.len() == 1
     });
     (is_sound && !layout.nodes.is_empty()).then_some(layout)
@@ -73,7 +74,8 @@ pub(super) fn read<'a>(lines: impl Iterator<Item = &'a str>) -> Option<Layout> {
 /// Reads a kind. One of a later release is unchecked.
 fn kind(word: &str) -> Kind {
     let array = word.strip_prefix("array").and_then(|length| length.parse().ok()).map(Kind::Array);
-    let others = [Kind::Option, Kind::List, Kind::Set, Kind::Struct, Kind::Enum, Kind::Any];
+    let others =
+        [Kind::Option, Kind::List, Kind::Set, Kind::Map, Kind::Struct, Kind::Enum, Kind::Any];
     let mut kinds = others.into_iter().chain(PRIMITIVES.map(Kind::Primitive)).chain(array);
     kinds.find(|kind| kind.word() == word).unwrap_or(Kind::Unchecked)
 }

@@ -128,7 +128,7 @@ impl Tracer {
             Form::Map => {
                 let pair = self.layout.add(Kind::Struct, Vec::new());
                 self.layout.nodes[pair].parts = self.elements(2);
-                (Kind::Set, vec![Part::unnamed(pair)])
+                (Kind::Map, vec![Part::unnamed(pair)])
             }
             Form::Tuple(length) if request.value.starts_with('[') => {
                 (Kind::Array(length), self.elements(1))

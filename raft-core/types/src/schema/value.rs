@@ -109,7 +109,7 @@ impl<'a> Check<'a> {
         let node = self.next()?;
         match (written, node.kind) {
             (Kind::Option, Kind::Option)
-            | (Kind::List, Kind::List | Kind::Set | Kind::Primitive("string")) => {
+            | (Kind::List, Kind::List | Kind::Set | Kind::Map | Kind::Primitive("string")) => {
                 node.parts.first().ok_or(Stop(None))
             }
             _ => Err(Stop::differs(&written.word(), node)),
