@@ -2,7 +2,7 @@
 //!
 //! The recorded description reveals edits that would misread data. Others make only some values
 //! unreadable, such as a removed last variant or a stricter validation. So each new build also
-//! decodes the log once, and is refused only if it holds such a value.
+//! decodes the stored data once, and is refused only if it holds such a value.
 //!
 //! Two lines follow the description in the file: `checked` names the last build that passed, and
 //! `sound` the range of log indexes whose commands it could all decode. The range stands in for the
@@ -118,7 +118,8 @@ impl Stored<'_> {
         if let Some(recorded) = &self.recorded {
             self.changes = schema.reads(recorded)?;
         }
-        snapshot.as_ref().map_or(Ok(()), |file| self.check_snapshot(file))?;
+        let is_purged = log.as_ref().is_some_and(|log| log.first().is_none_or(|it| it.index > 0));
+        snapshot.as_ref().map_or(Ok(()), |file| self.check_snapshot(file, is_purged))?;
         let from = snapshot.map_or(0, |file| file.upto().index.saturating_add(1));
         let newest = log.map_or(Ok(u32::MAX), |log| self.check_log(&log, from))?;
         for renamed in &self.changes.renamed {
@@ -131,16 +132,26 @@ impl Stored<'_> {
         Ok(format!("{}sound {}..{}\n", schema.of_data(), self.sound.start, self.sound.end))
     }
 
-    fn check_snapshot(&self, file: &SnapshotFile) -> Result<(), StartError> {
+    /// Decodes the snapshot if the state was narrowed, or if the log cannot replace it.
+    fn check_snapshot(&self, file: &SnapshotFile, is_purged: bool) -> Result<(), StartError> {
         self.types.check(&file.meta.schema)?;
         let mut narrowed = self.changes.narrowed.iter();
-        let Some(change) = narrowed.find(|it| it.subject == Subject::State) else { return Ok(()) };
+        let described = Schema::parse(&file.meta.schema);
+        let written = described.as_ref().or(self.recorded.as_ref()).map(Schema::version);
+        let (version, cause) = match (narrowed.find(|it| it.subject == Subject::State), written) {
+            (Some(change), _) => (change.version, format!("{}, and ", change.what)),
+            // The recovery reports a version that is too new.
+            (None, Some(version)) if is_purged && version <= self.types.own.version() => {
+                (version, String::new())
+            }
+            _ => return Ok(()),
+        };
         let mut image = file.body_from(file.meta.session_bytes).map_err(|it| self.failed(it))?;
         if self.types.types.reads_image(&mut image) {
             return Ok(());
         }
-        let what = format!("{}, and the snapshot cannot be decoded", change.what);
-        Err(SchemaChange::new(Subject::State, change.version, what).into())
+        let what = format!("{cause}the snapshot cannot be decoded");
+        Err(SchemaChange::new(Subject::State, version, what).into())
     }
 
     /// Decodes the commands from an index on, and returns the highest version among them.

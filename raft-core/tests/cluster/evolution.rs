@@ -263,6 +263,20 @@ async fn a_snapshot_has_its_own_description() {
 }
 
 #[tokio::test]
+async fn a_decoder_cannot_be_dropped_while_the_snapshot_needs_it() {
+    build! { Hasty {} Kept { Add(u64) } [Add(by) => by] -> u64;
+        const VERSION: u32 = 2;
+
+        fn decode_state(version: u32, bytes: &[u8]) -> Result<Hasty, Undecodable> {
+            if version == 1 { Err(Undecodable::new("too old")) } else { codec::decode(bytes) }
+        }
+    }
+    // A restored log begins behind the snapshot.
+    let site = Site::written::<First>(&TEN, true).await.restored();
+    site.refuses::<Hasty>("the snapshot cannot be decoded", "version 1 in decode_state").await;
+}
+
+#[tokio::test]
 async fn a_variant_or_a_range_can_be_dropped_until_stored_data_needs_it() {
     let unused = Site::written::<Appended>(&More::Add { amount: 10 }, false).await;
     unused.reads::<First>(100).await;

@@ -55,8 +55,8 @@ impl Types {
     }
 
     /// Declares the state. For tables on disk, `S` can be a struct with one map for each table.
-    /// `reads_image` returns whether the image in a snapshot can be decoded; it is called at a
-    /// start after `S` has lost a variant.
+    /// `reads_image` returns whether the image in a snapshot can be decoded; it may be called
+    /// at the first start of each build.
     #[must_use]
     pub fn with_state<S: DeserializeOwned + 'static, E: 'static>(
         self,
