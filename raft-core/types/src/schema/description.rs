@@ -112,7 +112,7 @@ impl Schema {
         earlier.all(|key| self.layouts.contains_key(&(key.0, Subject::Command)))
     }
 
-    /// Returns the parts that could not be traced.
+    /// Returns the parts that could not be traced, and the newest version that is not described.
     #[must_use]
     pub fn unchecked(&self) -> Vec<Unchecked> {
         let mut all = Vec::new();
@@ -121,6 +121,14 @@ impl Schema {
                 Unchecked { subject, version, path, is_self_describing: kind == Kind::Any }
             }));
         }
+        let subject = Subject::Command;
+        let missing = (1..self.version).rfind(|it| !self.layouts.contains_key(&(*it, subject)));
+        all.extend(missing.map(|version| Unchecked {
+            subject,
+            version,
+            path: subject.to_string(),
+            is_self_describing: false,
+        }));
         all
     }
 

@@ -207,6 +207,7 @@ fn an_earlier_version_is_compared_with_the_type_that_its_decoder_reads() {
     assert_eq!((refused.version, &*refused.what), (1, "Command::Add.note: was added"));
     let right = Types::new::<u8, (), _>(20, |_, bytes| codec::decode::<Sum>(bytes).map(|_| 0));
     assert_eq!(right.describe([&old]).reads(&old), Ok(Comparison::default()));
+    assert_eq!(right.describe(None).unchecked()[0].version, 11);
     let wrong = Types::new::<u8, (), _>(20, |_, bytes| codec::decode::<Turned>(bytes).map(|_| 0));
     assert!(wrong.describe([&old]).reads(&old).is_err());
     let own_format = Types::new::<u8, (), _>(2, |_, bytes| serde_json::from_slice(bytes));
