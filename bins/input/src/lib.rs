@@ -37,7 +37,9 @@ pub fn duration(text: &str) -> Option<Duration> {
     let is_clock = units.iter().any(|unit| is_word(unit, "h") || is_word(unit, "s"));
     // The library would read `1 30m` as 130 minutes.
     let has_gap = text.split(char::is_alphabetic).any(|it| it.trim().contains(char::is_whitespace));
-    if has_gap || (units.contains(&"M") && !is_clock) {
+    // It panics if the parts add up to 2^64 seconds, which takes more digits than any `u64` has.
+    let is_huge = text.bytes().filter(u8::is_ascii_digit).count() > 20;
+    if has_gap || is_huge || (units.contains(&"M") && !is_clock) {
         return None;
     }
     let time =
@@ -119,9 +121,10 @@ impl Host {
 }
 
 /// Returns `host:port` for a [`Host`], with `port` unless it has one. Any other text is returned as
-/// it is, for the caller's own check.
+/// it is, for the caller's own check. So is a port alone: resolvers read `8000` as `0.0.31.64`.
 pub fn address(text: &str, port: u16) -> String {
-    Host::parse(text).map_or_else(|| text.to_owned(), |host| host.address(port))
+    let host = Host::parse(text).filter(|it| it.port.is_some() || it.name.parse::<u16>().is_err());
+    host.map_or_else(|| text.to_owned(), |host| host.address(port))
 }
 
 fn is_ipv6(text: &str) -> bool {
@@ -147,6 +150,7 @@ mod tests {
         for text in ["", "15", "s", "-1s", "6M", "1Y6M", "1 30m", "1h30", "1us", "999999999999d"] {
             assert_eq!(duration(text), None, "{text}");
         }
+        assert_eq!(duration("18446744073709551615s 1000ms"), None);
     }
 
     #[test]
@@ -158,6 +162,7 @@ mod tests {
             ("::1", "[::1]:8000"),
             ("https://[::1]", "[::1]:8000"),
             ("[::1]:9", "[::1]:9"),
+            ("8001", "8001"),
         ] {
             assert_eq!(address(text, 8000), expected);
         }
