@@ -176,7 +176,11 @@ impl Profile {
     pub fn save_authority(&self, pem: &[u8], given: Option<&Trust>) -> Result<(), ProfileError> {
         let origin = match given {
             Some(given) => origin_line(given),
-            None => self.saved_authority()?.map(|saved| saved.origin).unwrap_or_default(),
+            None => self
+                .saved_authority()?
+                .map(|saved| saved.origin)
+                .filter(|origin| !origin.is_empty())
+                .unwrap_or_else(|| format!("{ORIGIN}this profile\n").into_bytes()),
         };
         self.write(self.authority_name()?, &[&origin, pem].concat())
     }
@@ -388,6 +392,16 @@ mod tests {
         assert!(matches!(profile.vault(), Err(ProfileError::Damaged { .. })));
         fs::write(root.path().join("profile.toml"), b"colour = \"red\"").unwrap();
         assert!(matches!(profile.settings(), Err(ProfileError::Settings(_))));
+    }
+
+    #[test]
+    fn authorities_that_followed_a_saved_fingerprint_are_replaced_in_their_file() {
+        let root = tempfile::tempdir().unwrap();
+        let profile = Profile::open(root.path()).unwrap();
+        profile.save_authority(b"both", None).unwrap();
+        profile.save_authority(b"new", None).unwrap();
+        assert_eq!(profile.authority(None).unwrap().unwrap(), b"new");
+        assert!(!root.path().join(OTHER_AUTHORITY).exists());
     }
 
     #[test]
