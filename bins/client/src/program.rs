@@ -21,7 +21,7 @@ use crate::cli::{
 use crate::client::Client;
 use crate::command_error::CommandError;
 use crate::error::{self, ClientError};
-use crate::executor::{Executor, open_profile, password, unlock};
+use crate::executor::{Executor, Warnings, open_profile, password, unlock};
 use crate::history_printer::HistoryPrinter;
 use crate::language::{Language, Phrase, phrase, t};
 use crate::options::Options;
@@ -129,7 +129,9 @@ async fn unlocked(global: &Global, options: Options) -> Result<Client, CommandEr
     let client = open_profile(global, options).await?;
     let password = password(global)?;
     unlock(&client, &password).await?;
-    if let Some(why) = client.take_back(&password).await? {
+    // After a failure, no heartbeat follows that would report a new authority.
+    let taken = client.take_back(&password).await.inspect_err(|_| drop(Warnings::of(&client)))?;
+    if let Some(why) = taken {
         output::note(&t!("ui-taken-back", why));
     }
     Ok(client)
