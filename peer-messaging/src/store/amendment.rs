@@ -207,7 +207,7 @@ impl<C: WritableRows> View<'_, C> {
                 self.count_pending(record.peer, -i64::from(!entry.is_control))?;
                 entry.is_control = true;
                 of_kind(Kind::DeletionOf(id.to_vec()))
-            } else if entry.is_control {
+            } else if entry.is_control && id != record.id()? {
                 continue;
             } else {
                 record.open()?.1

@@ -83,7 +83,8 @@ impl<C: WritableRows> View<'_, C> {
 
     /// Keeps the deletion of a message whose place is removed, so that no import brings its text.
     pub(crate) fn keep_deletion(&self, record: &MessageRow) -> Result<(), StoreError> {
-        self.update_changes(&self.changes_key_of(record)?, |it| it.is_deleted = true)
+        let deleted = Changes { is_deleted: true, ..Changes::default() };
+        self.update_changes(&self.changes_key_of(record)?, |it| *it = deleted)
     }
 
     /// Applies the changes that were kept for a message which is about to be imported.

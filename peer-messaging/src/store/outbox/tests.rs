@@ -12,6 +12,7 @@ use crate::AccountKey;
 use crate::store::WriteView;
 use crate::store::amendment::Amendment;
 use crate::store::engine::{Commit, Engine};
+use crate::store::handover::Sighting;
 use crate::store::record::with_content;
 use crate::store::sealer::Sealer;
 use crate::store::simulated_file::simulated_files;
@@ -290,5 +291,34 @@ fn only_unread_messages_are_recorded_as_being_shown() {
         view.mark_shown(&[read], 4000, true).unwrap();
         view.mark_showing(&rows).unwrap();
         assert_eq!(rows.map(|row| outbox.record(row).is_showing), [true, false, false]);
+    });
+}
+
+#[test]
+fn a_message_that_waits_for_a_new_device_takes_an_edit() {
+    with_outbox(|outbox, view| {
+        let (row, id) = outbox.send(BOB, "five");
+        outbox.answer(1, DeliveryResult::Delivered);
+        for device in [DeviceId::new([2; 16]), DeviceId::new([3; 16])] {
+            let seen = Sighting { device, since_unix_ms: 0, has_accepted: false };
+            view.meet(outbox.origin, BOB, seen).unwrap();
+        }
+        outbox.amend(row, &Amendment::Edit(Box::new(text("seven"))));
+        let first = view.next_batch(BOB, 0).unwrap().remove(0);
+        let content = content_of(&decode(&first.entry.envelope).unwrap()).unwrap();
+        assert_eq!((first.id, content.text.as_str(), outbox.pending()), (id, "seven", [0; 3]));
+    });
+}
+
+#[test]
+fn a_kept_edit_gives_no_text_to_a_deleted_message() {
+    with_outbox(|outbox, view| {
+        let mut record = outbox.record(outbox.receive());
+        let id = record.id().unwrap().to_vec();
+        let edit = Content { kind: Some(Kind::EditOf(id.clone())), ..text("secret") };
+        view.keep_change(&mut outbox.peer(BOB), (BOB, id.as_slice()), &edit, 2000).unwrap();
+        view.keep_deletion(&record).unwrap();
+        view.apply_kept(&mut record).unwrap();
+        assert!(record.is_deleted && record.open().unwrap().1.text.is_empty());
     });
 }
