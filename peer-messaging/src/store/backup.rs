@@ -18,10 +18,10 @@ use crate::store::view::View;
 
 /// Keys in [`Table::Meta`]: account, device and cluster; and the mark of a restored store.
 const OWNER: &[u8] = b"owner";
+const RESTORED: &[u8] = b"restored";
 
 /// Maximum size of a part with rows in bytes, several times that of any that is written.
 pub const MAX_PART_BYTES: u64 = 64 << 20;
-const RESTORED: &[u8] = b"restored";
 
 /// Store that is being restored from the parts of [`crate::Messenger::back_up`]. This needs no key.
 /// All methods block. The files are of no use before [`Restore::finish`].
