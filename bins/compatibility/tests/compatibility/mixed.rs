@@ -6,7 +6,7 @@ use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::process::wait_until;
+use crate::process::{Process, wait_until};
 use crate::registrar::register_until;
 use crate::site::programs::Programs::{self, New, Old};
 use crate::site::{PATIENCE, Site};
@@ -114,6 +114,38 @@ fn managers_are_upgraded_one_by_one_under_load() {
         site.play("alice offline \n bob offline");
         views::check(&mut site.system, &accounts);
     });
+}
+
+#[test]
+#[ignore = "needs a release: mixed.sh"]
+fn a_snapshot_passes_between_releases() {
+    for mix in [[Old, Old, New], [New, New, Old]] {
+        let root = tempfile::tempdir().unwrap();
+        let mut site = Site::prepare(root.path(), New);
+        site.system.managers = (1..=3).map(|it| site.manager(it, mix[it - 1], &[])).collect();
+        site.system.managers.iter_mut().for_each(Process::start);
+        (0..3).for_each(|index| site.system.await_manager(index));
+        let mut accounts = Vec::new();
+        // The log is purged in the background, so one absence may not suffice.
+        wait_until(&format!("the last of {mix:?} installs a snapshot"), PATIENCE, || {
+            site.system.managers[2].kill();
+            let prefix = format!("away{}", accounts.len());
+            let missed = register_until(&site.system, &prefix, 200, &AtomicBool::new(false));
+            assert_eq!(missed.len(), 200);
+            accounts.extend(missed);
+            site.system.managers[2].start();
+            site.system.await_manager(2);
+            lead(&site, 3);
+            let log = fs::read_to_string(site.system.log("manager-3")).unwrap();
+            log.contains("a snapshot was installed")
+        });
+        // The check opens the views with the present code, and may restart the managers.
+        for manager in &mut site.system.managers {
+            assert!(manager.terminate().success());
+        }
+        site.start(&[]);
+        views::check(&mut site.system, &accounts);
+    }
 }
 
 /// Runs a case with an old alice and a new bob, and the reverse, at old and at new managers.
