@@ -27,7 +27,7 @@ const PROTOCOL_VERSION: u32 = 1;
 const FRAME_BYTES: usize = 64 << 10;
 /// Maximum size of a reply, in bytes: the entry limit, with room to spare.
 const REPLY_MAX_BYTES: usize = 16 << 20;
-/// Silence after which a ping is sent. Members ping more often, so only a doubtful connection does.
+/// Silence after which a ping is sent. With its timeout, a dead connection ends within 15 s.
 const PING_AFTER: Duration = Duration::from_secs(5);
 /// Minimum timeout of a ping, which may wait behind a command of 1 MiB at 1 Mbit/s.
 const PING_TIMEOUT_MIN: Duration = Duration::from_secs(10);
