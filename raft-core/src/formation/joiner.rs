@@ -34,9 +34,7 @@ use crate::types::waiting::{BlockReason, WaitReason};
 
 /// Number of rounds without an answer after which the address range is swept as well.
 const LONELY_ROUNDS: u32 = 3;
-
-/// Number of rounds from one sweep to the next while other new nodes answer. A cluster that starts
-/// after them does not look for them.
+/// Number of rounds between sweeps while new nodes answer: a cluster does not look for them.
 const ROUNDS_PER_SWEEP: u32 = 10;
 
 /// Maximum number of addresses per round that are known only from other nodes' answers.
