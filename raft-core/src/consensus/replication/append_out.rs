@@ -11,7 +11,7 @@ use futures_util::stream::{self, StreamExt as _};
 use openraft::RPCTypes;
 use openraft::base::BoxStream;
 use openraft::errors::Unreachable;
-use openraft::raft::AppendResult;
+use openraft::raft::{AppendError, AppendResult};
 use tokio::sync::MutexGuard;
 use tokio::time::Instant;
 
@@ -98,15 +98,28 @@ fn is_large(request: &Request) -> bool {
     request.entries.iter().map(|entry| entry.encoded.len()).sum::<usize>() >= LARGE_BYTES
 }
 
-/// Returns the last entry of a request that the member has acknowledged before, if it confirms
-/// that now.
+/// Returns the last entry of a request that the member has already. openraft's search for the end
+/// of its log would send such entries again at each step.
 async fn held_already(peer: &PeerClient, request: &Request) -> Result<Option<LogId>, CallError> {
-    let acknowledged = peer.metrics.acknowledged(request.vote.leader_id.term);
     let mut ids = request.entries.iter().map(|entry| entry.id);
-    let Some(held) = ids.rfind(|id| Some(position(*id)) <= acknowledged) else { return Ok(None) };
-    let question = Request { prev_log_id: Some(held), entries: Vec::new(), ..*request };
-    let mut open = AppendStream::open(peer, &question, 1).await?;
-    Ok(timely_reply(peer, &mut open).await?.unwrap_or(None))
+    let end = match ask_for(peer, request, ids.next_back()).await? {
+        Ok(all) => return Ok(all),
+        Err(AppendError::Conflict { hint: Some(hint), .. }) => {
+            hint.log_ids.last().copied().map(position)
+        }
+        // Older programs do not name the end of their log.
+        Err(_) => peer.metrics.acknowledged(request.vote.leader_id.term),
+    };
+    match ids.find(|id| Some(position(*id)) == end) {
+        None => Ok(None),
+        held => Ok(ask_for(peer, request, held).await?.unwrap_or(None)),
+    }
+}
+
+/// Asks whether the member has an entry of `request` on its disk.
+async fn ask_for(peer: &PeerClient, request: &Request, entry: Option<LogId>) -> Answer {
+    let question = Request { prev_log_id: entry, entries: Vec::new(), ..*request };
+    timely_reply(peer, &mut AppendStream::open(peer, &question, 1).await?).await
 }
 
 /// Receives the reply to a request without entries.
