@@ -134,9 +134,10 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
     prompt.mark_shown_at_exit().await;
     if matches!(ended, Ok(ExitReason::Requested)) {
         stop.run_until_cancelled(prompt.finish_long_tasks()).await;
+        let limit = client.managers().distance().extend(QUIT_TIMEOUT);
         tokio::select! {
             () = stop.cancelled() => {}
-            () = prompt.finish_tasks(QUIT_TIMEOUT) => prompt.await_delivery().await,
+            () = prompt.finish_tasks(limit) => prompt.await_delivery().await,
         }
     }
     prompt.finish_tasks(EXIT_TIMEOUT).await;
