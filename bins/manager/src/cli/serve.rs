@@ -202,7 +202,9 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
         let _ = manager.shutdown().await;
         drop(manager);
         let directory = config.node.data_dir.clone();
-        tokio::task::spawn_blocking(move || data_dir::set_aside(&directory)).await??;
+        let moved = tokio::task::spawn_blocking(move || data_dir::set_aside(&directory)).await?;
+        // It fails if the node hangs with its lock, which would also keep the process from ending.
+        moved.inspect_err(|_| exit_eventually())?;
     };
     systemd::report_stop();
     if failed.is_none() {
