@@ -52,7 +52,7 @@ use crate::tls;
 /// It does not grow with distance, because a supervisor waits no longer; clients ask elsewhere.
 const REQUEST_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum time for the node to stop, within the 30 seconds that the stacks allow.
+/// Maximum time for the node to stop. Only a disk that hangs takes this long.
 const NODE_STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Maximum time for the last task of a stopped manager to release the view.
