@@ -99,12 +99,12 @@ impl From<Option<&Username>> for Scope {
 }
 
 /// Part of a history. [`Message::number`]s serve as cursors: they never change and are never
-/// reused. Pages follow the [`crate::HistoryOrder`], except for [`Page::From`].
+/// reused. Pages go by these numbers, except in [`crate::Messenger::page_in`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Page {
-    /// Newest messages before the one with this number.
+    /// Newest messages below this number.
     Before(u64),
-    /// Messages from this number on, by their numbers. See also [`crate::Messenger::page_at`].
+    /// Oldest messages from this number on.
     From(u64),
     /// Messages on both sides of this number, with it.
     Around(u64),

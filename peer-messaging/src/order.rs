@@ -5,6 +5,8 @@ use std::ops::Range;
 
 /// Order of all [`crate::Message::number`]s at one moment. Each has a *place*, which equals it
 /// until an import puts older messages before it. Places are for comparing: keep numbers instead.
+///
+/// The default is the order of the numbers themselves.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct HistoryOrder {
     /// Runs of numbers in their order. Together they are all numbers below some limit; higher ones

@@ -276,12 +276,16 @@ pub(crate) struct SendArguments {
 pub(crate) struct ReadArguments {
     /// Username; default: all contacts. A request is shown only if its sender is named.
     pub(crate) username: Option<String>,
-    /// Shows older messages: the newest before the one with this number.
+    /// Shows older messages: the newest below this number.
     #[arg(long, group = "page", value_name = "NUMBER", env = "TELEGRAPH_BEFORE")]
     pub(crate) before: Option<u64>,
-    /// Shows newer messages: the oldest after the one with this number.
+    /// Shows newer messages: the oldest above this number.
     #[arg(long, group = "page", value_name = "NUMBER")]
     pub(crate) after: Option<u64>,
+    /// Puts imported messages where they happened, also with --before, --after or --json, which
+    /// otherwise go by number.
+    #[arg(long)]
+    pub(crate) by_time: bool,
     /// Shows the messages around the one with this number.
     #[arg(long, group = "page", value_name = "NUMBER")]
     pub(crate) around: Option<u64>,

@@ -49,15 +49,8 @@ impl HistoryPrinter {
                 {
                     *number = last;
                 }
-                (Request::Read { limit, page, .. }, _) if !self.all && !self.json => {
-                    let next = if *page == HistoryPage::Next { *more_unread } else { 0 };
-                    let is_forward = !matches!(page, HistoryPage::Next | HistoryPage::Before(_));
-                    if let Some(number) =
-                        last.filter(|_| is_forward && *limit == Some(messages.len() as u32))
-                    {
-                        output::note(&t!("more-newer", number));
-                    }
-                    self.hint_more(messages, limit.unwrap_or(u32::MAX), next);
+                _ if !self.all && !self.json => {
+                    self.hint_more(executor, request, messages, *more_unread).await;
                     return Ok(());
                 }
                 _ => return Ok(()),
@@ -116,13 +109,32 @@ impl HistoryPrinter {
         (messages.len(), Ok(()))
     }
 
-    /// Prints how to see messages that are not on the page: older ones, and `next` unread ones.
-    /// They follow only after those on the page were marked as read.
-    fn hint_more(&self, messages: &[MessageRow], limit: u32, next: u64) {
-        let is_full = u32::try_from(messages.len()).is_ok_and(|count| count >= limit);
-        if let Some(first) = messages.first().filter(|_| is_full) {
-            output::note(&t!("more-older", number = first.number));
+    /// Prints how to see messages that are not on the page: newer, older and unread ones. The last
+    /// follow only after those on the page were marked as read.
+    async fn hint_more(
+        &self,
+        executor: &Executor,
+        request: Request,
+        messages: &[MessageRow],
+        more_unread: u64,
+    ) {
+        let Request::Read { with, page, limit, by_time, .. } = request else { return };
+        if let (Some(first), Some(last)) = (messages.first(), messages.last())
+            && limit == Some(messages.len() as u32)
+        {
+            let flag = if by_time == Some(true) { " --by-time" } else { "" };
+            if !matches!(page, HistoryPage::Next | HistoryPage::Before(_)) {
+                output::note(&t!("more-newer", number = format!("{}{flag}", last.number)));
+            }
+            let page = HistoryPage::Before(first.number);
+            let older = Request::Read { with, page, limit: Some(1), peek: None, by_time };
+            if let Ok(Response::Messages { messages, .. }) = fetch(executor, older).await
+                && !messages.is_empty()
+            {
+                output::note(&t!("more-older", number = format!("{}{flag}", first.number)));
+            }
         }
+        let next = if page == HistoryPage::Next { more_unread } else { 0 };
         match (next, self.peek) {
             (0, _) => {}
             (_, true) => output::note(&t!("more-new", next)),
@@ -133,14 +145,16 @@ impl HistoryPrinter {
     }
 }
 
-/// Requests a page, also from an older program that holds the profile and knows no `after`.
+/// Requests a page, also from an older program, which knows neither `after` nor `by_time`.
 async fn fetch(executor: &Executor, mut request: Request) -> Result<Response, CommandError> {
     let outcome = executor.request(&request).await;
     if outcome.as_ref().is_err_and(|it| it.phrase.code == "error-request")
-        && let Request::Read { page, .. } = &mut request
-        && let HistoryPage::After(number) = *page
+        && let Request::Read { page, by_time, .. } = &mut request
     {
-        *page = HistoryPage::From(number.saturating_add(1));
+        *by_time = None;
+        if let HistoryPage::After(number) = *page {
+            *page = HistoryPage::From(number.saturating_add(1));
+        }
         return executor.request(&request).await;
     }
     outcome

@@ -20,8 +20,8 @@ use crate::row::is_request;
 pub(crate) async fn perform(client: &Client, request: Request) -> Result<Response, ClientError> {
     match request.with_plain_name() {
         Request::Send(outgoing) => messages::send(client, outgoing).await,
-        Request::Read { with, page, limit, peek } => {
-            messages::read(client, with, page, limit, peek).await
+        Request::Read { with, page, limit, peek, by_time } => {
+            messages::read(client, with, page, limit, peek, by_time == Some(true)).await
         }
         Request::Search(search) => messages::search(client, search).await,
         Request::Showing { numbers } => {

@@ -221,9 +221,10 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
         Command::Request(request) => request,
         Command::Send(arguments) => send(outgoing(arguments)?),
         Command::Safekeeping(command) => archive_request(command)?,
-        Command::Read(ReadArguments {
-            username, before, after, around, since, all, limit, ..
-        }) => {
+        Command::Read(read) => {
+            let ReadArguments { username, before, after, around, since, all, limit, .. } = read;
+            let is_for_people = !global.json && before.or(after).is_none();
+            let by_time = (read.by_time || is_for_people).then_some(true);
             let pages = [
                 before.map(HistoryPage::Before),
                 after.map(HistoryPage::After),
@@ -232,7 +233,7 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
                 all.then_some(HistoryPage::After(0)),
             ];
             let page = pages.into_iter().flatten().next().unwrap_or_default();
-            Request::Read { with: username, page, limit: Some(limit), peek: None }
+            Request::Read { with: username, page, limit: Some(limit), peek: None, by_time }
         }
         Command::Sessions { action: None } => Request::Sessions,
         Command::Sessions { action: Some(SessionsAction::Revoke { id }) } => {

@@ -192,6 +192,9 @@ pub(crate) enum Request {
         /// its messages are marked as shown at once.
         #[serde(skip_serializing_if = "Option::is_none")]
         peek: Option<bool>,
+        /// If true, pages go by time instead of by number. The two differ after an import.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        by_time: Option<bool>,
     },
     /// Announces that these messages are about to be shown. Until `shown`, they are then
     /// `repeated`.

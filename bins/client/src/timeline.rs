@@ -60,13 +60,13 @@ impl Timeline {
             (messenger.is_gone(&conversation.with.account_id), messenger.order()?);
         let (conversation, scope) =
             (ConversationRow::from(&conversation), Scope::With(whom.into()));
-        let first_unread = messenger.count_unread(&scope).await?.1;
+        let first_unread = messenger.count_unread_in(&order, &scope).await?.1;
         let middle = match position {
             Position::Unread => first_unread.unwrap_or(u64::MAX),
             Position::Message(number) => number,
             Position::End => u64::MAX,
         };
-        let older = messenger.page(&scope, Page::Before(middle), REACH + 1).await?;
+        let older = messenger.page_in(&order, &scope, Page::Before(middle), REACH + 1).await?;
         let newer = messenger.page_at(&scope, order.place(middle), REACH + 1).await?;
         let is_concealed = !conversation.is_accepted() && !reveals && older.len() + newer.len() > 0;
         let (older, newer) = if is_concealed { Default::default() } else { (older, newer) };

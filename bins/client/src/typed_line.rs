@@ -75,6 +75,7 @@ impl<'a> TypedLine<'a> {
                 page: HistoryPage::Next,
                 limit: Some(READ_LIMIT),
                 peek: None,
+                by_time: Some(true),
             }),
             ("reply", _, Some((MessageRef::Number(number), text))) => Self::Reply(number, text),
             ("edit", _, Some((message, text))) => {

@@ -48,7 +48,7 @@ impl Messenger {
         self.page(&with.into(), Page::Before(u64::MAX), limit).await
     }
 
-    /// Returns up to `limit` messages (10,000 at most), oldest first. The result is empty for a
+    /// Returns up to `limit` messages (10,000 at most), by number. The result is empty for a
     /// user never met. Fails with [`MessengerError::Ambiguous`] if the scope matches several users.
     pub async fn page(
         &self,
@@ -56,8 +56,19 @@ impl Messenger {
         page: Page,
         limit: usize,
     ) -> Result<Vec<Message>, MessengerError> {
-        let peers = self.peers_of(scope).await?;
-        self.many(move |view| view.history(&peers, page, limit.min(MAX_PAGE))).await
+        self.page_in(&HistoryOrder::default(), scope, page, limit).await
+    }
+
+    /// Like [`Messenger::page`], in an order. People read in that of [`Messenger::order`].
+    pub async fn page_in(
+        &self,
+        order: &HistoryOrder,
+        scope: &Scope,
+        page: Page,
+        limit: usize,
+    ) -> Result<Vec<Message>, MessengerError> {
+        let (order, peers) = (order.clone(), self.peers_of(scope).await?);
+        self.many(move |view| view.history_in(&order, &peers, page, limit.min(MAX_PAGE))).await
     }
 
     /// Returns the order of the history. Only an import changes it.
@@ -65,7 +76,7 @@ impl Messenger {
         Ok(self.inner.context.store.read_now(|view| view.order())?)
     }
 
-    /// Returns the oldest messages from a [`HistoryOrder::place`] on, like [`Messenger::page`].
+    /// Returns the oldest messages from a [`HistoryOrder::place`] on, in [`Messenger::order`].
     pub async fn page_at(
         &self,
         scope: &Scope,
@@ -128,8 +139,17 @@ impl Messenger {
     /// Returns the number of messages that were not shown, and the [`Message::number`] of the
     /// first.
     pub async fn count_unread(&self, scope: &Scope) -> Result<(u64, Option<u64>), MessengerError> {
-        let peers = self.peers_of(scope).await?;
-        Ok(self.inner.context.store.read(move |view| view.unread_of(&peers)).await?)
+        self.count_unread_in(&HistoryOrder::default(), scope).await
+    }
+
+    /// Like [`Messenger::count_unread`], with the first in an order.
+    pub async fn count_unread_in(
+        &self,
+        order: &HistoryOrder,
+        scope: &Scope,
+    ) -> Result<(u64, Option<u64>), MessengerError> {
+        let (order, peers) = (order.clone(), self.peers_of(scope).await?);
+        Ok(self.inner.context.store.read(move |view| view.unread_of(&order, &peers)).await?)
     }
 
     /// Records that unread messages are about to be shown. Showing and [`Messenger::mark_shown`]

@@ -52,7 +52,7 @@ impl<R: Rows> View<'_, R> {
             is_verified: state.is_verified && peer.new_public_key.is_none(),
             new_account_id: peer.new_public_key.map(|key| key.account_id()),
             awaits_acceptance: state.awaits_acceptance,
-            unread: self.unread_of(&peers)?.0,
+            unread: self.unread_of(&self.order()?, &peers)?.0,
             pending: self.counts(peer.number)?.pending,
             request_messages: self.stranger_usage(peer.number)?.messages,
             last_message: newest,

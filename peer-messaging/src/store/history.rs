@@ -34,10 +34,14 @@ impl<R: Rows> View<'_, R> {
     }
 
     /// Returns the number of messages of these peers that were not shown, and the row of the
-    /// oldest.
-    pub(crate) fn unread_of(&self, peers: &[u64]) -> Result<(u64, Option<u64>), StoreError> {
+    /// first in `order`.
+    pub(crate) fn unread_of(
+        &self,
+        order: &HistoryOrder,
+        peers: &[u64],
+    ) -> Result<(u64, Option<u64>), StoreError> {
         let counts = peers.iter().map(|peer| Ok(self.counts(*peer)?.unread));
-        let all = self.order()?.numbers(0..u64::MAX);
+        let all = order.numbers(0..u64::MAX);
         let oldest = self.listed(Table::Unread, peers, all, Order::Ascending, 1)?.pop();
         Ok((counts.sum::<Result<_, StoreError>>()?, oldest))
     }
@@ -58,27 +62,36 @@ impl<R: Rows> View<'_, R> {
         peers.into_iter().filter_map(|number| contact(number).transpose()).collect()
     }
 
-    /// Returns at most `limit` messages exchanged with these peers, oldest first.
+    /// Returns at most `limit` messages exchanged with these peers, in the order of time.
     pub(crate) fn history(
         &self,
         peers: &[u64],
         page: Page,
         limit: usize,
     ) -> Result<Vec<Message>, StoreError> {
-        let places = self.order()?;
+        self.history_in(&self.order()?, peers, page, limit)
+    }
+
+    /// Like [`View::history`], in the order `places`.
+    pub(crate) fn history_in(
+        &self,
+        places: &HistoryOrder,
+        peers: &[u64],
+        page: Page,
+        limit: usize,
+    ) -> Result<Vec<Message>, StoreError> {
         let (runs, order) = match page {
             Page::Before(row) => (places.numbers(0..places.place(row)), Order::Descending),
-            Page::From(row) => (HistoryOrder::default().numbers(row..u64::MAX), Order::Ascending),
+            Page::From(row) => (places.numbers(places.place(row)..u64::MAX), Order::Ascending),
             Page::Since(unix_ms) => {
-                return self.history_at(peers, self.first_place_since(unix_ms)?, limit);
+                let mut runs = self.order()?.numbers(self.first_place_since(unix_ms)?..u64::MAX);
+                runs.sort_by_cached_key(|run| places.place(run.start));
+                (runs, Order::Ascending)
             }
             Page::Around(row) => {
-                let mut messages = self.history(peers, Page::Before(row), limit / 2)?;
-                messages.extend(self.history_at(
-                    peers,
-                    places.place(row),
-                    limit - messages.len(),
-                )?);
+                let mut messages = self.history_in(places, peers, Page::Before(row), limit / 2)?;
+                let more = limit - messages.len();
+                messages.extend(self.history_in(places, peers, Page::From(row), more)?);
                 return Ok(messages);
             }
         };

@@ -275,7 +275,7 @@ impl Person {
     }
 
     pub(crate) async fn history(&self, with: Option<&Person>) -> Vec<Message> {
-        self.messenger().history(with.map(|person| &person.name), 10_000).await.unwrap()
+        self.messenger().page_at(&with.map(|person| &person.name).into(), 0, 10_000).await.unwrap()
     }
 
     /// Returns the texts of the received messages, in the order in which they are shown.

@@ -97,14 +97,18 @@ async fn imported_messages_stand_where_they_happened_also_those_of_an_older_prog
     import(&new, &export(&bob).await).await;
     for _ in 0..2 {
         let messenger = new.messenger();
-        for (page, expected) in [
-            (Page::Before(u64::MAX), "m2,m3,m4"),
-            (Page::Before(1), "m0,m1"),
-            (Page::Around(1), "m1,m2,m3"),
-            (Page::Since(times[1]), "m1,m2,m3"),
-            (Page::From(2), "m4,m0,m1"),
+        let order = messenger.order().unwrap();
+        for (page, by_time, by_number) in [
+            (Page::Before(u64::MAX), "m2,m3,m4", "m0,m1,m3"),
+            (Page::Before(3), "", "m2,m4"),
+            (Page::Before(1), "m0,m1", ""),
+            (Page::Around(1), "m1,m2,m3", "m2,m4,m0"),
+            (Page::Since(times[1]), "m1,m2,m3", "m2,m4,m1"),
+            (Page::From(2), "m4", "m4,m0,m1"),
         ] {
-            assert_eq!(texts(messenger.page(&Scope::All, page, 3).await.unwrap()), expected);
+            let placed = messenger.page_in(&order, &Scope::All, page, 3).await.unwrap();
+            assert_eq!(texts(placed), by_time);
+            assert_eq!(texts(messenger.page(&Scope::All, page, 3).await.unwrap()), by_number);
         }
         let query =
             Query { text: "m*".into(), with: None, since_unix_ms: Some(times[1]), before: Some(2) };

@@ -7,7 +7,9 @@ use std::time::Duration;
 use peer_messaging::content::{Attachment, FileOffer, NewMessage};
 use peer_messaging::conversation::{Page, Scope};
 use peer_messaging::search::Query;
-use peer_messaging::{AmendError, ComposeError, DeliveryStage, Message, MessageId, MessengerError};
+use peer_messaging::{
+    AmendError, ComposeError, DeliveryStage, HistoryOrder, Message, MessageId, MessengerError,
+};
 use telegraph_proto::account::Username;
 
 use crate::client::Client;
@@ -112,6 +114,7 @@ pub(super) async fn read(
     page: HistoryPage,
     limit: Option<u32>,
     peek: Option<bool>,
+    by_time: bool,
 ) -> Result<Response, ClientError> {
     let (messenger, limit) = (client.messenger().await?, bounded(limit));
     let mut scope = with.map_or(Scope::Contacts, Scope::With);
@@ -123,14 +126,16 @@ pub(super) async fn read(
     {
         scope = Scope::With(account_id);
     }
-    let (unread, oldest) = messenger.count_unread(&scope).await?;
-    let (order, part) = (messenger.order()?, |page| messenger.page(&scope, page, limit));
+    let order = if by_time { messenger.order()? } else { HistoryOrder::default() };
+    let (unread, oldest) = messenger.count_unread_in(&order, &scope).await?;
+    let part = |page| messenger.page_in(&order, &scope, page, limit);
     let mut messages = match page {
         HistoryPage::Next => part(Page::Before(u64::MAX)).await?,
         HistoryPage::Before(number) => part(Page::Before(number)).await?,
-        HistoryPage::After(number) => {
+        HistoryPage::After(number) if by_time => {
             messenger.page_at(&scope, order.place(number).saturating_add(1), limit).await?
         }
+        HistoryPage::After(number) => part(Page::From(number.saturating_add(1))).await?,
         HistoryPage::From(number) => part(Page::From(number)).await?,
         HistoryPage::Around(number) => part(Page::Around(number)).await?,
         HistoryPage::Since(unix_ms) => part(Page::Since(unix_ms)).await?,
@@ -139,7 +144,7 @@ pub(super) async fn read(
         && order.place(oldest) < order.place(first.number)
         && peek.is_none()
     {
-        messages = messenger.page_at(&scope, order.place(oldest), limit).await?;
+        messages = part(Page::From(oldest)).await?;
     }
     let here = messages.iter().filter(|message| is_unread(message)).count() as u64;
     if peek == Some(false) {

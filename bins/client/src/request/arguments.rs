@@ -132,11 +132,11 @@ pub(crate) enum HistoryPage {
     /// ones.
     #[default]
     Next,
-    /// Newest messages before the one with a number.
+    /// Newest messages below a number.
     Before(u64),
-    /// Oldest messages after the one with a number; 0 for the beginning.
+    /// Oldest messages above a number; 0 for the beginning.
     After(u64),
-    /// Messages from a number on, by their numbers: imported ones come when they were imported.
+    /// Oldest messages from a number on.
     From(u64),
     /// Messages on both sides of a number.
     Around(u64),

@@ -180,11 +180,23 @@ async fn an_imported_history_is_read_in_its_order_and_in_the_zone_of_the_reader(
             new.command(&line.split(' ').collect::<Vec<_>>()).env("TZ", "JST-9").output().unwrap();
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     };
-    let minutes = new.history()[1]["composed_unix_ms"].as_u64().unwrap() / 60_000 + 9 * 60;
+    let minutes = new.history()[0]["composed_unix_ms"].as_u64().unwrap() / 60_000 + 9 * 60;
     let second = format!("{:02}:{:02} #1 ", minutes / 60 % 24, minutes % 60);
-    for line in ["read --after 2", "read --since yesterday", "conversations", "search second"] {
+    for line in
+        ["read --after 2 --by-time", "read --since yesterday", "conversations", "search second"]
+    {
         assert!(in_japan(line).contains(&second), "{line}");
     }
+    assert!(in_japan("read --limit 1").contains("older ones: --before 1 --by-time,"));
+    for line in ["read --limit 1 --before 1 --by-time", "read --limit 2", "read --after 1"] {
+        let page = in_japan(line);
+        assert!(page.contains("first") && !page.contains("older ones"), "{line}: {page}");
+    }
+    // A script goes back from its lowest number, and on from its highest.
+    let number =
+        |page: &str| new.ok(&format!("read --limit 1 {page}"))["messages"][0]["number"].as_u64();
+    assert_eq!(["--peek", "--before 2", "--before 1"].map(number), [Some(2), Some(1), None]);
+    assert_eq!(["--after 0", "--after 1", "--after 2"].map(number), [Some(1), Some(2), None]);
     let all = in_japan("read --all --limit 1");
     assert!(all.lines().map(|it| it.contains("second")).eq([false, true]), "{all}");
     assert!(in_japan("read --since 2026-11-23").contains("UTC, and begins at 2026-11-23 09:00"));
