@@ -40,6 +40,7 @@ pub(crate) mod simulated_file;
 mod space;
 pub(crate) mod stranger;
 pub(crate) mod table;
+mod unsent;
 pub(crate) mod upgrade;
 pub(crate) mod view;
 mod wal;

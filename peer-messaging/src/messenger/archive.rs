@@ -6,6 +6,7 @@ use std::io::Read;
 use prost::Message as _;
 
 use crate::conversation::Retention;
+use crate::delivery::wake::WakeReason;
 use crate::file::FileError;
 use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
@@ -26,6 +27,8 @@ impl Messenger {
     /// The messages get new numbers, and the places of their times. None is sent: an undelivered
     /// one fails with [`crate::message::IMPORTED_UNSENT`]. Messages that are here take deletions
     /// for both, and later edits, reactions and stages. Fails with [`MessengerError::NotAnExport`].
+    ///
+    /// The last page sends the edits, deletions and reactions that were undelivered.
     pub async fn import(&self, records: &[u8]) -> Result<Imported, MessengerError> {
         Ok(self.merge(records).await?.added)
     }
@@ -33,10 +36,18 @@ impl Messenger {
     /// Like [`Messenger::import`], and also reports on the messages that were here.
     pub async fn merge(&self, records: &[u8]) -> Result<Merged, MessengerError> {
         let records = Records::decode(records).map_err(|_| MessengerError::NotAnExport)?;
-        match self.inner.context.store.write(move |view| view.import(&records)).await {
-            Err(StoreError::Damaged(_)) => Err(MessengerError::NotAnExport),
-            outcome => Ok(outcome?),
+        let origin = self.inner.context.origin();
+        let import = self.inner.context.store.write(move |view| {
+            Ok((view.import(&records)?, view.send_changes(origin, &records.unsent)?))
+        });
+        let (merged, recipients) = match import.await {
+            Err(StoreError::Damaged(_)) => return Err(MessengerError::NotAnExport),
+            outcome => outcome?,
+        };
+        for peer in recipients {
+            self.inner.delivery.wake(peer, WakeReason::NewWork);
         }
+        Ok(merged)
     }
 
     /// Gives an imported offer its file. Fails with [`FileError::Changed`] if that is another one.

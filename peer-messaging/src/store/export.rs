@@ -16,6 +16,7 @@ use crate::store::record::{
     ConversationRow, DeviceRow, FileRow, MessageRow, PeerRow, content_of, decode, id_of,
 };
 use crate::store::table::{Rows, Table, WritableRows};
+use crate::store::unsent::UnsentChange;
 use crate::store::view::View;
 
 /// Key of the highest imported row in [`Table::Meta`].
@@ -67,6 +68,9 @@ pub(crate) struct Records {
     /// Display name of our user, with the contacts. Older exports have only the one sent to each.
     #[prost(string, optional, tag = "3")]
     display_name: Option<String>,
+    /// On the last page, after the messages that they concern.
+    #[prost(message, repeated, tag = "4")]
+    pub(crate) unsent: Vec<UnsentChange>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -119,6 +123,9 @@ impl<R: Rows> View<'_, R> {
                 records.messages.push(MessageRecord { number, with, row, device, their_decision });
                 page.messages.extend(self.message(number)?);
             }
+        }
+        if page.next.is_none() {
+            records.unsent = self.unsent_changes()?;
         }
         Ok(ExportPage { records: records.encode_to_vec(), ..page })
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::conversation::{Page, Scope};
 use crate::search::Query;
 use crate::store::table::{Table, WritableRows};
-use crate::tests::harness::{Person, contacts};
+use crate::tests::harness::{Person, contacts, eventually};
 use crate::tests::keeping::other_device;
 use crate::{DeliveryStage, Message};
 
@@ -119,4 +119,42 @@ async fn imported_messages_stand_where_they_happened_also_those_of_an_older_prog
         new.open_store().write(|view| view.rows.remove(Table::Meta, b"order")).await.unwrap();
         new.start_quietly().await;
     }
+}
+
+#[tokio::test]
+async fn undelivered_changes_leave_from_the_new_device_and_undo_no_later_one() {
+    for is_overtaken in [false, true] {
+        let (mut alice, mut bob) = contacts().await;
+        alice.deliver(&bob, "five").await;
+        alice.deliver(&bob, "code").await;
+        bob.stop().await;
+        alice.messenger().edit(1, "six".into()).await.unwrap();
+        alice.messenger().react(1, "👍").await.unwrap();
+        alice.messenger().delete_for_both(2).await.unwrap();
+        alice.messenger().delete_for_me(2).await.unwrap();
+        let (archive, last) = (export(&alice).await, alice.messenger().export(2).await.unwrap());
+        if is_overtaken {
+            alice.messenger().edit(1, "seven".into()).await.unwrap();
+            bob.start().await;
+            has_sent_all(&alice).await;
+            bob.stop().await;
+        }
+        alice.stop().await;
+        bob.start().await;
+        let mut new = other_device(&alice);
+        new.start().await;
+        import(&new, &archive).await;
+        new.messenger().import(&last.records).await.unwrap();
+        has_sent_all(&new).await;
+        assert_eq!(bob.received().await, [if is_overtaken { "seven" } else { "six" }, ""]);
+        assert_eq!(bob.history(None).await[0].their_reaction.as_deref(), Some("👍"));
+        bob.stop().await;
+        new.messenger().import(&last.records).await.unwrap();
+        assert!(new.messenger().waiting_for().is_empty());
+    }
+}
+
+async fn has_sent_all(person: &Person) {
+    let is_sent = async || person.messenger().waiting_for().is_empty().then_some(());
+    eventually("the outbox is empty", is_sent).await;
 }
