@@ -288,7 +288,7 @@ impl MessengerContext {
     /// Returns `false` if a connection would reveal a hidden user who has sent nothing to `peer`.
     pub(crate) fn may_connect(&self, peer: u64) -> bool {
         let is_open = !self.config.hidden || self.reached.borrow().contains(&peer);
-        is_open || self.store.read_now(|view| view.has_envelopes(peer)).unwrap_or(false)
+        is_open || self.store.read_now(|view| view.has_users_envelopes(peer)).unwrap_or(false)
     }
 
     /// Lets a hidden messenger receive from `peer` from now on.

@@ -54,6 +54,20 @@ impl<R: Rows> View<'_, R> {
         Ok(first.entry.is_control && found.is_some_and(|(_, it)| it.delivered_unix_ms > 0))
     }
 
+    /// Returns `true` if more than repetitions waits for a peer.
+    pub(crate) fn has_users_envelopes(&self, peer: u64) -> Result<bool, StoreError> {
+        let mut after = 0;
+        loop {
+            let batch = self.next_batch(peer, after)?;
+            match batch.last() {
+                Some(last) if batch.iter().all(|it| it.entry.is_repetition) => {
+                    after = last.sequence
+                }
+                last => return Ok(last.is_some()),
+            }
+        }
+    }
+
     fn has_heard(&self, peer: u64, device: &DeviceId) -> Result<bool, StoreError> {
         Ok(self.rows.get(Table::Devices, &self.device_key(peer, device))?.is_some())
     }
@@ -92,7 +106,7 @@ impl<C: WritableRows> View<'_, C> {
             (peer.state.lacks_changes, peer.state.shown_revision) = (true, 0);
             self.hand_on(origin, &peer, seen.since_unix_ms)?;
         }
-        let is_behind = peer.state.lacks_changes;
+        let (is_behind, after) = (peer.state.lacks_changes, peer.last_sequence);
         if is_behind && self.queued(peer.number, |it| it.entry.is_control)?.len() < MAX_QUEUED {
             // A running timer cannot wait for the acceptance, which may be the first answer.
             let is_due = if peer.state.timer_seconds > 0 { is_new } else { seen.has_accepted };
@@ -104,7 +118,18 @@ impl<C: WritableRows> View<'_, C> {
                 self.repeat_changes(origin, &mut peer)?;
             }
         }
+        self.mark_repetitions(&peer, after)?;
         self.put_peer(&peer).map(|()| is_behind)
+    }
+
+    /// Sets [`OutboxRow::is_repetition`] for the envelopes with sequence numbers above `after`.
+    pub(crate) fn mark_repetitions(&self, peer: &Peer, after: u64) -> Result<(), StoreError> {
+        for key in (after..peer.last_sequence).map(|it| pair(peer.number, it + 1)) {
+            if let Some(entry) = self.record::<OutboxRow>(Table::Outbox, &key)? {
+                self.put_record(Table::Outbox, &key, &OutboxRow { is_repetition: true, ..entry })?;
+            }
+        }
+        Ok(())
     }
 
     /// Stores envelopes like [`View::store_incoming`], and acts on what they show of the sender.
@@ -163,7 +188,12 @@ impl<C: WritableRows> View<'_, C> {
                 && envelope.sequence <= peer.last_sequence
                 && self.rows.get(Table::Outbox, &key)?.is_none()
             {
-                let entry = OutboxRow { envelope: record.envelope, row, is_control: true };
+                let entry = OutboxRow {
+                    envelope: record.envelope,
+                    row,
+                    is_control: true,
+                    is_repetition: true,
+                };
                 self.put_record(Table::Outbox, &key, &entry)?;
             }
         }
@@ -240,12 +270,14 @@ impl<C: WritableRows> View<'_, C> {
         if is_due {
             peer.state.shown_revision = revision;
             let (timer, most) = (repeated_timer(&peer), MAX_QUEUED as u64);
+            let (number, after) = (peer.number, peer.last_sequence);
             self.compose(
                 origin,
                 peer,
                 (id, timer),
                 OutboxLimits { per_recipient: most, total: u64::MAX },
             )?;
+            self.mark_repetitions(&self.peer(number)?, after)?;
         }
         Ok(is_due)
     }

@@ -308,7 +308,7 @@ impl<C: WritableRows> View<'_, C> {
             && !record.is_deleted
             && !self.peer(record.peer)?.state.is_superseded
         {
-            let entry = OutboxRow { envelope: record.envelope, row, is_control: false };
+            let entry = OutboxRow { envelope: record.envelope, row, ..OutboxRow::default() };
             self.update_peer(record.peer, |peer| self.enqueue_again(sender, peer, &entry))?;
         }
         Ok(Some(record.peer))
@@ -334,6 +334,9 @@ impl<C: WritableRows> View<'_, C> {
         let origin = Origin { sender, unix_ms: old.composed_unix_ms };
         let envelope =
             self.enqueue_as(origin, to, (row, entry.is_control), id_of(&old)?, &content_of(&old)?)?;
+        if entry.is_repetition {
+            self.mark_repetitions(to, to.last_sequence - 1)?;
+        }
         let Some(old) = self.message_row(row)?.filter(|_| !entry.is_control) else { return Ok(()) };
         let new = MessageRow { peer: to.number, envelope, failed: String::new(), ..old.clone() };
         if old.peer != new.peer {
@@ -376,7 +379,8 @@ impl<C: WritableRows> View<'_, C> {
         let previous = std::mem::replace(&mut peer.last_hash, envelope::link(id));
         let (to, link) = (peer.account_id(), (peer.last_sequence, previous.as_slice()));
         let envelope = envelope::compose(&origin.sender, &to, id, link, origin.unix_ms, content);
-        let entry = OutboxRow { envelope: envelope.encode_to_vec(), row, is_control };
+        let entry =
+            OutboxRow { envelope: envelope.encode_to_vec(), row, is_control, is_repetition: false };
         if !peer.state.is_self {
             self.put_record(Table::Outbox, &pair(peer.number, peer.last_sequence), &entry)?;
             self.count_pending(peer.number, (!entry.is_control).into())?;

@@ -194,6 +194,9 @@ pub(crate) struct OutboxRow {
     /// Whether no pending message depends on it: it is a control message, or a repetition.
     #[prost(bool, tag = "3")]
     pub(crate) is_control: bool,
+    /// Whether a device of the recipient has caused it, and not our user.
+    #[prost(bool, tag = "4")]
+    pub(crate) is_repetition: bool,
 }
 
 /// Changes of one commit.

@@ -34,7 +34,9 @@ impl<R: Rows> View<'_, R> {
         let mut found = Vec::new();
         for peer in self.peers_in(Table::Outbox)? {
             let to = self.peer(peer)?.account_id().as_bytes().to_vec();
-            for Queued { id, entry, .. } in self.queued(peer, |it| it.entry.is_control)? {
+            for Queued { id, entry, .. } in
+                self.queued(peer, |it| it.entry.is_control && !it.entry.is_repetition)?
+            {
                 let id = id.to_vec();
                 match content_of(&decode(&entry.envelope)?)?.kind {
                     // It only fills the number of a replaced envelope.

@@ -35,7 +35,7 @@ impl<C: WritableRows> View<'_, C> {
                     envelope.previous = previous;
                 }
                 let entry =
-                    OutboxRow { envelope: envelope.encode_to_vec(), row, is_control: false };
+                    OutboxRow { envelope: envelope.encode_to_vec(), row, ..OutboxRow::default() };
                 self.put_record(Table::Outbox, &pair(record.peer, envelope.sequence), &entry)?;
             } else if !record.is_outgoing
                 && let Ok(device) = DeviceId::from_slice(&envelope.from_device_id)

@@ -322,3 +322,29 @@ fn a_kept_edit_gives_no_text_to_a_deleted_message() {
         assert!(record.is_deleted && record.open().unwrap().1.text.is_empty());
     });
 }
+
+/// Leaves a message and its edit waiting for Bob's new device, under new numbers. Returns its row.
+fn repeat_and_renumber(outbox: &Outbox<'_, '_, '_>) -> u64 {
+    let (row, _) = outbox.send(BOB, "five");
+    outbox.amend(row, &Amendment::Edit(Box::new(text("seven"))));
+    outbox.answer(1, DeliveryResult::Delivered);
+    outbox.answer(2, DeliveryResult::Delivered);
+    for device in [DeviceId::new([2; 16]), DeviceId::new([3; 16])] {
+        let seen = Sighting { device, since_unix_ms: 0, has_accepted: true };
+        outbox.view.meet(outbox.origin, BOB, seen).unwrap();
+    }
+    let used = UsedSequence { up_to: 7, hash: Vec::new() };
+    outbox.view.renumber(outbox.origin.sender, BOB, &used).unwrap();
+    assert_eq!(outbox.batch(BOB, 0), [8, 9]);
+    row
+}
+
+#[test]
+fn repetitions_give_a_hidden_user_no_reason_to_connect() {
+    with_outbox(|outbox, view| {
+        let row = repeat_and_renumber(outbox);
+        assert!(!view.has_users_envelopes(BOB).unwrap());
+        outbox.amend(row, &Amendment::DeleteForBoth);
+        assert!(view.has_users_envelopes(BOB).unwrap());
+    });
+}
