@@ -14,9 +14,9 @@ use crate::message::MessageId;
 use crate::store::error::StoreError;
 use crate::store::inbox::{InboxLimits, InboxResult};
 use crate::store::message::{CHUNK, OWN};
-use crate::store::outbox::{Origin, OutboxLimits};
+use crate::store::outbox::{Origin, OutboxLimits, Queued};
 use crate::store::peer::Peer;
-use crate::store::record::{MessageRow, OutboxRow, decode};
+use crate::store::record::{MessageRow, OutboxRow, decode, with_content};
 use crate::store::table::{Order, Rows, Table, WritableRows, pair};
 use crate::store::view::View;
 
@@ -161,13 +161,22 @@ impl<C: WritableRows> View<'_, C> {
         Ok(result)
     }
 
-    /// Takes a message that was handed on out of the outbox, when it leaves the history.
+    /// Takes the repeated texts of a message out of the outbox, when it leaves the history.
     pub(crate) fn stop_handing_on(&self, row: u64, record: &MessageRow) -> Result<(), StoreError> {
         if record.is_outgoing && record.delivered_unix_ms > 0 && !record.is_deleted {
             let key = pair(record.peer, decode(&record.envelope)?.sequence);
             let entry = self.record::<OutboxRow>(Table::Outbox, &key)?;
             if entry.is_some_and(|it| it.row == row && it.is_control) {
                 self.rows.remove(Table::Outbox, &key)?;
+            }
+            if record.edited_unix_ms > 0 {
+                let changes =
+                    self.queued(record.peer, |it| it.entry.row == row && it.entry.is_repetition)?;
+                for Queued { id, sequence, mut entry } in changes {
+                    let nothing = of_kind(Kind::DeletionOf(id.to_vec()));
+                    entry.envelope = with_content(&entry.envelope, &nothing)?;
+                    self.put_record(Table::Outbox, &pair(record.peer, sequence), &entry)?;
+                }
             }
         }
         Ok(())

@@ -337,7 +337,11 @@ impl<C: WritableRows> View<'_, C> {
         if entry.is_repetition {
             self.mark_repetitions(to, to.last_sequence - 1)?;
         }
-        let Some(old) = self.message_row(row)?.filter(|_| !entry.is_control) else { return Ok(()) };
+        let (id, Some(old)) = (id_of(&old)?, self.message_row(row)?) else { return Ok(()) };
+        // A message that is handed on finds its envelope by the number, too.
+        if entry.is_control && (old.is_deleted || old.id()? != id) {
+            return Ok(());
+        }
         let new = MessageRow { peer: to.number, envelope, failed: String::new(), ..old.clone() };
         if old.peer != new.peer {
             self.set_indexed(row, &old, false)?;

@@ -348,3 +348,16 @@ fn repetitions_give_a_hidden_user_no_reason_to_connect() {
         assert!(view.has_users_envelopes(BOB).unwrap());
     });
 }
+
+#[test]
+fn no_text_of_a_removed_message_waits_for_a_new_device() {
+    with_outbox(|outbox, view| {
+        let has_text = |it: &Queued| {
+            !content_of(&decode(&it.entry.envelope).unwrap()).unwrap().text.is_empty()
+        };
+        let row = repeat_and_renumber(outbox);
+        assert_eq!(view.queued(BOB, has_text).unwrap().len(), 2);
+        view.remove_message(row).unwrap();
+        assert_eq!(view.queued(BOB, has_text).unwrap().len(), 0);
+    });
+}
