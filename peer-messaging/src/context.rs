@@ -108,11 +108,17 @@ impl MessengerContext {
         &self,
         account: &AccountId,
     ) -> Result<PinResult, LookupError> {
+        let contact = self.query_account(account).await?;
+        self.store_contact(contact).await
+    }
+
+    /// Asks the directory about an account. Stores nothing, and so is cancel safe.
+    pub(crate) async fn query_account(&self, account: &AccountId) -> Result<Contact, LookupError> {
         let contact = self.query(self.directory.by_account(account)).await?;
         if contact.account_id != *account {
             return Err(invalid_answer("it answered about somebody else").into());
         }
-        self.store_contact(contact).await
+        Ok(contact)
     }
 
     async fn query(

@@ -10,7 +10,7 @@ use tonic::{Response, Status};
 use crate::connection::{self, ConnectError, Connection};
 use crate::context::{LookupError, MessengerContext};
 use crate::delivery::error::{AttemptOutcome, DeliveryError};
-use crate::delivery::wake::{WakeReason, WakeReasons};
+use crate::delivery::wake::{WakeReason, WakeReasons, WakeSignal};
 use crate::directory::DirectoryError;
 use crate::envelope::{OUTDATED_REFUSAL, PROTOCOL_VERSION};
 use crate::store::peer::{Peer, PinResult};
@@ -124,8 +124,13 @@ impl DeliverySession {
     }
 
     /// Returns `true` if the peer took envelopes, and has a new address by now. A device that was
-    /// already replaced may have taken them, so the connection is then given up.
-    pub(crate) async fn has_moved(&mut self, context: &MessengerContext) -> bool {
+    /// already replaced may have taken them, so the connection is then given up. A signal puts the
+    /// question off until the next call.
+    pub(crate) async fn has_moved(
+        &mut self,
+        context: &MessengerContext,
+        signal: &WakeSignal,
+    ) -> bool {
         let is_in_use = |it: &ActiveConnection| {
             it.connection.is_open() && context.config.keep_connection >= REPLACEMENT_TIME
         };
@@ -135,8 +140,22 @@ impl DeliverySession {
             return false;
         }
         let Ok(peer) = context.store.read_now(|view| view.peer(self.peer)) else { return false };
-        let known = peer.address_sequence;
-        let has_moved = look_up(context, peer).await.is_ok_and(|it| it.address_sequence > known);
+        let account = peer.account_id();
+        let woken = async {
+            while signal.is_clear() {
+                signal.wait().await;
+            }
+        };
+        let answer = tokio::select! {
+            answer = context.query_account(&account) => answer.ok(),
+            () = woken => {
+                self.has_delivered = true;
+                None
+            }
+        };
+        let newer = answer.filter(|it| it.address_sequence > peer.address_sequence);
+        let Some(contact) = newer else { return false };
+        let has_moved = context.store_contact(contact).await.is_ok();
         self.connection.take_if(|_| has_moved);
         has_moved
     }

@@ -96,7 +96,7 @@ impl DeliveryWorker {
         let until = Instant::now() + keep;
         while self.signal.is_clear() {
             if Instant::now() >= until
-                && Box::pin(self.session.has_moved(&self.registry.context)).await
+                && Box::pin(self.session.has_moved(&self.registry.context, &self.signal)).await
             {
                 self.signal.send(WakeReason::Announce);
                 break;

@@ -1,5 +1,6 @@
 //! Tests for contacts who change their device.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use prost::Message as _;
@@ -86,4 +87,16 @@ async fn a_stranded_message_follows_although_neither_writes_again() {
     alice.deliver(&bob, "stranded").await;
     bob.halt().await;
     assert_eq!(new.receives(1).await, ["stranded"]);
+}
+
+#[tokio::test]
+async fn a_silent_directory_delays_no_message_while_a_new_device_is_looked_for() {
+    let (mut alice, bob) = contacts().await;
+    alice.restart(|config| config.keep_connection = Duration::from_millis(20)).await;
+    alice.directory.is_silent.store(true, Ordering::Relaxed);
+    let lookups = || alice.directory.lookups.load(Ordering::Relaxed);
+    let before = lookups();
+    alice.deliver(&bob, "one").await;
+    eventually("the directory is asked", async || (lookups() > before).then_some(())).await;
+    alice.deliver(&bob, "two").await;
 }

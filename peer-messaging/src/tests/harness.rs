@@ -31,6 +31,8 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
 pub(crate) struct TestDirectory {
     people: Mutex<HashMap<Username, Contact>>,
     pub(crate) is_closed: AtomicBool,
+    /// Whether lookups get no answer at all.
+    pub(crate) is_silent: AtomicBool,
     pub(crate) lookups: AtomicU64,
 }
 
@@ -68,6 +70,9 @@ impl TestDirectory {
         is: impl Fn(&Contact) -> bool,
     ) -> BoxFuture<'_, Result<Contact, DirectoryError>> {
         self.lookups.fetch_add(1, Ordering::Relaxed);
+        if self.is_silent.load(Ordering::Relaxed) {
+            return Box::pin(std::future::pending());
+        }
         if self.is_closed.load(Ordering::Relaxed) {
             return Box::pin(ready(Err(DirectoryError::Unavailable("closed".into()))));
         }
