@@ -9,12 +9,14 @@ use crate::conversation::UpdateKind;
 use crate::message::MessageId;
 use crate::store::amendment::is_changeable;
 use crate::store::error::StoreError;
-use crate::store::message::OWN;
+use crate::store::message::{CHUNK, OWN};
 use crate::store::peer::Peer;
 use crate::store::record::{MessageRow, with_content};
-use crate::store::table::{Table, WritableRows};
+use crate::store::table::{Order, Table, WritableRows};
 use crate::store::view::{View, decode_record};
 
+/// Beginning of the keys of [`Changes`] in [`Table::Meta`].
+pub(super) const CHANGES: &[u8] = b"changes";
 /// Size of a kept edit that counts as one further control message.
 const CONTROL_BYTES: u64 = 128;
 /// Number of control messages from which no receipt is kept. Receipts have no other limit.
@@ -85,6 +87,23 @@ impl<C: WritableRows> View<'_, C> {
     pub(crate) fn keep_deletion(&self, record: &MessageRow) -> Result<(), StoreError> {
         let deleted = Changes { is_deleted: true, ..Changes::default() };
         self.update_changes(&self.changes_key_of(record)?, |it| *it = deleted)
+    }
+
+    /// Removes the kept edits that arrived before `limit`, from a key on. Returns the next key if
+    /// more may follow.
+    pub(crate) fn remove_old_edits(
+        &self,
+        from: &[u8],
+        limit: u64,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
+        let last = [CHANGES, [0xff_u8; 64].as_slice()].concat();
+        let rows = self.rows.scan(Table::Meta, from, &last, Order::Ascending, CHUNK)?;
+        for (key, _) in &rows {
+            if self.changes(key)?.is_some_and(|it| it.edit.is_some() && it.edited_unix_ms < limit) {
+                self.update_changes(key, |it| it.edit = None)?;
+            }
+        }
+        Ok(rows.get(CHUNK - 1).map(|(key, _)| key.clone()))
     }
 
     /// Applies the changes that were kept for a message which is about to be imported.
@@ -177,7 +196,7 @@ impl<C: WritableRows> View<'_, C> {
     }
 
     fn changes_key(&self, peer: u64, author: u64, id: MessageId) -> Vec<u8> {
-        [b"changes".as_slice(), &self.id_key(author, id), &peer.to_be_bytes()].concat()
+        [CHANGES, &self.id_key(author, id), &peer.to_be_bytes()].concat()
     }
 
     fn changes_key_of(&self, record: &MessageRow) -> Result<Vec<u8>, StoreError> {

@@ -6,6 +6,7 @@ use crate::conversation::{Retention, UpdateKind};
 use crate::file::TransferState;
 use crate::store::Store;
 use crate::store::error::StoreError;
+use crate::store::merge::CHANGES;
 use crate::store::message::CHUNK;
 use crate::store::record::{FileRow, MessageRow};
 use crate::store::table::{Rows, Table, WritableRows, number};
@@ -27,6 +28,10 @@ impl Store {
         while let (Some(from), Some(limit)) = (next, limit(messages_seconds)) {
             next =
                 self.write(move |view| view.remove_old_messages(from, limit, now_unix_ms)).await?;
+        }
+        let mut next = Some(CHANGES.to_vec());
+        while let (Some(from), Some(limit)) = (next, limit(messages_seconds)) {
+            next = self.write(move |view| view.remove_old_edits(&from, limit)).await?;
         }
         let Some(limit) = limit(files_seconds) else { return Ok(()) };
         let files = self.read(|view| view.files_with_blobs()).await?;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::conversation::{Page, Scope};
+use crate::conversation::{Page, Retention, Scope};
 use crate::search::Query;
 use crate::store::table::{Table, WritableRows};
 use crate::tests::harness::{Person, contacts, eventually};
@@ -157,4 +157,26 @@ async fn undelivered_changes_leave_from_the_new_device_and_undo_no_later_one() {
 async fn has_sent_all(person: &Person) {
     let is_sent = async || person.messenger().waiting_for().is_empty().then_some(());
     eventually("the outbox is empty", is_sent).await;
+}
+
+#[tokio::test]
+async fn retention_takes_old_edits_that_wait_for_an_import() {
+    let (mut alice, mut bob) = contacts().await;
+    alice.deliver(&bob, "one").await;
+    alice.deliver(&bob, "two").await;
+    let archive = export(&bob).await;
+    bob.stop().await;
+    alice.restart(|config| config.clock.advance(Duration::from_secs(600))).await;
+    let mut new = other_device(&bob);
+    new.start().await;
+    new.deliver(&alice, "moved").await;
+    for (number, text) in [(1, "old"), (2, "young")] {
+        new.config.clock.advance(Duration::from_secs(7200));
+        alice.messenger().edit(number, text.into()).await.unwrap();
+        has_sent_all(&alice).await;
+    }
+    let hour = Retention { messages_seconds: 3600, files_seconds: 0 };
+    new.messenger().set_retention(hour).await.unwrap();
+    import(&new, &archive).await;
+    assert_eq!(new.received().await, ["one", "young"]);
 }
