@@ -87,9 +87,20 @@ impl Messenger {
         self.many(move |view| view.history_at(&peers, place, limit.min(MAX_PAGE))).await
     }
 
-    /// Returns the newest `limit` hits (10,000 at most), newest first. Fails with
+    /// Returns the newest `limit` hits (10,000 at most), highest number first. Fails with
     /// [`MessengerError::Query`], and with [`MessengerError::UnknownContact`].
     pub async fn search(&self, query: Query, limit: usize) -> Result<Vec<Message>, MessengerError> {
+        self.search_in(&HistoryOrder::default(), query, limit).await
+    }
+
+    /// Like [`Messenger::search`], backwards in an order, which also applies to [`Query::before`].
+    pub async fn search_in(
+        &self,
+        order: &HistoryOrder,
+        query: Query,
+        limit: usize,
+    ) -> Result<Vec<Message>, MessengerError> {
+        let order = order.clone();
         let phrases = search::parse(&query.text).ok_or(MessengerError::Query)?;
         let with = match query.with {
             Some(it) => {
@@ -99,9 +110,12 @@ impl Messenger {
         };
         let hits = self.many(move |view| {
             let first = query.since_unix_ms.map_or(Ok(0), |since| view.first_place_since(since))?;
-            let (order, mut hits) = (view.order()?, Vec::new());
+            let (mut runs, mut hits) = (view.order()?.numbers(first..u64::MAX), Vec::new());
             let end = order.place(query.before.unwrap_or(u64::MAX));
-            for rows in order.numbers(first..end).into_iter().rev() {
+            runs.retain(|run| order.place(run.start) < end);
+            runs.sort_by_cached_key(|run| order.place(run.start));
+            for mut rows in runs.into_iter().rev() {
+                rows.end = rows.end.min(rows.start.saturating_add(end - order.place(rows.start)));
                 hits.extend(view.search(
                     &phrases,
                     with.as_ref(),

@@ -93,19 +93,23 @@ impl<R: Rows> View<'_, R> {
         Ok(offers)
     }
 
-    /// Returns the newest `limit` offers before a row, without those of strangers, oldest first.
-    pub(crate) fn files(&self, before: u64, limit: usize) -> Result<Vec<Message>, StoreError> {
-        let (order, mut found) = (self.order()?, Vec::new());
-        for mut run in order.numbers(1..order.place(before)).into_iter().rev() {
-            while found.len() < limit
-                && let (first, last) =
-                    (run.start.to_be_bytes(), run.end.saturating_sub(1).to_be_bytes())
-                && let Some((key, _)) =
-                    self.rows.scan(Table::Files, &first, &last, Order::Descending, 1)?.pop()
-            {
-                run.end = number(&key)?;
-                found.extend(self.message(run.end)?.filter(|it| !it.is_stranger));
-            }
+    /// Returns the newest `limit` offers below a row, without those of strangers, oldest first.
+    pub(crate) fn files(&self, mut before: u64, limit: usize) -> Result<Vec<Message>, StoreError> {
+        let mut found = Vec::new();
+        while found.len() < limit
+            && let Some((key, _)) = self
+                .rows
+                .scan(
+                    Table::Files,
+                    &[],
+                    &before.saturating_sub(1).to_be_bytes(),
+                    Order::Descending,
+                    1,
+                )?
+                .pop()
+        {
+            before = number(&key)?;
+            found.extend(self.message(before)?.filter(|it| !it.is_stranger));
         }
         found.reverse();
         Ok(found)

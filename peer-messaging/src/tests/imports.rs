@@ -110,14 +110,41 @@ async fn imported_messages_stand_where_they_happened_also_those_of_an_older_prog
             assert_eq!(texts(placed), by_time);
             assert_eq!(texts(messenger.page(&Scope::All, page, 3).await.unwrap()), by_number);
         }
-        let query =
-            Query { text: "m*".into(), with: None, since_unix_ms: Some(times[1]), before: Some(2) };
-        assert_eq!(texts(messenger.search(query, 9).await.unwrap()), "m3,m2,m1");
+        for (since_unix_ms, before, by_time, by_number) in [
+            (None, None, "m4,m3,m2", "m3,m1,m0"),
+            (None, Some(4), "m0", "m0,m4,m2"),
+            (Some(times[1]), Some(2), "m3,m2,m1", "m2"),
+            (Some(times[1]), Some(5), "m2,m1", "m1,m4,m2"),
+        ] {
+            let query = || Query { text: "m*".into(), with: None, since_unix_ms, before };
+            assert_eq!(texts(messenger.search_in(&order, query(), 3).await.unwrap()), by_time);
+            assert_eq!(texts(messenger.search(query(), 3).await.unwrap()), by_number);
+        }
         assert_eq!(texts(messenger.export(1).await.unwrap().messages), "m0,m1,m2,m3,m4");
         assert_eq!(new.conversation(&alice).await.last_message.unwrap().text, "m4");
         new.stop().await;
         new.open_store().write(|view| view.rows.remove(Table::Meta, b"order")).await.unwrap();
         new.start_quietly().await;
+    }
+}
+
+#[tokio::test]
+async fn files_are_listed_by_number_after_an_import() {
+    let (alice, mut bob) = contacts().await;
+    let imported = bob.offer(&alice, 1).await;
+    let archive = export(&bob).await;
+    bob.stop().await;
+    let mut new = other_device(&bob);
+    new.config.clock.advance(Duration::from_secs(5));
+    new.start().await;
+    let own = new.offer(&alice, 1).await;
+    import(&new, &archive).await;
+    let (imported, own) = (new.message(imported).await.number, new.message(own).await.number);
+    let order = new.messenger().order().unwrap();
+    assert!(order.place(imported) < order.place(own));
+    for (before, expected) in [(u64::MAX, Some(imported)), (imported, Some(own)), (own, None)] {
+        let page = new.messenger().files(before, 1).await.unwrap();
+        assert_eq!(page.first().map(|it| it.number), expected);
     }
 }
 

@@ -32,7 +32,7 @@ pub(crate) struct Search {
     /// (in `chat`: local).
     #[arg(long = "since", value_name = "DATE", value_parser = parse_date)]
     pub(crate) since_unix_ms: Option<u64>,
-    /// Shows older messages: the newest before the one with this number.
+    /// Shows older messages: the newest below this number.
     #[arg(long, value_name = "NUMBER")]
     pub(crate) before: Option<u64>,
     /// Maximum number of messages: 50 unless given, 1,000 at most.

@@ -140,7 +140,7 @@ pub(super) async fn hits(
     let text = format!("{query}{}", if query.ends_with(char::is_alphanumeric) { "*" } else { "" });
     let wanted =
         Query { text, with: Some(whom).filter(|it| !it.is_empty()), since_unix_ms: None, before };
-    let found = online.messenger.search(wanted, HITS).await?;
+    let found = online.messenger.search_in(&online.messenger.order()?, wanted, HITS).await?;
     let rows: Vec<MessageRow> = found.iter().filter(|it| !it.is_stranger).map(Into::into).collect();
     Ok(html! { div #hits {
         small role="status" { (t!("ui-hits", count = rows.len())) }
