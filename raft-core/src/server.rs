@@ -222,7 +222,8 @@ impl RaftService for Service {
         request: Request<Streaming<SnapshotChunk>>,
     ) -> Result<Response<SnapshotReply>, Status> {
         let (at, mut chunks) = (remote(&request), request.into_inner());
-        let first = first_message(&mut chunks, FIRST_MESSAGE_TIMEOUT).await?;
+        // The first message carries a chunk, which takes long on a narrow link.
+        let first = first_message(&mut chunks, DEADLINE_MAX).await?;
         let from = self.admit(Rpc::Snapshot, at, first.caller.as_ref()).await?.id;
         self.check_types(at, first.caller.as_ref(), first.meta.as_ref())?;
         self.engine.install_snapshot(from, first, chunks).await.map(Response::new)

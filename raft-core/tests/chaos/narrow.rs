@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use raft_core::Position;
 use raft_core::membership::NodeId;
 use raft_core::testing::Cluster;
 use tokio::time::{Instant, sleep};
@@ -68,13 +69,34 @@ async fn an_entry_that_takes_longer_than_the_stall_timeout_is_sent_once() {
 async fn a_member_catches_up_by_snapshot() {
     let (cluster, leader) = formed().await;
     let away = leader % 3 + 1;
+    let upto = leave_behind(&cluster, leader, away, 15).await;
+    catches_up(&cluster, away, MEGABIT, 1_500_000).await;
+    assert_eq!(cluster.node(away).status().snapshot, Some(upto));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_chunk_that_takes_longer_than_the_stall_timeout_is_sent_once() {
+    let (cluster, leader) = formed().await;
+    let away = leader % 3 + 1;
+    leave_behind(&cluster, leader, away, 2).await;
+    cluster.network().set_bandwidth(&format!("node-{away}"), 48_000);
+    cluster.start(away).await;
+    sleep(Duration::from_secs(60)).await;
+    cluster.wait("the snapshot", || cluster.node(away).status().snapshot.is_some()).await;
+    let metrics = cluster.node(leader).metrics();
+    let sent = metrics.lines().find_map(|it| it.strip_prefix("raft_snapshot_sent_bytes_total "));
+    let sent: u64 = sent.unwrap().parse().unwrap();
+    assert!((200_000..240_000).contains(&sent), "{sent} bytes");
+}
+
+/// Stops a member and purges `count` commands that it lacks.
+async fn leave_behind(cluster: &Cluster, leader: NodeId, away: NodeId, count: usize) -> Position {
     cluster.crash(away).await;
-    write(&cluster, leader, 15, 100_000).await;
+    write(cluster, leader, count, 100_000).await;
     let upto = cluster.node(leader).take_snapshot().await.unwrap();
     let purged = format!("raft_purged_index {}\n", upto.index);
     cluster.wait("a purge", || cluster.node(leader).metrics().contains(&purged)).await;
-    catches_up(&cluster, away, MEGABIT, 1_500_000).await;
-    assert_eq!(cluster.node(away).status().snapshot, Some(upto));
+    upto
 }
 
 #[tokio::test(start_paused = true)]

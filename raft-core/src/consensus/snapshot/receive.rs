@@ -11,7 +11,7 @@ use openraft::AsyncRuntime as _;
 use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
 use telegraph_proto::raft as proto;
-use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 use tonic::Status;
 
 use crate::consensus::apply::Raft;
@@ -30,12 +30,18 @@ use crate::storage::snapshot::partial::{PartialSnapshot, is_full};
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
 
+/// Number of stall timeouts that a chunk may take. Its sender goes on while a sixteenth of it
+/// arrives in each.
+const CHUNK_STALLS: u32 = 16;
+
 /// Receives snapshots, one at a time.
 #[derive(Debug)]
 pub(crate) struct Receiver {
     snapshots: SnapshotDir,
-    /// Time within which the next chunk must arrive.
+    /// Time without a chunk after which a transfer gives way to another one.
     stall: Duration,
+    /// Notified when a transfer is refused because another one runs.
+    wanted: Notify,
     observer: Observer,
     /// True from the time a snapshot fails for lack of disk space until one is received.
     delayed: AtomicBool,
@@ -47,7 +53,7 @@ impl Receiver {
     /// Creates a receiver that stores snapshots in the given directory.
     pub(crate) fn new(snapshots: SnapshotDir, stall: Duration, observer: Observer) -> Receiver {
         let (delayed, busy) = (AtomicBool::default(), Arc::default());
-        Receiver { snapshots, stall, observer, delayed, busy }
+        Receiver { snapshots, stall, wanted: Notify::new(), observer, delayed, busy }
     }
 
     /// Releases the directory for its next owner.
@@ -69,7 +75,7 @@ impl Receiver {
         if let Some(higher) = refuses(here, vote, &meta)? {
             return Ok(proto::SnapshotOffsetReply { vote: Some(higher), offset: 0 });
         }
-        let _busy = self.busy.try_lock().map_err(|_| another())?;
+        let _busy = self.busy.try_lock().map_err(|_| self.another())?;
         let snapshots = self.snapshots.clone();
         let incoming = self.stored(move || PartialSnapshot::resume(&snapshots, &meta)).await?;
         let offset = incoming.received();
@@ -90,7 +96,7 @@ impl Receiver {
         if let Some(higher) = refuses(here, vote, &meta)? {
             return Ok(proto::SnapshotReply { vote: Some(higher) });
         }
-        let busy = Arc::clone(&self.busy).try_lock_owned().map_err(|_| another())?;
+        let busy = Arc::clone(&self.busy).try_lock_owned().map_err(|_| self.another())?;
         let snapshots = self.snapshots.clone();
         let incoming = self.stored(move || PartialSnapshot::resume(&snapshots, &meta)).await?;
         if incoming.received() > 0 {
@@ -129,12 +135,31 @@ impl Receiver {
                 Ok(incoming)
             };
             incoming = self.stored(append).await?;
-            let late = |_| Status::deadline_exceeded("the snapshot came to a halt");
-            match tokio::time::timeout(self.stall, rest.next()).await.map_err(late)? {
+            let next = tokio::select! {
+                biased;
+                next = rest.next() => next,
+                late = self.halted() => return Err(late),
+            };
+            match next {
                 Some(next) => chunk = next?,
                 None => return Ok(incoming),
             }
         }
+    }
+
+    /// Returns when the wait for a chunk is to end. Only the sender can tell a slow chunk from a
+    /// lost one, and it asks anew after a loss.
+    async fn halted(&self) -> Status {
+        tokio::time::sleep(self.stall).await;
+        let longest = self.stall.saturating_mul(CHUNK_STALLS);
+        let _ = tokio::time::timeout(longest, self.wanted.notified()).await;
+        Status::deadline_exceeded("the snapshot came to a halt")
+    }
+
+    /// Refuses a second transfer, and ends the first if its chunk is overdue.
+    fn another(&self) -> Status {
+        self.wanted.notify_waiters();
+        Status::aborted("another snapshot is on its way")
     }
 
     /// Runs blocking work on the files. If the disk is full, the sender receives
@@ -207,10 +232,6 @@ async fn to_the_end<T: Send + 'static>(
         done
     });
     held.await.map_err(|error| Status::internal(error.to_string()))
-}
-
-fn another() -> Status {
-    Status::aborted("another snapshot is on its way")
 }
 
 #[cfg(test)]

@@ -6,8 +6,7 @@ use bytes::Bytes;
 
 use crate::storage::snapshot::file::SnapshotFile;
 
-/// Size of a chunk in bytes. The receiver expects one in each `snapshot_stall_timeout`, which by
-/// default takes 53 kbit/s.
+/// Size of a chunk in bytes.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// Reader of a snapshot's body from an offset on, in chunks.
