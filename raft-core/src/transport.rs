@@ -5,7 +5,6 @@
 //!
 //! - `listener.rs`, `bound_listener.rs`: incoming connections; `channels.rs`: outgoing ones.
 //! - `socket.rs`: a connection with or without TLS; `format.rs`: formats that a peer can read.
-//! - `keepalive.rs`, `receipts.rs`: the difference between a dead connection and a slow one.
 //!
 //! May use `config`, `error`, `runtime`, `telemetry`.
 
@@ -17,9 +16,7 @@
 pub(crate) mod bound_listener;
 pub(crate) mod channels;
 pub(crate) mod format;
-pub(crate) mod keepalive;
 pub(crate) mod listener;
-pub(crate) mod receipts;
 pub(crate) mod socket;
 
 use std::net::SocketAddr;

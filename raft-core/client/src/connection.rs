@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use raft_core_net::lookup_problem;
+use raft_core_rpc::keepalive::{Keepalive, PING_TIMEOUT};
 use raft_core_rpc::propose_stream::{MESSAGE_BYTES, ProposeStream};
+use raft_core_rpc::receipts::{ReceiptCount, Receipts};
 use raft_core_rpc::status::explain;
 use raft_core_types::member::ClusterId;
 use raft_core_types::schema::Schema;
@@ -29,7 +31,7 @@ const FRAME_BYTES: usize = 64 << 10;
 const REPLY_MAX_BYTES: usize = 16 << 20;
 /// Silence after which a ping is sent. With its timeout, a dead connection ends within 15 s.
 const PING_AFTER: Duration = Duration::from_secs(5);
-/// Minimum timeout of a ping, which may wait behind a command of 1 MiB at 1 Mbit/s.
+/// Minimum silence after a ping: a command of 1 MiB at 1 Mbit/s, to a member without receipts.
 const PING_TIMEOUT_MIN: Duration = Duration::from_secs(10);
 /// Time allowed for one round trip, in multiples of `connect_timeout`. By default, a round trip of
 /// two seconds may lose a packet.
@@ -133,6 +135,9 @@ async fn single(
     stream: Box<dyn Stream>,
     step: Duration,
 ) -> Result<Channel, tonic::transport::Error> {
+    let keepalive = Keepalive::new(PING_AFTER, step.max(PING_TIMEOUT_MIN));
+    let receipts = Receipts::of_caller(ReceiptCount::default());
+    let stream: Box<dyn Stream> = Box::new(keepalive.watch(stream, receipts));
     let mut stream = Some(stream);
     let connector = tower::service_fn(move |_: Uri| {
         let stream = stream.take().map(TokioIo::new);
@@ -140,7 +145,7 @@ async fn single(
     });
     Endpoint::from_static("http://member")
         .http2_keep_alive_interval(PING_AFTER)
-        .keep_alive_timeout(step.max(PING_TIMEOUT_MIN))
+        .keep_alive_timeout(PING_TIMEOUT)
         .keep_alive_while_idle(true)
         .connect_with_connector(connector)
         .await

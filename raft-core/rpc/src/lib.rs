@@ -8,6 +8,7 @@
 //! - [`propose`]: proposing a command, or many at a time.
 //! - [`session`]: commands that are applied once, however often they are sent.
 //! - [`propose_stream`]: the stream to one member; [`reply`]: the replies on it.
+//! - [`keepalive`], [`receipts`]: the difference between a dead connection and a slow one.
 //! - [`status`]: meaning of failed calls.
 //! - [`tls`]: mutual TLS; [`certificate`]: check of the own certificate.
 //!
@@ -19,8 +20,10 @@
 
 pub mod certificate;
 mod deprecated;
+pub mod keepalive;
 pub mod propose;
 pub mod propose_stream;
+pub mod receipts;
 pub mod reply;
 pub mod session;
 pub mod status;

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use raft_core_rpc::keepalive::{Keepalive, PING_TIMEOUT};
 use telegraph_proto::raft::raft_service_server::RaftServiceServer;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -14,7 +15,6 @@ use tracing::{Instrument as _, Span};
 use crate::runtime::tasks::TaskSet;
 use crate::server::Service;
 use crate::transport::channels::{CONNECTION_WINDOW_BYTES, MESSAGE_MAX_BYTES, STREAM_WINDOW_BYTES};
-use crate::transport::keepalive::{Keepalive, PING_TIMEOUT};
 use crate::transport::socket::Socket;
 
 /// Maximum number of concurrent calls on a connection. A member uses a few streams plus its

@@ -12,6 +12,8 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use hyper_util::rt::TokioIo;
+use raft_core_rpc::keepalive::{Keepalive, PING_TIMEOUT};
+use raft_core_rpc::receipts::{ReceiptCount, Receipts};
 use raft_core_rpc::tls::CallerTls;
 use raft_core_types::member::NodeId;
 use tokio::time::Instant;
@@ -19,8 +21,6 @@ use tonic::transport::{Channel, Endpoint, Uri};
 
 use crate::config::{Config, TimeScale};
 use crate::runtime::tasks::TaskSet;
-use crate::transport::keepalive::{Keepalive, PING_TIMEOUT};
-use crate::transport::receipts::{ReceiptCount, Receipts};
 use crate::transport::socket::Socket;
 use crate::transport::{AnyConnection, CurrentCredentials, Transport};
 
@@ -204,7 +204,7 @@ impl Dialer {
     /// Creates a channel to the first reachable address of `known_addresses`, tried in this order.
     fn channel(&self, known_addresses: Vec<String>, count: ReceiptCount) -> Channel {
         let timeout = self.scale.of(Keepalive::CALLER.timeout);
-        let keepalive = Keepalive { timeout, ..Keepalive::CALLER };
+        let keepalive = Keepalive::new(Keepalive::CALLER.interval, timeout);
         // The URI is a placeholder: the connector determines the address and the expected server
         // name.
         let endpoint = Endpoint::from_static("http://member.invalid")
@@ -225,7 +225,7 @@ impl Dialer {
                     .run_until_cancelled(connected)
                     .await
                     .ok_or(io::ErrorKind::ConnectionAborted)??;
-                let stream = keepalive.watch(stream, receipts);
+                let stream = Box::new(keepalive.watch(stream, receipts));
                 Ok::<_, io::Error>(TokioIo::new(Socket::new(stream, None, &dialer.tasks)))
             }
         }))

@@ -10,6 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_net::{Admission, Admitted, Counts, Full, Limits, Slot, accept_with, descriptors};
+use raft_core_rpc::keepalive::Keepalive;
+use raft_core_rpc::receipts::Receipts;
 use raft_core_rpc::tls::MemberTls;
 use rustls::{AlertDescription, CertificateError, Error as TlsError};
 use tokio::sync::mpsc;
@@ -17,8 +19,6 @@ use tokio::sync::mpsc;
 use crate::config::Config;
 use crate::runtime::tasks::TaskSet;
 use crate::telemetry::throttle::Throttle;
-use crate::transport::keepalive::Keepalive;
-use crate::transport::receipts::Receipts;
 use crate::transport::socket::Socket;
 use crate::transport::{Acceptor, AnyConnection, CurrentCredentials};
 
@@ -93,7 +93,8 @@ pub(crate) fn accept(
                 match made.map_err(io::Error::from).and_then(|made| made) {
                     Ok(stream) => {
                         let stream = Keepalive::SERVER.watch(stream, Receipts::of_server());
-                        let _ = ready.send(Ok(Socket::new(stream, Some(remote), &tasks))).await;
+                        let socket = Socket::new(Box::new(stream), Some(remote), &tasks);
+                        let _ = ready.send(Ok(socket)).await;
                     }
                     // A peer that disconnects without sending data, such as a port check, is not
                     // worth a warning.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use openraft::RPCTypes;
 use openraft::errors::{NetworkError, RPCError, Timeout, Unreachable};
+use raft_core_rpc::receipts::ReceiptCount;
 use raft_core_types::member::NodeId;
 use telegraph_proto::raft as proto;
 use tonic::{Code, Status};
@@ -24,7 +25,6 @@ use crate::telemetry::metrics::Rpc;
 use crate::telemetry::metrics::peer::PeerMetrics;
 use crate::telemetry::observer::Observer;
 use crate::telemetry::reachability::CallOutcome;
-use crate::transport::receipts::ReceiptCount;
 
 /// State needed to call other members.
 #[derive(Debug)]

@@ -24,11 +24,11 @@ const RECEIPT_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Number of receipts that a caller has read; clones share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ReceiptCount(Arc<AtomicU64>);
+pub struct ReceiptCount(Arc<AtomicU64>);
 
 impl ReceiptCount {
     /// Awaits `work`. Returns `None` after a period of `stall` in which no receipt has arrived.
-    pub(crate) async fn unless_stalled<T>(
+    pub async fn unless_stalled<T>(
         &self,
         stall: Duration,
         mut work: impl Future<Output = T> + Unpin,
@@ -45,7 +45,7 @@ impl ReceiptCount {
 
 /// Receipts at one end of a connection.
 #[derive(Debug)]
-pub(crate) struct Receipts {
+pub struct Receipts {
     /// Frames from the server to the caller.
     frames: Frames,
     end: End,
@@ -59,12 +59,14 @@ enum End {
 
 impl Receipts {
     /// Creates the caller's end, which counts receipts.
-    pub(crate) fn of_caller(count: ReceiptCount) -> Receipts {
+    #[must_use]
+    pub fn of_caller(count: ReceiptCount) -> Receipts {
         Receipts { frames: Frames::default(), end: End::Caller(count) }
     }
 
     /// Creates the server's end, which gives them.
-    pub(crate) fn of_server() -> Receipts {
+    #[must_use]
+    pub fn of_server() -> Receipts {
         let end = End::Server { unreported_bytes: 0, reported_at: Instant::now() };
         Receipts { frames: Frames::default(), end }
     }

@@ -12,37 +12,47 @@ use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
 
-use crate::transport::AnyConnection;
-use crate::transport::receipts::Receipts;
+use crate::receipts::Receipts;
 
 /// Timeout that HTTP/2 is given for a ping, because it cannot be switched off.
-pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
+pub const PING_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 /// Maximum number of bytes that are read while a write waits: the receipts of twenty minutes.
 const READ_AHEAD_BYTES: usize = 64 << 10;
 
 /// Patience with a silent peer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Keepalive {
+#[non_exhaustive]
+pub struct Keepalive {
     /// Silence after which HTTP/2 sends a ping.
-    pub(crate) interval: Duration,
+    pub interval: Duration,
     /// Further silence after which the connection fails.
-    pub(crate) timeout: Duration,
+    pub timeout: Duration,
 }
 
 impl Keepalive {
     /// Patience of a caller. A dead connection must not hold up data that a new one would deliver.
-    pub(crate) const CALLER: Keepalive =
+    pub const CALLER: Keepalive =
         Keepalive { interval: Duration::from_secs(2), timeout: Duration::from_secs(3) };
 
     /// Patience of a server, which only frees the place of a caller whose host is gone. Clients may
     /// be seconds away.
-    pub(crate) const SERVER: Keepalive =
+    pub const SERVER: Keepalive =
         Keepalive { interval: Duration::from_secs(20), timeout: Duration::from_secs(10) };
 
+    /// Creates the patience of a ping after `interval`, and a failure after a further `timeout`.
+    #[must_use]
+    pub fn new(interval: Duration, timeout: Duration) -> Keepalive {
+        Keepalive { interval, timeout }
+    }
+
     /// Makes a connection for HTTP/2 fail when its peer is silent for too long.
-    pub(crate) fn watch(self, stream: AnyConnection, receipts: Receipts) -> AnyConnection {
-        Box::new(Watched {
+    pub fn watch<S: AsyncRead + AsyncWrite + Unpin>(
+        self,
+        stream: S,
+        receipts: Receipts,
+    ) -> impl AsyncRead + AsyncWrite + Unpin {
+        Watched {
             stream,
             keepalive: self,
             last_read: Instant::now(),
@@ -51,12 +61,12 @@ impl Keepalive {
             read_ahead: BytesMut::new(),
             receipts,
             receipt: &[],
-        })
+        }
     }
 }
 
-struct Watched {
-    stream: AnyConnection,
+struct Watched<S> {
+    stream: S,
     keepalive: Keepalive,
     last_read: Instant,
     check: Pin<Box<Sleep>>,
@@ -67,7 +77,7 @@ struct Watched {
     receipt: &'static [u8],
 }
 
-impl Watched {
+impl<S: AsyncRead + AsyncWrite + Unpin> Watched<S> {
     /// Fails once the peer is silent for too long; never succeeds.
     fn poll_silence<T>(&mut self, context: &mut Context<'_>) -> Poll<io::Result<T>> {
         loop {
@@ -108,7 +118,7 @@ impl Watched {
     fn poll_output<T>(
         &mut self,
         context: &mut Context<'_>,
-        output: impl FnOnce(Pin<&mut AnyConnection>, &mut Context<'_>) -> Poll<io::Result<T>>,
+        output: impl FnOnce(Pin<&mut S>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
         if self.poll_receipt(context)?.is_ready()
             && let Poll::Ready(done) = output(Pin::new(&mut self.stream), context)
@@ -138,7 +148,7 @@ impl Watched {
     }
 }
 
-impl AsyncRead for Watched {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Watched<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -153,7 +163,7 @@ impl AsyncRead for Watched {
     }
 }
 
-impl AsyncWrite for Watched {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Watched<S> {
     fn poll_write(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -193,5 +203,30 @@ impl AsyncWrite for Watched {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.poll_output(context, AsyncWrite::poll_shutdown)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncWriteExt as _, duplex};
+
+    use super::*;
+    use crate::receipts::ReceiptCount;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_waiting_write_fails_only_once_the_peer_is_silent() {
+        let (near, mut far) = duplex(64);
+        let mut near = Keepalive::CALLER.watch(near, Receipts::of_caller(ReceiptCount::default()));
+        let began = Instant::now();
+        let write = async { (near.write_all(&[0; 128]).await, began.elapsed()) };
+        let answer = async {
+            for _ in 0..15 {
+                sleep(Duration::from_secs(4)).await;
+                far.write_all(&[0]).await.unwrap();
+            }
+        };
+        let ((written, took), ()) = tokio::join!(write, answer);
+        assert_eq!(written.unwrap_err().kind(), io::ErrorKind::TimedOut);
+        assert_eq!(took.as_secs(), 65);
     }
 }
