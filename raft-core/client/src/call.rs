@@ -1,5 +1,7 @@
 //! Calls to one member.
 
+use std::time::Duration;
+
 use raft_core_rpc::reply::{CallResult, NotProcessed, Outcome};
 use raft_core_rpc::status::explain;
 use raft_core_types::allowance::allowance_ms;
@@ -10,6 +12,11 @@ use telegraph_proto::raft::read_index_reply::Result as Reply;
 use tokio::time::{Instant, timeout_at};
 
 use crate::connection::Connection;
+
+/// Time that a read leaves for another attempt: a connection and a call at a round trip of 2 s.
+const READ_RESERVE: Duration = Duration::from_secs(10);
+/// Minimum time of an attempt to read. A member may wait for an election, however near it is.
+const READ_MIN: Duration = Duration::from_secs(5);
 
 /// A request to the leader.
 pub(crate) trait Call {
@@ -62,9 +69,10 @@ impl Call for ReadIndex {
 
     async fn ask(&self, member: &Connection, deadline: Instant) -> Result<Position, NotProcessed> {
         let unavailable = |why: &str| NotProcessed::Unavailable(why.to_owned());
-        // A silent connection is left for another one while there is time.
-        let deadline = deadline.min(Instant::now() + member.step + member.round_trip);
-        let left = deadline.saturating_duration_since(Instant::now());
+        let now = Instant::now();
+        let left =
+            read_time(deadline.saturating_duration_since(now), member.step + member.round_trip);
+        let deadline = now + left;
         let deadline_ms = allowance_ms(left);
         let request = raft::ReadIndexRequest { caller: Some(member.caller.clone()), deadline_ms };
         let mut service = member.service.clone();
@@ -80,5 +88,24 @@ impl Call for ReadIndex {
 
     fn clue(_: &Position) -> LeaderClue {
         LeaderClue::Leads
+    }
+}
+
+/// Returns the share of the time `left` for one attempt to read. It ends early only so that a
+/// silent connection can be replaced before the deadline.
+fn read_time(left: Duration, usual: Duration) -> Duration {
+    left.saturating_sub(READ_RESERVE).max(usual).max(READ_MIN).min(left)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_read_has_time_however_short_the_connect_timeout_is() {
+        for (left, expected) in [(3, 3), (15, 5), (60, 50)] {
+            let time = read_time(Duration::from_secs(left), Duration::from_millis(50));
+            assert_eq!(time, Duration::from_secs(expected));
+        }
     }
 }
