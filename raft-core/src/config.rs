@@ -72,7 +72,8 @@ pub struct Config {
     pub connect_timeout: Duration,
     /// Maximum number of authenticated connections from members and clients; default 4,096. At the
     /// limit, a new connection replaces the one that has been silent longest. The node lowers the
-    /// limit, and logs a warning at start, if the process may not open enough files.
+    /// limit, and logs a warning at start, if the process may not open enough files. Count two for
+    /// each other member: the node adds half, at most 30, for their third connections.
     pub max_connections: usize,
     /// Maximum number of connections that are not authenticated yet; default 256. Anyone who can
     /// reach the port can open them, so at the limit a new connection replaces the one that has

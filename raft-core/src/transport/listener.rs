@@ -16,7 +16,7 @@ use raft_core_rpc::tls::MemberTls;
 use rustls::{AlertDescription, CertificateError, Error as TlsError};
 use tokio::sync::mpsc;
 
-use crate::config::Config;
+use crate::config::{Config, MEMBERS_MAX};
 use crate::runtime::tasks::TaskSet;
 use crate::telemetry::throttle::Throttle;
 use crate::transport::socket::Socket;
@@ -48,7 +48,7 @@ impl ConnectionLimits {
     /// Creates the configured limits, reduced to what the process's file descriptors allow.
     pub(crate) fn new(config: &Config) -> ConnectionLimits {
         let (handshakes, served) = (config.max_handshakes, config.max_connections);
-        let total = descriptors::affordable(served, CONNECTIONS_PERCENT);
+        let total = descriptors::affordable(with_bulk(served), CONNECTIONS_PERCENT);
         if total < served {
             let limit = descriptors::limit();
             tracing::warn!(limit, total, configured = served, "few files may be open (ulimit -n)");
@@ -66,6 +66,11 @@ impl ConnectionLimits {
     pub(crate) fn counts(&self) -> [(&'static str, Counts); 2] {
         [("handshake", self.handshakes.counts()), ("served", self.served.counts())]
     }
+}
+
+/// Adds a place for the bulk connection of each member that fits, so that a member counts as two.
+fn with_bulk(max_connections: usize) -> usize {
+    max_connections.saturating_add((max_connections / 2).min(MEMBERS_MAX - 1))
 }
 
 /// Accepts connections until the node stops, and returns the authenticated ones.
@@ -152,5 +157,18 @@ fn explain(error: &io::Error) -> &'static str {
             "it does not know the authority of our certificate"
         }
         _ => "a member would have said who it is",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_configured_connections_for_each_member_suffice() {
+        for others in 1..MEMBERS_MAX {
+            assert_eq!(with_bulk(2 * others), 3 * others);
+            assert!(with_bulk(2 * others + 5) >= 3 * others + 5);
+        }
     }
 }
