@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 /// Highest round trip that is believed. A slower answer is that of a manager that stalled.
-const MAX_ROUND_TRIP: Duration = Duration::from_secs(4);
+pub(super) const MAX_ROUND_TRIP: Duration = Duration::from_secs(4);
 /// Time for the first sign of a manager: a handshake at a round trip of 2 s takes 4 s, and a lookup
 /// past a dead name server 5 s.
 pub(super) const FIRST_SIGN: Duration = Duration::from_secs(6);

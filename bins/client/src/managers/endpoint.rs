@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::managers::body::{Body, SentFlag};
 use crate::managers::connection::Connection;
-use crate::managers::distance::Distance;
+use crate::managers::distance::{Distance, MAX_ROUND_TRIP};
 use crate::managers::error::{AttemptError, ManagerError, classify};
 use crate::trust::SERVER_NAME;
 
@@ -107,15 +107,17 @@ impl Endpoint {
         })
     }
 
-    /// Sends the request once, and ends it when it is overdue.
+    /// Sends the request once. It ends some time after it is overdue, because the measured
+    /// distance may be that of a nearer manager.
     pub(crate) async fn attempt<T: DeserializeOwned>(
         self: &Arc<Self>,
         call: &Call,
     ) -> Result<T, AttemptError> {
         let attempt = Attempt::new(self);
         let mut answer = pin!(attempt.run(call));
-        while Instant::now() < attempt.due(call) {
-            if let Ok(answer) = timeout_at(attempt.due(call), &mut answer).await {
+        let end = || attempt.due(call) + MAX_ROUND_TRIP;
+        while Instant::now() < end() {
+            if let Ok(answer) = timeout_at(end(), &mut answer).await {
                 return answer;
             }
         }

@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use reqwest::Method;
 use telegraph_proto::account::{AccountId, Username};
 use telegraph_proto::rest;
+use tokio::time::{Instant, sleep_until};
 
-use crate::managers::endpoint::{Call, Endpoint};
+use crate::managers::endpoint::{Call, Endpoint, HANDSHAKE_TIME};
 use crate::managers::error::{AttemptError, ManagerError};
 use crate::managers::{ManagerClient, WRITE_TIMEOUT};
 
@@ -47,7 +50,7 @@ impl ManagerClient {
     }
 
     /// `GET /users/{username}`, from a majority of different managers, one answer each. For callers
-    /// that compare them. Managers that do not answer are skipped.
+    /// that compare them. A majority is asked at once, and all others if it is slow to answer.
     /// Managers are distinguished by the node id that they claim, so one can pass for several. Each
     /// manager asked may raise the size of the majority.
     pub async fn user_from_majority(
@@ -58,26 +61,45 @@ impl ManagerClient {
         let mut answers = Vec::new();
         let mut asked = Vec::new();
         let mut tried: Vec<Arc<Endpoint>> = Vec::new();
+        let mut running = FuturesUnordered::new();
+        let overdue = Instant::now() + HANDSHAKE_TIME;
         // Each manager asked may name managers that were not known before.
         while answers.len() < self.majority() {
-            let endpoints = self.endpoints();
-            let is_new = |endpoint: &&Arc<Endpoint>| {
-                !tried.iter().any(|known| Arc::ptr_eq(known, *endpoint))
+            let asks_all = Instant::now() >= overdue;
+            for endpoint in self.endpoints() {
+                let is_needed = asks_all || answers.len() + running.len() < self.majority();
+                if is_needed && !tried.iter().any(|known| Arc::ptr_eq(known, &endpoint)) {
+                    tried.push(endpoint.clone());
+                    running.push(self.user_at(endpoint, &call));
+                }
+            }
+            let ended = tokio::select! {
+                ended = running.next() => ended,
+                () = sleep_until(overdue), if !asks_all => continue,
             };
-            let Some(endpoint) = endpoints.iter().find(is_new).cloned() else { break };
-            tried.push(endpoint.clone());
-            let Some(node) = self.identify(&endpoint).await else { continue };
-            if asked.contains(&node) {
-                continue;
+            let Some(ended) = ended else { break };
+            if let Some((node, answer)) = ended
+                && !asked.contains(&node)
+            {
+                asked.push(node);
+                answers.push(answer);
             }
-            match endpoint.attempt(&call).await {
-                Ok(peer) => answers.push(Ok(peer)),
-                Err(AttemptError::Final(error)) => answers.push(Err(error)),
-                Err(_) => continue,
-            }
-            asked.push(node);
         }
         answers
+    }
+
+    /// Returns the node id of one manager and its answer, if it gives one.
+    async fn user_at(
+        &self,
+        endpoint: Arc<Endpoint>,
+        call: &Call,
+    ) -> Option<(u64, Result<rest::Peer, ManagerError>)> {
+        let node = self.identify(&endpoint).await?;
+        match endpoint.attempt(call).await {
+            Ok(peer) => Some((node, Ok(peer))),
+            Err(AttemptError::Final(error)) => Some((node, Err(error))),
+            Err(_) => None,
+        }
     }
 
     /// `GET /account`.

@@ -515,3 +515,16 @@ async fn a_silent_manager_delays_the_next_by_a_second_and_a_half_also_for_a_writ
         assert_eq!(begun.elapsed().as_millis() / 100, tenths);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_comparison_waits_for_all_managers_together_and_long_enough_for_distant_ones() {
+    let silent = [(); 5].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let client = patient(&authority(), &[]);
+    client.add_endpoints(&silent.each_ref().map(|it| it.local_addr().unwrap().to_string()));
+    client.expect_voters(5);
+    client.distance().record(Duration::ZERO);
+    let begun = tokio::time::Instant::now();
+    assert!(client.user_from_majority(&alice()).await.is_empty());
+    // The last two are asked after 1.5 s, and a handshake has 5.5 s.
+    assert_eq!(begun.elapsed().as_millis() / 100, 70);
+}
