@@ -18,7 +18,7 @@ x-manager: &manager
     TELEGRAPH_KEY: /certs/manager.key
   depends_on:
     certificates: {condition: service_completed_successfully}
-  stop_grace_period: 30s
+  stop_grace_period: 35s
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -22,8 +22,8 @@ x-manager: &manager
     TELEGRAPH_CA: /run/secrets/ca.pem
     TELEGRAPH_CERT: /run/secrets/manager.pem
     TELEGRAPH_KEY: /run/secrets/manager.key
-  # TELEGRAPH_STOP_WAIT, 10 s for requests, and 5 s for the rest.
-  stop_grace_period: 30s
+  # TELEGRAPH_STOP_WAIT, 25 s after which a manager that hangs ends itself, and a margin.
+  stop_grace_period: 45s
   read_only: true
   cap_drop: [ALL]
   networks:
