@@ -4,6 +4,7 @@ mod finding;
 mod network;
 mod running;
 
+use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -46,6 +47,7 @@ pub(crate) async fn run(target: TargetArgs, as_json: bool) -> anyhow::Result<Exi
         ("files", files()),
         ("memory", memory(state.own().map_or(0, |own| own.accounts))),
     ];
+    findings.extend(replaced(&config.node.data_dir).into_iter().map(|it| ("replaced", it)));
     findings.extend(network::ports(&config, &state, needs_discovery));
     findings.extend(network::names(&config, &state).await.into_iter().map(|it| ("others", it)));
     findings.extend(state.findings());
@@ -104,6 +106,34 @@ fn directory(data_dir: &Path) -> Finding {
         true => Fine(space),
         false => Doubtful(format!("{space}; {}", doubts.join("; "))),
     }
+}
+
+/// Names the folders into which a replaced manager has moved its data. Nothing deletes them.
+fn replaced(data_dir: &Path) -> Vec<Finding> {
+    let mut folders = entries(data_dir);
+    folders.retain(|it| it.file_name().to_string_lossy().starts_with("replaced-"));
+    folders.sort_by_key(DirEntry::file_name);
+    let describe = |folder: &DirEntry| {
+        Doubtful(format!(
+            "{} holds {:.1} MB of outdated data: delete it once this manager has joined again",
+            folder.path().display(),
+            size(folder) as f64 / 1e6
+        ))
+    };
+    folders.iter().map(describe).collect()
+}
+
+/// Returns the bytes of a file, or of all readable ones below a folder. Links are not followed.
+fn size(entry: &DirEntry) -> u64 {
+    match entry.metadata() {
+        Ok(found) if found.is_dir() => entries(&entry.path()).iter().map(size).sum(),
+        Ok(found) => found.len(),
+        Err(_) => 0,
+    }
+}
+
+fn entries(directory: &Path) -> Vec<DirEntry> {
+    std::fs::read_dir(directory).into_iter().flatten().flatten().collect()
 }
 
 /// Returns the data directory, or that of its parents in which it would be created.
@@ -174,6 +204,17 @@ fn memory_limits(groups: &str) -> Vec<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn data_that_was_set_aside_is_named_with_its_size() {
+        let data = tempfile::tempdir().unwrap();
+        for folder in ["log", "replaced-7", "replaced-7/log"].map(|it| data.path().join(it)) {
+            std::fs::create_dir(&folder).unwrap();
+            std::fs::write(folder.join("file"), vec![0; 100_000]).unwrap();
+        }
+        let found = replaced(data.path());
+        assert!(matches!(&found[..], [Doubtful(it)] if it.contains("replaced-7 holds 0.2 MB")));
+    }
 
     #[test]
     fn the_limits_of_all_groups_around_a_process_apply() {
