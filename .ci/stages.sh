@@ -59,7 +59,7 @@ stage_features() {
 stage_full_disks() {
   need_compiler
   need_namespaces
-  unshare --mount cargo test --locked --test client -- --ignored a_full_disk
+  unshare --mount cargo test --locked --test client --test manager -- --ignored a_full_disk
 }
 
 stage_port_mapping() {

@@ -40,7 +40,12 @@ fn at_stop(edge: &Edge) -> Option<&'static str> {
         (Errno::MFILE, NO_DESCRIPTORS),
         (Errno::NFILE, NO_DESCRIPTORS),
     ];
-    causes.into_iter().find(|(errno, _)| reason.contains(&errno.to_string())).map(|(_, it)| it)
+    let is_named = |errno: Errno| {
+        let error = std::io::Error::from(errno);
+        // sled repeats an earlier error in its debug form.
+        reason.contains(&error.to_string()) || reason.contains(&format!("{error:?}"))
+    };
+    causes.into_iter().find(|(errno, _)| is_named(*errno)).map(|(_, it)| it)
 }
 
 fn at_present(edge: &Edge) -> Option<&'static str> {

@@ -11,7 +11,7 @@ use telegraph_manager::{Manager, ManagerConfig, ManagerError};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::harness::{STEP_TIMEOUT, TestEnvironment, leader, wait_until};
+use crate::harness::{STEP_TIMEOUT, TestEnvironment, TestResponse, leader, wait_until};
 use crate::user::TestUser;
 
 const LONG: Duration = Duration::from_secs(3600);
@@ -274,4 +274,45 @@ async fn a_backup_by_command_counts_as_the_last_one() {
     backup.arg("backup").arg(data.join("copy")).arg("--data-dir").arg(data);
     assert!(backup.output().unwrap().status.success());
     assert!(has("telegraph_last_backup"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "mounts a file system: run it under `unshare --mount`"]
+async fn a_full_disk_is_answered_with_503_and_its_cause() {
+    let environment = TestEnvironment::new(1, LONG);
+    let (disk, mut config) = (environment.data_dir(1), environment.config(1));
+    fs::create_dir_all(&disk).unwrap();
+    let options = ["-t", "tmpfs", "-o", "size=400m,mode=700", "none"];
+    assert!(Command::new("mount").args(options).arg(&disk).status().unwrap().success());
+    // As if the disk filled between two measurements. Otherwise changes are refused with 507.
+    (config.node.low_disk_bytes, config.node.low_disk_percent) = (0, 0);
+    config.consensus_deadline = Duration::from_secs(10);
+    let server = environment.start_with(config).await;
+    server.wait_until_ready().await;
+    let cluster = server.manager.node().cluster_id();
+    let alice = TestUser::new("alice", cluster);
+    let token = alice.register_and_connect(&server).await;
+    let mut filler = fs::File::create(disk.join("filler")).unwrap();
+    std::io::copy(&mut std::io::repeat(1), &mut filler).unwrap_err();
+
+    let is_refused = |response: TestResponse| {
+        let has_cause = response.body.to_string().contains("the disk of this manager is full");
+        assert!(response.status < 300 || (response.status == 503 && has_cause), "{response:?}");
+        response.status == 503
+    };
+    for number in 0.. {
+        assert!(number < 1000, "registrations need no space");
+        let body = TestUser::new(&format!("user{number}"), cluster).register_body();
+        if is_refused(server.send_request("POST", "/register", None, Some(body)).await) {
+            break;
+        }
+    }
+    tokio::time::timeout(STEP_TIMEOUT, server.manager.node().stopped()).await.unwrap();
+    // The reason of the stop tells the cause, also when there is room again.
+    filler.set_len(0).unwrap();
+    let login = server.send_request("POST", "/login", None, Some(alice.login_body())).await;
+    assert!(is_refused(login));
+    // A lookup may succeed while the view is open.
+    is_refused(server.send_request("GET", "/users/alice", Some(&token), None).await);
+    assert!(Command::new("umount").arg("--lazy").arg(&disk).status().unwrap().success());
 }
