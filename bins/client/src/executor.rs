@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use tokio::sync::broadcast::Receiver;
+use tokio::sync::broadcast::error::TryRecvError;
 use tokio::time::timeout;
 
 use crate::cli::Global;
@@ -53,11 +54,22 @@ impl Warnings {
 
 impl Drop for Warnings {
     fn drop(&mut self) {
-        let events = std::iter::from_fn(|| self.1.try_recv().ok());
-        for event in events.chain(self.0.take_new_authorities()) {
+        for event in waiting(&mut self.1).into_iter().chain(self.0.take_new_authorities()) {
             if let ClientEvent::FewCompared { .. } | ClientEvent::AuthorityAdded { .. } = event {
                 output::note(&describe(&event).1.to_string());
             }
+        }
+    }
+}
+
+/// Takes what a channel still holds, also if it has overflowed.
+fn waiting<T: Clone>(receiver: &mut Receiver<T>) -> Vec<T> {
+    let mut found = Vec::new();
+    loop {
+        match receiver.try_recv() {
+            Ok(item) => found.push(item),
+            Err(TryRecvError::Lagged(_)) => {}
+            Err(TryRecvError::Empty | TryRecvError::Closed) => return found,
         }
     }
 }
@@ -268,4 +280,18 @@ pub(crate) fn password(global: &Global) -> Result<Password, CommandError> {
         None => Password::prompt(&format!("{}: ", t!("password"))),
     }
     .map_err(|e| CommandError::from(&e.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_channel_that_has_overflowed_is_read_to_its_end() {
+        let (sender, mut receiver) = tokio::sync::broadcast::channel(2);
+        for number in 0..5 {
+            sender.send(number).unwrap();
+        }
+        assert_eq!(waiting(&mut receiver), [3, 4]);
+    }
 }
