@@ -121,6 +121,9 @@ pub(crate) fn read_membership(wire: proto::Membership) -> Result<Membership, Mal
     if sets.is_empty() && members.is_empty() {
         return Ok(Membership::default());
     }
+    if sets.iter().any(BTreeSet::is_empty) {
+        return Err(Malformed("membership: a set of voters is empty".into()));
+    }
     Membership::new(sets, members).map_err(|error| Malformed(format!("membership: {error}")))
 }
 
