@@ -23,7 +23,7 @@ pub(crate) fn path(name: &str) -> PathBuf {
     let built = fs::metadata(&path).and_then(|file| file.modified()).ok();
     if built < sources.into_iter().max() {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-        cargo.args(["build", "--package", "raft-core", "--example", name]);
+        cargo.args(["build", "--workspace", "--example", name]);
         if profile.ends_with("release") {
             cargo.arg("--release");
         }
