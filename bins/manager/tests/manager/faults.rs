@@ -308,7 +308,7 @@ async fn a_full_disk_is_answered_with_503_and_its_cause() {
         }
     }
     tokio::time::timeout(STEP_TIMEOUT, server.manager.node().stopped()).await.unwrap();
-    // The reason of the stop tells the cause, also when there is room again.
+    // The reason of the stop shows the cause, also when there is room again.
     filler.set_len(0).unwrap();
     let login = server.send_request("POST", "/login", None, Some(alice.login_body())).await;
     assert!(is_refused(login));
