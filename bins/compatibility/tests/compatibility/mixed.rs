@@ -2,6 +2,8 @@
 //!
 //! A case for clients is a script (`site.rs`) for [`in_every_mix`].
 
+mod typed;
+
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -50,6 +52,47 @@ fn a_timer_follows_to_a_new_device_between_releases() {
             alice send bob again
             bob/new contacts => "timer_seconds":3600"#,
         );
+    });
+}
+
+#[test]
+#[ignore = "needs a release: mixed.sh"]
+fn a_new_device_writes_first_and_is_answered_between_releases() {
+    in_every_mix(|site| {
+        site.clients.insert("bob/new", site.clients["bob"]);
+        site.play(
+            r#"bob offline
+            bob/new login bob
+            bob/new online
+            bob/new send alice moved
+            alice read bob => "text":"moved"
+            alice send bob noted
+            bob/new read alice => "text":"noted""#,
+        );
+    });
+}
+
+#[test]
+#[ignore = "needs a release: mixed.sh"]
+fn a_release_imports_an_export_with_an_undelivered_deletion() {
+    with_contacts(New, [New, Old], |site| {
+        site.clients.insert("alice/old", Old);
+        fs::write(site.root.join("secret"), "another long secret 5c1e\n").unwrap();
+        site.play(
+            "alice send bob regretted
+            alice send bob kept
+            bob offline
+            alice delete #regretted --for-both
+            alice export ~/export --passphrase-file ~/secret
+            alice offline
+            alice/old login alice
+            alice/old import ~/export --passphrase-file ~/secret",
+        );
+        let history = site.ask("alice/old read bob --peek");
+        let messages = history["messages"].as_array().unwrap();
+        let texts: Vec<&str> = messages.iter().map(|it| it["text"].as_str().unwrap()).collect();
+        assert_eq!(texts, ["hello", "welcome", "", "kept"]);
+        assert_eq!(messages[2]["content"], "deleted");
     });
 }
 

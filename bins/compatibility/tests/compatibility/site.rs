@@ -130,9 +130,10 @@ impl Site {
         let address = format!("127.0.0.1:{}", free_port());
         arguments.extend(["run", "--peek", "--listen", &address].map(String::from));
         let program = self.programs_of(name).path("telegraph");
-        let mut process = Process::new(&program, arguments, self.system.log(name));
+        let profile = name.replace('/', "-");
+        let mut process = Process::new(&program, arguments, self.system.log(&profile));
         // An earlier command would take the profile for itself.
-        let socket = self.system.profile(name).join("control.sock");
+        let socket = self.system.profile(&profile).join("control.sock");
         process.start();
         wait_until(&format!("{name} holds the profile"), PATIENCE, || {
             process.assert_running();

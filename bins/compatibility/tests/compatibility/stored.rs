@@ -5,7 +5,7 @@
 //! same questions. The data is dated a century ahead, so its sessions and timers are still running.
 
 mod formats;
-mod members;
+pub(crate) mod members;
 mod record;
 mod records;
 mod story;

@@ -13,10 +13,10 @@ use crate::site::{eventually, request};
 use crate::system::{free_port, text};
 
 /// A number of entries before a snapshot that no test reaches.
-pub(super) const NEVER: &str = "1000000";
+pub(crate) const NEVER: &str = "1000000";
 
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// Three members of a typed machine, which holds a set of numbers.
     Typed,
     /// Three members of `kv_service`.
@@ -39,30 +39,31 @@ impl Kind {
     }
 }
 
-pub(super) struct Members {
+pub(crate) struct Members {
     pub(super) root: PathBuf,
-    pub(super) processes: Vec<Process>,
+    pub(crate) processes: Vec<Process>,
     kind: Kind,
-    programs: Programs,
-    raft: Vec<String>,
+    /// Programs of each member.
+    pub(crate) programs: [Programs; 3],
+    pub(crate) raft: Vec<String>,
     http: Vec<String>,
 }
 
 impl Members {
-    pub(super) fn prepare(root: &Path, kind: Kind, programs: Programs) -> Self {
+    pub(crate) fn prepare(root: &Path, kind: Kind, programs: Programs) -> Self {
         let free = || kind.ids().map(|_| format!("127.0.0.1:{}", free_port())).collect();
         Self {
             root: root.into(),
             processes: Vec::new(),
             kind,
-            programs,
+            programs: [programs; 3],
             raft: free(),
             http: free(),
         }
     }
 
     /// Starts all members. Only `kv_service` takes snapshots by itself.
-    pub(super) fn start(&mut self, snapshot_after: &str) {
+    pub(crate) fn start(&mut self, snapshot_after: &str) {
         self.processes.clear();
         for id in self.kind.ids() {
             let (program, arguments) = if self.kind == Kind::Typed {
@@ -80,7 +81,7 @@ impl Members {
                 ("examples/kv_service", arguments)
             };
             let log = self.root.join(format!("{id}.stderr"));
-            let mut process = Process::new(&self.programs.path(program), arguments, log);
+            let mut process = Process::new(&self.programs[id - 1].path(program), arguments, log);
             process.screen = self.root.join(format!("{id}.stdout"));
             process.start();
             self.processes.push(process);
@@ -103,7 +104,7 @@ impl Members {
                 format!("--node-id={id}"),
             ];
             arguments.extend(self.list().iter().map(|member| format!("--member={member}")));
-            printed(&self.programs.run("raft-core", &arguments));
+            printed(&self.programs[id - 1].run("raft-core", &arguments));
         }
     }
 
@@ -126,7 +127,7 @@ impl Members {
 
     /// Answers `ID INSTRUCTION` of the typed machine, or `ID METHOD ROUTE [BODY]`. Repeats it while
     /// there is no leader.
-    pub(super) fn ask(&mut self, question: &str) -> Value {
+    pub(crate) fn ask(&mut self, question: &str) -> Value {
         let (id, question) = question.split_once(' ').unwrap();
         let index = id.parse::<usize>().unwrap() - 1;
         eventually(question, || {
