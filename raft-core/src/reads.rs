@@ -63,6 +63,8 @@ pub(crate) struct Reads {
     complete_until: Arc<Mutex<Option<Instant>>>,
     /// True while a background read renews `complete_until`.
     renewing: Arc<AtomicBool>,
+    /// Timeout of that read: the round in progress, and its own.
+    renewal_timeout: Duration,
     tasks: TaskSet,
 }
 
@@ -119,6 +121,7 @@ impl Reads {
             remote,
             complete_until: Arc::default(),
             renewing: Arc::default(),
+            renewal_timeout: timeout * 2,
             tasks: tasks.clone(),
         }
     }
@@ -222,7 +225,7 @@ impl Reads {
         self.tasks.spawn(async move {
             // A reader that still finds the state too old makes its own request and receives the
             // error.
-            let _ = reads.linearizable(Instant::now() + ROUND_MIN).await;
+            let _ = reads.linearizable(Instant::now() + reads.renewal_timeout).await;
             reads.renewing.store(false, Ordering::Release);
         });
     }

@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 use crate::transport::Transport;
 
 /// Interval between attempts, and timeout of each. A name may take a moment to resolve after a
-/// start.
+/// start. The node calls its own host, and only a warning depends on the result.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Failed attempts before the warning.
