@@ -44,7 +44,8 @@ pub struct MessengerConfig {
     /// was idle for longest is closed, among those from the network and address with the most
     /// connections.
     pub connections: usize,
-    /// Time limit for a caller to prove a key.
+    /// Time limit for a caller to prove a key. That takes one round trip, so the default of 5 s
+    /// allows for 2 s.
     pub handshake_timeout: Duration,
     /// Whether to accept every stranger as soon as the directory confirms their account. For bots.
     pub accept_all: bool,

@@ -50,7 +50,8 @@ const DESCRIPTORS_PERCENT: usize = 10;
 const ADMISSION_RETRY: Duration = Duration::from_millis(20);
 /// Address of all callers: they run on this machine.
 const CALLER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-/// Maximum time that the shutdown of the program waits for running commands.
+/// Maximum time that the shutdown of the program waits for running commands. It is short
+/// because one may be waiting for a recipient, and its message stays in the outbox.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Answer to a request.

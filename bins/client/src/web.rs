@@ -29,7 +29,7 @@ use crate::profile::Profile;
 use crate::web::app::App;
 use crate::{control, executor, online, output};
 
-/// Time that a browser has to start.
+/// Time that a browser has to start. The command must end even if none does; the link is printed.
 const BROWSER_TIMEOUT: Duration = Duration::from_secs(20);
 
 macro_rules! assets {

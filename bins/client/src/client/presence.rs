@@ -21,7 +21,7 @@ use crate::presence::port_mapping::{PortMapper, PortMapping};
 use crate::profile::settings::Settings;
 
 /// Time limit for resolving names of managers when going online. If it is exceeded, this machine's
-/// own address is guessed.
+/// own address is guessed. Known contacts need no name server, so the start must not wait long.
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum pause between two attempts of a hidden client, which learns of no return.
 const HIDDEN_MAX_RETRY: Duration = Duration::from_secs(30);

@@ -25,7 +25,8 @@ use crate::{markdown, picture};
 /// Usual and maximum number of messages in a reply.
 const PAGE: u32 = 50;
 const MAX_PAGE: u32 = 1000;
-/// Usual and maximum time for which a request waits for a stage.
+/// Usual and maximum time for which a request waits for a stage: the default of `--timeout`, and a
+/// bound for a connection that is held. Delivery goes on afterwards.
 const WAIT_MS: u64 = 15_000;
 const MAX_WAIT_MS: u64 = 3_600_000;
 
