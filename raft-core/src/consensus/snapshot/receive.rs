@@ -147,8 +147,8 @@ impl Receiver {
         }
     }
 
-    /// Returns when the wait for a chunk is to end. Only the sender knows whether a chunk is slow or
-    /// lost, and it asks anew after a loss.
+    /// Returns when the wait for a chunk is to end. Only the sender knows whether a chunk is slow
+    /// or lost, and it asks anew after a loss.
     async fn halted(&self) -> Status {
         tokio::time::sleep(self.stall).await;
         let longest = self.stall.saturating_mul(CHUNK_STALLS);
