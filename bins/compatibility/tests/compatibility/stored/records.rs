@@ -86,6 +86,7 @@ fn differences(at: &str, recorded: &Value, found: &Value) -> Vec<String> {
     match (recorded, found) {
         (Value::Object(fields), Value::Object(_)) => fields
             .iter()
+            .filter(|(key, _)| !is_of_new_attempt(key, recorded, found))
             .flat_map(|(key, it)| differences(&format!("{at}.{key}"), it, &found[key]))
             .collect(),
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() => (0..old.len())
@@ -94,6 +95,13 @@ fn differences(at: &str, recorded: &Value, found: &Value) -> Vec<String> {
         _ if recorded == found => Vec::new(),
         _ => vec![format!("{at} was {recorded}, and is {found}")],
     }
+}
+
+/// Any command that opens a store may try once more to deliver what is pending.
+fn is_of_new_attempt(key: &str, recorded: &Value, found: &Value) -> bool {
+    ["attempts", "last_attempt_unix_ms"].contains(&key)
+        && recorded["stage"] == "pending"
+        && found["attempts"].as_u64() > recorded["attempts"].as_u64()
 }
 
 #[test]
