@@ -39,8 +39,12 @@ impl FromStr for HostFlag {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let host =
-            Self(Host::parse(text).ok_or_else(|| format!("{text:?} is not HOST or HOST:PORT"))?);
+        let host = Host::parse(text).map(Self).ok_or_else(|| match text.split_once(':') {
+            Some((_, port)) if !port.contains([':', '/']) && port.parse::<u16>().is_err() => {
+                format!("{port:?} is not a port")
+            }
+            _ => format!("{text:?} is not HOST or HOST:PORT"),
+        })?;
         let sound = Discovery::fixed([host.address(RAFT_PORT)]).validate();
         sound.map_err(|error| format!("{text:?} is not a host: {error}"))?;
         Ok(host)
