@@ -151,7 +151,9 @@ impl EngineView {
     }
 
     fn votes_alone(&self, server: &RaftServerMetrics<TypeConfig>) -> bool {
-        server.membership_config.voter_ids().eq([self.us])
+        // Asked for each proposal, and `voter_ids` would allocate several sets.
+        let sets = server.membership_config.get_joint_config();
+        !sets.is_empty() && sets.iter().all(|set| set.iter().eq([&self.us]))
     }
 
     /// Returns the time of this leader's last message that a quorum has answered.
