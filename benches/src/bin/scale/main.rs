@@ -47,6 +47,9 @@ struct Options {
     #[arg(value_parser = clap::value_parser!(u64).range(1..1 << 20))]
     #[arg(conflicts_with_all = ["accounts", "only_log", "svg"])]
     typed: Vec<u64>,
+    /// Let one member of `--typed` write its snapshots at a time, with the machine to itself.
+    #[arg(long, requires = "typed")]
+    in_turn: bool,
     /// Run the member of `--typed` that this JSON describes.
     #[arg(long, hide = true)]
     typed_member: Option<String>,
@@ -68,7 +71,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let parent = telegraph_benches::build_folder()?;
     std::fs::create_dir_all(&parent)?;
     if !options.typed.is_empty() {
-        return Ok(typed::measure(&parent, &options.typed, options.rounds).await?);
+        return Ok(typed::measure(&parent, &options.typed, options.rounds, options.in_turn).await?);
     }
     let mut growth = Growth::default();
     let sizes = SIZES.map(|hundredths| options.accounts * hundredths / 100);

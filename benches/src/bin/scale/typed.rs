@@ -1,4 +1,4 @@
-//! Writes to a large typed state while all three members write snapshots of it at once.
+//! Writes to a large typed state while its three members write snapshots, at once or in turn.
 //!
 //! Each member is a process, so that its memory is its own. They keep in step through the state.
 
@@ -74,10 +74,16 @@ pub(crate) struct Task {
     mib: u64,
     reads_back: bool,
     snapshots: u64,
+    in_turn: bool,
 }
 
 /// Prints a row for each size and member, with and without reading back.
-pub(crate) async fn measure(parent: &Path, sizes: &[u64], snapshots: u64) -> Result<()> {
+pub(crate) async fn measure(
+    parent: &Path,
+    sizes: &[u64],
+    snapshots: u64,
+    in_turn: bool,
+) -> Result<()> {
     let head = "| MiB | reads back | member | snapshot, s | writes | failed | longest, ms \
                 | elections | before, MiB | peak, MiB | peak / state |";
     writeln!(io::stdout(), "{head}\n{}|", "|---".repeat(11))?;
@@ -89,7 +95,7 @@ pub(crate) async fn measure(parent: &Path, sizes: &[u64], snapshots: u64) -> Res
         let (mut processes, mut rows) = (Vec::new(), Vec::new());
         for id in 1..=MEMBERS as u64 {
             let (addresses, directory) = (addresses.clone(), files.path().join(id.to_string()));
-            let task = Task { id, addresses, directory, mib, reads_back, snapshots };
+            let task = Task { id, addresses, directory, mib, reads_back, snapshots, in_turn };
             let arguments = vec!["--typed-member".into(), serde_json::to_string(&task)?.into()];
             let log = task.directory.with_extension("log");
             processes.push(Process::new(std::env::current_exe()?, arguments, log));
@@ -132,6 +138,10 @@ async fn run<const B: bool>(task: &Task) -> Result<()> {
     forget_peak(&process)?;
     let (before, term) = (Usage::of(&process)?.resident_bytes >> 20, node.status().term);
     let snapshotting = async {
+        let earlier = if task.in_turn { id as usize - 1 } else { 0 };
+        while node.read_local(|table| table.done.len()).await?.value < earlier {
+            sleep(PAUSE).await;
+        }
         let began = Instant::now();
         for _ in 0..snapshots {
             node.node().take_snapshot().await?;
