@@ -134,7 +134,7 @@ async fn messages_go_to_the_device_of_the_newest_login_and_the_older_one_goes_of
     let texts = |messages: Vec<Message>| -> Vec<String> {
         messages.into_iter().map(|message| message.text).collect()
     };
-    // Nobody had read the first message on the replaced device.
+    // The first message was still unread on the replaced device.
     assert_eq!(texts(history(&new, "alice", 2).await), ["one", "two"]);
     assert_eq!(texts(history(&old, "alice", 1).await), ["one"]);
 }
