@@ -4,6 +4,7 @@
 //! but the entry's, no random numbers, and no iteration order of hash maps. The grouping of entries
 //! into batches makes no difference.
 
+pub(crate) mod account_writer;
 mod address;
 mod administration;
 mod checks;
@@ -16,14 +17,14 @@ mod session;
 
 use raft_core::state_machine::Entry;
 
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::checks::ApplyError;
 use crate::apply::context::Context;
 use crate::apply::session::Login;
-use crate::command::{COMMAND_VERSION, Command};
 use crate::error::StoreError;
-use crate::lookup::Clock;
-use crate::reply::Reply;
+use crate::model::command::{COMMAND_VERSION, Command};
+use crate::model::reply::Reply;
+use crate::tables::lookup::Clock;
 
 /// Number of expired sessions that each command deletes. A command creates at most one session, so
 /// expired sessions cannot accumulate, and deleting this many takes negligible time.

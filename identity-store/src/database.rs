@@ -8,7 +8,7 @@ pub(crate) mod on_disk;
 use std::sync::Arc;
 
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair, Sink, WriteBatch};
+use crate::tables::key_values::{KeyValues, Pair, Sink, WriteBatch};
 
 /// Generations, one of which is current. Methods fail with [`StoreError::View`] when the storage
 /// does.

@@ -1,20 +1,20 @@
 //! Items of earlier releases, kept so that their programs still compile.
 
-use crate::account::Account;
-use crate::command::{PresenceTransition, SessionSelector};
 use crate::error::StoreError;
+use crate::model::account::Account;
+use crate::model::command::{PresenceTransition, SessionSelector};
+use crate::model::session::Session;
 use crate::reader::{IdentityReader, PAGE};
-use crate::session::Session;
 
-#[doc(hidden)]
-#[deprecated(note = "use `SessionSelector`")]
-pub use crate::command::SessionSelector as EndWhich;
 #[doc(hidden)]
 #[deprecated(note = "use `SnapshotError`")]
 pub use crate::error::SnapshotError as ImageError;
 #[doc(hidden)]
+#[deprecated(note = "use `SessionSelector`")]
+pub use crate::model::command::SessionSelector as EndWhich;
+#[doc(hidden)]
 #[deprecated(note = "use `RejectionReason`")]
-pub use crate::reply::RejectionReason as Reason;
+pub use crate::model::reply::RejectionReason as Reason;
 
 #[doc(hidden)]
 #[deprecated(note = "use `PresenceTransition`")]

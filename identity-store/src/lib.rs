@@ -33,53 +33,32 @@
 //! and depends on neither HTTP nor gRPC. It never sees a password, a session token, a secret key or
 //! a message.
 
-mod account;
-mod account_writer;
 mod apply;
-mod audit;
-mod checksum;
-mod command;
-mod compaction;
-mod data_dir;
 mod database;
 mod deprecated;
-mod digest;
 mod error;
-mod generation;
-mod indexes;
-mod key_values;
-mod keys;
-mod lookup;
-mod overlay;
-mod password_hash;
-mod pre_images;
-mod presence_feed;
+mod model;
 mod reader;
-mod record;
-mod reply;
-mod session;
-mod session_cache;
 mod snapshot;
-mod snapshot_view;
 mod store;
+mod tables;
 #[cfg(test)]
 mod tests;
-mod tree;
 mod view;
 
-pub use account::{Account, Device, MAX_ADDRESSES, MAX_DEVICE_NAME, Presence};
-pub use command::{
-    AdminAction, Command, MAX_TRANSITIONS, MalformedCommand, PresenceTransition, SessionSelector,
-};
 #[cfg(any(test, feature = "memory"))]
 pub use database::memory::MemoryDatabase;
 #[doc(hidden)]
 pub use deprecated::*;
 pub use error::{SnapshotError, StoreError};
-pub use lookup::Counts;
-pub use password_hash::PasswordHash;
+pub use model::account::{Account, Device, MAX_ADDRESSES, MAX_DEVICE_NAME, Presence};
+pub use model::command::{
+    AdminAction, Command, MAX_TRANSITIONS, MalformedCommand, PresenceTransition, SessionSelector,
+};
+pub use model::password_hash::PasswordHash;
+pub use model::reply::{MalformedReply, Rejection, RejectionReason, Reply};
+pub use model::session::{Session, SessionEnd};
 pub use reader::{IdentityReader, ViewSize};
-pub use reply::{MalformedReply, Rejection, RejectionReason, Reply};
-pub use session::{Session, SessionEnd};
-pub use session_cache::SessionOwner;
 pub use store::IdentityStore;
+pub use tables::lookup::Counts;
+pub use view::session_cache::SessionOwner;

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use raft_core::Position;
 use telegraph_proto::account::{AccountId, Username};
 
-use crate::account::{Account, AccountRecord};
-use crate::digest::digest;
 use crate::error::StoreError;
-use crate::key_values::KeyValues as _;
-use crate::keys::{self, Range};
-use crate::lookup::{Counts, Lookup, account_id};
-use crate::session::Session;
-use crate::session_cache::SessionOwner;
+use crate::model::account::{Account, AccountRecord};
+use crate::model::session::Session;
+use crate::tables::digest::digest;
+use crate::tables::key_values::KeyValues as _;
+use crate::tables::keys::{self, Range};
+use crate::tables::lookup::{Counts, Lookup, account_id};
 use crate::view::View;
+use crate::view::session_cache::SessionOwner;
 
 /// Accounts per read when all accounts online are listed. Commits wait for each read.
 pub(crate) const PAGE: usize = 256;

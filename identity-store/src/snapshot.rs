@@ -15,11 +15,11 @@
 
 use std::io::{BufReader, BufWriter, Read, Write};
 
-use crate::digest::Digest;
 use crate::error::{SnapshotError, StoreError};
-use crate::indexes::Indexes;
-use crate::key_values::{KeyValues, Pair, Sink, for_each};
-use crate::keys::Range;
+use crate::tables::digest::Digest;
+use crate::tables::indexes::Indexes;
+use crate::tables::key_values::{KeyValues, Pair, Sink, for_each};
+use crate::tables::keys::Range;
 
 const MAGIC: [u8; 8] = *b"TGACCTS\0";
 const FORMAT: u32 = 1;

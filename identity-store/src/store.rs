@@ -1,5 +1,7 @@
 //! State machine of the account directory, as raft-core runs it.
 
+pub(crate) mod snapshot_view;
+
 use std::fmt;
 use std::io::Read;
 use std::path::Path;
@@ -10,18 +12,18 @@ use raft_core::error::MachineError;
 use raft_core::membership::ClusterId;
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
 
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::apply;
-use crate::data_dir::DataDir;
 use crate::error::StoreError;
-use crate::generation::Replacement;
-use crate::key_values::{KeyValues as _, Sink, WriteBatch};
-use crate::keys::{self, Range};
-use crate::lookup::Clock;
 use crate::reader::IdentityReader;
 use crate::snapshot;
-use crate::snapshot_view::SnapshotView;
+use crate::store::snapshot_view::SnapshotView;
+use crate::tables::key_values::{KeyValues as _, Sink, WriteBatch};
+use crate::tables::keys::{self, Range};
+use crate::tables::lookup::Clock;
 use crate::view::View;
+use crate::view::data_dir::DataDir;
+use crate::view::generation::Replacement;
 
 /// The replicated account directory.
 ///

@@ -1,5 +1,14 @@
 //! The view of the accounts, shared by one writer and many readers.
 
+pub(crate) mod audit;
+pub(crate) mod compaction;
+pub(crate) mod data_dir;
+pub(crate) mod generation;
+pub(crate) mod pre_images;
+pub(crate) mod presence_feed;
+pub(crate) mod session_cache;
+pub(crate) mod tree;
+
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -7,18 +16,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use raft_core_disk::FileLock;
 
-use crate::audit::Audit;
-use crate::compaction::Compaction;
-use crate::data_dir::DataDir;
 use crate::database::Database;
 use crate::database::on_disk::Directory;
 use crate::error::StoreError;
-use crate::generation::Replacement;
-use crate::key_values::WriteBatch;
-use crate::lookup::{Clock, Lookup};
-use crate::presence_feed::PresenceFeed;
-use crate::session_cache::SessionCache;
-use crate::tree::{Tree, TreeSnapshot};
+use crate::tables::key_values::WriteBatch;
+use crate::tables::lookup::{Clock, Lookup};
+use crate::view::audit::Audit;
+use crate::view::compaction::Compaction;
+use crate::view::data_dir::DataDir;
+use crate::view::generation::Replacement;
+use crate::view::presence_feed::PresenceFeed;
+use crate::view::session_cache::SessionCache;
+use crate::view::tree::{Tree, TreeSnapshot};
 
 /// The view, open until it is closed.
 ///

@@ -1,9 +1,11 @@
 //! Configuration of a messenger.
 
+pub(crate) mod clock;
+
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::clock::Clock;
+use crate::config::clock::Clock;
 use crate::store::stranger::MessageQuota;
 
 /// Settings of a messenger. The defaults suit a single person.

@@ -13,18 +13,18 @@ use telegraph_proto::statement::{self, StatementError};
 use tokio::sync::{Notify, broadcast, watch};
 
 use crate::config::MessengerConfig;
-use crate::connection::Connection;
-use crate::directory::{Contact, Directory, DirectoryError};
-use crate::envelope::Sender;
-use crate::event::{Event, Events};
-use crate::message::{DeliveryStage, MessageId};
-use crate::progress::Progress;
+use crate::model::directory::{Contact, Directory, DirectoryError};
+use crate::model::envelope::Sender;
+use crate::model::event::{Event, Events};
+use crate::model::message::{DeliveryStage, MessageId};
+use crate::model::progress::Progress;
 use crate::store::Store;
 use crate::store::error::StoreError;
 use crate::store::handover::Sighting;
 use crate::store::outbox::Origin;
 use crate::store::peer::{Peer, PinResult};
-use crate::tls::Identity;
+use crate::transport::connection::Connection;
+use crate::transport::tls::Identity;
 
 /// Shared state of one account's messenger on one device: its identity, its store, and the
 /// directory that it queries.

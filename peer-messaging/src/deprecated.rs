@@ -2,14 +2,14 @@
 
 use telegraph_proto::account::Username;
 
-use crate::conversation::{Page, Scope};
-use crate::message::{Correspondent, Message, MessageId};
 use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
+use crate::model::conversation::{Page, Scope};
+use crate::model::message::{Correspondent, Message, MessageId};
 
 #[doc(hidden)]
 #[deprecated(note = "use `DeliveryStage`")]
-pub use crate::message::DeliveryStage as Stage;
+pub use crate::model::message::DeliveryStage as Stage;
 
 /// Number of messages that `mark_read` holds in memory at a time: 16 MiB of text at most.
 const PAGE: usize = 1000;

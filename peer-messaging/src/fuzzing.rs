@@ -15,17 +15,18 @@ use telegraph_proto::peer::{Content, DeliverReply};
 use tonic::transport::Channel;
 
 use crate::config::MessengerConfig;
+use crate::crypto::key::AccountKey;
 use crate::delivery::error::DeliveryError;
 use crate::delivery::send::evaluate_receipts;
-use crate::envelope::Sender;
-use crate::key::AccountKey;
-use crate::message::MessageId;
+use crate::model::envelope::Sender;
+use crate::model::message::MessageId;
+use crate::model::{content, envelope};
 use crate::store::fuzzing::NOW_UNIX_MS;
 pub use crate::store::fuzzing::{MemoryStore, log_record};
 use crate::store::inbox::InboxLimits;
 use crate::store::outbox::{Answer, Origin, OutboxLimits};
-use crate::tls::{ALPN_REVERSE, Identity};
-use crate::{connection, content, envelope};
+use crate::transport::connection;
+use crate::transport::tls::{ALPN_REVERSE, Identity};
 
 /// Connects to a messenger as the owner of `key`, twice. Returns the client of one connection.
 /// `service` answers the messenger's calls on the other, until the runtime ends.

@@ -42,56 +42,46 @@
 //! messages: if two users are never online at the same time, a message stays on the sender's
 //! device.
 
-mod cipher;
-mod clock;
 mod config;
-mod connection;
-pub mod content;
 mod context;
-pub mod conversation;
+mod crypto;
 mod delivery;
 mod deprecated;
-mod directory;
-mod envelope;
-mod event;
-pub mod file;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
-mod key;
-pub mod link;
 mod listener;
-pub mod message;
 mod messenger;
-mod monitored_stream;
-mod order;
-mod password;
-mod peer_server;
-mod progress;
-mod safety_number;
-pub mod search;
+mod model;
 mod store;
-mod timers;
-mod tls;
 mod transfer;
+mod transport;
 
-pub use clock::Clock;
 pub use config::MessengerConfig;
-pub use content::MAX_TEXT_BYTES;
+pub use config::clock::Clock;
+pub use crypto::key::AccountKey;
+pub use crypto::key::error::KeyError;
+pub use crypto::key::recovery::RecoveryCode;
+pub use crypto::password::{Derived, derive};
+pub use crypto::safety_number::SafetyNumber;
 #[doc(hidden)]
 pub use deprecated::*;
-pub use directory::{Contact, Directory, DirectoryError};
-pub use event::{Event, EventStream};
-pub use key::AccountKey;
-pub use key::error::KeyError;
-pub use key::recovery::RecoveryCode;
-pub use message::{Correspondent, DeliveryStage, Direction, Message, MessageId, NotAMessageId};
 pub use messenger::Messenger;
 pub use messenger::error::{ComposeError, MessengerError};
 pub use messenger::history::Cursor;
-pub use order::HistoryOrder;
-pub use password::{Derived, derive};
-pub use safety_number::SafetyNumber;
+pub use model::content;
+pub use model::content::MAX_TEXT_BYTES;
+pub use model::conversation;
+pub use model::directory::{Contact, Directory, DirectoryError};
+pub use model::event::{Event, EventStream};
+pub use model::file;
+pub use model::link;
+pub use model::message;
+pub use model::message::{
+    Correspondent, DeliveryStage, Direction, Message, MessageId, NotAMessageId,
+};
+pub use model::order::HistoryOrder;
+pub use model::search;
 pub use store::Store;
 pub use store::amendment::AmendError;
 pub use store::backup::{MAX_PART_BYTES, Restore};

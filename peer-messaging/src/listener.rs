@@ -5,6 +5,7 @@
 //! others. Half of the slots are for unauthenticated callers and for strangers. A caller that turns
 //! out to be known moves to the other half, which strangers cannot use.
 
+pub(crate) mod peer_server;
 mod reverse;
 
 use std::io;
@@ -30,9 +31,9 @@ use tokio_util::task::TaskTracker;
 use crate::context::MessengerContext;
 use crate::delivery::Delivery;
 use crate::delivery::wake::WakeReason;
-use crate::envelope::MAX_MESSAGE_BYTES;
-use crate::peer_server::PeerServer;
-use crate::tls;
+use crate::listener::peer_server::PeerServer;
+use crate::model::envelope::MAX_MESSAGE_BYTES;
+use crate::transport::tls;
 
 /// Maximum number of simultaneous calls on one connection.
 const MAX_CALLS: u32 = 8;

@@ -6,6 +6,7 @@ pub(crate) mod error;
 mod files;
 pub(crate) mod history;
 mod messages;
+pub(crate) mod timers;
 mod trust;
 
 use std::collections::HashSet;
@@ -23,19 +24,20 @@ use tokio_util::task::TaskTracker;
 
 use crate::config::MessengerConfig;
 use crate::context::{MessengerContext, MessengerParts};
+use crate::crypto::key::AccountKey;
 use crate::delivery::Delivery;
 use crate::delivery::wake::WakeReason;
-use crate::directory::Directory;
-use crate::envelope::{PROTOCOL_VERSION, Sender};
-use crate::event::EventStream;
-use crate::key::AccountKey;
 use crate::listener::{Listener, StopTokens, limited_listener};
 use crate::messenger::error::MessengerError;
+use crate::messenger::timers;
+use crate::model::directory::Directory;
+use crate::model::envelope::{PROTOCOL_VERSION, Sender};
+use crate::model::event::EventStream;
 use crate::store::Store;
 use crate::store::error::StoreHealth;
-use crate::timers;
-use crate::tls::Identity;
-use crate::{connection, transfer};
+use crate::transfer;
+use crate::transport::connection;
+use crate::transport::tls::Identity;
 
 /// Messenger of one account on one device. It accepts messages for other users, delivers them, and
 /// receives messages.

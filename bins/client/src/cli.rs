@@ -1,9 +1,6 @@
 //! Command line: commands and flags, each setting with its `TELEGRAPH_*` variable.
 
-pub(crate) mod config;
-pub(crate) mod help;
 pub(crate) mod safekeeping;
-pub(crate) mod staying;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -12,16 +9,20 @@ use clap::builder::BoolishValueParser;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use peer_messaging::MessageId;
+use telegraph_interface::commands::request::{MessageRef, Request, TargetStage};
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::settings::config;
+use telegraph_interface::settings::config::{ConfigFile, Setting};
+use telegraph_interface::settings::staying::{
+    OnlineSettings, PageSettings, RunSettings, ScreenSettings,
+};
+use telegraph_interface::text::help;
+use telegraph_interface::text::language::Language;
+use telegraph_interface::text::time::parse_date;
+use telegraph_sdk::error::EXIT_CODES;
+use telegraph_sdk::options::Options;
 
-use crate::cli::config::{ConfigFile, Setting};
 use crate::cli::safekeeping::Safekeeping;
-use crate::cli::staying::{OnlineSettings, PageSettings, RunSettings, ScreenSettings};
-use crate::command_error::CommandError;
-use crate::error::EXIT_CODES;
-use crate::language::Language;
-use crate::options::Options;
-use crate::request::{MessageRef, Request, TargetStage};
-use crate::time::parse_date;
 
 /// Sends messages directly to other users, found through identity managers.
 ///
@@ -127,7 +128,7 @@ pub(crate) struct Global {
         value_name = "SECONDS",
         env = "TELEGRAPH_TIMEOUT",
         default_value_t = 15,
-        value_parser = crate::time::parse_timeout
+        value_parser = telegraph_interface::text::time::parse_timeout
     )]
     pub(crate) timeout: u64,
     /// Filter for the log on stderr, such as `warn`, `debug` or `telegraph_client=trace`.
@@ -340,15 +341,26 @@ pub(crate) enum Strangers {
     Refuse,
 }
 
-/// Splits a typed line into arguments. Double quotes join words.
-pub(crate) fn words(line: &str) -> impl Iterator<Item = &str> {
-    let parts = line.split('"').enumerate();
-    parts.flat_map(|(at, it)| if at % 2 == 1 { vec![it] } else { it.split_whitespace().collect() })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_command_and_flag_has_help_in_both_languages() {
+        for language in [Language::English, Language::Spanish] {
+            let root = help::translate(Arguments::command(), language);
+            let mut commands = vec![&root];
+            while let Some(command) = commands.pop() {
+                commands.extend(command.get_subcommands());
+                let flags = command.get_arguments().map(|it| (it.get_id().as_str(), it.get_help()));
+                for (name, help) in flags.chain([("itself", command.get_about())]) {
+                    let is_there =
+                        help.is_some_and(|it| it.to_string().starts_with(char::is_alphanumeric));
+                    assert!(is_there, "{command} {name} in {language:?}");
+                }
+            }
+        }
+    }
 
     #[test]
     fn the_command_line_is_consistent() {

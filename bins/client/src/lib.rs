@@ -1,83 +1,13 @@
-//! Telegraph client: one profile for one user, with messages sent directly to the recipient.
+//! The command line of `telegraph`, and the prompt of `telegraph run`.
 //!
-//! # The life of a sent message, as far as this crate goes
-//!
-//! 1. `telegraph send bob hello` is parsed into arguments (`cli.rs`) and then into a request
-//!    (`request.rs`), which `perform.rs` executes. If `telegraph run` holds the profile, the
-//!    request goes through its socket (`control.rs`). Otherwise this process opens the profile
-//!    itself (`profile.rs`): locked, closed to other users, with its secrets sealed
-//!    (`profile/vault.rs`).
-//! 2. The password opens the account (`client/enrol.rs` → `account.rs`): the key that signs.
-//! 3. [`client::Client::go_online`] (`client/presence.rs`) opens a listener for other clients,
-//!    signs the address and announces it to managers and contacts. Heartbeats keep the lease
-//!    (`presence.rs`).
-//! 4. [`client::Client::send`] (`client/messages.rs`) puts the message into the messenger's outbox.
-//!    From there on, peer-messaging handles it.
-//! 5. The messenger looks up bob's address (`directory.rs`). Any manager may answer (`managers.rs`,
-//!    one attempt is `managers/endpoint.rs`). The answer is believed only as far as bob signed it
-//!    (`person.rs`), and at first contact only if enough managers give the same one.
-//! 6. When a heartbeat's answer shows that bob is back online, the messenger tries again.
-//! 7. The outcome is printed (`output.rs`), with text of other users made safe for the terminal
-//!    (`escape.rs`).
-//!
-//! # What this crate does not do
-//!
-//! It neither delivers nor stores messages (peer-messaging does), and contains no consensus code.
-//! It accepts no manager without the trusted authority ([`trust`]), takes no password from an
-//! argument ([`password`]), and stores no secret unencrypted. `web.rs`, `chat.rs` and `prompt.rs`
-//! are user interfaces, not interfaces for programs: those use the socket (`docs/interface.md`),
-//! `--json`, or this library.
+//! The rest is re-exported from [`telegraph_sdk`], which new programs use: it links no user
+//! interface.
 
-mod account;
-mod archive;
-mod chat;
 mod cli;
-pub mod client;
-mod command_error;
-mod control;
-mod deprecated;
-mod directory;
-pub mod error;
-mod escape;
-pub mod event;
-mod event_text;
-mod executor;
-#[cfg(feature = "fuzzing")]
-#[doc(hidden)]
-pub mod fuzzing;
-mod history_printer;
-mod language;
-mod local_file;
-pub mod managers;
-mod markdown;
-mod notification;
-mod online;
-pub mod options;
-mod output;
-pub mod password;
-mod perform;
-pub mod person;
-mod picture;
-mod presence;
-pub mod profile;
 pub mod program;
 mod prompt;
-mod request;
-mod response;
-mod rich_text;
-mod row;
-pub mod session;
-mod stdout;
-mod subscription;
-mod telemetry;
-mod time;
-mod timeline;
-mod transfer_printer;
-pub mod trust;
-mod typed_line;
-mod web;
 
-/// Crate of the messenger that [`client::Client::messenger`] returns, with its message types.
-pub use peer_messaging as messaging;
-/// Crate of the names and replies in this crate's functions.
-pub use telegraph_proto as proto;
+pub use telegraph_sdk::{
+    client, error, event, managers, messaging, options, password, person, profile, proto, session,
+    trust,
+};

@@ -1,7 +1,11 @@
 //! The `telegraph` program, from its arguments to its exit code.
 
 mod access;
+mod executor;
+mod history_printer;
 mod secrets;
+mod telemetry;
+mod transfer_printer;
 
 use std::io::{self, IsTerminal, Read};
 use std::path::Path;
@@ -10,28 +14,35 @@ use std::time::Duration;
 
 use clap::{CommandFactory, ValueEnum};
 use peer_messaging::{MAX_TEXT_BYTES, MessageId};
-use telegraph_proto::rest::Secret;
-
-use crate::cli::config::{self, Setting};
-use crate::cli::safekeeping::Safekeeping;
-use crate::cli::staying::{OnlineSettings, RunSettings};
-use crate::cli::{
-    Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction, Strangers, help,
+use telegraph_interface::commands::request::files::FileCommand;
+use telegraph_interface::commands::request::{
+    ExportFormat, HistoryPage, Outgoing, Request, TargetStage,
 };
-use crate::client::Client;
-use crate::command_error::CommandError;
-use crate::error::{self, ClientError};
-use crate::executor::{Executor, Warnings, open_profile, password, unlock};
-use crate::history_printer::HistoryPrinter;
-use crate::language::{Language, Phrase, phrase, t};
-use crate::options::Options;
-use crate::password::Password;
-use crate::profile::Profile;
-use crate::request::files::FileCommand;
-use crate::request::{ExportFormat, HistoryPage, Outgoing, Request, TargetStage};
-use crate::response::{Response, SendStatus};
-use crate::trust::{Trust, TrustError};
-use crate::{chat, control, output, prompt, stdout, telemetry, transfer_printer, web};
+use telegraph_interface::opening::{open_profile, password};
+use telegraph_interface::output;
+use telegraph_interface::output::stdout;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::response::{Response, SendStatus};
+use telegraph_interface::settings::config::{self, Setting};
+use telegraph_interface::settings::staying::{OnlineSettings, RunSettings};
+use telegraph_interface::socket::control;
+use telegraph_interface::text::help;
+use telegraph_interface::text::language::{Language, Phrase, phrase, t};
+use telegraph_proto::rest::Secret;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::{self, ClientError};
+use telegraph_sdk::options::Options;
+use telegraph_sdk::password::Password;
+use telegraph_sdk::profile::Profile;
+use telegraph_sdk::trust::{Trust, TrustError};
+
+use crate::cli::safekeeping::Safekeeping;
+use crate::cli::{
+    Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction, Strangers,
+};
+use crate::program::executor::{Executor, Warnings, unlock};
+use crate::program::history_printer::HistoryPrinter;
+use crate::prompt;
 
 /// Parses the command line, runs the command and prints the result. Wrong usage ends the process
 /// with code 2.
@@ -80,16 +91,24 @@ async fn dispatch() -> Result<u8, CommandError> {
             return access::restore(global, options, it).await;
         }
         Command::Web { page, online } => {
-            return Box::pin(web::run(global, staying(options, online)?, page, online))
-                .await
-                .map(|()| 0);
+            return Box::pin(telegraph_page::run(
+                global.password_file.as_deref(),
+                global.json,
+                staying(options, online)?,
+                page,
+                online,
+            ))
+            .await
+            .map(|()| 0);
         }
         _ if !Profile::has_account(&options.profile) => return Err(ClientError::NoAccount.into()),
         Command::Run(settings) => return Box::pin(stay_online(global, options, settings)).await,
         Command::Chat { screen, run } => {
-            let keys = chat::prepare(&options.profile)?;
+            let keys = telegraph_screen::prepare(&options.profile)?;
             let client = unlocked(global, staying(options, run.online)?).await?;
-            return Box::pin(chat::run(client, run, screen.theme, keys)).await.map(|()| 0);
+            return Box::pin(telegraph_screen::run(client, run, screen.theme, keys))
+                .await
+                .map(|()| 0);
         }
         Command::Events { after } => return print_events(&options.profile, after).await,
         other => return execute(global, options, other).await,
@@ -126,8 +145,8 @@ fn staying(
 }
 
 async fn unlocked(global: &Global, options: Options) -> Result<Client, CommandError> {
-    let client = open_profile(global, options).await?;
-    let password = password(global)?;
+    let client = open_profile(options).await?;
+    let password = password(global.password_file.as_deref())?;
     unlock(&client, &password).await?;
     // After a failure, no heartbeat follows that would report a new authority.
     let taken = client.take_back(&password).await.inspect_err(|_| drop(Warnings::of(&client)))?;
@@ -183,7 +202,10 @@ async fn execute(global: &Global, options: Options, command: Command) -> Result<
     };
     let request = request(global, command)?;
     let since = request.since_unix_ms().filter(|_| !global.json);
-    since.and_then(crate::time::utc_note).iter().for_each(|it| output::note(it));
+    since
+        .and_then(telegraph_interface::text::time::utc_note)
+        .iter()
+        .for_each(|it| output::note(it));
     executor.prepare(global, &request).await?;
     let outcome = match (printer, request.followed_file().cloned()) {
         (Some(printer), _) => printer.run(&executor, request).await.map(|()| 0),
@@ -242,7 +264,7 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
 
         Command::Sessions { action: Some(SessionsAction::RevokeOthers) } => Request::RevokeOthers,
         Command::Passwd { new_password_file } => {
-            let old = password(global)?;
+            let old = password(global.password_file.as_deref())?;
             let new = secrets::new_password(new_password_file.as_deref())?;
             Request::Passwd { old: secret(&old), new: secret(&new) }
         }
@@ -250,7 +272,7 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
             if !yes {
                 confirm_deletion()?;
             }
-            Request::DeleteAccount { password: secret(&password(global)?) }
+            Request::DeleteAccount { password: secret(&password(global.password_file.as_deref())?) }
         }
         _ => unreachable!("`dispatch` runs the other commands itself"),
     })
@@ -386,4 +408,4 @@ fn usage(phrase: Phrase) -> CommandError {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

@@ -27,30 +27,31 @@ use peer_messaging::{
     StoreError,
 };
 use raft_core_net::descriptors;
+use telegraph_interface::output;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::response::row::Progress;
+use telegraph_interface::settings::notification::Notify;
+use telegraph_interface::socket::control::ControlServer;
+use telegraph_interface::socket::subscription;
+use telegraph_interface::text::escape::for_terminal;
+use telegraph_interface::text::event_text::describe;
+use telegraph_interface::text::language::t;
 use telegraph_proto::account::{AccountId, Username};
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::event::ClientEvent;
+use telegraph_sdk::managers::error::ManagerError;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-use crate::client::Client;
-use crate::command_error::CommandError;
-use crate::control::ControlServer;
-use crate::error::ClientError;
-use crate::escape::for_terminal;
-use crate::event::ClientEvent;
-use crate::event_text::describe;
-use crate::language::t;
-use crate::managers::error::ManagerError;
-use crate::notification::Notify;
 use crate::prompt::delivery_updates::DeliveryUpdates;
 use crate::prompt::output_tracker::OutputTracker;
 use crate::prompt::requests::Requests;
 use crate::prompt::screen::Screen;
 use crate::prompt::start_and_end::{go_online, wait_for_return};
 use crate::prompt::tasks::TaskQueue;
-use crate::row::Progress;
-use crate::{output, subscription};
 
 /// Time that `/quit` allows for tasks under way, which may have to ask managers who a recipient is.
 /// After Ctrl-C, only [`EXIT_TIMEOUT`] applies.

@@ -31,11 +31,11 @@ use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, S
 use clap_complete::Shell;
 use raft_core::error::{StartError, StopReason};
 use telegraph_input::any_case;
-use telegraph_manager::admin::AdminError;
-use telegraph_manager::certs::rotation::RotationStep;
-use telegraph_manager::certs::{self, Files};
-use telegraph_manager::probe::ProbeError;
-use telegraph_manager::{ManagerError, troubleshooting};
+use telegraph_service::admin::AdminError;
+use telegraph_service::certs::rotation::RotationStep;
+use telegraph_service::certs::{self, Files};
+use telegraph_service::probe::ProbeError;
+use telegraph_service::{ManagerError, troubleshooting};
 
 /// Exit code by which a supervisor knows that restarting the manager cannot help.
 const MUST_NOT_START: u8 = 4;

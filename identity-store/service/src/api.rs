@@ -15,8 +15,10 @@ pub(crate) mod directory;
 pub(crate) mod error;
 pub(crate) mod group_commit;
 mod log_time;
+pub(crate) mod passwords;
 pub(crate) mod recovery;
 pub(crate) mod sessions;
+pub(crate) mod token;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -30,12 +32,12 @@ use telegraph_proto::account::Username;
 
 use crate::api::error::ApiError;
 use crate::api::group_commit::GroupCommit;
+use crate::api::passwords::{Password, PasswordCheck, PasswordHasher};
 use crate::clock::LogTimeEstimate;
 use crate::config::RegistrationPolicy;
-use crate::limiter::{AttemptKey, Limiter};
-use crate::metrics::Metrics;
-use crate::passwords::{Password, PasswordCheck, PasswordHasher};
+use crate::limits::limiter::{AttemptKey, Limiter};
 use crate::presence::handle::PresenceHandle;
+use crate::telemetry::metrics::Metrics;
 
 /// State that the actions share.
 #[derive(Debug)]

@@ -5,6 +5,7 @@
 
 pub(crate) mod names;
 pub mod rotation;
+pub(crate) mod tls;
 mod writing;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -21,7 +22,8 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use sha2::{Digest, Sha256};
 
-use crate::{clock, tls};
+use crate::certs::tls;
+use crate::clock;
 
 /// Name in every manager's certificate, regardless of its address. Clients and managers check it.
 pub const SERVER_NAME: &str = "telegraph-manager";

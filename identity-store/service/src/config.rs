@@ -8,7 +8,9 @@ use clap::ValueEnum;
 use raft_core_net::{Limits, descriptors, everywhere};
 use serde::Deserialize;
 
-use crate::limiter::LoginLimit;
+use crate::limits::limiter::LoginLimit;
+
+const LOG: &str = "telegraph_manager::config";
 
 /// Percentage of this process's file limit that client connections can use. The log, the view and
 /// the connections to other managers need the rest.
@@ -205,6 +207,7 @@ impl ManagerConfig {
             return wanted.clone();
         }
         tracing::warn!(
+            target: LOG,
             wanted = wanted.total,
             affordable,
             "fewer connections than configured: this process may open {} files",

@@ -1,6 +1,6 @@
 //! Items of earlier releases, kept so that their programs still compile.
 
-use crate::probe::{Probe, ProbeError, Readiness};
+use crate::edge::probe::{Probe, ProbeError, Readiness};
 
 #[doc(hidden)]
 #[deprecated(note = "use `ProblemKind`")]

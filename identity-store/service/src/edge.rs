@@ -11,6 +11,7 @@ pub(crate) mod listener;
 pub(crate) mod middleware;
 pub(crate) mod openapi;
 pub(crate) mod operations;
+pub mod probe;
 pub(crate) mod problem;
 mod reply_schema;
 pub(crate) mod response_body;

@@ -27,36 +27,32 @@ pub mod admin;
 mod api;
 pub mod certs;
 mod clock;
-mod compaction;
 mod config;
-pub mod data_dir;
 mod deprecated;
 mod edge;
-mod fair_queue;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
-mod limiter;
-mod metrics;
-mod passwords;
+mod limits;
 mod presence;
-pub mod probe;
 mod server;
-mod tasks;
+mod storage;
 pub mod telemetry;
-mod tls;
-mod token;
-pub mod troubleshooting;
+#[cfg(feature = "testing")]
+pub mod testing;
 
+pub use certs::tls::TlsError;
 pub use clock::unix_ms;
 pub use config::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy};
 #[doc(hidden)]
 pub use deprecated::*;
+pub use edge::probe;
 pub use edge::problem::ProblemKind;
 pub use edge::route::{Access, Route};
 pub use edge::routes::routes;
 pub use edge::schema::Schema;
-pub use limiter::LoginLimit;
+pub use limits::limiter::LoginLimit;
 pub use server::Manager;
 pub use server::error::ManagerError;
-pub use tls::TlsError;
+pub use storage::data_dir;
+pub use telemetry::troubleshooting;

@@ -7,6 +7,7 @@ pub(crate) mod error;
 mod followers;
 mod formation;
 mod start;
+pub(crate) mod tasks;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,16 +29,14 @@ use crate::admin::service::AdminHandle;
 use crate::admin::socket;
 use crate::api::Api;
 use crate::api::group_commit::GroupCommit;
+use crate::certs::tls;
 use crate::clock::LogTimeEstimate;
-use crate::compaction::Compactor;
 use crate::config::{ConfigError, ManagerConfig};
-use crate::data_dir;
 use crate::edge::connection::Purpose;
 use crate::edge::listener::HttpsListener;
 use crate::edge::state::Edge;
 use crate::edge::{self, grpc, openapi, operations};
-use crate::limiter::Limiter;
-use crate::metrics::Metrics;
+use crate::limits::limiter::Limiter;
 use crate::presence::handle::PresenceHandle;
 use crate::presence::worker::PresenceWorker;
 use crate::server::client_threads::ClientThreads;
@@ -45,8 +44,12 @@ use crate::server::error::ManagerError;
 use crate::server::followers::{renew_certificate, report_health, set_health};
 use crate::server::formation::form_cluster;
 use crate::server::start::{bind_discovery, prepare};
-use crate::tasks::Tasks;
-use crate::tls;
+use crate::server::tasks::Tasks;
+use crate::storage::compaction::Compactor;
+use crate::storage::data_dir;
+use crate::telemetry::metrics::Metrics;
+
+const LOG: &str = "telegraph_manager::server";
 
 /// Maximum time for requests in progress at a shutdown: a consensus deadline and a password check.
 /// It does not grow with distance, because a supervisor waits no longer; clients ask elsewhere.
@@ -190,7 +193,7 @@ impl Manager {
         let forming = stop.clone().run_until_cancelled_owned(forming);
         tasks.spawn_finite("the formation", async { forming.await.unwrap_or_default() });
         let node_id = edge.api.node.status().node_id;
-        tracing::info!(node_id, %rest_addr, raft_addr = %edge.api.node.local_addr(), "serving");
+        tracing::info!(target: LOG, node_id, %rest_addr, raft_addr = %edge.api.node.local_addr(), "serving");
         Ok(Self {
             edge,
             https,
@@ -297,7 +300,7 @@ impl Manager {
         let draining = tokio::time::timeout(REQUEST_DRAIN_TIMEOUT, self.edge.tracker.wait());
         let (drained, ()) = tokio::join!(draining, self.hand_over());
         if drained.is_err() {
-            tracing::warn!("requests under way did not end in time");
+            tracing::warn!(target: LOG, "requests under way did not end in time");
             self.https.abort();
             let _ = tokio::time::timeout(TASK_STOP_TIMEOUT, self.edge.tracker.wait()).await;
         }
@@ -312,7 +315,7 @@ impl Manager {
         if self.node().status().role == Role::Leader
             && let Err(error) = self.node().transfer_leadership(None).await
         {
-            tracing::debug!(%error, "this manager leads until it ends");
+            tracing::debug!(target: LOG, %error, "this manager leads until it ends");
         }
     }
 
@@ -332,7 +335,7 @@ impl Manager {
     async fn stop_tasks(&self) {
         self.stop.cancel();
         if !self.tasks.end(TASK_STOP_TIMEOUT).await {
-            tracing::warn!("tasks of the manager did not end in time");
+            tracing::warn!(target: LOG, "tasks of the manager did not end in time");
         }
     }
 }
@@ -359,7 +362,9 @@ fn start_administration(
             tasks.spawn_finite("administration", serving);
         }
         // Some file systems have no sockets.
-        Err(error) => tracing::warn!(%error, "commands for this manager cannot reach it"),
+        Err(error) => {
+            tracing::warn!(target: LOG, %error, "commands for this manager cannot reach it")
+        }
     }
 }
 

@@ -3,9 +3,11 @@
 //! No field ever contains a password, a token or message text. Requests are logged with their route
 //! from the table of routes, and accounts with the first digits of their id.
 
+pub(crate) mod metrics;
 #[cfg_attr(not(feature = "otlp"), path = "telemetry/no_otlp.rs")]
 mod otlp;
 mod repetition;
+pub mod troubleshooting;
 
 use std::io::IsTerminal;
 use std::sync::{Mutex, MutexGuard, PoisonError};

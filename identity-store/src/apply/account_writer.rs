@@ -1,13 +1,13 @@
 //! Writes accounts, sessions and their indexes for a batch of commands.
 
-use crate::account::{Account, AccountRecord, Tombstone};
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, WriteBatch};
-use crate::keys::{self, Range};
-use crate::lookup::{Clock, Counts, Lookup, decode_expiry, encode_clock, encode_counts};
-use crate::overlay::Overlay;
-use crate::record::{encode_account_record, encode_session};
-use crate::session::{MAX_STORED_SESSIONS, Session};
+use crate::model::account::{Account, AccountRecord, Tombstone};
+use crate::model::session::{MAX_STORED_SESSIONS, Session};
+use crate::tables::key_values::{KeyValues, WriteBatch};
+use crate::tables::keys::{self, Range};
+use crate::tables::lookup::{Clock, Counts, Lookup, decode_expiry, encode_clock, encode_counts};
+use crate::tables::overlay::Overlay;
+use crate::tables::record::{encode_account_record, encode_session};
 
 /// All accounts and sessions, with the changes that are not stored yet.
 ///

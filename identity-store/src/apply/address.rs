@@ -6,13 +6,13 @@ use telegraph_proto::account::DeviceId;
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
 use telegraph_proto::statement;
 
-use crate::account::{Account, MAX_ADDRESSES};
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::checks::{
     ApplyError, account_of_statement, advance_sequence, live_session, rejected,
 };
 use crate::apply::context::Context;
-use crate::reply::{RejectionReason, Reply};
+use crate::model::account::{Account, MAX_ADDRESSES};
+use crate::model::reply::{RejectionReason, Reply};
 
 /// Announces an address. This proves the user's presence: the account comes online.
 pub(super) fn change(

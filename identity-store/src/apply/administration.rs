@@ -1,12 +1,12 @@
 //! Decisions of operators and managers. No user signs them, and none changes a key or an address.
 
-use crate::account::Account;
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::checks::{ApplyError, check_lifetime, existing_account, rejected};
 use crate::apply::context::Context;
-use crate::command::AdminAction;
-use crate::reply::{RejectionReason, Reply};
-use crate::session::SessionEnd;
+use crate::model::account::Account;
+use crate::model::command::AdminAction;
+use crate::model::reply::{RejectionReason, Reply};
+use crate::model::session::SessionEnd;
 
 /// Maximum number of open invitations. Each new one reads them all, to remove the expired.
 const MAX_INVITATIONS: usize = 10_000;

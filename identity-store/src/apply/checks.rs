@@ -4,14 +4,14 @@ use telegraph_proto::account::AccountId;
 use telegraph_proto::identity::{SealedKeys, SignedStatement};
 use telegraph_proto::statement::{StatementError, sealed_keys_hash};
 
-use crate::account::Account;
-use crate::account_writer::AccountWriter;
-use crate::command::MalformedCommand;
+use crate::apply::account_writer::AccountWriter;
 use crate::error::StoreError;
-use crate::password_hash::PasswordHash;
-use crate::record::are_sealed_keys;
-use crate::reply::{Rejection, RejectionReason};
-use crate::session::Session;
+use crate::model::account::Account;
+use crate::model::command::MalformedCommand;
+use crate::model::password_hash::PasswordHash;
+use crate::model::reply::{Rejection, RejectionReason};
+use crate::model::session::Session;
+use crate::tables::record::are_sealed_keys;
 
 /// Reason why a command was not applied.
 #[derive(Debug)]

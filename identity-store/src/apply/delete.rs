@@ -3,10 +3,10 @@
 use telegraph_proto::identity::{DeleteBody, SignedStatement, StatementKind};
 use telegraph_proto::statement;
 
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::checks::{ApplyError, account_of_statement, advance_sequence, rejected};
 use crate::apply::context::Context;
-use crate::reply::{RejectionReason, Reply};
+use crate::model::reply::{RejectionReason, Reply};
 
 /// Deletes everything of an account except the reservation of its username and its key.
 pub(super) fn delete(

@@ -3,14 +3,14 @@
 use telegraph_proto::identity::{PasswordBody, SealedKeys, SignedStatement, StatementKind};
 use telegraph_proto::statement;
 
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::checks::{
     ApplyError, account_of_statement, advance_sequence, check_enabled, check_sealed_keys,
     live_session, parse_password_hash, rejected,
 };
 use crate::apply::context::Context;
-use crate::reply::{RejectionReason, Reply};
-use crate::session::SessionEnd;
+use crate::model::reply::{RejectionReason, Reply};
+use crate::model::session::SessionEnd;
 
 /// Replaces the password and the keys sealed under it. Ends every session except the calling one,
 /// which a recovery does not have.

@@ -1,10 +1,10 @@
 //! Presence changes, as the leader of one term observed them.
 
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::checks::{ApplyError, rejected};
 use crate::apply::context::Context;
-use crate::command::PresenceTransition;
-use crate::reply::{RejectionReason, Reply};
+use crate::model::command::PresenceTransition;
+use crate::model::reply::{RejectionReason, Reply};
 
 /// Applies the transitions that are not outdated. Refuses all of them when the leader has changed
 /// since: the new leader grants every account a new lease.

@@ -5,13 +5,13 @@ use telegraph_proto::account::{AccountId, DeviceId, PublicKey, Username};
 use telegraph_proto::identity::{RegisterBody, SealedKeys, SignedStatement, StatementKind};
 use telegraph_proto::statement;
 
-use crate::account::{Account, AccountRecord, Device, Presence};
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::checks::{
     ApplyError, check_sealed_keys, parse_password_hash, rejected, stale_sequence,
 };
 use crate::apply::context::Context;
-use crate::reply::{RejectionReason, Reply};
+use crate::model::account::{Account, AccountRecord, Device, Presence};
+use crate::model::reply::{RejectionReason, Reply};
 
 /// Contents of a verified registration.
 struct Registration {

@@ -3,19 +3,19 @@
 use telegraph_proto::account::{AccountId, DeviceId};
 use telegraph_proto::identity::SignedStatement;
 
-use crate::account::Account;
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::address;
 use crate::apply::checks::{
     ApplyError, check_enabled, check_lifetime, existing_account, live_session, parse_password_hash,
     rejected,
 };
 use crate::apply::context::Context;
-use crate::command::SessionSelector;
-use crate::reply::{RejectionReason, Reply};
-use crate::session::{MAX_LIVE_SESSIONS, MAX_STORED_SESSIONS, Session, SessionEnd};
+use crate::model::account::Account;
+use crate::model::command::SessionSelector;
+use crate::model::reply::{RejectionReason, Reply};
+use crate::model::session::{MAX_LIVE_SESSIONS, MAX_STORED_SESSIONS, Session, SessionEnd};
 
-/// Fields of [`Command::CreateSession`](crate::command::Command::CreateSession).
+/// Fields of [`Command::CreateSession`](crate::model::command::Command::CreateSession).
 pub(super) struct Login {
     pub(super) account_id: AccountId,
     pub(super) credential_version: u64,

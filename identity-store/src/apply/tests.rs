@@ -10,11 +10,11 @@ mod session;
 
 use bytes::Bytes;
 
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::apply;
 use crate::apply::tests::script::play_script;
 use crate::error::StoreError;
-use crate::reply::{RejectionReason, Reply};
+use crate::model::reply::{RejectionReason, Reply};
 use crate::tests::fixtures::{
     CLUSTER, MemoryState, Person, TestRng, apply_batch, entry, sample_commands,
 };
@@ -45,7 +45,8 @@ fn what_is_no_command_is_refused_and_nothing_else() {
 fn no_bytes_make_a_replica_panic() {
     let mut twin = MemoryState::new();
     apply_batch(&mut twin, &crate::tests::fixtures::entries(&sample_commands()));
-    let seeds: Vec<Bytes> = sample_commands().iter().map(crate::command::Command::encode).collect();
+    let seeds: Vec<Bytes> =
+        sample_commands().iter().map(crate::model::command::Command::encode).collect();
     for seed in 0..3000 {
         let mut dice = TestRng(seed);
         let mut bytes = dice.pick(&seeds).to_vec();
@@ -63,7 +64,7 @@ fn no_bytes_make_a_replica_panic() {
         }
         apply_batch(&mut twin, &[entry(100 + seed, 20_000 + seed, bytes.into())]);
         if seed % 100 == 0 {
-            crate::audit::audit(&twin).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+            crate::view::audit::audit(&twin).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         }
     }
 }
@@ -80,14 +81,14 @@ fn a_command_of_a_later_version_stops_the_replica() {
 #[test]
 fn a_command_of_the_latest_known_version_is_applied() {
     let mut latest = entry(1, 1000, Person::named("alice").register().encode());
-    latest.version = crate::command::COMMAND_VERSION;
+    latest.version = crate::model::command::COMMAND_VERSION;
     let replies = apply_batch(&mut MemoryState::new(), &[latest]);
     assert!(matches!(replies[..], [Reply::Registered { repeated: false, .. }]));
 }
 
 #[test]
 fn more_transitions_than_allowed_are_refused_together() {
-    let transition = crate::command::PresenceTransition {
+    let transition = crate::model::command::PresenceTransition {
         account_id: Person::named("alice").id(),
         online: true,
         presence_version: 0,
@@ -95,7 +96,7 @@ fn more_transitions_than_allowed_are_refused_together() {
     };
     for (count, fits) in [(4096, true), (4097, false)] {
         let transitions = vec![transition.clone(); count];
-        let command = crate::command::Command::ChangePresence { term: 1, transitions };
+        let command = crate::model::command::Command::ChangePresence { term: 1, transitions };
         let reply =
             apply_batch(&mut MemoryState::new(), &[entry(1, 1000, command.encode())]).remove(0);
         assert_eq!(matches!(reply, Reply::PresenceChanged { .. }), fits, "{reply:?}");
@@ -118,7 +119,7 @@ fn a_crowd_of_expired_sessions_is_swept_a_few_at_a_time() {
             assert!(matches!(run(&mut twin, 1000, login.encode()), Reply::SessionCreated { .. }));
         }
     }
-    let left = |twin: &MemoryState| crate::lookup::Lookup(twin).counts().unwrap().sessions;
+    let left = |twin: &MemoryState| crate::tables::lookup::Lookup(twin).counts().unwrap().sessions;
     assert_eq!(left(&twin), 40);
     for expected in [24, 8, 0, 0] {
         run(&mut twin, 61_000, Bytes::new());

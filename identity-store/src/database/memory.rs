@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::database::{Database, Table, Tables};
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair, WriteBatch};
-use crate::keys::Range;
+use crate::tables::key_values::{KeyValues, Pair, WriteBatch};
+use crate::tables::keys::Range;
 
 type Pairs = BTreeMap<Vec<u8>, Vec<u8>>;
 

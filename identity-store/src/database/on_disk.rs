@@ -13,8 +13,8 @@ use std::{io, mem, panic, thread};
 
 use crate::database::{Database, Table, Tables};
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair, Sink, WriteBatch};
-use crate::keys::Range;
+use crate::tables::key_values::{KeyValues, Pair, Sink, WriteBatch};
+use crate::tables::keys::Range;
 
 /// Size of sled's page cache, in bytes: some ten thousand accounts. sled's default is 1 GiB.
 const CACHE_BYTES: u64 = 64 << 20;

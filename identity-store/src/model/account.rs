@@ -6,7 +6,7 @@ use prost::Message as _;
 use telegraph_proto::account::{AccountId, DeviceId, PublicKey, Username};
 use telegraph_proto::identity::{AddressBody, SealedKeys, SignedStatement};
 
-use crate::password_hash::PasswordHash;
+use crate::model::password_hash::PasswordHash;
 
 /// Maximum number of addresses of an account: two address families on a few interfaces.
 pub const MAX_ADDRESSES: usize = 8;

@@ -7,7 +7,7 @@ use telegraph_proto::identity as proto;
 use telegraph_proto::identity::rejected::Reason as WireReason;
 use telegraph_proto::identity::reply::Reply as Wire;
 
-use crate::command::MalformedCommand;
+use crate::model::command::MalformedCommand;
 
 /// Reply to a command.
 #[derive(Debug, Clone, PartialEq, Eq)]

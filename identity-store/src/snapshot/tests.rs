@@ -1,13 +1,15 @@
 use super::*;
-use crate::account::AccountRecord;
-use crate::audit::audit;
-use crate::digest::digest;
-use crate::keys;
-use crate::record::{decode_account_record, decode_session, encode_account_record, encode_session};
-use crate::session::MAX_STORED_SESSIONS;
+use crate::model::account::AccountRecord;
+use crate::model::session::MAX_STORED_SESSIONS;
+use crate::tables::digest::digest;
+use crate::tables::keys;
+use crate::tables::record::{
+    decode_account_record, decode_session, encode_account_record, encode_session,
+};
 use crate::tests::fixtures::{
     CLUSTER, MemoryState, Person, apply_batch, contents, entries, sample_commands,
 };
+use crate::view::audit::audit;
 
 fn state() -> MemoryState {
     let mut twin = MemoryState::new();
@@ -165,7 +167,7 @@ fn a_well_closed_image_of_an_impossible_state_is_refused() {
             AccountRecord::Tombstone(tombstone) => tombstone.username,
         };
         let usurper =
-            crate::account::Tombstone { account_id: eve.id(), username, deleted_unix_ms: 1 };
+            crate::model::account::Tombstone { account_id: eve.id(), username, deleted_unix_ms: 1 };
         pairs.push((
             keys::account(&eve.id()),
             encode_account_record(&AccountRecord::Tombstone(usurper)),

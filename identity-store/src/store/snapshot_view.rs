@@ -16,8 +16,8 @@
 use std::sync::Arc;
 
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair};
-use crate::keys::Range;
+use crate::tables::key_values::{KeyValues, Pair};
+use crate::tables::keys::Range;
 use crate::view::View;
 
 /// Point-in-time view of the state, without records and indexes. Dropping it discards its

@@ -14,8 +14,8 @@ use raft_core::state_machine::Records;
 use tempfile::TempDir;
 
 use super::*;
-use crate::reply::Reply;
-use crate::session::SessionEnd;
+use crate::model::reply::Reply;
+use crate::model::session::SessionEnd;
 use crate::tests::fixtures::{
     CLUSTER, MemoryState, Person, apply_batch, contents, entries, entry, sample_commands, session,
     token,
@@ -75,7 +75,7 @@ fn a_reader_sees_what_was_applied_at_once() {
 fn a_reader_finds_people_and_sessions_by_whatever_they_are_known() {
     let (_dir, _store, reader) = inhabited();
     let [alice, bob, carol] = ["alice", "bob", "carol"].map(Person::named);
-    let names = |accounts: Vec<crate::account::Account>| -> Vec<String> {
+    let names = |accounts: Vec<crate::model::account::Account>| -> Vec<String> {
         accounts.iter().map(|account| account.username.to_string()).collect()
     };
     assert_eq!(names(reader.online(None, 9).unwrap()), ["alice", "bob"]);
@@ -133,7 +133,7 @@ fn a_reset_empties_state_and_records_and_readers_go_on() {
     let (dir, mut store, reader) = inhabited();
     store.reset().unwrap();
     assert!(store.records().unwrap().is_empty());
-    assert_eq!(reader.counts().unwrap(), crate::lookup::Counts::default());
+    assert_eq!(reader.counts().unwrap(), crate::tables::lookup::Counts::default());
     assert_eq!(reader.position(), Position::default());
     assert_eq!(reader.account(&Person::named("alice").id()).unwrap(), None);
     store.apply(&entries(&sample_commands()), &|_| Vec::new()).unwrap();
@@ -184,7 +184,7 @@ fn an_image_holds_what_the_twin_without_a_disk_holds() {
     let (_dir, mut store, reader) = inhabited();
     let mut twin = MemoryState::new();
     apply_batch(&mut twin, &entries(&sample_commands()));
-    assert_eq!(reader.digest().unwrap(), crate::digest::digest(&twin).unwrap());
+    assert_eq!(reader.digest().unwrap(), crate::tables::digest::digest(&twin).unwrap());
     let mut image = Vec::new();
     snapshot::export(&twin, &CLUSTER, &mut image).unwrap();
     assert_eq!(image_of(&mut store), image);

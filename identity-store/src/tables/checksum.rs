@@ -7,8 +7,8 @@
 use sha2::{Digest as _, Sha256};
 
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair, WriteBatch, for_each, pair_bytes};
-use crate::keys::{self, Range};
+use crate::tables::key_values::{KeyValues, Pair, WriteBatch, for_each, pair_bytes};
+use crate::tables::keys::{self, Range};
 
 /// Checksum of a set of pairs, independent of their order.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use sha2::{Digest as _, Sha256};
 
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, for_each};
-use crate::keys::Range;
+use crate::tables::key_values::{KeyValues, for_each};
+use crate::tables::keys::Range;
 
 /// SHA-256 over the keys and values of the state in key order, each preceded by its length in 4
 /// bytes, big-endian. Excludes the engine's records and the indexes.

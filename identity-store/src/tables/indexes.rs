@@ -3,13 +3,15 @@
 
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 
-use crate::account::AccountRecord;
 use crate::error::StoreError;
-use crate::key_values::Sink;
-use crate::keys;
-use crate::lookup::{Counts, decode_clock, encode_counts};
-use crate::record::{decode_account_record, decode_session, encode_account_record, encode_session};
-use crate::session::MAX_STORED_SESSIONS;
+use crate::model::account::AccountRecord;
+use crate::model::session::MAX_STORED_SESSIONS;
+use crate::tables::key_values::Sink;
+use crate::tables::keys;
+use crate::tables::lookup::{Counts, decode_clock, encode_counts};
+use crate::tables::record::{
+    decode_account_record, decode_session, encode_account_record, encode_session,
+};
 
 /// Indexes of the records so far. Takes some 130 bytes for an account, and 90 for a session.
 /// Methods fail with [`StoreError::Damaged`] if no sequence of commands leads to these records.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::error::StoreError;
-use crate::keys::Range;
+use crate::tables::keys::Range;
 
 /// A key with its value.
 pub(crate) type Pair = (Vec<u8>, Vec<u8>);

@@ -3,12 +3,12 @@
 use raft_core::Position;
 use telegraph_proto::account::{AccountId, Username};
 
-use crate::account::{Account, AccountRecord};
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair};
-use crate::keys::{self, Range};
-use crate::record::{decode_account_record, decode_session};
-use crate::session::{MAX_STORED_SESSIONS, Session};
+use crate::model::account::{Account, AccountRecord};
+use crate::model::session::{MAX_STORED_SESSIONS, Session};
+use crate::tables::key_values::{KeyValues, Pair};
+use crate::tables::keys::{self, Range};
+use crate::tables::record::{decode_account_record, decode_session};
 
 /// Position and log time of the last applied command.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! Uncommitted changes of a batch: each command sees the changes of earlier ones.
 
 use crate::error::StoreError;
-use crate::key_values::{KeyValues, Pair, WriteBatch};
-use crate::keys::Range;
+use crate::tables::key_values::{KeyValues, Pair, WriteBatch};
+use crate::tables::keys::Range;
 
 /// Changes on top of an unchanged base.
 ///

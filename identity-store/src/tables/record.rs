@@ -6,13 +6,13 @@ use prost::Message as _;
 use telegraph_proto::account::{AccountError, AccountId, DeviceId, PublicKey, Username};
 use telegraph_proto::identity as proto;
 
-use crate::account::{
+use crate::error::StoreError;
+use crate::model::account::{
     Account, AccountRecord, Device, MAX_DEVICES, MAX_SEALED_KEY, Presence, Tombstone,
     is_device_name,
 };
-use crate::error::StoreError;
-use crate::password_hash::PasswordHash;
-use crate::session::{Session, SessionEnd};
+use crate::model::password_hash::PasswordHash;
+use crate::model::session::{Session, SessionEnd};
 
 const DAMAGED_ACCOUNT: StoreError = StoreError::Damaged("an account's record");
 const DAMAGED_SESSION: StoreError = StoreError::Damaged("a session's record");

@@ -14,12 +14,12 @@ use telegraph_proto::identity::{
 };
 use telegraph_proto::statement::{self, sealed_keys_hash};
 
-use crate::account_writer::AccountWriter;
+use crate::apply::account_writer::AccountWriter;
 use crate::apply::apply;
-use crate::command::Command;
-use crate::key_values::KeyValues;
-use crate::keys::{self, Range};
-use crate::reply::Reply;
+use crate::model::command::Command;
+use crate::model::reply::Reply;
+use crate::tables::key_values::KeyValues;
+use crate::tables::keys::{self, Range};
 
 pub(crate) const CLUSTER: [u8; 16] = [0xc1; 16];
 

@@ -6,14 +6,16 @@
 use raft_core::Position;
 use telegraph_proto::identity::SignedStatement;
 
-use crate::account::{Account, AccountRecord, Device, Presence, Tombstone};
-use crate::command::{AdminAction, Command, PresenceTransition, SessionSelector};
-use crate::keys;
-use crate::lookup::{Clock, Counts, encode_clock, encode_counts};
-use crate::password_hash::PasswordHash;
-use crate::record::{decode_account_record, decode_session, encode_account_record, encode_session};
-use crate::reply::{Rejection, RejectionReason, Reply};
-use crate::session::{Session, SessionEnd};
+use crate::model::account::{Account, AccountRecord, Device, Presence, Tombstone};
+use crate::model::command::{AdminAction, Command, PresenceTransition, SessionSelector};
+use crate::model::password_hash::PasswordHash;
+use crate::model::reply::{Rejection, RejectionReason, Reply};
+use crate::model::session::{Session, SessionEnd};
+use crate::tables::keys;
+use crate::tables::lookup::{Clock, Counts, encode_clock, encode_counts};
+use crate::tables::record::{
+    decode_account_record, decode_session, encode_account_record, encode_session,
+};
 use crate::tests::fixtures::{
     CLUSTER, MemoryState, Person, apply_batch, device, entries, hash, sample_commands, sealed,
     session, token,
@@ -233,7 +235,7 @@ fn formats_are_what_they_always_were() {
     forms.push(("value counts", encode_counts(Counts { accounts: 1, online: 2, sessions: 3 })));
     let mut twin = MemoryState::new();
     apply_batch(&mut twin, &entries(&sample_commands()[..4]));
-    forms.push(("digest of a small state", crate::digest::digest(&twin).unwrap().into()));
+    forms.push(("digest of a small state", crate::tables::digest::digest(&twin).unwrap().into()));
     let mut image = Vec::new();
     crate::snapshot::export(&MemoryState::new(), &CLUSTER, &mut image).unwrap();
     forms.push(("image of nothing", image));

@@ -1,9 +1,9 @@
 //! Verifies a view: reads every record and compares every index.
 
-use crate::checksum::Checksum;
 use crate::error::StoreError;
-use crate::indexes::Indexes;
-use crate::keys;
+use crate::tables::checksum::Checksum;
+use crate::tables::indexes::Indexes;
+use crate::tables::keys;
 
 /// Check of all pairs of a view, in the order of their keys. Methods fail with
 /// [`StoreError::Damaged`] when a record is malformed or an invariant of `AccountWriter` does not
@@ -40,8 +40,10 @@ impl Audit {
 
 /// Audits a whole state.
 #[cfg(test)]
-pub(crate) fn audit(state: &dyn crate::key_values::KeyValues) -> Result<(), StoreError> {
+pub(crate) fn audit(state: &dyn crate::tables::key_values::KeyValues) -> Result<(), StoreError> {
     let mut audit = Audit::default();
-    crate::key_values::for_each(state, &keys::Range::all(), |key, value| audit.add(key, value))?;
+    crate::tables::key_values::for_each(state, &keys::Range::all(), |key, value| {
+        audit.add(key, value)
+    })?;
     audit.finish()
 }

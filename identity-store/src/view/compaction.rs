@@ -1,9 +1,9 @@
 //! Copy of the state into new files, while commits continue.
 
 use crate::error::StoreError;
-use crate::generation::Generation;
-use crate::key_values::{KeyValues, WriteBatch};
-use crate::keys::Range;
+use crate::tables::key_values::{KeyValues, WriteBatch};
+use crate::tables::keys::Range;
+use crate::view::generation::Generation;
 
 /// Pairs copied in one step, for which a commit may have to wait: a few milliseconds.
 const STEP: usize = 256;

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::checksum::Checksum;
 use crate::database::{Database, Table, Tables};
 use crate::error::StoreError;
-use crate::key_values::{Sink, pair_bytes};
+use crate::tables::checksum::Checksum;
+use crate::tables::key_values::{Sink, pair_bytes};
+
+const LOG: &str = "identity_store::generation";
 
 /// Tables that are deleted on drop unless they are current, which may take seconds.
 pub(crate) struct Generation {
@@ -53,7 +55,7 @@ impl Drop for Files {
         if !*self.is_current.get_mut()
             && let Err(error) = self.database.delete(self.number)
         {
-            tracing::warn!(%error, "an unused copy of the accounts remains until the next start");
+            tracing::warn!(target: LOG, %error, "an unused copy of the accounts remains until the next start");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Pre-images of a snapshot view, as far as they fit in memory.
 
-use crate::key_values::WriteBatch;
-use crate::keys::Range;
+use crate::tables::key_values::WriteBatch;
+use crate::tables::keys::Range;
 
 /// Memory overhead of a key in the map, in bytes, on top of the key and its value.
 const OVERHEAD: usize = 96;

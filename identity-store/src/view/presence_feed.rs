@@ -2,11 +2,11 @@
 
 use telegraph_proto::account::AccountId;
 
-use crate::account::AccountRecord;
-use crate::key_values::WriteBatch;
-use crate::keys::{self, Range};
-use crate::lookup::account_id;
-use crate::record::decode_account_record;
+use crate::model::account::AccountRecord;
+use crate::tables::key_values::WriteBatch;
+use crate::tables::keys::{self, Range};
+use crate::tables::lookup::account_id;
+use crate::tables::record::decode_account_record;
 
 /// Maximum number of changes that wait: 8 MB. The feed ends with more.
 const CAPACITY: usize = 250_000;

@@ -5,10 +5,10 @@ use std::collections::HashMap;
 
 use telegraph_proto::account::{AccountId, Username};
 
-use crate::account::Account;
-use crate::key_values::WriteBatch;
-use crate::keys::{self, Range};
-use crate::session::Session;
+use crate::model::account::Account;
+use crate::model::session::Session;
+use crate::tables::key_values::WriteBatch;
+use crate::tables::keys::{self, Range};
 
 /// Maximum number of sessions: some 190 MB. Further ones are read each time.
 const CAPACITY: usize = 900_000;

@@ -9,14 +9,16 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
-use crate::checksum::{add_checksum, verify};
-use crate::compaction::Compaction;
 use crate::database::{Database, Table};
 use crate::error::StoreError;
-use crate::generation::{Generation, Replacement};
-use crate::key_values::{KeyValues, Pair, WriteBatch, pair_bytes};
-use crate::keys::{self, Range};
-use crate::pre_images::PreImages;
+use crate::tables::checksum::{add_checksum, verify};
+use crate::tables::key_values::{KeyValues, Pair, WriteBatch, pair_bytes};
+use crate::tables::keys::{self, Range};
+use crate::view::compaction::Compaction;
+use crate::view::generation::{Generation, Replacement};
+use crate::view::pre_images::PreImages;
+
+const LOG: &str = "identity_store::tree";
 
 /// Memory for the pre-images of a snapshot view, in bytes: some fifty thousand accounts.
 const PRE_IMAGE_BYTES: usize = 64 << 20;
@@ -115,7 +117,7 @@ impl Tree {
         // Held to the end, so that no step of a compaction reads what this commit replaces.
         let mut compaction = self.compaction();
         if let Some(Err(error)) = compaction.as_ref().map(|it| it.mirror(changes.clone())) {
-            tracing::warn!(%error, "the compaction of the accounts is given up");
+            tracing::warn!(target: LOG, %error, "the compaction of the accounts is given up");
             *compaction = None;
         }
         self.live_bytes.store(live_bytes, Ordering::Relaxed);

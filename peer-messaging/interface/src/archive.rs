@@ -1,8 +1,8 @@
 //! Exports and backups. All functions block.
 
-pub(crate) mod backup;
+pub mod backup;
 mod container;
-pub(crate) mod export;
+pub mod export;
 #[cfg(feature = "fuzzing")]
-pub(crate) mod fuzzing;
+pub mod fuzzing;
 mod html;

@@ -5,16 +5,19 @@ use peer_messaging::Message;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use telegraph_proto::rest;
+use telegraph_sdk::managers::error::classify;
+use telegraph_sdk::person::Person;
 
 pub use crate::archive::fuzzing::archive;
-use crate::command_error::CommandError;
-use crate::managers::error::classify;
-use crate::person::Person;
-use crate::request::Request;
+use crate::commands::markdown;
+use crate::commands::request::Request;
+use crate::commands::typed_line::TypedLine;
+use crate::output;
 use crate::response::Response;
-use crate::row::MessageRow;
-use crate::typed_line::TypedLine;
-use crate::{escape, markdown, output, rich_text};
+use crate::response::command_error::CommandError;
+use crate::response::row::MessageRow;
+use crate::text::escape;
+use crate::view::rich_text;
 
 /// Reads a line of the control socket as a request, an error, and a response, which is printed.
 pub fn control_line(line: &[u8]) -> bool {

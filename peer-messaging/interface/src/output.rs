@@ -1,33 +1,34 @@
 //! Output of commands: plain text for people, JSON for programs, and nothing else on stdout.
 
 mod conversation;
-pub(crate) mod file;
-pub(crate) mod message;
+pub mod file;
+pub mod message;
 mod status;
+pub mod stdout;
 
 use std::io::{self, Write};
 
 use qrcode::render::unicode::Dense1x2;
 use qrcode::{EcLevel, QrCode};
 
-use crate::escape::for_terminal;
-use crate::language::t;
+use crate::output::stdout;
+use crate::response::row::{DeviceRow, PeerRow, SessionRow};
 use crate::response::{Response, Safety};
-use crate::row::{DeviceRow, PeerRow, SessionRow};
-use crate::stdout;
-use crate::time::{date_and_clock, duration, localized};
+use crate::text::escape::for_terminal;
+use crate::text::language::t;
+use crate::text::time::{date_and_clock, duration, localized};
 
 /// Prints an answer on stdout. A closed pipe is not an error.
-pub(crate) fn print(response: &Response, json: bool) -> io::Result<()> {
+pub fn print(response: &Response, json: bool) -> io::Result<()> {
     print_text(&format(response, json)?)
 }
 
-pub(crate) fn format(response: &Response, json: bool) -> io::Result<String> {
+pub fn format(response: &Response, json: bool) -> io::Result<String> {
     Ok(if json { serde_json::to_string(response)? } else { to_text(response) })
 }
 
 /// Prints a text on stdout. A closed pipe is not an error.
-pub(crate) fn print_text(text: &str) -> io::Result<()> {
+pub fn print_text(text: &str) -> io::Result<()> {
     match stdout::write_line(text) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         outcome => outcome,
@@ -35,11 +36,11 @@ pub(crate) fn print_text(text: &str) -> io::Result<()> {
 }
 
 /// Prints one line for the user on stderr.
-pub(crate) fn note(text: &str) {
+pub fn note(text: &str) {
     let _ = writeln!(io::stderr().lock(), "{text}");
 }
 
-pub(crate) fn to_text(response: &Response) -> String {
+pub fn to_text(response: &Response) -> String {
     match response {
         Response::Whoami(who) => status::whoami(who),
         Response::Status(client) => status::client(client),

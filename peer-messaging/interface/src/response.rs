@@ -1,21 +1,25 @@
 //! Results of the requests of the local interface, in the form that `--json` prints.
 
+pub mod command_error;
+pub mod picture;
+pub mod row;
+
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
+use telegraph_sdk::client::WhoAmI;
+use telegraph_sdk::presence::port_mapping::PortMapping;
 
-use crate::client::WhoAmI;
-use crate::command_error::CommandError;
-use crate::language::Phrase;
-use crate::picture::Thumbnail;
-use crate::presence::port_mapping::PortMapping;
-use crate::row::{ConversationRow, DeviceRow, MessageRow, PeerRow, Progress, SessionRow};
+use crate::response::command_error::CommandError;
+use crate::response::picture::Thumbnail;
+use crate::response::row::{ConversationRow, DeviceRow, MessageRow, PeerRow, Progress, SessionRow};
+use crate::text::language::Phrase;
 
 /// Result of a request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
-pub(crate) enum Response {
+pub enum Response {
     Whoami(WhoAmI),
     Status(Status),
     Peers {
@@ -89,87 +93,87 @@ pub(crate) enum Response {
 
 /// Safety number with a user.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Safety {
-    pub(crate) with: String,
+pub struct Safety {
+    pub with: String,
     /// Twelve groups of five digits. The QR code has them without spaces.
-    pub(crate) digits: String,
-    pub(crate) emoji: String,
-    pub(crate) verified: bool,
+    pub digits: String,
+    pub emoji: String,
+    pub verified: bool,
     /// True if the number is that of a new key, which waits for acceptance.
-    pub(crate) key_changed: bool,
+    pub key_changed: bool,
 }
 
 /// Content of an export.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Exported {
-    pub(crate) path: PathBuf,
-    pub(crate) encrypted: bool,
-    pub(crate) messages: u64,
-    pub(crate) files: u64,
+pub struct Exported {
+    pub path: PathBuf,
+    pub encrypted: bool,
+    pub messages: u64,
+    pub files: u64,
     /// Number of disappearing messages, which are left out.
-    pub(crate) disappearing: u64,
+    pub disappearing: u64,
     /// Numbers of the messages whose files could not be read.
-    pub(crate) unreadable: Vec<u64>,
+    pub unreadable: Vec<u64>,
 }
 
 /// Additions by an import.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Imported {
-    pub(crate) messages: u64,
-    pub(crate) files: u64,
+pub struct Imported {
+    pub messages: u64,
+    pub files: u64,
     /// Number of messages here that took an edit, a deletion, a reaction or a stage.
     #[serde(default)]
-    pub(crate) changed: u64,
+    pub changed: u64,
     /// Number of messages here that keep another text or reaction than the export has.
     #[serde(default)]
-    pub(crate) kept: u64,
+    pub kept: u64,
     /// Number of the newest message that was here before. The imported ones have higher numbers.
-    pub(crate) after: Option<u64>,
+    pub after: Option<u64>,
     /// Contacts who have another key here than in the export.
-    pub(crate) other_keys: Vec<String>,
+    pub other_keys: Vec<String>,
     /// True if a retention is set, which deletes old ones of them again.
-    pub(crate) has_retention: bool,
+    pub has_retention: bool,
 }
 
 /// State of a message.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct SendStatus {
+pub struct SendStatus {
     /// Number of the message in this profile.
-    pub(crate) number: Option<u64>,
-    pub(crate) message_id: String,
-    pub(crate) to: String,
+    pub number: Option<u64>,
+    pub message_id: String,
+    pub to: String,
     #[serde(flatten, serialize_with = "with_reason")]
-    pub(crate) progress: Progress,
+    pub progress: Progress,
     /// True if the message offers a file.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_file: bool,
+    pub has_file: bool,
     /// True when the message reached the requested stage.
-    pub(crate) done: bool,
+    pub done: bool,
     /// The whole message, in the reply to `status`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) message: Option<Box<MessageRow>>,
+    pub message: Option<Box<MessageRow>>,
 }
 
 /// State of the program that holds the profile.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Status {
-    pub(crate) username: String,
-    pub(crate) display_name: String,
+pub struct Status {
+    pub username: String,
+    pub display_name: String,
     /// Address that is announced to others, if there is one.
-    pub(crate) address: Option<String>,
-    pub(crate) hidden: bool,
-    pub(crate) receipts: bool,
-    pub(crate) typing: bool,
-    pub(crate) accept_all: bool,
-    pub(crate) port_mapping: PortMapping,
-    pub(crate) pending: u64,
-    pub(crate) unread: u64,
-    pub(crate) requests: u64,
+    pub address: Option<String>,
+    pub hidden: bool,
+    pub receipts: bool,
+    pub typing: bool,
+    pub accept_all: bool,
+    pub port_mapping: PortMapping,
+    pub pending: u64,
+    pub unread: u64,
+    pub requests: u64,
     /// Cursor of the newest event.
-    pub(crate) cursor: u64,
+    pub cursor: u64,
     /// Reason why the message store cannot be written now, so that nothing is received.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) store_error: Option<Box<CommandError>>,
+    pub store_error: Option<Box<CommandError>>,
 }
 
 impl From<Phrase> for Response {

@@ -7,23 +7,20 @@ use std::time::Duration;
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use telegraph_interface::settings::staying::OnlineSettings;
+use telegraph_interface::text::language::Phrase;
+use telegraph_interface::view::online::Online;
+use telegraph_sdk::account::unix_ms;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::options::Options;
 use tokio::sync::{Mutex, watch};
-
-use crate::account::unix_ms;
-use crate::cli::Global;
-use crate::cli::staying::OnlineSettings;
-use crate::client::Client;
-use crate::error::ClientError;
-use crate::language::Phrase;
-use crate::online::Online;
-use crate::options::Options;
 
 /// Interval at which the time of the lock and the end of the session are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
 pub(super) struct App {
-    pub(super) global: Global,
     /// Options of the next client. Held while a client is started or ended.
     pub(super) options: Mutex<Options>,
     pub(super) stage: watch::Sender<Stage>,
@@ -63,14 +60,8 @@ impl Stage {
 }
 
 impl App {
-    pub(super) fn new(
-        global: Global,
-        options: Options,
-        settings: OnlineSettings,
-        lock_after_seconds: u32,
-    ) -> Self {
+    pub(super) fn new(options: Options, settings: OnlineSettings, lock_after_seconds: u32) -> Self {
         Self {
-            global,
             options: Mutex::new(options),
             stage: watch::Sender::default(),
             settings,

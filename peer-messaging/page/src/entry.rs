@@ -6,19 +6,19 @@ use axum::Json;
 use axum::extract::State;
 use peer_messaging::RecoveryCode;
 use serde::Deserialize;
+use telegraph_interface::opening::open_profile;
+use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::managers::error::ManagerError;
+use telegraph_sdk::options::Options;
+use telegraph_sdk::password::Password;
+use telegraph_sdk::profile::Profile;
+use telegraph_sdk::trust::Trust;
 
-use crate::client::Client;
-use crate::error::ClientError;
-use crate::executor::open_profile;
-use crate::language::phrase;
-use crate::managers::error::ManagerError;
-use crate::options::Options;
-use crate::password::Password;
-use crate::profile::Profile;
-use crate::trust::Trust;
-use crate::web::app::{App, Open};
-use crate::web::failure::{Failure, Outcome};
+use crate::app::{App, Open};
+use crate::failure::{Failure, Outcome};
 
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -71,7 +71,7 @@ async fn take_way(app: &App, form: Form) -> Outcome {
     let running = app.current().online.map(|it| it.client.clone());
     let client = match running {
         Some(client) if form.way == Way::Recover => client,
-        _ => open_profile(&app.global, form.complete(options.clone())?).await?,
+        _ => open_profile(form.complete(options.clone())?).await?,
     };
     let mut recovered = None;
     if form.way == Way::Register
@@ -107,7 +107,7 @@ pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientE
     if let Some(online) = app.current().online {
         return online.client.check_password(password).await.map(|()| app.open(online));
     }
-    let client = open_profile(&app.global, options.clone()).await?;
+    let client = open_profile(options.clone()).await?;
     match resume(app, &client, password).await {
         Err(ClientError::Unconfirmed(name)) => {
             client.keep_recovery_code(&client.register(&name.parse()?, password).await?).await?

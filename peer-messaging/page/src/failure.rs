@@ -3,11 +3,10 @@
 use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::text::language::{Language, Phrase};
 use telegraph_proto::diagnosis::{OTHER_AUTHORITY, RIGHT_PORT};
-
-use crate::command_error::CommandError;
-use crate::error::ClientError;
-use crate::language::{Language, Phrase};
+use telegraph_sdk::error::ClientError;
 
 /// Answer with the status 422, and the `code`, `message` and perhaps `field` of an error.
 #[derive(Debug)]
@@ -73,8 +72,9 @@ fn reworded(phrase: &Phrase) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use telegraph_sdk::managers::error::ManagerError;
+
     use super::*;
-    use crate::managers::error::ManagerError;
 
     #[tokio::test]
     async fn a_wrong_fingerprint_or_port_is_a_plain_sentence_at_its_field() {

@@ -13,18 +13,18 @@ use peer_messaging::file::FileError;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use telegraph_interface::commands::perform::messages::offer;
+use telegraph_interface::commands::request::{ExportFormat, Request};
+use telegraph_interface::output;
+use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
+use telegraph_sdk::local_file::failed;
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, DuplexStream, duplex};
 use tokio_util::io::{ReaderStream, SyncIoBridge};
 
-use crate::language::phrase;
-use crate::local_file::failed;
-use crate::output;
-use crate::perform::messages::offer;
-use crate::request::{ExportFormat, Request};
-use crate::web::app::Open;
-use crate::web::failure::{Failure, Outcome};
+use crate::app::Open;
+use crate::failure::{Failure, Outcome};
 
 /// Size of buffers, of the longest line of JSON, and of the part in which a picture states its
 /// size.

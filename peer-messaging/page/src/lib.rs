@@ -1,7 +1,7 @@
 //! `telegraph web`: the page in the browser (`docs/web-ui.md`).
 //!
-//! The page posts requests of the local interface (`web/routes.rs`). When an event says that
-//! something has changed, it fetches what it shows again, as HTML (`web/view.rs`). Its scripts in
+//! The page posts requests of the local interface (`routes.rs`). When an event says that
+//! something has changed, it fetches what it shows again, as HTML (`view.rs`). Its scripts in
 //! `assets/` keep the scroll position, the focus, and all typed text that is not stored yet.
 
 mod app;
@@ -16,18 +16,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_disk::{Disk as _, RealDisk};
+use telegraph_interface::opening;
+use telegraph_interface::output;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::settings::staying::{OnlineSettings, PageSettings};
+use telegraph_interface::socket::control;
+use telegraph_interface::text::language::{phrase, t};
+use telegraph_interface::view::online;
+use telegraph_sdk::error::{CONFLICT, ClientError};
+use telegraph_sdk::local_file::failed;
+use telegraph_sdk::options::Options;
+use telegraph_sdk::profile::Profile;
 use telegraph_web::{Document, Server, Site};
 
-use crate::cli::Global;
-use crate::cli::staying::{OnlineSettings, PageSettings};
-use crate::command_error::CommandError;
-use crate::error::{CONFLICT, ClientError};
-use crate::language::{phrase, t};
-use crate::local_file::failed;
-use crate::options::Options;
-use crate::profile::Profile;
-use crate::web::app::App;
-use crate::{control, executor, online, output};
+use crate::app::App;
+
+const LOG: &str = "telegraph_client::web";
 
 /// Time that a browser has to start. The command must end even if none does; the link is printed.
 const BROWSER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -49,8 +53,9 @@ const ASSETS: &[(&str, &str)] = assets!(
 );
 
 /// Serves the page until Ctrl-C or SIGTERM.
-pub(crate) async fn run(
-    global: &Global,
+pub async fn run(
+    password_file: Option<&Path>,
+    json: bool,
     options: Options,
     page: PageSettings,
     settings: OnlineSettings,
@@ -61,7 +66,7 @@ pub(crate) async fn run(
         RealDisk.create_dir(&profile).and_then(|()| RealDisk.lock(&profile.join("page.lock")));
     let link_file = profile.join("page-link");
     let Some(_lock) = lock.map_err(failed(&profile))? else {
-        return reopen(global, &link_file, page).await;
+        return reopen(json, &link_file, page).await;
     };
     let _ = std::fs::remove_file(&link_file);
     if control::is_listening(&profile).await {
@@ -69,15 +74,15 @@ pub(crate) async fn run(
     }
     files::remove_leftovers(&profile);
     let server = bind(&profile, page.page_port).await?;
-    let app = Arc::new(App::new(global.clone(), options, settings, page.lock_after));
-    if global.password_file.is_some() && Profile::has_account(&profile) {
-        entry::unlock(&app, &executor::password(global)?).await?;
+    let app = Arc::new(App::new(options, settings, page.lock_after));
+    if password_file.is_some() && Profile::has_account(&profile) {
+        entry::unlock(&app, &opening::password(password_file)?).await?;
     }
     output::note(&t!("ui-serving"));
     let announce = |link: &str| {
         let _ = std::fs::remove_file(&link_file);
         let _ = raft_core_disk::replace_unsynced(&RealDisk, &link_file, link.as_bytes());
-        print_link(global, link);
+        print_link(json, link);
     };
     let site = Site { document, assets: ASSETS, api: routes::router(app.clone()) };
     tokio::select! {
@@ -88,17 +93,17 @@ pub(crate) async fn run(
     Ok(app.leave().await?)
 }
 
-fn print_link(global: &Global, link: &str) {
-    let json = serde_json::json!({ "event": "link", "link": link }).to_string();
-    let _ = output::print_text(if global.json { &json } else { link });
+fn print_link(json: bool, link: &str) {
+    let event = serde_json::json!({ "event": "link", "link": link }).to_string();
+    let _ = output::print_text(if json { &event } else { link });
 }
 
 /// Opens the page of the program that is running already.
-async fn reopen(global: &Global, file: &Path, page: PageSettings) -> Result<(), CommandError> {
+async fn reopen(json: bool, file: &Path, page: PageSettings) -> Result<(), CommandError> {
     let read = || std::fs::read_to_string(file).ok();
     let link = read().ok_or_else(|| CommandError::new(CONFLICT, phrase!("error-running")))?;
     output::note(&t!("ui-reopening"));
-    print_link(global, &link);
+    print_link(json, &link);
     if !page.no_open
         && let Ok(_redirection) = telegraph_web::browser::open(&link)
     {
@@ -127,7 +132,9 @@ async fn bind(profile: &Path, port: Option<u16>) -> Result<Server, CommandError>
             Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
                 output::note(&t!("ui-port-taken", port));
             }
-            Err(error) => tracing::warn!(%error, port, "the page moves to another port"),
+            Err(error) => {
+                tracing::warn!(target: LOG, %error, port, "the page moves to another port")
+            }
         }
     }
     // Outgoing connections get higher ports, and so never take this one meanwhile.

@@ -10,18 +10,18 @@ use clap::ValueEnum;
 use futures_util::stream;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use telegraph_interface::commands::request::files::FileCommand;
+use telegraph_interface::commands::request::{Request, Whom};
+use telegraph_interface::response::Response;
+use telegraph_interface::settings::config;
+use telegraph_interface::text::language::{Language, phrase, t};
+use telegraph_interface::view::online::{Arrival, Online};
+use telegraph_interface::view::timeline::attributed;
 use tokio::sync::mpsc;
 
-use crate::cli::config;
-use crate::language::{Language, phrase, t};
-use crate::online::{Arrival, Online};
-use crate::request::files::FileCommand;
-use crate::request::{Request, Whom};
-use crate::response::Response;
-use crate::timeline::attributed;
-use crate::web::app::{App, Open};
-use crate::web::failure::{Failure, Outcome, wording};
-use crate::web::{entry, files, view};
+use crate::app::{App, Open};
+use crate::failure::{Failure, Outcome, wording};
+use crate::{entry, files, view};
 
 /// Minimum time between two reports of a change.
 const CHANGE_INTERVAL: Duration = Duration::from_millis(60);

@@ -16,12 +16,12 @@ use std::sync::Arc;
 use axum::extract::{Path, Query, State};
 use maud::{Markup, html};
 use serde::Deserialize;
+use telegraph_interface::text::language::phrase;
+use telegraph_interface::view::timeline::{Position, Timeline};
 
-use crate::language::phrase;
-use crate::timeline::{Position, Timeline};
-use crate::web::app::{App, Open};
-use crate::web::entry::Way;
-use crate::web::failure::{Failure, Outcome};
+use crate::app::{App, Open};
+use crate::entry::Way;
+use crate::failure::{Failure, Outcome};
 
 /// Parameters of any part.
 #[derive(Default, Deserialize)]

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use peer_messaging::MessengerError;
+use telegraph_interface::commands::request::{MessageRef, Outgoing, Request};
+use telegraph_interface::commands::typed_line::TypedLine;
+use telegraph_interface::output;
+use telegraph_interface::response::Response;
+use telegraph_interface::text::language::t;
+use telegraph_interface::text::time::parse_duration;
+use telegraph_interface::view::timeline::Position;
+use telegraph_sdk::error::ClientError;
 
-use crate::chat::overlay::Overlay;
-use crate::chat::state::{Chat, Finished, editor, text_of};
-use crate::error::ClientError;
-use crate::language::t;
-use crate::output;
-use crate::request::{MessageRef, Outgoing, Request};
-use crate::response::Response;
-use crate::time::parse_duration;
-use crate::timeline::Position;
-use crate::typed_line::TypedLine;
+use crate::overlay::Overlay;
+use crate::state::{Chat, Finished, editor, text_of};
 
 /// Commands that are about the open conversation unless they name a user.
 const ABOUT_A_USER: [&str; 10] = [

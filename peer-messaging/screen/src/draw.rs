@@ -7,18 +7,18 @@ use ratatui::style::Style;
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Block, BorderType, Borders, Padding};
 use ratatui_textarea::CursorMove;
+use telegraph_interface::response::row::ConversationRow;
+use telegraph_interface::text::escape::on_one_line;
+use telegraph_interface::text::language::t;
+use telegraph_interface::text::time::{local, timer};
+use telegraph_interface::view::online::availability::Availability;
+use telegraph_interface::view::timeline::{Position, title};
+use telegraph_sdk::account::unix_ms;
 
-use crate::account::unix_ms;
-use crate::chat::history::wrap;
-use crate::chat::keymap::Action;
-use crate::chat::overlay::Target;
-use crate::chat::state::{Chat, text_of};
-use crate::escape::on_one_line;
-use crate::language::t;
-use crate::online::availability::Availability;
-use crate::row::ConversationRow;
-use crate::time::{local, timer};
-use crate::timeline::{Position, title};
+use crate::history::wrap;
+use crate::keymap::Action;
+use crate::overlay::Target;
+use crate::state::{Chat, text_of};
 
 /// Width of the list, and the least width of a screen that has one.
 const LIST_WIDTH: u16 = 26;

@@ -3,17 +3,17 @@
 
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
+use telegraph_interface::output::file;
+use telegraph_interface::response::row::{ContentRow, MessageRow};
+use telegraph_interface::text::escape::{for_terminal, join_lines, on_one_line};
+use telegraph_interface::text::language::t;
+use telegraph_interface::text::time::local;
+use telegraph_interface::view::rich_text::runs;
+use telegraph_interface::view::timeline::{Position, REACH, Timeline, author, remark, stage_name};
 use unicode_segmentation::UnicodeSegmentation;
 use unicode_width::UnicodeWidthStr;
 
-use crate::chat::palette::Palette;
-use crate::escape::{for_terminal, join_lines, on_one_line};
-use crate::language::t;
-use crate::output::file;
-use crate::rich_text::runs;
-use crate::row::{ContentRow, MessageRow};
-use crate::time::local;
-use crate::timeline::{Position, REACH, Timeline, author, remark, stage_name};
+use crate::palette::Palette;
 
 /// Width of the bar that shows the progress of a file.
 const GAUGE: usize = 20;

@@ -8,17 +8,17 @@ use crossterm::event::{
 };
 use peer_messaging::MAX_TEXT_BYTES;
 use ratatui_textarea::TextArea;
+use telegraph_interface::commands::request::{MessageRef, Request, TargetStage, Whom};
+use telegraph_interface::commands::typed_line::TypedLine;
+use telegraph_interface::response::row::ContentRow;
+use telegraph_interface::text::language::t;
+use telegraph_interface::view::timeline::Position;
+use telegraph_sdk::error::ClientError;
 use tokio::time::Instant;
 
-use crate::chat::keymap::Action;
-use crate::chat::overlay::{Overlay, Target};
-use crate::chat::state::{Chat, editor, text_of, typeable};
-use crate::error::ClientError;
-use crate::language::t;
-use crate::request::{MessageRef, Request, TargetStage, Whom};
-use crate::row::ContentRow;
-use crate::timeline::Position;
-use crate::typed_line::TypedLine;
+use crate::keymap::Action;
+use crate::overlay::{Overlay, Target};
+use crate::state::{Chat, editor, text_of, typeable};
 
 const TYPING_INTERVAL: Duration = Duration::from_secs(3);
 /// Number of lines for a step of the wheel.

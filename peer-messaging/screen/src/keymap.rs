@@ -6,9 +6,8 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
-
-use crate::command_error::CommandError;
-use crate::language::{phrase, t};
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::text::language::{phrase, t};
 
 const MODIFIERS: [(&str, KeyModifiers); 3] = [
     ("ctrl+", KeyModifiers::CONTROL),

@@ -19,20 +19,21 @@ use std::time::Duration;
 
 use crossterm::event::{self, Event};
 use ratatui::DefaultTerminal;
+use telegraph_interface::output;
+use telegraph_interface::output::stdout;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::settings::staying::{RunSettings, Theme};
+use telegraph_interface::text::language::{phrase, t};
+use telegraph_interface::view::online::{self, Online};
+use telegraph_interface::view::timeline::Position;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::{AUTHENTICATION, ClientError};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::chat::keymap::Keymap;
-use crate::chat::palette::Palette;
-use crate::chat::state::Chat;
-use crate::cli::staying::{RunSettings, Theme};
-use crate::client::Client;
-use crate::command_error::CommandError;
-use crate::error::{AUTHENTICATION, ClientError};
-use crate::language::{phrase, t};
-use crate::online::{self, Online};
-use crate::timeline::Position;
-use crate::{output, stdout};
+use crate::keymap::Keymap;
+use crate::palette::Palette;
+use crate::state::Chat;
 
 /// Minimum time between two readings of the store after changes, and between two notifications.
 const RELOAD_INTERVAL: Duration = Duration::from_millis(60);
@@ -43,7 +44,7 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 const KEYS: usize = 256;
 
 /// Checks the terminal and reads the keys, before the password is asked for.
-pub(crate) fn prepare(profile: &Path) -> Result<Keymap, CommandError> {
+pub fn prepare(profile: &Path) -> Result<Keymap, CommandError> {
     let is_dumb = std::env::var_os("TERM").is_some_and(|it| it == "dumb");
     if is_dumb || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
         return Err(CommandError::usage(phrase!("error-needs-terminal")));
@@ -52,7 +53,7 @@ pub(crate) fn prepare(profile: &Path) -> Result<Keymap, CommandError> {
 }
 
 /// Runs until the user or a signal ends it. Fails if the session has ended by then.
-pub(crate) async fn run(
+pub async fn run(
     client: Client,
     settings: RunSettings,
     theme: Theme,
@@ -60,7 +61,7 @@ pub(crate) async fn run(
 ) -> Result<(), CommandError> {
     let online = Online::start(client, settings.online).await?;
     stdout::disable_styles();
-    crate::time::use_local_dates();
+    telegraph_interface::text::time::use_local_dates();
     let mut chat = Chat::new(online.clone(), Palette::of(theme), keys).await?;
     let mut terminal = enter().map_err(ClientError::Output)?;
     let outcome = tokio::select! {
@@ -70,7 +71,10 @@ pub(crate) async fn run(
     chat.save_draft().await;
     restore();
     if let Some(text) = chat.unsaved_draft() {
-        output::note(&t!("draft", text = crate::escape::for_terminal(&text, "")));
+        output::note(&t!(
+            "draft",
+            text = telegraph_interface::text::escape::for_terminal(&text, "")
+        ));
     }
     let limit = online.client.managers().distance().extend(DELIVERY_TIMEOUT);
     let (has_ended, deadline) = (online.ended.is_cancelled(), Instant::now() + limit);

@@ -3,19 +3,19 @@
 
 use ratatui::style::{Color, Style};
 use ratatui::text::{Line, Span};
+use telegraph_interface::commands::request::Search;
+use telegraph_interface::output;
+use telegraph_interface::response::Response;
+use telegraph_interface::response::picture::Thumbnail;
+use telegraph_interface::response::row::{ConversationRow, MessageRow};
+use telegraph_interface::text::escape::on_one_line;
+use telegraph_interface::text::language::t;
+use telegraph_interface::text::time::local;
+use telegraph_interface::view::online::Online;
+use telegraph_interface::view::timeline::{attributed, title};
 
-use crate::chat::keymap::Keymap;
-use crate::chat::palette::Palette;
-use crate::escape::on_one_line;
-use crate::language::t;
-use crate::online::Online;
-use crate::output;
-use crate::picture::Thumbnail;
-use crate::request::Search;
-use crate::response::Response;
-use crate::row::{ConversationRow, MessageRow};
-use crate::time::local;
-use crate::timeline::{attributed, title};
+use crate::keymap::Keymap;
+use crate::palette::Palette;
 
 /// Destination of a click or a choice.
 #[derive(Debug, Clone, PartialEq)]

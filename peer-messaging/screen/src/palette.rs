@@ -1,8 +1,7 @@
 //! Styles of each theme. No meaning depends on colour alone.
 
 use ratatui::style::{Color, Style};
-
-use crate::cli::staying::Theme;
+use telegraph_interface::settings::staying::Theme;
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Palette {

@@ -7,20 +7,20 @@ use peer_messaging::conversation::Preferences;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 use ratatui_textarea::{CursorMove, TextArea, WrapMode};
+use telegraph_interface::commands::request::Request;
+use telegraph_interface::response::Response;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::response::row::ConversationRow;
+use telegraph_interface::view::online::Online;
+use telegraph_interface::view::timeline::{Position, Timeline};
+use telegraph_sdk::error::ClientError;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::chat::history::History;
-use crate::chat::keymap::Keymap;
-use crate::chat::overlay::{Overlay, Target};
-use crate::chat::palette::Palette;
-use crate::command_error::CommandError;
-use crate::error::ClientError;
-use crate::online::Online;
-use crate::request::Request;
-use crate::response::Response;
-use crate::row::ConversationRow;
-use crate::timeline::{Position, Timeline};
+use crate::history::History;
+use crate::keymap::Keymap;
+use crate::overlay::{Overlay, Target};
+use crate::palette::Palette;
 
 /// Time after an input for which the user counts as looking. Many terminals report no focus.
 const ATTENTION: Duration = Duration::from_secs(120);

@@ -1,5 +1,8 @@
 //! Account of an unlocked profile: its key, its session, and the statements it signs.
 
+pub mod password;
+pub mod session;
+
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -9,9 +12,11 @@ use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
 use telegraph_proto::rest::{self, Base64, Secret};
 
-use crate::managers::ManagerClient;
+use crate::directory::managers::ManagerClient;
 use crate::profile::vault::{Key, Vault, VaultError};
 use crate::profile::{Profile, ProfileError};
+
+const LOG: &str = "telegraph_client::account";
 
 /// Statement numbers reserved by one write of the vault. A process that ends loses the numbers it
 /// did not use; there are 2^64 of them.
@@ -139,7 +144,7 @@ impl Account {
     pub(crate) fn met_other_instance(&self, cluster: &rest::Cluster) -> bool {
         let replaced = self.profile.replace_instance(&cluster.instance_id);
         replaced.unwrap_or_else(|error| {
-            tracing::debug!(%error, "which managers run is not recorded");
+            tracing::debug!(target: LOG, %error, "which managers run is not recorded");
             false
         })
     }

@@ -21,15 +21,17 @@ use telegraph_proto::rest;
 use tokio::sync::{Mutex, MutexGuard, broadcast};
 
 use crate::account::Account;
+use crate::account::session::SessionState;
+use crate::directory::managers::ManagerClient;
+use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
 use crate::event::{ClientEvent, EventSender};
-use crate::managers::ManagerClient;
-use crate::managers::error::ManagerError;
 use crate::options::{self, Options};
 use crate::presence::Presence;
 use crate::profile::settings::Settings;
 use crate::profile::{Profile, RESTORING};
-use crate::session::SessionState;
+
+const LOG: &str = "telegraph_client::client";
 
 /// Time limit for asking managers what is not essential: whether a user exists, and whether the
 /// session is live.
@@ -108,7 +110,7 @@ impl Client {
                 return;
             }
             if let Err(error) = kept.save_authority(pem, given.as_ref()) {
-                tracing::warn!(%error, "the managers' new authority is known until the end alone");
+                tracing::warn!(target: LOG, %error, "the managers' new authority is known until the end alone");
             }
         };
         let managers = ManagerClient::new(trust, find, options.timeout, keep_authority)

@@ -4,15 +4,15 @@ use telegraph_proto::account::{AccountId, Username};
 use telegraph_proto::rest;
 
 use crate::client::Client;
+use crate::directory::managers::ManagerClient;
+use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
-use crate::managers::ManagerClient;
-use crate::managers::error::ManagerError;
 use crate::profile::vault::VaultError;
 
 pub(crate) mod person {
     #[doc(hidden)]
     #[deprecated(note = "use `VerificationError`")]
-    pub use crate::person::VerificationError as Distrust;
+    pub use crate::directory::person::VerificationError as Distrust;
 }
 
 impl Client {

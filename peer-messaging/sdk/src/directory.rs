@@ -1,5 +1,8 @@
 //! The managers as the messenger's address book: verified, compared at first contact, and cached.
 
+pub mod managers;
+pub mod person;
+
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -10,11 +13,13 @@ use telegraph_proto::account::{AccountId, Username};
 use telegraph_proto::rest;
 use tokio::time::timeout;
 
+use crate::directory::managers::ManagerClient;
+use crate::directory::managers::error::ManagerError;
+use crate::directory::person::{Person, VerificationError};
 use crate::event::{ClientEvent, EventSender};
-use crate::managers::ManagerClient;
-use crate::managers::error::ManagerError;
-use crate::person::{Person, VerificationError};
 use crate::profile::Profile;
+
+const LOG: &str = "telegraph_client::directory";
 
 /// Maximum number of users kept in memory. When it is reached, the cache is cleared and users are
 /// looked up again.
@@ -83,7 +88,7 @@ impl ManagerDirectory {
         match (found, known) {
             (Ok(person), _) => Ok(self.cache_newer(person)),
             (Err(LookupError::Managers(error)), Some(known)) if may_serve_stale(&error) => {
-                tracing::debug!(%error, "no manager answers: using what was learnt before");
+                tracing::debug!(target: LOG, %error, "no manager answers: using what was learnt before");
                 Ok(known)
             }
             (Err(error), _) => Err(error),
@@ -116,7 +121,9 @@ impl ManagerDirectory {
     /// there is a reason to attempt delivery now: they came online, or announced a newer address.
     pub(crate) fn refresh(&self, peer: &rest::Peer) -> Option<Person> {
         let person = Person::verify(peer, &self.cluster_id)
-            .inspect_err(|error| tracing::warn!(%error, "a heartbeat's answer is not believed"))
+            .inspect_err(
+                |error| tracing::warn!(target: LOG, %error, "a heartbeat's answer is not believed"),
+            )
             .ok()?;
         let mut cache = self.cache();
         let Some(known) = cache.get_mut(&person.username) else {
@@ -211,7 +218,7 @@ impl ManagerDirectory {
         // Written synchronously: a separate thread would hold the profile after the client has
         // ended.
         if let Err(error) = profile.remember_voters(self.managers.voters()) {
-            tracing::warn!(%error, "the size of the cluster was not kept");
+            tracing::warn!(target: LOG, %error, "the size of the cluster was not kept");
         }
     }
 
@@ -266,7 +273,7 @@ fn contact(found: Result<Person, LookupError>) -> Result<Contact, DirectoryError
         Err(LookupError::Unknown(_)) => Err(DirectoryError::Unknown),
         Err(error) => {
             if let LookupError::Verification(problem) = &error {
-                tracing::warn!(%problem, "a manager's answer is not believed");
+                tracing::warn!(target: LOG, %problem, "a manager's answer is not believed");
             }
             Err(DirectoryError::Unavailable(error.to_string()))
         }

@@ -8,15 +8,15 @@ use peer_messaging::{
     ComposeError, KeyError, MessageId, MessengerError, NotAMessageId, StoreError,
 };
 use telegraph_proto::account::{AccountError, Username};
+pub(crate) use telegraph_proto::diagnosis::with_causes as chain;
 
 use crate::account::SaveError;
-use crate::managers::error::ManagerError;
+use crate::account::password::PasswordError;
+use crate::directory::managers::error::ManagerError;
+use crate::directory::person::VerificationError;
 use crate::options::OptionsError;
-use crate::password::PasswordError;
-use crate::person::VerificationError;
 use crate::profile::ProfileError;
 use crate::profile::vault::VaultError;
-pub(crate) use telegraph_proto::diagnosis::with_causes as chain;
 
 /// Error of a client operation.
 #[derive(Debug, thiserror::Error)]

@@ -17,6 +17,8 @@ use crate::error::ClientError;
 use crate::presence::heartbeat::{HeartbeatTask, PresenceContext};
 use crate::presence::port_mapping::{PortMapper, PortMapping};
 
+const LOG: &str = "telegraph_client::presence";
+
 /// Lease and announced address of one messenger.
 ///
 /// - The task ends with [`Presence::stop`], or by itself when the session is over. The messenger
@@ -72,7 +74,7 @@ impl Presence {
         self.stop.cancel();
         self.mapper.stop().await;
         if let Err(error) = self.task.await {
-            tracing::error!(%error, "the heartbeat task did not end well");
+            tracing::error!(target: LOG, %error, "the heartbeat task did not end well");
         }
     }
 

@@ -11,9 +11,9 @@ use telegraph_proto::identity::{SignedStatement, StatementKind};
 use telegraph_proto::{statement, verifier};
 use zeroize::Zeroizing;
 
-use crate::cipher::{self, Key};
-use crate::key::error::KeyError;
-use crate::key::recovery::RecoveryCode;
+use crate::crypto::cipher::{self, Key};
+use crate::crypto::key::error::KeyError;
+use crate::crypto::key::recovery::RecoveryCode;
 
 /// First byte of a sealed key: the version of its format.
 const SEALED_VERSION: u8 = 1;

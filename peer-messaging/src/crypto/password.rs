@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256, Sha512};
 use telegraph_proto::account::Username;
 use zeroize::Zeroizing;
 
-use crate::cipher::{Key, subkey};
+use crate::crypto::cipher::{Key, subkey};
 
 /// Memory for one derivation, in KiB: 19 MiB, OWASP's first choice for Argon2id.
 const MEMORY_KIB: u32 = 19 * 1024;

@@ -2,10 +2,10 @@
 
 use tonic::Status;
 
-use crate::connection::ConnectError;
 use crate::context::LookupError;
 use crate::store::error::StoreError;
 use crate::store::inbox::UsedSequence;
+use crate::transport::connection::ConnectError;
 
 /// Reason for another delivery attempt.
 #[derive(Debug, thiserror::Error)]

@@ -7,13 +7,13 @@ use telegraph_proto::peer::{KnockRequest, TypingRequest};
 use tokio::time::{Instant, timeout};
 use tonic::{Response, Status};
 
-use crate::connection::{self, ConnectError, Connection};
 use crate::context::{LookupError, MessengerContext};
 use crate::delivery::error::{AttemptOutcome, DeliveryError};
 use crate::delivery::wake::{WakeReason, WakeReasons, WakeSignal};
-use crate::directory::DirectoryError;
-use crate::envelope::{OUTDATED_REFUSAL, PROTOCOL_VERSION};
+use crate::model::directory::DirectoryError;
+use crate::model::envelope::{OUTDATED_REFUSAL, PROTOCOL_VERSION};
 use crate::store::peer::{Peer, PinResult};
+use crate::transport::connection::{self, ConnectError, Connection};
 
 /// Maximum silence on a connection that is used for messages without a check. After a longer
 /// silence, the other end must first answer a call, because it may have moved without closing the

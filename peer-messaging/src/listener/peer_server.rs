@@ -18,13 +18,17 @@ use tonic::{Request, Response, Status};
 use crate::context::MessengerContext;
 use crate::delivery::Delivery;
 use crate::delivery::wake::WakeReason;
-use crate::envelope::{self, Checked, MAX_ENVELOPES, OUTDATED_VERSION, PROTOCOL_VERSION, Refusal};
-use crate::event::Event;
-use crate::message::DeliveryStage;
+use crate::model::envelope::{
+    self, Checked, MAX_ENVELOPES, OUTDATED_VERSION, PROTOCOL_VERSION, Refusal,
+};
+use crate::model::event::Event;
+use crate::model::message::DeliveryStage;
 use crate::store::error::StoreError;
 use crate::store::inbox::{InboxLimits, UsedSequence};
 use crate::store::peer::Peer;
 use crate::transfer::upload::{self, Chunks};
+
+const LOG: &str = "peer_messaging::peer_server";
 
 /// Reason given if a message cannot be accepted now. It is the same for all senders, so that it
 /// reveals nothing.
@@ -332,7 +336,7 @@ fn check_order(checked: &[Result<Checked, Refusal>]) -> Result<(), Status> {
 /// Returns the status for a failure of our store, which has reported the error itself. The sender
 /// keeps its messages, and does not learn the reason.
 fn store_failure(error: &StoreError) -> Status {
-    tracing::debug!(%error, "nothing is taken now");
+    tracing::debug!(target: LOG, %error, "nothing is taken now");
     unavailable_status()
 }
 

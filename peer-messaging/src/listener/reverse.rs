@@ -11,12 +11,12 @@ use std::time::Duration;
 use telegraph_proto::account::AccountId;
 use tokio::time::{Instant, timeout};
 
-use crate::connection;
 use crate::delivery::backoff::Backoff;
 use crate::delivery::wake::WakeReason;
 use crate::listener::{Listener, Stream};
 use crate::store::error::StoreError;
-use crate::tls::ALPN_REVERSE;
+use crate::transport::connection;
+use crate::transport::tls::ALPN_REVERSE;
 
 /// Maximum pause between two attempts. A peer that returns cannot notify a hidden user.
 const MAX_PAUSE: Duration = Duration::from_secs(30);

@@ -3,16 +3,16 @@
 
 use telegraph_proto::account::{AccountId, Username};
 
-use crate::content::{ContentError, MAX_TEXT_BYTES, check_label};
 use crate::context::LookupError;
-use crate::conversation::{Conversation, Preferences};
 use crate::delivery::wake::WakeReason;
-use crate::directory::{Contact, DirectoryError};
-use crate::event::Event;
-use crate::link::ContactLink;
-use crate::message::Correspondent;
 use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
+use crate::model::content::{ContentError, MAX_TEXT_BYTES, check_label};
+use crate::model::conversation::{Conversation, Preferences};
+use crate::model::directory::{Contact, DirectoryError};
+use crate::model::event::Event;
+use crate::model::link::ContactLink;
+use crate::model::message::Correspondent;
 use crate::store::error::StoreError;
 use crate::store::peer::{Peer, PinResult};
 

@@ -1,8 +1,8 @@
 //! Errors of a messenger.
 
-use crate::content::ContentError;
-use crate::file::FileError;
-use crate::message::MessageId;
+use crate::model::content::ContentError;
+use crate::model::file::FileError;
+use crate::model::message::MessageId;
 use crate::store::amendment::AmendError;
 use crate::store::error::StoreError;
 

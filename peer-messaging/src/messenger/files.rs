@@ -6,13 +6,13 @@ use std::time::Duration;
 use telegraph_proto::account::Username;
 use tokio::time::{Instant, sleep};
 
-use crate::content::{Attachment, ContentError, FileOffer, NewMessage};
 use crate::delivery::wake::WakeReason;
-use crate::file::{FileAction, FileError};
-use crate::message::{Message, MessageId};
 use crate::messenger::Messenger;
 use crate::messenger::error::{ComposeError, MessengerError};
 use crate::messenger::history::MAX_PAGE;
+use crate::model::content::{Attachment, ContentError, FileOffer, NewMessage};
+use crate::model::file::{FileAction, FileError};
+use crate::model::message::{Message, MessageId};
 use crate::store::blob::{FileReader, SealedFile, new_key};
 use crate::store::error::StoreError;
 use crate::store::file::Offer;

@@ -4,13 +4,13 @@ use std::collections::HashMap;
 
 use telegraph_proto::account::Username;
 
-use crate::conversation::{Page, Scope, Subject, Update};
 use crate::delivery::wake::WakeReason;
-use crate::message::{Message, MessageId};
 use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
-use crate::order::HistoryOrder;
-use crate::search::{self, Query};
+use crate::model::conversation::{Page, Scope, Subject, Update};
+use crate::model::message::{Message, MessageId};
+use crate::model::order::HistoryOrder;
+use crate::model::search::{self, Query};
 use crate::store::ReadView;
 use crate::store::error::StoreError;
 use crate::store::message::{CHUNK, OWN};

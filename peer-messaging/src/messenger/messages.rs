@@ -6,14 +6,14 @@ use telegraph_proto::account::Username;
 use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::{Content, Timer};
 
-use crate::content::{NewMessage, check_label, of_kind};
 use crate::context::LookupError;
 use crate::delivery::wake::WakeReason;
-use crate::directory::DirectoryError;
-use crate::message::{DeliveryStage, MessageId};
 use crate::messenger::Messenger;
 use crate::messenger::error::{ComposeError, MessengerError};
-use crate::progress::Report;
+use crate::model::content::{NewMessage, check_label, of_kind};
+use crate::model::directory::DirectoryError;
+use crate::model::message::{DeliveryStage, MessageId};
+use crate::model::progress::Report;
 use crate::store::amendment::{AmendError, Amendment};
 use crate::store::blob::SealedFile;
 use crate::store::message::OWN;

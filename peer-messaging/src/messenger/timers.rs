@@ -11,6 +11,8 @@ use crate::context::MessengerContext;
 use crate::delivery::Delivery;
 use crate::store::error::StoreError;
 
+const LOG: &str = "peer_messaging::timers";
+
 const TICK: Duration = Duration::from_secs(1);
 /// Time between two ticks from which the machine counts as having slept, in milliseconds.
 const SLEEP_MS: u64 = 15_000;
@@ -42,7 +44,7 @@ pub(crate) async fn remove_old(context: &MessengerContext, retains: bool) {
         outcome = outcome.and(context.store.apply_retention(context.unix_ms()).await);
     }
     if let Err(error) = outcome {
-        tracing::debug!(%error, "old messages are removed later");
+        tracing::debug!(target: LOG, %error, "old messages are removed later");
     }
 }
 

@@ -2,11 +2,11 @@
 
 use telegraph_proto::account::{AccountId, Username};
 
-use crate::conversation::Conversation;
+use crate::crypto::safety_number::SafetyNumber;
 use crate::delivery::wake::WakeReason;
 use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
-use crate::safety_number::SafetyNumber;
+use crate::model::conversation::Conversation;
 use crate::store::peer::Peer;
 
 impl Messenger {

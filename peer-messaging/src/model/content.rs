@@ -6,7 +6,7 @@ pub use telegraph_proto::peer::span::Style;
 use telegraph_proto::peer::{ContactRequest, Content};
 pub use telegraph_proto::peer::{FileOffer, Span};
 
-use crate::message::MessageId;
+use crate::model::message::MessageId;
 
 /// Maximum length of a text in bytes: about eight printed pages.
 pub const MAX_TEXT_BYTES: usize = 16 * 1024;

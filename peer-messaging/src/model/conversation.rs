@@ -2,7 +2,7 @@
 
 use telegraph_proto::account::{AccountId, Username};
 
-use crate::message::{Correspondent, Message};
+use crate::model::message::{Correspondent, Message};
 
 /// Standing of another user: whether their messages are accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,8 +5,8 @@ use sha2::{Digest, Sha256};
 use telegraph_proto::account::{AccountId, DeviceId};
 use telegraph_proto::peer::{Content, Envelope};
 
-use crate::content::{self, ContentError};
-use crate::message::MessageId;
+use crate::model::content::{self, ContentError};
+use crate::model::message::MessageId;
 
 /// Maximum size of an envelope in bytes: the longest text with all that can accompany it.
 const MAX_ENVELOPE_BYTES: usize = 24 * 1024;

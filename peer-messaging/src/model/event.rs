@@ -8,7 +8,7 @@ use telegraph_proto::account::{AccountId, Username};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TrySendError;
 
-use crate::message::{Correspondent, DeliveryStage, MessageId};
+use crate::model::message::{Correspondent, DeliveryStage, MessageId};
 
 /// Maximum number of events queued for one subscriber: three for each of 20,000 messages.
 const CAPACITY: usize = 1 << 16;

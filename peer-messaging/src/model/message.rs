@@ -7,7 +7,7 @@ use telegraph_proto::account::{AccountId, Username};
 use telegraph_proto::peer::{FileOffer, Span};
 use uuid::Uuid;
 
-use crate::file::Transfer;
+use crate::model::file::Transfer;
 
 /// Reason in [`DeliveryStage::Failed`] of a message that was exported before it was delivered.
 pub const IMPORTED_UNSENT: &str = "it was not delivered when it was exported";

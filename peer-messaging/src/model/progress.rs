@@ -7,8 +7,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use telegraph_proto::account::AccountId;
 use tokio::sync::watch;
 
-use crate::file::TransferState;
-use crate::message::{DeliveryStage, Message, MessageId};
+use crate::model::file::TransferState;
+use crate::model::message::{DeliveryStage, Message, MessageId};
 
 /// Messages under way, planned attempts, and waiting callers.
 #[derive(Debug, Default)]

@@ -9,9 +9,9 @@ use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::file_status::Decision;
 use telegraph_proto::peer::{Content, Reaction};
 
-use crate::content::of_kind;
-use crate::conversation::UpdateKind;
-use crate::message::MessageId;
+use crate::model::content::of_kind;
+use crate::model::conversation::UpdateKind;
+use crate::model::message::MessageId;
 use crate::store::error::StoreError;
 use crate::store::message::OWN;
 use crate::store::outbox::{Origin, Queued};

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use raft_core_disk::{FileReader, FileWriter};
 
-use crate::conversation::Retention;
-use crate::envelope::Sender;
+use crate::model::conversation::Retention;
+use crate::model::envelope::Sender;
 use crate::store::Store;
 use crate::store::blob::{is_name, name_of};
 use crate::store::database::{Database, Files, failed, for_each_batch};

@@ -18,8 +18,8 @@ use sha2::{Digest, Sha256};
 use telegraph_proto::peer::FileOffer;
 use tokio::sync::{OwnedRwLockReadGuard, RwLock};
 
-use crate::cipher::subkey;
-use crate::file::{FileError, MAX_FILE_BYTES, RESERVE_BYTES};
+use crate::crypto::cipher::subkey;
+use crate::model::file::{FileError, MAX_FILE_BYTES, RESERVE_BYTES};
 use crate::store::priority::Priority;
 
 /// Size of a chunk in bytes, on the wire and before it is sealed.
@@ -90,7 +90,7 @@ pub(crate) fn is_name(text: &str) -> bool {
 
 pub(crate) fn new_key() -> io::Result<Vec<u8>> {
     let mut key = vec![0; 32];
-    crate::cipher::random(&mut key).map_err(io::Error::other).map(|()| key)
+    crate::crypto::cipher::random(&mut key).map_err(io::Error::other).map(|()| key)
 }
 
 impl Blobs {

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use crate::conversation::{ContactStanding, Conversation, Page, Preferences};
+use crate::model::conversation::{ContactStanding, Conversation, Page, Preferences};
 use crate::store::error::StoreError;
 use crate::store::peer::Peer;
 use crate::store::record::optional;

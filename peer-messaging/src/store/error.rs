@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::sync::Arc;
 
-use crate::cipher::CipherError;
+use crate::crypto::cipher::CipherError;
 
 /// Damage of a store that has lost its write-ahead log.
 pub(crate) const LOST_LOG: &str = "its log, the file with .wal after its name, is missing. Put it \

@@ -5,8 +5,8 @@ use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::file_status::Decision;
 
-use crate::content;
-use crate::message::{IMPORTED_UNSENT, Message};
+use crate::model::content;
+use crate::model::message::{IMPORTED_UNSENT, Message};
 use crate::store::error::StoreError;
 use crate::store::file::Offer;
 use crate::store::message::{CHUNK, OWN};

@@ -5,10 +5,10 @@ use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::file_status::Decision;
 use telegraph_proto::peer::{FileOffer, FileStatus};
 
-use crate::content::of_kind;
-use crate::conversation::UpdateKind;
-use crate::file::{FileAction, FileError, Transfer, TransferState};
-use crate::message::{Message, MessageId};
+use crate::model::content::of_kind;
+use crate::model::conversation::UpdateKind;
+use crate::model::file::{FileAction, FileError, Transfer, TransferState};
+use crate::model::message::{Message, MessageId};
 use crate::store::error::StoreError;
 use crate::store::outbox::Origin;
 use crate::store::peer::Peer;

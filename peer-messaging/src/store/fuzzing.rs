@@ -6,7 +6,7 @@ use prost::Message as _;
 use telegraph_proto::account::PublicKey;
 use telegraph_proto::peer::ReadReceipt;
 
-use crate::message::Message;
+use crate::model::message::Message;
 use crate::store::error::StoreError;
 use crate::store::export::Records;
 use crate::store::memtable::{Memtable, Overlay};

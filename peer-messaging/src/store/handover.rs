@@ -8,9 +8,9 @@ use telegraph_proto::account::{DeviceId, PublicKey};
 use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::{Content, Envelope, Reaction, Timer};
 
-use crate::content::{is_control, of_kind};
-use crate::envelope::Checked;
-use crate::message::MessageId;
+use crate::model::content::{is_control, of_kind};
+use crate::model::envelope::Checked;
+use crate::model::message::MessageId;
 use crate::store::error::StoreError;
 use crate::store::inbox::{InboxLimits, InboxResult};
 use crate::store::message::{CHUNK, OWN};

@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
-use crate::conversation::Page;
-use crate::message::Message;
-use crate::order::HistoryOrder;
+use crate::model::conversation::Page;
+use crate::model::message::Message;
+use crate::model::order::HistoryOrder;
 use crate::store::error::StoreError;
 use crate::store::table::{Order, Rows, Table, pair, second};
 use crate::store::view::View;

@@ -3,8 +3,8 @@
 use telegraph_proto::account::{DeviceId, PublicKey};
 use telegraph_proto::peer::content::Kind;
 
-use crate::content::is_control;
-use crate::envelope::{self, Checked};
+use crate::model::content::is_control;
+use crate::model::envelope::{self, Checked};
 use crate::store::error::StoreError;
 use crate::store::peer::Peer;
 use crate::store::record::{DeviceRow, FileRow, MessageRow};

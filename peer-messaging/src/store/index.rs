@@ -11,8 +11,8 @@ use std::ops::Range;
 use telegraph_proto::peer::content::Kind;
 use zeroize::Zeroizing;
 
-use crate::message::Message;
-use crate::search::{self, Phrase, Term};
+use crate::model::message::Message;
+use crate::model::search::{self, Phrase, Term};
 use crate::store::error::StoreError;
 use crate::store::peer::Peer;
 use crate::store::postings::{self, Entries, Posting, bucket_of};

@@ -3,7 +3,7 @@
 //! An entry is a kind and a number, without content. Only a compaction drops old entries, so a
 //! reader can resume after any absence, and no reader costs memory.
 
-use crate::conversation::{Subject, Update, UpdateKind};
+use crate::model::conversation::{Subject, Update, UpdateKind};
 use crate::store::error::StoreError;
 use crate::store::peer::Peer;
 use crate::store::record::JournalRow;

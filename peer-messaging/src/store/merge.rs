@@ -5,8 +5,8 @@ use prost::Message as _;
 use telegraph_proto::peer::Content;
 use telegraph_proto::peer::content::Kind;
 
-use crate::conversation::UpdateKind;
-use crate::message::MessageId;
+use crate::model::conversation::UpdateKind;
+use crate::model::message::MessageId;
 use crate::store::amendment::is_changeable;
 use crate::store::error::StoreError;
 use crate::store::message::{CHUNK, OWN};

@@ -4,8 +4,8 @@
 use telegraph_proto::peer::Content;
 use telegraph_proto::peer::content::Kind;
 
-use crate::conversation::UpdateKind;
-use crate::message::{
+use crate::model::conversation::UpdateKind;
+use crate::model::message::{
     Attempts, DeliveryStage, Direction, HoldReason, Message, MessageId, MessageKind,
 };
 use crate::store::error::StoreError;

@@ -5,10 +5,10 @@ use telegraph_proto::account::AccountId;
 use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::{ContactRequest, Content, Profile};
 
-use crate::content::{is_control, of_kind};
-use crate::conversation::{Page, UpdateKind};
-use crate::envelope::{self, BATCH_BYTES, MAX_ENVELOPES, Sender};
-use crate::message::{DeliveryStage, MessageId};
+use crate::model::content::{is_control, of_kind};
+use crate::model::conversation::{Page, UpdateKind};
+use crate::model::envelope::{self, BATCH_BYTES, MAX_ENVELOPES, Sender};
+use crate::model::message::{DeliveryStage, MessageId};
 use crate::store::error::StoreError;
 use crate::store::inbox::UsedSequence;
 use crate::store::message::{OWN, stage_of};

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 
 use telegraph_proto::account::{AccountId, PublicKey, Username};
 
-use crate::directory::Contact;
-use crate::message::Correspondent;
+use crate::model::directory::Contact;
+use crate::model::message::Correspondent;
 use crate::store::error::StoreError;
 use crate::store::record::{ConversationRow, PeerRow, optional};
 use crate::store::table::{Order, Rows, Table, WritableRows, number};

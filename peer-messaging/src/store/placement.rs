@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::order::HistoryOrder;
+use crate::model::order::HistoryOrder;
 use crate::store::error::StoreError;
 use crate::store::record::MessageRow;
 use crate::store::table::{Order, Rows, Table, WritableRows, first, number, pair, second};

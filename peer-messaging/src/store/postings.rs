@@ -5,7 +5,7 @@
 
 use prost::encoding::{decode_varint, encode_varint};
 
-use crate::search::Term;
+use crate::model::search::Term;
 use crate::store::error::StoreError;
 
 /// Number of buckets of a segment.

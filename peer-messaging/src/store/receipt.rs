@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 
 use telegraph_proto::peer::ReadReceipt;
 
-use crate::conversation::UpdateKind;
-use crate::envelope::MAX_ENVELOPES;
-use crate::message::MessageId;
+use crate::model::conversation::UpdateKind;
+use crate::model::envelope::MAX_ENVELOPES;
+use crate::model::message::MessageId;
 use crate::store::error::StoreError;
 use crate::store::message::OWN;
 use crate::store::peer::Peer;

@@ -5,7 +5,7 @@ use prost::Message as _;
 use telegraph_proto::peer::file_status::Decision;
 use telegraph_proto::peer::{Content, Envelope};
 
-use crate::message::MessageId;
+use crate::model::message::MessageId;
 use crate::store::error::StoreError;
 
 /// Person, identified by the pinned account.
@@ -202,7 +202,7 @@ pub(crate) struct OutboxRow {
 /// Changes of one commit.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct JournalRow {
-    /// [`crate::conversation::UpdateKind`] of each change.
+    /// [`crate::model::conversation::UpdateKind`] of each change.
     #[prost(int32, repeated, tag = "1")]
     pub(crate) kinds: Vec<i32>,
     /// Row number, or peer number, of each change.

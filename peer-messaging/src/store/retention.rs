@@ -2,8 +2,8 @@
 
 use telegraph_proto::peer::file_status::Decision;
 
-use crate::conversation::{Retention, UpdateKind};
-use crate::file::TransferState;
+use crate::model::conversation::{Retention, UpdateKind};
+use crate::model::file::TransferState;
 use crate::store::Store;
 use crate::store::error::StoreError;
 use crate::store::merge::CHANGES;

@@ -6,7 +6,7 @@ use hkdf::hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use zeroize::Zeroizing;
 
-use crate::cipher::{self, CipherError, Key, subkey};
+use crate::crypto::cipher::{self, CipherError, Key, subkey};
 use crate::store::table::Table;
 
 /// Length of a hashed key in bytes. It is long enough that two names in one store do not collide by

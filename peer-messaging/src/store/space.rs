@@ -7,7 +7,7 @@ use std::sync::{MutexGuard, PoisonError};
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 
-use crate::file::FileError;
+use crate::model::file::FileError;
 use crate::store::Store;
 use crate::store::blob::{Blobs, SealedFile, name_of};
 use crate::store::engine::Commit;

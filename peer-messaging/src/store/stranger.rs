@@ -5,7 +5,7 @@
 //! the user reads could fill the disk. Creating keys costs nothing, so the quota for all strangers
 //! is divided by the network from which they first wrote.
 
-use crate::conversation::UpdateKind;
+use crate::model::conversation::UpdateKind;
 use crate::store::error::StoreError;
 use crate::store::peer::Peer;
 use crate::store::table::{Rows, Table, WritableRows, number, pair, second};

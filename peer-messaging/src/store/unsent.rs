@@ -6,8 +6,8 @@ use telegraph_proto::account::AccountId;
 use telegraph_proto::peer::Content;
 use telegraph_proto::peer::content::Kind;
 
-use crate::content::{self, of_kind};
-use crate::message::MessageId;
+use crate::model::content::{self, of_kind};
+use crate::model::message::MessageId;
 use crate::store::error::StoreError;
 use crate::store::message::OWN;
 use crate::store::outbox::{Origin, Queued};

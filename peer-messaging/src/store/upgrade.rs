@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use prost::Message as _;
 use telegraph_proto::account::DeviceId;
 
-use crate::content::{self, CONTENT_VERSION, is_control};
-use crate::conversation::UpdateKind;
-use crate::envelope;
+use crate::model::content::{self, CONTENT_VERSION, is_control};
+use crate::model::conversation::UpdateKind;
+use crate::model::envelope;
 use crate::store::error::StoreError;
 use crate::store::message::OWN;
 use crate::store::record::{DeviceRow, OutboxRow, decode, id_of};

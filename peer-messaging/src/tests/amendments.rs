@@ -7,7 +7,7 @@ use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::receipt::Outcome;
 use telegraph_proto::peer::{Content, Envelope, Reaction};
 
-use crate::message::MessageKind;
+use crate::model::message::MessageKind;
 use crate::tests::harness::{Person, contacts, eventually, text, without_timer};
 use crate::tests::malformed_input::caller_as;
 use crate::{AmendError, DeliveryStage, MessengerError};

@@ -8,9 +8,9 @@ use telegraph_proto::peer::{
     Reaction, ReadReceipt, Receipt, Timer, TypingRequest,
 };
 
-use crate::content::{self, Attachment, FileOffer, NewMessage, Span, Style, of_kind};
-use crate::envelope::{self, Checked, PROTOCOL_VERSION, Sender};
-use crate::message::MessageKind;
+use crate::model::content::{self, Attachment, FileOffer, NewMessage, Span, Style, of_kind};
+use crate::model::envelope::{self, Checked, PROTOCOL_VERSION, Sender};
+use crate::model::message::MessageKind;
 use crate::store::inbox::InboxLimits;
 use crate::store::table::{Table, WritableRows};
 use crate::store::upgrade::CONTENTS;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::conversation::{Page, Preferences, Scope, Subject, UpdateKind};
-use crate::link::ContactLink;
-use crate::message::HoldReason;
+use crate::model::conversation::{Page, Preferences, Scope, Subject, UpdateKind};
+use crate::model::link::ContactLink;
+use crate::model::message::HoldReason;
 use crate::tests::harness::{Person, TIMEOUT, contacts, numbers};
 use crate::{DeliveryStage, MessengerError};
 

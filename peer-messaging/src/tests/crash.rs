@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use raft_core_disk::sim::{Crash, Fault, Flaw, SimDisk};
 
-use crate::conversation::Page;
+use crate::model::conversation::Page;
 use crate::tests::harness::{Person, TestDirectory, draw, eventually, seed};
 use crate::{AccountKey, Messenger, Store, StoreError};
 

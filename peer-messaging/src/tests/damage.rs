@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use crate::conversation::Page;
+use crate::model::conversation::Page;
 use crate::tests::harness::{Person, STORE_KEY, TestDirectory, draw, seed};
 use crate::{Message, Store, StoreError};
 

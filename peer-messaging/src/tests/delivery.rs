@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering;
 
 use telegraph_proto::account::Username;
 
-use crate::content::ContentError;
-use crate::conversation::{Page, Scope};
+use crate::model::content::ContentError;
+use crate::model::conversation::{Page, Scope};
 use crate::tests::harness::{Person, TIMEOUT, TestDirectory, eventually, next, numbers};
 use crate::tests::proxy::Proxy;
 use crate::{

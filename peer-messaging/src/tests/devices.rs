@@ -7,7 +7,7 @@ use prost::Message as _;
 use telegraph_proto::peer::{Content, Envelope};
 
 use crate::DeliveryStage;
-use crate::message::MessageKind;
+use crate::model::message::MessageKind;
 use crate::tests::harness::{Person, contacts, eventually, text};
 use crate::tests::keeping::other_device;
 use crate::tests::malformed_input::caller_as;

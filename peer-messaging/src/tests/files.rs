@@ -8,14 +8,17 @@ use raft_core_disk::sim::{Crash, SimDisk};
 use telegraph_proto::peer::FetchRequest;
 use tonic::Code;
 
-use crate::content::{Attachment, FileOffer, NewMessage};
-use crate::file::FileAction::{Pause, Remove, Start};
-use crate::file::TransferState::{Complete, Corrupt, Declined, Offered, PausedByPeer, Withdrawn};
-use crate::file::{FileAction, FileError, MAX_FILE_BYTES, TransferState};
+use crate::model::content::{Attachment, FileOffer, NewMessage};
+use crate::model::file::FileAction::{Pause, Remove, Start};
+use crate::model::file::TransferState::{
+    Complete, Corrupt, Declined, Offered, PausedByPeer, Withdrawn,
+};
+use crate::model::file::{FileAction, FileError, MAX_FILE_BYTES, TransferState};
 use crate::store::blob::CHUNK_BYTES;
 use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts, eventually};
-use crate::tls::Identity;
-use crate::{DeliveryStage, MessageId, MessengerError, SealedFile, connection};
+use crate::transport::connection;
+use crate::transport::tls::Identity;
+use crate::{DeliveryStage, MessageId, MessengerError, SealedFile};
 
 const CHUNK: usize = CHUNK_BYTES as usize;
 

@@ -7,7 +7,7 @@ use std::process::Command;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::timeout;
 
-use crate::conversation::Page;
+use crate::model::conversation::Page;
 use crate::tests::harness::{Person, STORE_KEY, TIMEOUT, TestDirectory, eventually};
 use crate::{ComposeError, DeliveryStage, Store, StoreError, StoreHealth};
 

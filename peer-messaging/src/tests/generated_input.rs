@@ -5,8 +5,8 @@ use prost::Message as _;
 use telegraph_proto::peer::receipt::Outcome;
 use telegraph_proto::peer::{DeliverRequest, Envelope, KnockRequest, MarkReadRequest};
 
-use crate::conversation::{Page, Scope};
-use crate::envelope::{self, PROTOCOL_VERSION};
+use crate::model::conversation::{Page, Scope};
+use crate::model::envelope::{self, PROTOCOL_VERSION};
 use crate::tests::contents::{ID, every_kind, golden};
 use crate::tests::harness::{Person, contacts, draw, numbers, seed};
 use crate::tests::malformed_input::caller_as;

@@ -14,7 +14,7 @@ use telegraph_proto::peer::Content;
 use tempfile::TempDir;
 use tokio::time::timeout;
 
-use crate::conversation::Conversation;
+use crate::model::conversation::Conversation;
 use crate::store::simulated_file::simulated_files;
 use crate::{
     AccountKey, Contact, DeliveryStage, Directory, DirectoryError, Event, EventStream, Message,

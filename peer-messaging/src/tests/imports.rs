@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::conversation::{Page, Retention, Scope};
-use crate::search::Query;
+use crate::model::conversation::{Page, Retention, Scope};
+use crate::model::search::Query;
 use crate::store::table::{Table, WritableRows};
 use crate::tests::harness::{Person, contacts, eventually};
 use crate::tests::keeping::other_device;

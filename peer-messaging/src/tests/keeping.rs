@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use telegraph_proto::account::DeviceId;
 
-use crate::conversation::Retention;
-use crate::file::FileAction;
-use crate::message::HoldReason;
+use crate::model::conversation::Retention;
+use crate::model::file::FileAction;
+use crate::model::message::HoldReason;
 use crate::tests::harness::{Person, TIMEOUT, contacts, eventually};
 use crate::{DeliveryStage, MessengerError, Restore, StoreError};
 

@@ -18,11 +18,11 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tonic::Code;
 
-use crate::connection::{self, PeerClient};
-use crate::envelope::{self, MAX_ENVELOPES, PROTOCOL_VERSION, Sender};
-use crate::message::MessageId;
+use crate::model::envelope::{self, MAX_ENVELOPES, PROTOCOL_VERSION, Sender};
+use crate::model::message::MessageId;
 use crate::tests::harness::{CLUSTER, Person, TIMEOUT, TestDirectory, text};
-use crate::tls::Identity;
+use crate::transport::connection::{self, PeerClient};
+use crate::transport::tls::Identity;
 use crate::{AccountKey, DeliveryStage};
 
 /// Caller that uses the protocol directly, without a messenger.
@@ -347,7 +347,7 @@ async fn a_key_that_is_not_the_signers_is_refused_both_ways() {
     let pkcs8 = other.to_pkcs8();
     let signing =
         aws_lc_rs::sign::any_eddsa_type(&PrivatePkcs8KeyDer::from(pkcs8.as_slice())).unwrap();
-    let shown = vec![crate::tls::to_spki(&mine.public_key()).into()];
+    let shown = vec![crate::transport::tls::to_spki(&mine.public_key()).into()];
     let certified = Arc::new(rustls::sign::CertifiedKey::new(shown, signing));
     let mut config = Identity::new(&mine).unwrap().client(&bob.key.public_key()).unwrap();
     config.client_auth_cert_resolver =

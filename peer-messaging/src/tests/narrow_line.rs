@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::DeliveryStage;
-use crate::file::FileAction;
+use crate::model::file::FileAction;
 use crate::tests::harness::{Person, TestDirectory, eventually};
 use crate::tests::proxy::Proxy;
 

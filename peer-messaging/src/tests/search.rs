@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use crate::MessengerError;
-use crate::search::Query;
+use crate::model::search::Query;
 use crate::tests::harness::{Person, TestDirectory, draw, seed};
 
 fn query(text: &str) -> Query {

@@ -1,9 +1,9 @@
 //! Tests that texts, names and keys cannot be read on disk.
 
 use crate::DeliveryStage;
-use crate::connection::dial;
 use crate::tests::harness::{Person, TIMEOUT, TestDirectory, numbers};
-use crate::tls::{ALPN, Identity};
+use crate::transport::connection::dial;
+use crate::transport::tls::{ALPN, Identity};
 
 /// Returns `true` if any file of `person` contains `needle`.
 fn finds(person: &Person, needle: &[u8]) -> bool {

@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use telegraph_proto::account::{AccountId, DeviceId};
 
-use crate::conversation::{ContactStanding, Conversation, Page, Scope, Subject};
-use crate::envelope::{self, Checked, Sender};
-use crate::message::MessageId;
+use crate::model::conversation::{ContactStanding, Conversation, Page, Scope, Subject};
+use crate::model::envelope::{self, Checked, Sender};
+use crate::model::message::MessageId;
 use crate::store::inbox::InboxLimits;
 use crate::tests::harness::{
     Person, STORE_KEY, TIMEOUT, TestDirectory, contacts, eventually, text, without_timer,
@@ -202,9 +202,14 @@ async fn a_blocked_sender_sees_what_it_sees_of_a_person_who_cannot_be_reached() 
 #[tokio::test]
 async fn blocking_ends_the_connections_of_the_sender() {
     let (alice, bob) = contacts().await;
-    let (identity, key) = (crate::tls::Identity::new(&alice.key).unwrap(), bob.key.public_key());
-    let connect =
-        crate::connection::connect(&identity, &key, bob.messenger().local_addr(), TIMEOUT);
+    let (identity, key) =
+        (crate::transport::tls::Identity::new(&alice.key).unwrap(), bob.key.public_key());
+    let connect = crate::transport::connection::connect(
+        &identity,
+        &key,
+        bob.messenger().local_addr(),
+        TIMEOUT,
+    );
     let mut connection = connect.await.unwrap();
     let request =
         telegraph_proto::peer::TypingRequest { protocol_version: envelope::PROTOCOL_VERSION };

@@ -16,7 +16,7 @@ use crate::delivery::backoff::Backoff;
 use crate::delivery::error::{AttemptOutcome, DeliveryError};
 use crate::delivery::session::DeliverySession;
 use crate::delivery::wake::WakeReason;
-use crate::file::{FileError, TransferState};
+use crate::model::file::{FileError, TransferState};
 use crate::store::blob::{BlobWriter, CHUNK_BYTES};
 use crate::store::error::{StoreError, is_disk_full};
 use crate::store::file::Offer;

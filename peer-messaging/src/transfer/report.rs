@@ -6,8 +6,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::context::MessengerContext;
-use crate::event::Event;
-use crate::file::TransferState;
+use crate::model::event::Event;
+use crate::model::file::TransferState;
 use crate::store::file::Offer;
 
 const INTERVAL: Duration = Duration::from_millis(500);

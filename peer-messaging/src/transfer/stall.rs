@@ -5,8 +5,8 @@ use std::time::Duration;
 use telegraph_proto::peer::MarkReadRequest;
 use tokio::time::{sleep, timeout};
 
-use crate::connection::Connection;
-use crate::envelope::PROTOCOL_VERSION;
+use crate::model::envelope::PROTOCOL_VERSION;
+use crate::transport::connection::Connection;
 
 /// Maximum time between two signs of life: half of the silence after which a sender pings.
 const MAX_INTERVAL: Duration = Duration::from_secs(15);

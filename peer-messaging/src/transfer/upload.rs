@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use crate::context::MessengerContext;
-use crate::file::TransferState;
+use crate::model::file::TransferState;
 use crate::store::file::Offer;
 use crate::store::message::OWN;
 use crate::store::peer::Peer;

@@ -15,9 +15,9 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint, Uri};
 
-use crate::envelope::MAX_MESSAGE_BYTES;
-use crate::monitored_stream::{Liveness, MonitoredStream};
-use crate::tls::{ALPN, Identity, is_wrong_key};
+use crate::model::envelope::MAX_MESSAGE_BYTES;
+use crate::transport::monitored_stream::{Liveness, MonitoredStream};
+use crate::transport::tls::{ALPN, Identity, is_wrong_key};
 
 /// Maximum size of a reply in bytes: a reason for each envelope of a call.
 const MAX_REPLY_BYTES: usize = 64 << 10;

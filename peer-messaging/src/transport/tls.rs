@@ -20,7 +20,7 @@ use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use telegraph_proto::account::PublicKey;
 
-use crate::key::AccountKey;
+use crate::crypto::key::AccountKey;
 
 /// Application protocol: HTTP/2.
 pub(crate) const ALPN: &[u8] = b"h2";

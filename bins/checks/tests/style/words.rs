@@ -193,8 +193,11 @@ fn a_clock_or_a_transport_in_what_must_be_pure_is_found() {
     let tested = format!("#[cfg(test)]\nmod tests {{ {clock} }}\n");
     assert_eq!(found(check_named, "identity-store/src/apply.rs", &tested), Vec::<String>::new());
     let text = "use axum::Json;\nuse http::StatusCode;\n";
-    assert_eq!(found(check_named, "bins/manager/src/api/users.rs", text).len(), 3);
-    assert_eq!(found(check_named, "bins/manager/src/edge/rest.rs", text), Vec::<String>::new());
+    assert_eq!(found(check_named, "identity-store/service/src/api/users.rs", text).len(), 3);
+    assert_eq!(
+        found(check_named, "identity-store/service/src/edge/rest.rs", text),
+        Vec::<String>::new()
+    );
 }
 
 #[test]

@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-
-use crate::local_file::parse_path;
-use crate::request::ExportFormat;
+use telegraph_interface::commands::request::ExportFormat;
+use telegraph_sdk::local_file::parse_path;
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum Safekeeping {

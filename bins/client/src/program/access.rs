@@ -1,22 +1,24 @@
 //! Commands that give a profile its account. They need the profile for themselves.
 
 use peer_messaging::RecoveryCode;
+use telegraph_interface::archive::backup;
+use telegraph_interface::opening::{open_profile, password};
+use telegraph_interface::output;
+use telegraph_interface::output::stdout;
+use telegraph_interface::response::Response;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::text::language::{phrase, t};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::local_file::blocking;
+use telegraph_sdk::options::Options;
+use telegraph_sdk::profile::{Profile, ProfileError};
 
-use crate::archive::backup;
 use crate::cli::Global;
 use crate::cli::safekeeping::{Archive, Recovery};
-use crate::command_error::CommandError;
-use crate::error::ClientError;
-use crate::executor::{Warnings, open_profile, password};
-use crate::language::{phrase, t};
-use crate::local_file::blocking;
-use crate::options::Options;
-use crate::profile::{Profile, ProfileError};
+use crate::program::executor::Warnings;
 use crate::program::secrets;
-use crate::response::Response;
-use crate::{output, stdout};
 
 /// Creates the account, then logs in: a user who registers wants to be logged in.
 pub(super) async fn register(
@@ -26,7 +28,7 @@ pub(super) async fn register(
     invitation: Option<String>,
 ) -> Result<u8, CommandError> {
     let username = parse_name(username)?;
-    let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
+    let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
     let password =
         secrets::new(global.password_file.as_deref(), "--password-file", &t!("password"))?;
@@ -48,9 +50,9 @@ pub(super) async fn login(
 ) -> Result<u8, CommandError> {
     let is_new_device = !Profile::has_account(&options.profile);
     let username = username.map(parse_name).transpose()?;
-    let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
+    let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
-    let password = password(global)?;
+    let password = password(global.password_file.as_deref())?;
     client.login(username.as_ref(), &password).await?;
     let who = client.whoami().await?;
     let name = who.username.unwrap_or_default();
@@ -70,7 +72,7 @@ pub(super) async fn recover(
     if username.is_none() && !Profile::has_account(&options.profile) {
         return Err(CommandError::usage(phrase!("error-missing", flag = "<USERNAME>")));
     }
-    let client = open_profile(global, options).await.map_err(|e| in_use_error(&e))?;
+    let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
     let typed =
         secrets::existing(arguments.code_file.as_deref(), "--code-file", &t!("recovery-code"))?;

@@ -4,29 +4,28 @@ use std::io::ErrorKind::TimedOut;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use telegraph_interface::commands::perform::perform;
+use telegraph_interface::commands::request::{MessageRef, Outgoing, Request, TargetStage};
+use telegraph_interface::opening::{RETRY_INTERVAL, password};
+use telegraph_interface::output;
+use telegraph_interface::response::Response;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::socket::control::{self, ControlError, ControlServer};
+use telegraph_interface::text::event_text::describe;
+use telegraph_interface::text::language::{phrase, t};
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::{CONFLICT, ClientError};
+use telegraph_sdk::event::ClientEvent;
+use telegraph_sdk::managers::ManagerClient;
+use telegraph_sdk::options::Options;
+use telegraph_sdk::password::{Password, PasswordError};
+use telegraph_sdk::profile::ProfileError;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 use tokio::time::timeout;
 
 use crate::cli::Global;
-use crate::client::Client;
-use crate::command_error::CommandError;
-use crate::control::{self, ControlError, ControlServer};
-use crate::error::{CONFLICT, ClientError};
-use crate::event::ClientEvent;
-use crate::event_text::describe;
-use crate::language::{phrase, t};
-use crate::managers::ManagerClient;
-use crate::options::Options;
-use crate::output;
-use crate::password::{Password, PasswordError};
-use crate::perform::perform;
-use crate::profile::ProfileError;
-use crate::request::{MessageRef, Outgoing, Request, TargetStage};
-use crate::response::Response;
 
-/// Delay between two attempts to open a profile that another command holds.
-const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Time for which a command without `run` stays to deliver what it has caused. The rest waits in
 /// the outbox.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -77,7 +76,7 @@ fn waiting<T: Clone>(receiver: &mut Receiver<T>) -> Vec<T> {
 impl Executor {
     /// Opens the profile, or finds that another process holds it.
     pub(crate) async fn select(global: &Global, options: Options) -> Result<Self, CommandError> {
-        let client = match open_profile(global, options.clone()).await {
+        let client = match open_profile(options.clone()).await {
             Ok(client) => {
                 let warnings = Warnings::of(&client);
                 Some((client, warnings))
@@ -101,7 +100,7 @@ impl Executor {
             Request::Whoami if global.password_file.is_none() => None,
             Request::Passwd { old, .. } => Some(Password::new(&old.0)),
             Request::DeleteAccount { password } => Some(Password::new(&password.0)),
-            _ => Some(Ok(password(global)?)),
+            _ => Some(Ok(password(global.password_file.as_deref())?)),
         };
         if let Some(password) = old {
             let password = password.map_err(|e| failure(e.into()))?;
@@ -242,44 +241,8 @@ fn no_response(error: &ControlError) -> CommandError {
     CommandError::new(CONFLICT, phrase)
 }
 
-/// Opens the profile. Waits while another command holds it, but not for `telegraph run`, which
-/// stays.
-pub(crate) async fn open_profile(global: &Global, options: Options) -> Result<Client, ClientError> {
-    let deadline = Instant::now() + Duration::from_secs(global.timeout);
-    loop {
-        match Client::open(options.clone()) {
-            Err(ClientError::Profile(ProfileError::InUse(directory)))
-                if Instant::now() < deadline && !control::is_listening(&directory).await =>
-            {
-                tokio::time::sleep(RETRY_INTERVAL).await;
-            }
-            taken => return taken,
-        }
-    }
-}
-
 pub(crate) async fn unlock(client: &Client, password: &Password) -> Result<(), CommandError> {
     client.unlock(password).await.map_err(|error| CommandError::from(&error))
-}
-
-/// Reads a secret, and points out what the user may not have meant to be a part of it.
-pub(crate) fn password_file(path: &Path) -> Result<Password, PasswordError> {
-    let password = Password::from_file(path)?;
-    let text = password.bare();
-    if text.contains(['\r', '\n']) {
-        output::note(&t!("password-lines", path = path.display()));
-    } else if text.trim() != text {
-        output::note(&t!("password-spaces", path = path.display()));
-    }
-    Ok(password)
-}
-
-pub(crate) fn password(global: &Global) -> Result<Password, CommandError> {
-    match &global.password_file {
-        Some(path) => password_file(path),
-        None => Password::prompt(&format!("{}: ", t!("password"))),
-    }
-    .map_err(|e| CommandError::from(&e.into()))
 }
 
 #[cfg(test)]

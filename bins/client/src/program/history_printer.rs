@@ -3,13 +3,15 @@
 
 use std::io;
 
-use crate::command_error::CommandError;
-use crate::executor::Executor;
-use crate::language::t;
-use crate::request::{HistoryPage, Request};
-use crate::response::Response;
-use crate::row::MessageRow;
-use crate::{output, stdout};
+use telegraph_interface::commands::request::{HistoryPage, Request};
+use telegraph_interface::output;
+use telegraph_interface::output::stdout;
+use telegraph_interface::response::Response;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::response::row::MessageRow;
+use telegraph_interface::text::language::t;
+
+use crate::program::executor::Executor;
 
 /// Printer of a message history.
 pub(crate) struct HistoryPrinter {

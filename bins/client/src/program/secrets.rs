@@ -2,13 +2,14 @@
 
 use std::path::Path;
 
+use telegraph_interface::opening::password_file;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::text::language::{phrase, t};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::local_file;
+use telegraph_sdk::password::{MIN_PASSWORD_BYTES, Password, PasswordError};
+
 use crate::cli::safekeeping::Archive;
-use crate::command_error::CommandError;
-use crate::error::ClientError;
-use crate::executor::password_file;
-use crate::language::{phrase, t};
-use crate::local_file;
-use crate::password::{Password, PasswordError};
 
 pub(super) fn existing(
     file: Option<&Path>,
@@ -19,7 +20,9 @@ pub(super) fn existing(
 }
 
 pub(super) fn new(file: Option<&Path>, flag: &str, name: &str) -> Result<Password, CommandError> {
-    read(file, flag, || Password::prompt_new(name))
+    let label = format!("{name} ({}): ", t!("password-rule", count = MIN_PASSWORD_BYTES));
+    let again = format!("{}: ", t!("password-again"));
+    read(file, flag, || Password::prompt_new_with(&label, &again, Password::prompt))
 }
 
 pub(super) fn new_password(file: Option<&Path>) -> Result<Password, CommandError> {

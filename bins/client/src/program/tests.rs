@@ -2,51 +2,19 @@
 //! the output of `telegraph`, with a real manager. Only the clock is the test's.
 
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::time::Instant;
 
 use clap::Parser;
 use peer_messaging::Clock;
-use telegraph_manager::certs::generate_authority;
-use telegraph_manager::{Manager, ManagerConfig};
+use telegraph_interface::socket::control::ControlServer;
+use telegraph_interface::text::time::in_utc;
+use telegraph_sdk::client::Client;
+use telegraph_service::testing::manager;
 
 use super::*;
-use crate::client::Client;
-use crate::control::ControlServer;
-use crate::time::in_utc;
 
 const TIMEOUT: Duration = Duration::from_secs(300);
 const DAY_MS: u64 = 86_400_000;
-
-pub(crate) async fn manager(directory: &Path) -> (Manager, String, Trust) {
-    let credentials = generate_authority().unwrap().issue(&[]).unwrap();
-    let free = || TcpListener::bind("127.0.0.1:0").unwrap();
-    let ports = [free(), free()].map(|listener| listener.local_addr().unwrap());
-    let [address, service_address] = ports.map(|address| address.to_string());
-    let member = raft_core::membership::Member {
-        id: 1,
-        address,
-        service_address: service_address.clone(),
-        ..raft_core::membership::Member::default()
-    };
-    let node = raft_core::Config {
-        node_id: 1,
-        data_dir: directory.join("manager"),
-        listen: ports[0],
-        members: vec![member],
-        tls: Some(credentials.clone().into()),
-        ..raft_core::Config::default()
-    };
-    let config = ManagerConfig {
-        node,
-        rest_listen: ports[1],
-        discovery_listen: None,
-        bcrypt_cost: 4,
-        ..ManagerConfig::default()
-    };
-    let manager = Box::pin(Manager::bind(config)).await.unwrap();
-    (manager, service_address, Trust::Authority(credentials.ca_pem))
-}
 
 struct Story {
     /// Options of both people, with the folder of their profiles.
@@ -160,7 +128,7 @@ async fn ten_days_of_two_people_go_as_written_and_leave_nothing_readable() {
     let (_manager, address, trust) = manager(root.path()).await;
     let options = Options {
         managers: vec![address],
-        trust: Some(trust),
+        trust: Some(Trust::Authority(trust)),
         timeout: TIMEOUT,
         max_retry: Duration::from_secs(1),
         clock: Clock::default(),

@@ -3,16 +3,18 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
+use telegraph_interface::commands::request::files::{FileCommand, FileRef};
+use telegraph_interface::commands::request::{MessageRef, Request};
+use telegraph_interface::output;
+use telegraph_interface::output::stdout;
+use telegraph_interface::response::Response;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::response::row::MessageRow;
+use telegraph_interface::text::language::t;
+use telegraph_sdk::error::{ERROR, TEMPORARY};
+
 use crate::cli::Global;
-use crate::command_error::CommandError;
-use crate::error::{ERROR, TEMPORARY};
-use crate::executor::Executor;
-use crate::language::t;
-use crate::request::files::{FileCommand, FileRef};
-use crate::request::{MessageRef, Request};
-use crate::response::Response;
-use crate::row::MessageRow;
-use crate::{output, stdout};
+use crate::program::executor::Executor;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

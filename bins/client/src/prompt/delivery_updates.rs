@@ -7,12 +7,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use peer_messaging::{DeliveryStage, Message, MessageId};
+use telegraph_interface::output::message::progress;
+use telegraph_interface::response::row::Progress;
+use telegraph_interface::text::escape::for_terminal;
+use telegraph_interface::text::language::t;
 use tokio::time::Instant;
-
-use crate::escape::for_terminal;
-use crate::language::t;
-use crate::output::message::progress;
-use crate::row::Progress;
 
 /// Delay between the first change and its report.
 const REPORT_DELAY: Duration = Duration::from_secs(1);
@@ -92,10 +91,11 @@ fn format_ranges(mut numbers: Vec<u64>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use peer_messaging::message::{Attempts, HoldReason, MessageKind};
     use peer_messaging::{Correspondent, Direction};
     use telegraph_proto::account::{AccountId, Username};
+
+    use super::*;
 
     fn message(to: &str, number: u8, stage: DeliveryStage) -> Message {
         let mut id = [7; 16];

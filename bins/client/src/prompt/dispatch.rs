@@ -3,19 +3,19 @@
 use std::ops::ControlFlow;
 
 use peer_messaging::{DeliveryStage, Message};
+use telegraph_interface::commands::request::MessageRef;
+use telegraph_interface::commands::typed_line::TypedLine;
+use telegraph_interface::output;
+use telegraph_interface::response::Response;
+use telegraph_interface::text::escape::{for_terminal, preview};
+use telegraph_interface::text::language::t;
 use telegraph_proto::account::Username;
+use telegraph_sdk::error::ClientError;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::{Duration, Instant, timeout, timeout_at};
 
-use crate::error::ClientError;
-use crate::escape::{for_terminal, preview};
-use crate::language::t;
-use crate::output;
 use crate::prompt::tasks::{Task, TaskOutput};
 use crate::prompt::{Prompt, delivery_updates, explain, output_error};
-use crate::request::MessageRef;
-use crate::response::Response;
-use crate::typed_line::TypedLine;
 
 /// Maximum number of lines of a response that are shown between messages.
 const MAX_LINES: usize = 50;

@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 
 use peer_messaging::MAX_TEXT_BYTES;
+use telegraph_interface::text::escape::for_terminal;
+use telegraph_interface::text::language::t;
 use unicode_segmentation::UnicodeSegmentation;
 use unicode_width::UnicodeWidthStr;
 
-use crate::escape::for_terminal;
-use crate::language::t;
 use crate::prompt::keys::{Key, MAX_PASTE_BYTES};
 
 /// Maximum number of earlier lines that the key Up brings back.

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use peer_messaging::conversation::{Subject, Update, UpdateKind};
 use peer_messaging::{Correspondent, Direction, Message, MessengerError, StoreError, StoreHealth};
+use telegraph_interface::output;
+use telegraph_interface::response::row::{MessageRow, is_unread};
+use telegraph_interface::socket::subscription::EventRow;
+use telegraph_interface::text::language::t;
+use telegraph_sdk::error::ClientError;
 use tokio::time::Instant;
 
-use crate::error::ClientError;
-use crate::language::t;
-use crate::output;
 use crate::prompt::{Prompt, RunOptions, explain, output_error};
-use crate::row::{MessageRow, is_unread};
-use crate::subscription::EventRow;
 
 /// Maximum number of messages that are read from the store at a time, and marked with one durable
 /// write.

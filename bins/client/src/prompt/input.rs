@@ -7,10 +7,10 @@ use std::io::{self, BufRead, ErrorKind, IsTerminal, Read};
 use std::time::Duration;
 
 use peer_messaging::MAX_TEXT_BYTES;
+use telegraph_interface::text::language::t;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
-use crate::language::t;
 use crate::prompt::editor::EditorEvent;
 use crate::prompt::keys::{KeyParser, MAX_PASTE_BYTES};
 use crate::prompt::screen::Screen;
@@ -130,8 +130,9 @@ fn retry_read(mut read: impl FnMut() -> io::Result<usize>) -> io::Result<usize> 
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use std::io::BufReader;
+
+    use super::*;
 
     /// Returns the accepted lines of `input`, and the reports about the others.
     fn read(input: &[u8], cut: Option<usize>) -> (Vec<String>, Vec<String>) {

@@ -4,9 +4,8 @@ use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;
 
+use telegraph_interface::output::stdout;
 use tokio::time::Instant;
-
-use crate::stdout;
 
 /// First and maximum interval between two checks whether the reader has taken them.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(1);

@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use peer_messaging::conversation::Conversation;
+use telegraph_interface::response::row::is_request;
 use telegraph_proto::account::AccountId;
 use tokio::time::Instant;
-
-use crate::row::is_request;
 
 /// Minimum time between two reports.
 const INTERVAL: Duration = Duration::from_secs(10);

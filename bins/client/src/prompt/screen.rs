@@ -4,14 +4,15 @@
 use std::io::{self, Write};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use telegraph_interface::output;
+use telegraph_interface::output::stdout;
+use telegraph_interface::text::language::t;
 use telegraph_proto::account::Username;
 use unicode_width::UnicodeWidthStr;
 
-use crate::language::t;
 use crate::prompt::editor::{Editor, EditorEvent};
 use crate::prompt::keys::Key;
 use crate::prompt::terminal;
-use crate::{output, stdout};
 
 /// Minimum number of columns for typed text. In a narrower window, the prompt is left out.
 const MIN_INPUT_COLUMNS: usize = 20;

@@ -3,11 +3,11 @@
 use std::io;
 use std::time::Duration;
 
+use telegraph_sdk::error::ERROR;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::error::ERROR;
 use crate::prompt::screen::Screen;
 use crate::prompt::terminal;
 

@@ -3,15 +3,15 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use telegraph_interface::output;
+use telegraph_interface::response::command_error::CommandError;
+use telegraph_interface::text::language::t;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::client::Client;
-use crate::command_error::CommandError;
-use crate::error::ClientError;
-use crate::language::t;
-use crate::output;
 use crate::prompt::screen::Screen;
 
 /// Time for which a program that ended by itself keeps the terminal, as the user may be typing.

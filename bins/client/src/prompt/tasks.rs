@@ -10,13 +10,12 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use peer_messaging::{Message, MessageId};
+use telegraph_interface::commands::perform::perform;
+use telegraph_interface::commands::request::{MessageRef, Outgoing, Request, Whom};
+use telegraph_interface::response::Response;
 use telegraph_proto::account::Username;
-
-use crate::client::Client;
-use crate::error::ClientError;
-use crate::perform::perform;
-use crate::request::{MessageRef, Outgoing, Request, Whom};
-use crate::response::Response;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
 
 /// Maximum number of waiting tasks. Further lines stay in the queue of the input.
 const MAX_QUEUED: usize = 100;

@@ -4,16 +4,17 @@ use std::time::Duration;
 
 use peer_messaging::Message;
 use peer_messaging::file::TransferState;
+use telegraph_interface::commands::request::MessageRef;
+use telegraph_interface::commands::request::files::{FileCommand, FileRef};
+use telegraph_interface::output;
+use telegraph_interface::output::stdout;
+use telegraph_interface::response::row::MessageRow;
+use telegraph_interface::socket::subscription::EventRow;
+use telegraph_sdk::error::ClientError;
 use tokio::time::Instant;
 
-use crate::error::ClientError;
 use crate::prompt::tasks::Task;
 use crate::prompt::{Prompt, output_error};
-use crate::request::MessageRef;
-use crate::request::files::{FileCommand, FileRef};
-use crate::row::MessageRow;
-use crate::subscription::EventRow;
-use crate::{output, stdout};
 
 /// Minimum time between two lines about a file in the same state.
 const INTERVAL: Duration = Duration::from_secs(10);

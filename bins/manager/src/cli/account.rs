@@ -5,13 +5,13 @@ use std::process::ExitCode;
 use chrono::{DateTime, Local};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use telegraph_manager::admin;
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{
     Account, ChangeAccountRequest, DescribeAccountRequest, Invitation, InviteRequest,
     ListAccountsRequest,
 };
 use telegraph_proto::text::printable;
+use telegraph_service::admin;
 
 use crate::cli::duration::DurationFlag;
 use crate::cli::member::SocketArgs;

@@ -10,9 +10,9 @@ use clap::Args;
 use raft_core::offline::backup::{BackupSummary, Tail, backup, backup_newest_snapshot};
 use raft_core::offline::identity::identity;
 use serde_json::json;
-use telegraph_manager::admin;
-use telegraph_manager::data_dir::note_backup;
 use telegraph_proto::admin::{TakeSnapshotReply, TakeSnapshotRequest};
+use telegraph_service::admin;
+use telegraph_service::data_dir::note_backup;
 
 use crate::cli::member::SocketArgs;
 use crate::cli::print;

@@ -5,8 +5,8 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use telegraph_manager::certs::{self, CertificateError, Files};
-use telegraph_manager::{ConfigError, Manager};
+use telegraph_service::certs::{self, CertificateError, Files};
+use telegraph_service::{ConfigError, Manager};
 
 use crate::cli::flags::DiscoveryListen;
 use crate::cli::members::MemberFlag;

@@ -13,7 +13,7 @@ use raft_core::offline::preflight::{certificate_expiry, disk_speed};
 use raft_core_net::descriptors;
 use rustix::fs::statfs;
 use serde_json::json;
-use telegraph_manager::{ManagerConfig, troubleshooting};
+use telegraph_service::{ManagerConfig, troubleshooting};
 
 use crate::cli::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 use crate::cli::doctor::running::State;

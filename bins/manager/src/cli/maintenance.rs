@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 
 use serde_json::json;
-use telegraph_manager::admin;
 use telegraph_proto::admin::{CompactReply, CompactRequest, LogFilter};
+use telegraph_service::admin;
 
 use crate::cli::member::SocketArgs;
 use crate::cli::print;

@@ -6,11 +6,11 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use telegraph_manager::admin::{self, name};
 use telegraph_proto::admin::change_request::Change;
 use telegraph_proto::admin::{
     ChangeReply, ChangeRequest, DescribeClusterRequest, Member, NewMember, Quorum, Replacement,
 };
+use telegraph_service::admin::{self, name};
 
 use crate::cli::duration::DurationFlag;
 use crate::cli::members::MemberFlag;

@@ -3,8 +3,8 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
-use telegraph_manager::admin::name;
 use telegraph_proto::admin::{Check, ClusterStatus, ManagerStatus, Member};
+use telegraph_service::admin::name;
 
 use crate::cli::member::{in_words, member_as_json, quorum_as_json, spare};
 use crate::cli::print;

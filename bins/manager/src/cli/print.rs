@@ -3,8 +3,8 @@
 
 use std::io::{self, Write};
 
-use telegraph_manager::troubleshooting::{STARTING, WAS_REMOVED};
 use telegraph_proto::diagnosis::with_causes;
+use telegraph_service::troubleshooting::{STARTING, WAS_REMOVED};
 use tonic::Status;
 
 /// Prints a line of data.

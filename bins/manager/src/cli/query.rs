@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use telegraph_manager::admin;
-use telegraph_manager::probe::Probe;
 use telegraph_proto::admin::{ClusterStatus, DescribeClusterRequest, DescribeManagerRequest};
+use telegraph_service::admin;
+use telegraph_service::probe::Probe;
 use tokio::time::{sleep, timeout};
 
 use crate::cli::duration::DurationFlag;
@@ -222,7 +222,7 @@ mod tests {
     #[tokio::test]
     async fn an_authority_alone_names_the_manager_on_this_machine() {
         let ca = tempfile::NamedTempFile::new().unwrap();
-        let authority = telegraph_manager::certs::generate_authority().unwrap();
+        let authority = telegraph_service::certs::generate_authority().unwrap();
         std::fs::write(&ca, authority.ca_pem()).unwrap();
         let (ca, timeout) = (Some(ca.path().into()), DurationFlag(Duration::from_secs(60)));
         let query = QueryArgs { data_dir: None, config: None, manager: None, ca, timeout };

@@ -14,8 +14,8 @@ use raft_core::offline::log::verify_log;
 use raft_core::offline::recover::recover_only;
 use raft_core::offline::restore::{Restore, Restored, restore};
 use rustix::process::geteuid;
-use telegraph_manager::admin::Act;
-use telegraph_manager::{ManagerConfig, unix_ms};
+use telegraph_service::admin::Act;
+use telegraph_service::{ManagerConfig, unix_ms};
 use tokio::time::timeout;
 
 use crate::cli::print;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use clap::Args;
 use raft_core::error::StopReason;
 use raft_core::{Event, Node};
-use telegraph_manager::telemetry::Exporter;
-use telegraph_manager::{
+use telegraph_service::telemetry::Exporter;
+use telegraph_service::{
     ConfigError, Manager, ManagerConfig, ManagerError, data_dir, telemetry, troubleshooting,
 };
 use tokio::signal::unix::{Signal, SignalKind, signal};

@@ -9,9 +9,9 @@ use clap::Args;
 use raft_core_net::{Limits, everywhere};
 use rustix::system::uname;
 use serde::Deserialize;
-use telegraph_manager::certs::Files;
-use telegraph_manager::telemetry::LogFormat;
-use telegraph_manager::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy};
+use telegraph_service::certs::Files;
+use telegraph_service::telemetry::LogFormat;
+use telegraph_service::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy};
 
 use crate::cli::assembly::{HostFlag, RAFT_PORT, ScanFlag, Sources, assembly};
 use crate::cli::duration::DurationFlag;

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
-use telegraph_manager::ConfigError;
-use telegraph_manager::certs::CertificateError;
+use telegraph_service::ConfigError;
+use telegraph_service::certs::CertificateError;
 
 /// Error of settings that cannot be used.
 #[derive(Debug, thiserror::Error)]

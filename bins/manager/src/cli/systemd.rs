@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 
 use sd_notify::NotifyState;
-use telegraph_manager::Manager;
+use telegraph_service::Manager;
 
 /// Reports that the manager is ready, once it serves clients. A restart of one manager after the
 /// other can therefore rely on `systemctl restart`.

@@ -14,9 +14,11 @@ use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 use tonic::{Code, Status};
 
+use crate::api::token;
 use crate::clock;
 use crate::telemetry::AUDIT_TARGET;
-use crate::token;
+
+const LOG: &str = "telegraph_manager::admin::audit_log";
 
 /// An administrative act, and the process that asked for it.
 #[derive(Debug, Clone, Serialize)]
@@ -97,7 +99,7 @@ impl Act {
         let Self { act, subject, reason, uid, login_uid: login, .. } = &self;
         tracing::info!(target: AUDIT_TARGET, act, subject, reason, uid, login, outcome, "audit");
         if let Err(error) = self.write(data_dir, outcome).await {
-            tracing::error!(%error, "the outcome of an act is missing from audit.log");
+            tracing::error!(target: LOG, %error, "the outcome of an act is missing from audit.log");
         }
     }
 

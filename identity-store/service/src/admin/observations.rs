@@ -5,7 +5,7 @@ use std::str::FromStr;
 use raft_core::Node;
 use telegraph_proto::admin::Check;
 
-use crate::troubleshooting::advice_on_distance;
+use crate::telemetry::troubleshooting::advice_on_distance;
 
 /// Metrics that are 1 while something is amiss, each with its subject and its meaning.
 const ALARMS: [(&str, &str, &str); 4] = [

@@ -17,10 +17,11 @@ use tonic::{Request, Response, Status};
 use crate::admin::audit_log::Act;
 use crate::admin::{accounts, cluster_status, membership};
 use crate::api::administration::invitation_hash;
-use crate::compaction::Compactor;
+use crate::api::token;
 use crate::edge::state::Edge;
-use crate::troubleshooting::{STARTING, WAS_REMOVED};
-use crate::{telemetry, token};
+use crate::storage::compaction::Compactor;
+use crate::telemetry;
+use crate::telemetry::troubleshooting::{STARTING, WAS_REMOVED};
 
 type Answer<T> = Result<Response<T>, Status>;
 

@@ -14,8 +14,10 @@ use tonic::transport::{Channel, Endpoint, Server};
 use tower::service_fn;
 
 use crate::admin::service::AdminHandle;
-use crate::data_dir::was_removed;
-use crate::troubleshooting::WAS_REMOVED;
+use crate::storage::data_dir::was_removed;
+use crate::telemetry::troubleshooting::WAS_REMOVED;
+
+const LOG: &str = "telegraph_manager::admin::socket";
 
 /// Error of a command for a running manager.
 #[derive(Debug, thiserror::Error)]
@@ -96,7 +98,7 @@ pub(crate) async fn serve(listener: UnixListener, admin: AdminHandle, stop: Canc
     tokio::select! {
         () = accepting => {}
         ended = serving => if let Err(error) = ended {
-            tracing::warn!(%error, "commands for this manager are not answered any more");
+            tracing::warn!(target: LOG, %error, "commands for this manager are not answered any more");
         }
     }
 }

@@ -13,9 +13,11 @@ use telegraph_proto::statement;
 use crate::api::administration::invitation_hash;
 use crate::api::authentication::AuthenticatedUser;
 use crate::api::error::ApiError;
+use crate::api::passwords::Password;
 use crate::api::{Api, check_jump, unexpected};
 use crate::config::RegistrationPolicy;
-use crate::passwords::Password;
+
+const LOG: &str = "telegraph_manager::api::accounts";
 
 /// Data of a registration.
 #[derive(Debug)]
@@ -79,7 +81,7 @@ impl Api {
         match self.propose(&command).await? {
             Reply::Registered { account_id, repeated } => {
                 self.metrics.registrations.one();
-                tracing::debug!(account = account_id.short(), repeated, "registered");
+                tracing::debug!(target: LOG, account = account_id.short(), repeated, "registered");
                 Ok(account_id)
             }
             other => Err(unexpected(&other)),
@@ -235,7 +237,7 @@ impl Api {
         }
         self.check_password(&account.username, password, Some(account), from).await?;
         self.propose_expecting_done(&Command::DeleteAccount { statement }).await?;
-        tracing::debug!(account = account.account_id.short(), "account deleted");
+        tracing::debug!(target: LOG, account = account.account_id.short(), "account deleted");
         Ok(())
     }
 }

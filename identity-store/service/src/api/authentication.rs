@@ -4,8 +4,10 @@ use identity_store::{Account, Session, SessionEnd, SessionOwner};
 
 use crate::api::Api;
 use crate::api::error::ApiError;
+use crate::api::token::{PresentedToken, TokenHash};
 use crate::clock;
-use crate::token::{PresentedToken, TokenHash};
+
+const LOG: &str = "telegraph_manager::api::authentication";
 
 /// Owner of a live session.
 #[derive(Debug, Clone)]
@@ -96,7 +98,7 @@ impl Api {
     async fn update_log_time_for(&self, session: &Session) {
         let updated = self.advance_log_time(|| self.may_have_expired(session));
         if !matches!(tokio::time::timeout(self.deadline, updated).await, Ok(Ok(()))) {
-            tracing::debug!("a session that may have expired is judged by an old time");
+            tracing::debug!(target: LOG, "a session that may have expired is judged by an old time");
         }
     }
 }

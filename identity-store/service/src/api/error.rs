@@ -7,8 +7,8 @@ use raft_core::error::{ProposeError, ReadError};
 use telegraph_proto::account::AccountError;
 use telegraph_proto::statement::StatementError;
 
-use crate::passwords::{HashError, PasswordError};
-use crate::token::RandomnessError;
+use crate::api::passwords::{HashError, PasswordError};
+use crate::api::token::RandomnessError;
 
 /// Error of an action.
 #[derive(Debug, thiserror::Error)]

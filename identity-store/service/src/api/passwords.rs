@@ -12,7 +12,7 @@ use telegraph_proto::rest::Secret;
 use tokio::sync::oneshot;
 use zeroize::Zeroizing;
 
-use crate::fair_queue::{FairQueue, QueueCounts, QueueFull};
+use crate::limits::fair_queue::{FairQueue, QueueCounts, QueueFull};
 
 /// Maximum length of a password, in bytes. bcrypt reads 72 bytes including a closing NUL, and
 /// silently ignores the rest. Longer passwords are refused instead.

@@ -11,7 +11,9 @@ use telegraph_proto::verifier;
 
 use crate::api::Api;
 use crate::api::error::ApiError;
-use crate::passwords::Password;
+use crate::api::passwords::Password;
+
+const LOG: &str = "telegraph_manager::api::recovery";
 
 /// Data of a recovery.
 #[derive(Debug)]
@@ -68,7 +70,9 @@ impl Api {
             Command::ResetPassword { statement, password_hash, sealed_keys: sealed_keys.clone() };
         match self.propose_expecting_done(&command).await {
             Err(ApiError::StaleCredential) if current().await?.sealed_keys == sealed_keys => Ok(()),
-            done => done.inspect(|()| tracing::debug!(account = id.short(), "account recovered")),
+            done => done.inspect(
+                |()| tracing::debug!(target: LOG, account = id.short(), "account recovered"),
+            ),
         }
     }
 }

@@ -11,9 +11,11 @@ use telegraph_proto::rest::Secret;
 use crate::api::addresses::SignedAddress;
 use crate::api::authentication::AuthenticatedUser;
 use crate::api::error::ApiError;
+use crate::api::passwords::Password;
+use crate::api::token::{self, RandomnessError};
 use crate::api::{Api, unexpected};
-use crate::passwords::Password;
-use crate::token::{self, RandomnessError};
+
+const LOG: &str = "telegraph_manager::api::sessions";
 
 /// Time for which a heartbeat waits for the extension of its session. A command that is on its way
 /// to a far leader takes effect all the same, and else the next heartbeat repeats it.
@@ -138,7 +140,7 @@ impl Api {
         let Reply::SessionCreated { expires_unix_ms, ended_sessions } = reply else {
             return Err(unexpected(&reply));
         };
-        tracing::debug!(account = account.account_id.short(), ended_sessions, "logged in");
+        tracing::debug!(target: LOG, account = account.account_id.short(), ended_sessions, "logged in");
         Ok((new, expires_unix_ms))
     }
 
@@ -161,8 +163,8 @@ impl Api {
         };
         match tokio::time::timeout(EXTEND_TIMEOUT, Box::pin(extended)).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::debug!(%error, "a session is not extended yet"),
-            Err(_) => tracing::debug!("a session is not extended in time"),
+            Ok(Err(error)) => tracing::debug!(target: LOG, %error, "a session is not extended yet"),
+            Err(_) => tracing::debug!(target: LOG, "a session is not extended in time"),
         }
     }
 
@@ -174,7 +176,7 @@ impl Api {
     pub(crate) async fn logout(&self, user: &AuthenticatedUser) -> Result<(), ApiError> {
         let sessions = SessionSelector::Token(user.token_hash);
         self.end_sessions(user, sessions).await?;
-        tracing::debug!(account = user.owner.account_id.short(), "logged out");
+        tracing::debug!(target: LOG, account = user.owner.account_id.short(), "logged out");
         Ok(())
     }
 

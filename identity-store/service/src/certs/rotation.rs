@@ -74,7 +74,8 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::{certs, tls};
+    use crate::certs;
+    use crate::certs::tls;
 
     #[test]
     fn in_three_steps_each_certificate_is_trusted_by_the_files_before_and_after() {

@@ -10,12 +10,12 @@ use telegraph_proto::rest::{self, Base64, Secret};
 use crate::api::accounts::{PasswordChange, Registration};
 use crate::api::addresses::SignedAddress;
 use crate::api::authentication::AuthenticatedUser;
+use crate::api::passwords::Password;
 use crate::api::recovery::Recovery;
 use crate::api::sessions::{Login, LoginDevice, NewSession};
 use crate::clock;
 use crate::edge::extract::parse;
 use crate::edge::problem::{Failure, ProblemKind};
-use crate::passwords::Password;
 
 /// Parses a registration request.
 pub(super) fn registration(request: rest::RegisterRequest) -> Result<Registration, Failure> {

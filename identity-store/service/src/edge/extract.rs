@@ -10,9 +10,9 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
+use crate::api::token::PresentedToken;
 use crate::edge::connection::ActiveRequest;
 use crate::edge::problem::{Failure, ProblemKind};
-use crate::token::PresentedToken;
 
 /// Maximum size of a body, in bytes. The largest possible registration takes less than a quarter of
 /// it.

@@ -20,6 +20,8 @@ use crate::edge::response_body::track_response;
 use crate::edge::state::Edge;
 use crate::edge::{routes, shortage};
 
+const LOG: &str = "telegraph_manager::edge::middleware";
+
 /// Header with the request id, in requests and responses.
 const REQUEST_ID: &str = "x-request-id";
 
@@ -37,7 +39,7 @@ pub(super) async fn process_request(
     let _in_progress = edge.tracker.token();
     let (id, language) = (request_id(&request), Language::of(request.headers()));
     let (method, route) = route_labels(&request);
-    let span = tracing::info_span!("request", request_id = %id, method, route, status = Empty);
+    let span = tracing::info_span!(target: LOG, "request", request_id = %id, method, route, status = Empty);
     let started = Instant::now();
     let (mut response, active_request) = match admit_request(&edge, &connection, &request) {
         Ok(active_request) => {
@@ -57,7 +59,7 @@ pub(super) async fn process_request(
     edge.metrics.request(method, route, status.as_u16(), elapsed);
     span.record("status", status.as_u16());
     let ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
-    tracing::debug!(parent: &span, ms, "answered");
+    tracing::debug!(target: LOG, parent: &span, ms, "answered");
     response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept-language"));
     if let Ok(mut id) = HeaderValue::from_str(&id) {
         // Keeps it out of HPACK's table, where it would only displace the headers that repeat.
@@ -130,7 +132,7 @@ async fn run_handler(
 /// Converts a failure to its final form. Returns any other response unchanged.
 fn describe_failure(mut response: Response, id: &str, language: Language) -> Response {
     let Some(failure) = response.extensions_mut().remove::<Failure>() else { return response };
-    tracing::debug!(kind = failure.kind.slug(), request_id = id, "refused");
+    tracing::debug!(target: LOG, kind = failure.kind.slug(), request_id = id, "refused");
     let mut described = failure.describe(id, language);
     // Keeps the router's list of allowed methods.
     for (name, value) in response.headers() {
@@ -151,7 +153,7 @@ fn request_id(request: &Request) -> String {
     match given.filter(is_valid) {
         Some(id) => id.to_owned(),
         // The id only distinguishes requests in a log, so a constant is enough without randomness.
-        None => crate::token::random::<16>().map_or_else(|_| "unnamed".into(), hex::encode),
+        None => crate::api::token::random::<16>().map_or_else(|_| "unnamed".into(), hex::encode),
     }
 }
 

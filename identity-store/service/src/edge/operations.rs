@@ -20,7 +20,9 @@ use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::rest::{HandlerResult, success};
 use crate::edge::state::Edge;
-use crate::{data_dir, telemetry, troubleshooting};
+use crate::storage::data_dir;
+use crate::telemetry;
+use crate::telemetry::troubleshooting;
 
 /// Pause between two looks at the state of a manager that is not ready.
 const READY_PAUSE: Duration = Duration::from_millis(50);

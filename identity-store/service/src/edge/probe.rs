@@ -9,8 +9,8 @@ use telegraph_proto::diagnosis::{Failure, NoCertificate};
 use telegraph_proto::rest;
 
 use crate::certs::SERVER_NAME;
+use crate::certs::tls::{self, TlsError};
 use crate::edge::problem::ProblemKind;
-use crate::tls::{self, TlsError};
 
 /// Error of a request to a manager.
 #[derive(Debug, thiserror::Error)]

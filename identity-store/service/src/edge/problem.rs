@@ -8,6 +8,8 @@ use telegraph_proto::rest::Problem;
 use crate::api::error::ApiError;
 use crate::edge::language::Language;
 
+const LOG: &str = "telegraph_manager::edge::problem";
+
 macro_rules! kinds {
     ($(
         $(#[doc = $doc:literal])+
@@ -207,11 +209,11 @@ impl From<ApiError> for Failure {
             ApiError::LowDisk => ProblemKind::LowDisk,
             ApiError::Updating => ProblemKind::Updating,
             ApiError::Unreadable(error) => {
-                tracing::warn!(%error, "a request finds the view unreadable");
+                tracing::warn!(target: LOG, %error, "a request finds the view unreadable");
                 ProblemKind::Overloaded
             }
             ApiError::Internal(source) => {
-                tracing::error!(error = source.as_ref(), "a request failed by our fault");
+                tracing::error!(target: LOG, error = source.as_ref(), "a request failed by our fault");
                 ProblemKind::Internal
             }
         };

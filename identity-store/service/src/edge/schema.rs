@@ -5,8 +5,8 @@ use identity_store::MAX_DEVICE_NAME;
 use serde_json::{Value, json};
 
 use crate::api::directory::MAX_USERS;
+use crate::api::passwords::MAX_PASSWORD_BYTES;
 use crate::edge::extract::MAX_BODY_BYTES;
-use crate::passwords::MAX_PASSWORD_BYTES;
 
 /// Schema of a JSON object that a route accepts.
 #[derive(Debug, Clone, Copy)]

@@ -17,7 +17,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::api::Api;
 use crate::config::ManagerConfig;
-use crate::metrics::Metrics;
+use crate::telemetry::metrics::Metrics;
 
 /// Maximum number of requests that wait until the manager is ready.
 const READINESS_PLACES: usize = 16;

@@ -7,6 +7,8 @@ use tokio::time::Instant;
 
 use crate::presence::forward;
 
+const LOG: &str = "telegraph_manager::presence::error";
+
 /// Error of a round that did not complete. The next round tries again.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PresenceError {
@@ -44,7 +46,7 @@ impl FailureReporter {
         let error = match outcome {
             Ok(()) => {
                 if self.is_reported {
-                    tracing::info!("presence is kept again");
+                    tracing::info!(target: LOG, "presence is kept again");
                 }
                 *self = Self::new(self.warn_after);
                 return Ok(());
@@ -57,9 +59,9 @@ impl FailureReporter {
         let since = *self.since.get_or_insert_with(Instant::now);
         if !self.is_reported && since.elapsed() >= self.warn_after {
             self.is_reported = true;
-            tracing::warn!(%error, "presence is not kept: who comes and goes here is not seen");
+            tracing::warn!(target: LOG, %error, "presence is not kept: who comes and goes here is not seen");
         }
-        tracing::debug!(%error, "a round of presence was broken off");
+        tracing::debug!(target: LOG, %error, "a round of presence was broken off");
         Ok(())
     }
 }

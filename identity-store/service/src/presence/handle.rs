@@ -8,8 +8,8 @@ use raft_core::membership::Role;
 use telegraph_proto::account::AccountId;
 use tokio::time::Instant;
 
-use crate::metrics::Metrics;
 use crate::presence::inbox::{Inbox, PresenceUpdate};
+use crate::telemetry::metrics::Metrics;
 
 /// Maximum number of renewals in one call between managers.
 pub(crate) const MAX_RENEWALS: usize = 4096;

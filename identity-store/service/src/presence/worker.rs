@@ -15,6 +15,8 @@ use crate::presence::handle::PresenceHandle;
 use crate::presence::inbox::PresenceUpdate;
 use crate::presence::leader::Leader;
 
+const LOG: &str = "telegraph_manager::presence::worker";
+
 /// Maximum time between two commands of a leader's worker. For sessions in use, log time must
 /// advance even without other writes, regardless of this manager's own clock.
 const TICK_INTERVAL: Duration = Duration::from_secs(10 * 60);
@@ -99,7 +101,7 @@ impl PresenceWorker {
             Some(leader) => leader,
             None => {
                 self.node.wait_for_read(ReadLevel::Linearizable, self.deadline).await?;
-                tracing::debug!(term, "everybody online has a full lease");
+                tracing::debug!(target: LOG, term, "everybody online has a full lease");
                 self.next_tick = Instant::now() + TICK_INTERVAL;
                 let (lease, reader) = (self.presence.lease(), self.reader.clone());
                 spawn_blocking(move || Leader::begin(term, lease, reader)).await??
@@ -128,7 +130,7 @@ impl PresenceWorker {
         let command = Command::ChangePresence { term, transitions }.encode();
         let applied = self.node.propose_in_term(term, command, self.deadline).await?;
         let reply = Reply::decode(&applied.reply);
-        tracing::debug!(came, went, ?reply, "presence changed");
+        tracing::debug!(target: LOG, came, went, ?reply, "presence changed");
         self.presence.shared.metrics.presence_changes.add("online", came as u64);
         self.presence.shared.metrics.presence_changes.add("offline", went as u64);
         Ok(())

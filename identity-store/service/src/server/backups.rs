@@ -15,7 +15,9 @@ use tokio::time::{sleep, timeout};
 
 use crate::clock;
 use crate::config::BackupSchedule;
-use crate::metrics::Metrics;
+use crate::telemetry::metrics::Metrics;
+
+const LOG: &str = "telegraph_manager::server::backups";
 
 /// Beginning and end of the names of backups. The time between them sorts them by age.
 const NAME: (&str, &str) = ("telegraph-", ".backup");
@@ -71,7 +73,7 @@ pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metri
             Err(error) => {
                 if !std::mem::replace(&mut is_reported, true) {
                     let directory = schedule.directory.display();
-                    tracing::error!(%directory, error, "there is no new backup: tried each minute");
+                    tracing::error!(target: LOG, %directory, error, "there is no new backup: tried each minute");
                 }
                 sleep(RETRY_PAUSE).await;
             }
@@ -107,7 +109,7 @@ async fn make_if_due(
     let path = schedule.directory.join(format!("{}{time}Z{}", NAME.0, NAME.1));
     let made = node.backup(&path).await.map_err(|error| error.to_string())?;
     metrics.last_backup.set(Duration::from_millis(made.time_unix_ms));
-    tracing::info!(path = %path.display(), last = %made.last, "a backup was made");
+    tracing::info!(target: LOG, path = %path.display(), last = %made.last, "a backup was made");
     let surplus = (existing.len() + 1).saturating_sub(schedule.keep);
     for (old, _) in existing.iter().take(surplus) {
         fs::remove_file(old).map_err(|error| format!("{}: {error}", old.display()))?;
@@ -146,7 +148,7 @@ fn backups_in(
         {
             if checked.reported.insert(path.clone()) {
                 let path = path.display();
-                tracing::warn!(%path, why, "a file among the backups is not counted or deleted");
+                tracing::warn!(target: LOG, %path, why, "a file among the backups is not counted or deleted");
             }
         } else {
             found.push(file);

@@ -8,6 +8,8 @@ use tokio::time::sleep;
 use crate::admin::cluster_status::describe_all;
 use crate::edge::state::Edge;
 
+const LOG: &str = "telegraph_manager::server::departure";
+
 /// Pause between two looks at the others.
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -19,6 +21,7 @@ pub(super) async fn wait_until_expendable(edge: &Edge) {
     while !is_expendable(&describe_all(edge).await, own) {
         if !std::mem::replace(&mut is_reported, true) {
             tracing::warn!(
+                target: LOG,
                 "without this manager, the others are too few to decide anything: it goes on until \
                  one of them returns, or until its time is up"
             );

@@ -8,8 +8,8 @@ use identity_store::StoreError;
 use raft_core::error::{BootstrapError, StartError, StopReason};
 use raft_core_discovery::DiscoveryError;
 
+use crate::certs::tls::TlsError;
 use crate::config::ConfigError;
-use crate::tls::TlsError;
 
 /// Error of a manager that did not start, or reason why it ended.
 #[derive(Debug, thiserror::Error)]

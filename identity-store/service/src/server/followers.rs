@@ -9,10 +9,12 @@ use tokio_util::sync::CancellationToken;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
+use crate::certs::tls;
 use crate::edge::listener::HttpsListener;
 use crate::edge::operations;
 use crate::edge::state::Edge;
-use crate::tls;
+
+const LOG: &str = "telegraph_manager::server::followers";
 
 /// Maximum delay before a change of readiness is reported.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
@@ -28,7 +30,9 @@ pub(super) async fn renew_certificate(
         let renewed = in_force.borrow_and_update().as_ref().map(tls::server_config);
         match renewed {
             Some(Ok(tls)) => https.replace_certificate(tls),
-            Some(Err(error)) => tracing::error!(%error, "clients are shown the old certificate"),
+            Some(Err(error)) => {
+                tracing::error!(target: LOG, %error, "clients are shown the old certificate")
+            }
             None => {}
         }
     }

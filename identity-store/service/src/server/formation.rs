@@ -10,6 +10,8 @@ use tokio::sync::{Mutex, watch};
 
 use crate::edge::state::Edge;
 
+const LOG: &str = "telegraph_manager::server::formation";
+
 /// Returns the answer to discovery requests: the port for clients, and the cluster.
 pub(super) fn discovery_reply(
     rest_addr: SocketAddr,
@@ -37,7 +39,7 @@ pub(super) async fn form_cluster(
         // The node reports the reason.
         Err(BootstrapError::Stopped(_)) => {}
         Err(error) => {
-            tracing::error!(%error, "this manager has no place in its cluster");
+            tracing::error!(target: LOG, %error, "this manager has no place in its cluster");
             edge.set_stopping();
             sender.send_replace(Some(Arc::new(error)));
         }

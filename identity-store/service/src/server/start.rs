@@ -11,11 +11,13 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::admin::service::AdminHandle;
 use crate::admin::socket;
+use crate::api::passwords::PasswordHasher;
 use crate::config::ManagerConfig;
-use crate::data_dir;
-use crate::passwords::PasswordHasher;
 use crate::server::error::ManagerError;
 use crate::server::formation::discovery_reply;
+use crate::storage::data_dir;
+
+const LOG: &str = "telegraph_manager::server::start";
 
 /// Parts that are created where blocking is allowed.
 pub(super) struct Prepared {
@@ -64,6 +66,7 @@ pub(super) async fn bind_discovery(
     match Responder::bind(address, discovery_reply(rest_addr, node)?).await {
         Err(error) if !is_needed && error.kind() == io::ErrorKind::AddrInUse => {
             tracing::warn!(
+                target: LOG,
                 %address,
                 "the UDP port is taken, so clients that search the network do not find this \
                  manager: choose another with --discovery-listen, or `off`"

@@ -14,7 +14,9 @@ use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::metrics::Metrics;
+use crate::telemetry::metrics::Metrics;
+
+const LOG: &str = "telegraph_manager::compaction";
 
 /// Size of the files, as a multiple of the live data, from which a compaction is worth it.
 const WORTHWHILE_FACTOR: u64 = 4;
@@ -74,7 +76,7 @@ impl Compactor {
             if self.reader.size().is_ok_and(is_worthwhile) {
                 pause = ATTEMPT_PAUSE;
                 if let Err(error) = self.compact().await {
-                    tracing::warn!(%error, "the view is not compacted: tried again in an hour");
+                    tracing::warn!(target: LOG, %error, "the view is not compacted: tried again in an hour");
                 }
             }
         }
@@ -105,7 +107,7 @@ impl Compactor {
             metrics.view_compactions.one();
             let (before_bytes, after_bytes) = (before.disk_bytes, reader.size()?.disk_bytes);
             let seconds = began.elapsed().as_secs();
-            tracing::info!(before_bytes, after_bytes, seconds, "the view was compacted");
+            tracing::info!(target: LOG, before_bytes, after_bytes, seconds, "the view was compacted");
             Ok((before_bytes, after_bytes))
         });
         copying.await?

@@ -15,6 +15,8 @@ use identity_store::{IdentityStore, StoreError};
 use raft_core::offline::error::OfflineError;
 use raft_core::offline::rejoin;
 
+const LOG: &str = "telegraph_manager::data_dir";
+
 pub(crate) const VIEW: &str = "view";
 const REMOVED: &str = "admin.removed";
 const BACKED_UP: &str = "admin.backed-up";
@@ -24,6 +26,7 @@ const BACKED_UP: &str = "admin.backed-up";
 pub fn set_aside(data_dir: &Path) -> Result<(), OfflineError> {
     let kept = rejoin::set_aside(data_dir, &[VIEW])?;
     tracing::warn!(
+        target: LOG,
         kept = %kept.display(),
         "another manager has had this name meanwhile: this one joins again, and its outdated data \
          can be deleted"

@@ -29,6 +29,8 @@ use tracing_subscriber::registry::LookupSpan;
 
 use crate::clock;
 
+const LOG: &str = "telegraph_manager::telemetry::otlp";
+
 /// Time between two exports of the metrics.
 const INTERVAL: Duration = Duration::from_secs(15);
 
@@ -91,9 +93,9 @@ impl Exporter {
             let sent = collector.export(ExportMetricsServiceRequest { resource_metrics }).await;
             match (&sent, std::mem::replace(&mut is_failing, sent.is_err())) {
                 (Err(status), false) => {
-                    tracing::warn!(error = status.message(), "the collector takes no metrics");
+                    tracing::warn!(target: LOG, error = status.message(), "the collector takes no metrics");
                 }
-                (Ok(_), true) => tracing::info!("the collector takes metrics again"),
+                (Ok(_), true) => tracing::info!(target: LOG, "the collector takes metrics again"),
                 _ => {}
             }
         }
@@ -202,7 +204,7 @@ mod tests {
     use raft_core_metrics::Page;
 
     use super::*;
-    use crate::metrics::Metrics;
+    use crate::telemetry::metrics::Metrics;
 
     #[test]
     fn every_metric_of_a_page_keeps_its_name_its_labels_and_its_counts() {

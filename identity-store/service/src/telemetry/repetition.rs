@@ -10,7 +10,9 @@ use tracing::field::Field;
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
 
-use crate::limiter::{Limiter, LoginLimit};
+use crate::limits::limiter::{Limiter, LoginLimit};
+
+const LOG: &str = "telegraph_manager::telemetry::repetition";
 
 /// Target of the lines about administrative acts, which are never left out.
 pub(crate) const AUDIT_TARGET: &str = "telegraph_manager::audit";
@@ -40,9 +42,7 @@ impl RepetitionLimit {
 impl<S: Subscriber> Layer<S> for RepetitionLimit {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
         let origin = event.metadata();
-        if *origin.level() > Level::INFO
-            || [AUDIT_TARGET, module_path!()].contains(&origin.target())
-        {
+        if *origin.level() > Level::INFO || [AUDIT_TARGET, LOG].contains(&origin.target()) {
             return true;
         }
         let (mut key, now) = ((origin.callsite(), String::new()), Instant::now());
@@ -56,7 +56,7 @@ impl<S: Subscriber> Layer<S> for RepetitionLimit {
         }
         SUPPRESSED.one();
         if self.warnings.take(&key.0, now).is_ok() {
-            tracing::warn!(line = key.1, "a line repeats: it is written once a minute");
+            tracing::warn!(target: LOG, line = key.1, "a line repeats: it is written once a minute");
         }
         false
     }

@@ -3,8 +3,8 @@
 use std::cell::RefCell;
 
 use super::*;
-use crate::key_values::{KeyValues, Pair};
-use crate::keys::{self, Range};
+use crate::tables::key_values::{KeyValues, Pair};
+use crate::tables::keys::{self, Range};
 use crate::tests::fixtures::entries;
 
 /// A state that records the prefix of each key whose value it returns.

@@ -1,8 +1,8 @@
 //! Invitations: their number, and registrations without one.
 
 use super::*;
-use crate::command::{AdminAction, Command};
-use crate::lookup::Lookup;
+use crate::model::command::{AdminAction, Command};
+use crate::tables::lookup::Lookup;
 
 fn refusal(reply: &Reply) -> Option<RejectionReason> {
     match reply {
@@ -17,7 +17,7 @@ fn ten_thousand_invitations_may_be_open_and_one_that_expires_makes_room() {
     for number in 0..9_999_u16 {
         let mut code_hash = [0; 32];
         code_hash[..2].copy_from_slice(&number.to_be_bytes());
-        twin.insert(crate::keys::invitation(&code_hash), u64::MAX.to_be_bytes().into());
+        twin.insert(crate::tables::keys::invitation(&code_hash), u64::MAX.to_be_bytes().into());
     }
     for (code, now_unix_ms, expected) in
         [(1, 1000, None), (2, 1999, Some(RejectionReason::Malformed)), (3, 2000, None)]
@@ -26,7 +26,7 @@ fn ten_thousand_invitations_may_be_open_and_one_that_expires_makes_room() {
         let entry = entry(code.into(), now_unix_ms, Command::Administer(invite).encode());
         assert_eq!(refusal(&apply_batch(&mut twin, &[entry])[0]), expected, "at {now_unix_ms}");
     }
-    assert!(!twin.contains_key(&crate::keys::invitation(&[1; 32])));
+    assert!(!twin.contains_key(&crate::tables::keys::invitation(&[1; 32])));
 }
 
 #[test]

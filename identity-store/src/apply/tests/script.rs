@@ -13,16 +13,16 @@ use telegraph_proto::identity::{
 };
 use telegraph_proto::statement::sealed_keys_hash;
 
-use crate::account::Account;
-use crate::audit::audit;
-use crate::command::{Command, PresenceTransition, SessionSelector};
-use crate::keys::Range;
-use crate::lookup::Lookup;
-use crate::reply::Reply;
-use crate::session::Session;
+use crate::model::account::Account;
+use crate::model::command::{Command, PresenceTransition, SessionSelector};
+use crate::model::reply::Reply;
+use crate::model::session::Session;
+use crate::tables::keys::Range;
+use crate::tables::lookup::Lookup;
 use crate::tests::fixtures::{
     MemoryState, Person, apply_batch, device, entry, hash, sealed, session, token,
 };
+use crate::view::audit::audit;
 
 /// Plays a story. Panics with the actual results when they differ from the expected ones.
 pub(super) fn play_script(script: &str) {
@@ -164,8 +164,11 @@ impl Stage {
     }
 
     fn online(&self) -> String {
-        let names =
-            crate::key_values::KeyValues::range(&self.twin, &Range::of(crate::keys::ONLINE), 99);
+        let names = crate::tables::key_values::KeyValues::range(
+            &self.twin,
+            &Range::of(crate::tables::keys::ONLINE),
+            99,
+        );
         let all = Lookup(&self.twin).indexed_accounts(names.unwrap()).unwrap();
         all.iter().map(|account| format!("{}\n", account.username)).collect()
     }
@@ -188,7 +191,7 @@ fn describe_account(account: &Account) -> String {
     let names: Vec<&str> = account.devices.iter().map(|device| device.name.as_str()).collect();
     let active = match account.active_device_id {
         Some(active) => account.devices.iter().find(|known| known.device_id == active).unwrap(),
-        None => &crate::account::Device {
+        None => &crate::model::account::Device {
             device_id: DeviceId::new([0; 16]),
             name: "none".into(),
             added_unix_ms: 0,

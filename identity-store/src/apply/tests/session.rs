@@ -170,11 +170,11 @@ fn sessions_that_are_over_make_room_and_live_ones_do_not() {
         let reply = apply_batch(&mut twin, &[entry(50 + n, 3000 + n, login)]).remove(0);
         assert!(matches!(reply, Reply::SessionCreated { .. }), "{reply:?}");
     }
-    let kept = crate::lookup::Lookup(&twin).sessions_of(&alice.id()).unwrap();
+    let kept = crate::tables::lookup::Lookup(&twin).sessions_of(&alice.id()).unwrap();
     assert_eq!(kept.len(), 64);
     let oldest = kept.iter().map(|session| session.created_unix_ms).min().unwrap();
     assert_eq!(oldest, 3036, "the oldest made room");
-    crate::audit::audit(&twin).unwrap();
+    crate::view::audit::audit(&twin).unwrap();
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn only_so_many_devices_are_remembered_and_the_active_one_always() {
         let login = alice.login(&format!("device {n}"), &n.to_string()).encode();
         apply_batch(&mut twin, &[entry(2 + n, 2000 + n, login)]);
     }
-    let account = crate::lookup::Lookup(&twin).account(&alice.id()).unwrap().unwrap();
+    let account = crate::tables::lookup::Lookup(&twin).account(&alice.id()).unwrap().unwrap();
     let names: Vec<&str> = account.devices.iter().map(|device| device.name.as_str()).collect();
     assert_eq!(names.len(), 16);
     assert_eq!(names.last(), Some(&"device 39"));

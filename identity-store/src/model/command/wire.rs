@@ -7,8 +7,8 @@ use telegraph_proto::identity as proto;
 use telegraph_proto::identity::administer::Action;
 use telegraph_proto::identity::command::Command as Wire;
 
-use crate::account::is_device_name;
-use crate::command::{
+use crate::model::account::is_device_name;
+use crate::model::command::{
     AdminAction, Command, MAX_TRANSITIONS, MalformedCommand, PresenceTransition, SessionSelector,
 };
 

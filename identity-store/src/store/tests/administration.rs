@@ -1,14 +1,14 @@
 //! Decisions of operators, and what an observer of presence sees of them.
 
 use super::*;
-use crate::command::{AdminAction, Command};
-use crate::reply::RejectionReason;
+use crate::model::command::{AdminAction, Command};
+use crate::model::reply::RejectionReason;
 
 /// Applies a command one second after the last, and returns the reason if it is refused.
 fn refusal(store: &mut IdentityStore, command: Command) -> Option<RejectionReason> {
     let index = store.view.clock().position.index + 1;
     let replies = store.apply(&[entry(index, 1000 * index, command.encode())], &|_| Vec::new());
-    store.view.read(|tree| crate::audit::audit(tree)).unwrap();
+    store.view.read(|tree| crate::view::audit::audit(tree)).unwrap();
     match Reply::decode(&replies.unwrap()[0]).unwrap() {
         Reply::Rejected(rejection) => Some(rejection.reason),
         _ => None,

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
 
-use crate::audit::audit;
-use crate::command::{Command, PresenceTransition, SessionSelector};
-use crate::digest::digest;
-use crate::lookup::Lookup;
-use crate::reply::Reply;
+use crate::model::command::{Command, PresenceTransition, SessionSelector};
+use crate::model::reply::Reply;
 use crate::store::tests::{image_of, open};
+use crate::tables::digest::digest;
+use crate::tables::lookup::Lookup;
 use crate::tests::fixtures::{
     MemoryState, Person, TestRng, apply_batch, device, entry, hash, sealed, session, token,
 };
+use crate::view::audit::audit;
 
 const DEVICES: [&str; 3] = ["phone", "laptop", "tablet"];
 

@@ -63,7 +63,8 @@ fn flipped_bits_leave_an_older_state_or_none_and_never_a_false_one() {
     let (mut older, mut set_aside) = (0, 0);
     for seed in 0..40 {
         let (dir, mut store, reader) = inhabited();
-        let nothing = crate::digest::digest(&crate::tests::fixtures::MemoryState::new()).unwrap();
+        let nothing =
+            crate::tables::digest::digest(&crate::tests::fixtures::MemoryState::new()).unwrap();
         let mut known = vec![(Vec::new(), nothing)];
         known.push((store.records().unwrap(), reader.digest().unwrap()));
         let dave = [entry(9, 9000, Person::named("dave").register().encode())];
@@ -93,8 +94,8 @@ fn flipped_bits_leave_an_older_state_or_none_and_never_a_false_one() {
 
 #[test]
 fn a_view_that_contradicts_itself_is_set_aside() {
-    use crate::key_values::WriteBatch;
-    use crate::keys;
+    use crate::tables::key_values::WriteBatch;
+    use crate::tables::keys;
     let bob = Person::named("bob");
     let contradictions = [
         (keys::online(&bob.username()), None),
@@ -117,8 +118,8 @@ fn a_view_that_contradicts_itself_is_set_aside() {
 
 #[test]
 fn damage_met_while_running_rebuilds_the_view_at_the_next_start() {
-    use crate::key_values::WriteBatch;
-    use crate::keys;
+    use crate::tables::key_values::WriteBatch;
+    use crate::tables::keys;
     let (dir, mut store, reader) = inhabited();
     let bob = Person::named("bob");
     let garbage = WriteBatch::from([(keys::account(&bob.id()), Some(vec![0xff]))]);

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use super::*;
 use crate::database::{Database, Table, Tables};
-use crate::key_values::{KeyValues, Pair};
+use crate::tables::key_values::{KeyValues, Pair};
 
 /// Database of one table, whose commits end after their first change.
 #[derive(Default)]

@@ -56,7 +56,7 @@ impl Town {
                 let who = self.dice.below(CROWD);
                 let command = match self.dice.below(4) {
                     0 => self.people[who].register(),
-                    1 => crate::command::Command::DeleteAccount {
+                    1 => crate::model::command::Command::DeleteAccount {
                         statement: self.people[who].deletion(2),
                     },
                     _ => self.people[who].login("phone", &self.at.to_string()),
@@ -204,7 +204,7 @@ fn an_image_ends_with_its_store_and_does_not_keep_its_directory() {
     assert!(error.to_string().contains(&StoreError::Closed.to_string()), "{error}");
     let (mut store, reader) = open(dir.path());
     assert_eq!(reader.rebuilds(), 0);
-    assert_eq!(reader.digest().unwrap(), crate::digest::digest(&twin).unwrap());
+    assert_eq!(reader.digest().unwrap(), crate::tables::digest::digest(&twin).unwrap());
     assert!(!store.view.read(|tree| Ok(tree.has_snapshot())).unwrap());
     image_of(&mut store);
 }

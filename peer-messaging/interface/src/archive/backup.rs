@@ -9,23 +9,23 @@ use std::path::Path;
 use peer_messaging::link::ContactLink;
 use peer_messaging::{Messenger, Restore};
 use raft_core_disk::{Disk as _, RealDisk, text};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::local_file::failed;
+use telegraph_sdk::password::Password;
+use telegraph_sdk::profile::settings::Settings;
+use telegraph_sdk::profile::vault::Vault;
+use telegraph_sdk::profile::{AUTHORITY, Profile, ProfileError, RESTORING, STORE, STORE_FILES};
 
 use crate::archive::container::{self, Purpose, Reader, invalid, read_part};
-use crate::error::ClientError;
-use crate::language::{Phrase, phrase};
-use crate::local_file::failed;
-use crate::password::Password;
-use crate::profile::settings::Settings;
-use crate::profile::vault::Vault;
-use crate::profile::{AUTHORITY, Profile, ProfileError, RESTORING, STORE, STORE_FILES};
-use crate::time::in_utc;
+use crate::text::language::{Phrase, phrase};
+use crate::text::time::in_utc;
 
 /// Files of the profile besides the store.
 const FILES: [&str; 5] = ["profile.toml", "vault.json", "config.toml", AUTHORITY, "managers.json"];
 /// Settings that name something of the old machine.
 const LOCAL_SETTINGS: [&str; 4] = ["ca", "password-file", "listen", "advertise"];
 
-pub(crate) fn write(
+pub fn write(
     profile: &Profile,
     messenger: &Messenger,
     owner: &ContactLink,
@@ -43,7 +43,7 @@ pub(crate) fn write(
 }
 
 /// Fails if restoring into `directory` would replace an account or its messages.
-pub(crate) fn check_empty(directory: &Path) -> Result<(), ClientError> {
+pub fn check_empty(directory: &Path) -> Result<(), ClientError> {
     let has_store = directory.join(STORE).exists() && !directory.join(RESTORING).exists();
     if !Profile::has_account(directory) && !has_store {
         return Ok(());
@@ -56,7 +56,7 @@ pub(crate) fn check_empty(directory: &Path) -> Result<(), ClientError> {
 
 /// Makes `directory` a new device with the content of a backup, and without a session. The settings
 /// are written last, so an interrupted call can be repeated.
-pub(crate) fn restore(
+pub fn restore(
     directory: &Path,
     path: &Path,
     passphrase: &Password,

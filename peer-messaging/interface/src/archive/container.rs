@@ -11,11 +11,12 @@ use age::{DecryptError, Decryptor, Encryptor, scrypt};
 use peer_messaging::MAX_PART_BYTES;
 use peer_messaging::file::FileError;
 use serde::{Deserialize, Serialize};
+use telegraph_sdk::account::unix_ms;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::local_file::{self, failed};
+use telegraph_sdk::password::Password;
 
-use crate::account::unix_ms;
-use crate::error::ClientError;
-use crate::local_file::{self, failed};
-use crate::password::Password;
+const LOG: &str = "telegraph_client::archive::container";
 
 const VERSION: u32 = 1;
 /// Binary logarithm of the cost of scrypt: 256 MiB, and 1 GiB at most in what is read. The library
@@ -181,7 +182,7 @@ pub(super) fn invalid(error: impl Error + 'static) -> ClientError {
     if let Some(code) = any.downcast_ref().and_then(io::Error::raw_os_error) {
         return FileError::Io(io::Error::from_raw_os_error(code)).into();
     }
-    tracing::debug!(%error, "not an archive");
+    tracing::debug!(target: LOG, %error, "not an archive");
     ClientError::NotAnArchive
 }
 
@@ -233,6 +234,6 @@ mod tests {
     #[test]
     fn a_failed_read_is_not_called_damage() {
         let error = Reader::of_plain(File::open("/").unwrap(), Purpose::Backup).err().unwrap();
-        assert!(crate::error::chain(&error).contains("directory"), "{error}");
+        assert!(telegraph_sdk::error::chain(&error).contains("directory"), "{error}");
     }
 }

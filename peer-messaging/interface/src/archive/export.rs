@@ -11,18 +11,18 @@ use peer_messaging::conversation::Retention;
 use peer_messaging::file::safe_name;
 use peer_messaging::link::ContactLink;
 use peer_messaging::{ExportPage, Merged, Message, Messenger};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::local_file::{self, failed};
+use telegraph_sdk::password::Password;
 use tokio::runtime::Handle;
 
 use crate::archive::container::{self, Purpose, Reader, invalid, read_part};
 use crate::archive::html::Document;
-use crate::error::ClientError;
-use crate::local_file::{self, failed};
-use crate::password::Password;
+use crate::response::row::MessageRow;
 use crate::response::{Exported, Imported};
-use crate::row::MessageRow;
 
 /// Writes contacts, messages and files, encrypted.
-pub(crate) fn encrypted(
+pub fn encrypted(
     messenger: &Messenger,
     owner: &ContactLink,
     path: &Path,
@@ -63,7 +63,7 @@ pub(crate) fn encrypted(
 }
 
 /// Writes one message on each line.
-pub(crate) fn json_lines(messenger: &Messenger, path: &Path) -> Result<Exported, ClientError> {
+pub fn json_lines(messenger: &Messenger, path: &Path) -> Result<Exported, ClientError> {
     local_file::create(path, 0, |file| {
         for_each_page(messenger, path, |_, page, _| {
             file.write_all(lines(&page.messages).as_bytes()).map_err(failed(path))
@@ -72,7 +72,7 @@ pub(crate) fn json_lines(messenger: &Messenger, path: &Path) -> Result<Exported,
 }
 
 /// Writes a page with all conversations.
-pub(crate) fn html(
+pub fn html(
     messenger: &Messenger,
     owner: &ContactLink,
     path: &Path,
@@ -88,7 +88,7 @@ pub(crate) fn html(
 }
 
 /// Adds what is missing. After an interruption, another call adds the rest.
-pub(crate) fn import(
+pub fn import(
     messenger: &Messenger,
     own: &ContactLink,
     path: &Path,

@@ -4,10 +4,11 @@ use std::fs;
 use std::io::{self, Cursor};
 use std::path::Path;
 
+use telegraph_sdk::profile::{Profile, RESTORING};
+
 use crate::archive::backup::unpack;
 use crate::archive::container::{Purpose, Reader, invalid};
-use crate::profile::{Profile, RESTORING};
-use crate::time::in_utc;
+use crate::text::time::in_utc;
 
 /// Restores the decrypted bytes of a backup into a new profile in `directory`; returns `true` if
 /// they are accepted. The entries yield no more bytes than the container has.

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
-use crate::language::t;
 use crate::output::message::{notes, progress};
-use crate::row::MessageRow;
-use crate::time::local;
+use crate::response::row::MessageRow;
+use crate::text::language::t;
+use crate::text::time::local;
 
 const HEAD: &str = r#"<meta charset="utf-8">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">

@@ -3,21 +3,21 @@
 mod account;
 mod contacts;
 mod files;
-pub(crate) mod messages;
+pub mod messages;
 mod storage;
 
 use peer_messaging::conversation::{ContactStanding, Scope};
 use peer_messaging::{MessengerError, StoreHealth};
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
 
-use crate::client::Client;
-use crate::error::ClientError;
-use crate::language::phrase;
-use crate::request::{Request, Whom};
+use crate::commands::request::{Request, Whom};
+use crate::response::row::is_request;
 use crate::response::{Response, Status};
-use crate::row::is_request;
+use crate::text::language::phrase;
 
 /// Performs a request.
-pub(crate) async fn perform(client: &Client, request: Request) -> Result<Response, ClientError> {
+pub async fn perform(client: &Client, request: Request) -> Result<Response, ClientError> {
     match request.with_plain_name() {
         Request::Send(outgoing) => messages::send(client, outgoing).await,
         Request::Read { with, page, limit, peek, by_time } => {

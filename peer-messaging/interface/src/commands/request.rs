@@ -2,7 +2,7 @@
 //! after a slash: one definition gives the parser, the help and the schema.
 
 mod arguments;
-pub(crate) mod files;
+pub mod files;
 
 use std::path::PathBuf;
 
@@ -11,17 +11,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use telegraph_proto::rest::Secret;
 
-pub(crate) use crate::request::arguments::{
+pub use crate::commands::request::arguments::{
     ConversationSettings, ExportFormat, HistoryPage, MessageRef, Outgoing, Search, TargetStage,
     Verification, Whom,
 };
-use crate::request::files::{FileCommand, NewFile};
-use crate::time::parse_duration;
+use crate::commands::request::files::{FileCommand, NewFile};
+use crate::text::time::parse_duration;
 
 /// Request to the program that holds a profile.
 #[derive(Debug, Clone, PartialEq, Subcommand, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "command", rename_all = "kebab-case", deny_unknown_fields)]
-pub(crate) enum Request {
+pub enum Request {
     /// Finds messages, newest first. Case and accents do not matter.
     Search(Search),
     /// Lists conversations with their last message, pinned ones first.
@@ -258,7 +258,7 @@ pub(crate) enum Request {
 
 impl Request {
     /// Returns the request with the user that it names as the store spells them: `bob` for `@bob`.
-    pub(crate) fn with_plain_name(mut self) -> Self {
+    pub fn with_plain_name(mut self) -> Self {
         if let Self::Search(Search { with: Some(name), .. })
         | Self::Conversation(ConversationSettings { whom: name, .. })
         | Self::Timer { username: name, .. }
@@ -281,7 +281,7 @@ impl Request {
     }
 
     /// Returns `true` if the request can leave something to deliver, and does not wait for that.
-    pub(crate) fn starts_delivery(&self) -> bool {
+    pub fn starts_delivery(&self) -> bool {
         matches!(
             self,
             Self::Timer { .. }
@@ -302,7 +302,7 @@ impl Request {
     }
 
     /// Returns `true` if the time that the request takes depends on the amount of data.
-    pub(crate) fn is_long(&self) -> bool {
+    pub fn is_long(&self) -> bool {
         match self {
             Self::Send(it) => it.file.is_some() || it.forward.is_some(),
             Self::Files { action } => {
@@ -314,7 +314,7 @@ impl Request {
     }
 
     /// Returns the time from which the request reads or searches.
-    pub(crate) fn since_unix_ms(&self) -> Option<u64> {
+    pub fn since_unix_ms(&self) -> Option<u64> {
         match self {
             Self::Read { page: HistoryPage::Since(unix_ms), .. } => Some(*unix_ms),
             Self::Search(search) => search.since_unix_ms,
@@ -323,7 +323,7 @@ impl Request {
     }
 
     /// Returns the message whose transfer a command follows to its end.
-    pub(crate) fn followed_file(&self) -> Option<&MessageRef> {
+    pub fn followed_file(&self) -> Option<&MessageRef> {
         match self.file_command()? {
             FileCommand::Accept { message, background: false } => Some(message),
             FileCommand::Wait(file) => Some(&file.message),
@@ -331,7 +331,7 @@ impl Request {
         }
     }
 
-    pub(crate) fn file_command(&self) -> Option<&FileCommand> {
+    pub fn file_command(&self) -> Option<&FileCommand> {
         if let Self::Files { action } = self { action.as_ref() } else { None }
     }
 }

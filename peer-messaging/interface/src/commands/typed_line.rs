@@ -3,17 +3,17 @@
 use clap::error::ErrorKind;
 use clap::{Command, FromArgMatches, Subcommand};
 
-use crate::cli::{help, words};
-use crate::language::{Language, t};
-use crate::request::{HistoryPage, MessageRef, Request};
-use crate::time::parse_duration;
+use crate::commands::request::{HistoryPage, MessageRef, Request};
+use crate::text::help;
+use crate::text::language::{Language, t};
+use crate::text::time::parse_duration;
 
 /// Number of messages that `/read` shows.
 const READ_LIMIT: u32 = 10;
 
 /// A typed line.
 #[derive(Debug, PartialEq)]
-pub(crate) enum TypedLine<'a> {
+pub enum TypedLine<'a> {
     /// Blank.
     Empty,
     Quit,
@@ -35,7 +35,7 @@ pub(crate) enum TypedLine<'a> {
 impl<'a> TypedLine<'a> {
     /// Parses a line. Only its beginning distinguishes commands from messages: a message may begin
     /// with any word.
-    pub(crate) fn parse(typed: &'a str) -> Self {
+    pub fn parse(typed: &'a str) -> Self {
         // Files, and text copied from them, end with a newline.
         let typed = typed.strip_suffix('\n').unwrap_or(typed);
         if typed.trim().is_empty() {
@@ -86,6 +86,12 @@ impl<'a> TypedLine<'a> {
                 .map_or_else(Self::Invalid, Self::Perform),
         }
     }
+}
+
+/// Splits a typed line into arguments. Double quotes join words.
+pub fn words(line: &str) -> impl Iterator<Item = &str> {
+    let parts = line.split('"').enumerate();
+    parts.flat_map(|(at, it)| if at % 2 == 1 { vec![it] } else { it.split_whitespace().collect() })
 }
 
 /// Parses a name and a duration, which may have spaces without being quoted.

@@ -1,10 +1,10 @@
 //! Contacts, requests and conversations as text.
 
-use crate::escape::{for_terminal, preview, quoted};
-use crate::language::t;
 use crate::output::message::{name, notes};
-use crate::row::ConversationRow;
-use crate::time::{clock, timer};
+use crate::response::row::ConversationRow;
+use crate::text::escape::{for_terminal, preview, quoted};
+use crate::text::language::t;
+use crate::text::time::{clock, timer};
 
 pub(super) fn contact(row: &ConversationRow) -> String {
     let standing = [t!("standing", standing = row.standing)].into_iter();

@@ -1,12 +1,12 @@
 //! Files, exports and imports as text.
 
-use crate::escape::{on_one_line, quoted};
-use crate::language::t;
+use crate::response::row::{ContentRow, MessageRow};
 use crate::response::{Exported, Imported};
-use crate::row::{ContentRow, MessageRow};
+use crate::text::escape::{on_one_line, quoted};
+use crate::text::language::t;
 
 /// Describes the file of a message on one line.
-pub(crate) fn line(row: &MessageRow) -> String {
+pub fn line(row: &MessageRow) -> String {
     let who = if row.direction == "in" {
         format!("{} →", row.with)
     } else {
@@ -16,7 +16,7 @@ pub(crate) fn line(row: &MessageRow) -> String {
 }
 
 /// Returns name, size and state of the file of a message, and the command for the next step.
-pub(crate) fn note(row: &MessageRow) -> Option<String> {
+pub fn note(row: &MessageRow) -> Option<String> {
     let (ContentRow::File { name, size_bytes, width, height, .. }, Some(transfer)) =
         (&row.content, &row.transfer)
     else {
@@ -37,7 +37,7 @@ pub(crate) fn note(row: &MessageRow) -> Option<String> {
 }
 
 /// Describes the state of the file of a message.
-pub(crate) fn progress(row: &MessageRow) -> Option<String> {
+pub fn progress(row: &MessageRow) -> Option<String> {
     let (ContentRow::File { size_bytes, .. }, Some(transfer)) = (&row.content, &row.transfer)
     else {
         return None;
@@ -50,7 +50,7 @@ pub(crate) fn progress(row: &MessageRow) -> Option<String> {
 }
 
 /// Formats a size such as `1.5 MiB`.
-pub(crate) fn size(bytes: u64) -> String {
+pub fn size(bytes: u64) -> String {
     let unit = [(30, "GiB"), (20, "MiB"), (10, "KiB")].into_iter().find(|it| bytes >> it.0 > 0);
     unit.map_or(format!("{bytes} B"), |(bits, name)| {
         format!("{:.1} {name}", bytes as f64 / f64::from(1 << bits))

@@ -5,19 +5,19 @@ use std::collections::BTreeSet;
 
 use unicode_segmentation::UnicodeSegmentation;
 
-use crate::escape::{for_terminal, on_one_line, quoted};
-use crate::language::t;
 use crate::output::file;
-use crate::row::{ContentRow, MessageRow, Progress, SpanRow};
-use crate::stdout;
-use crate::time::{clock, date_and_clock, timer};
+use crate::output::stdout;
+use crate::response::row::{ContentRow, MessageRow, Progress, SpanRow};
+use crate::text::escape::{for_terminal, on_one_line, quoted};
+use crate::text::language::t;
+use crate::text::time::{clock, date_and_clock, timer};
 
 /// Prefix of the second and further lines of a message, so that none of them looks like another
 /// message.
 const CONTINUATION: &str = "      | ";
 
 /// Formats a message as one line, or as several that cannot be mistaken for more than one message.
-pub(crate) fn in_history(row: &MessageRow) -> String {
+pub fn in_history(row: &MessageRow) -> String {
     let line = line(row, &date_and_clock(row.composed_unix_ms), " →");
     match (row.direction.as_str(), row.progress.stage.as_str()) {
         ("in", "read") => line,
@@ -26,22 +26,22 @@ pub(crate) fn in_history(row: &MessageRow) -> String {
 }
 
 /// Formats a message as `run` shows it.
-pub(crate) fn in_chat(row: &MessageRow) -> String {
+pub fn in_chat(row: &MessageRow) -> String {
     line(row, &clock(row.composed_unix_ms), "")
 }
 
-pub(crate) fn progress(progress: &Progress) -> String {
+pub fn progress(progress: &Progress) -> String {
     let stage = t!("stage", stage = progress.stage);
     progress.cause.as_ref().map_or(stage.clone(), |cause| on_one_line(&format!("{stage}: {cause}")))
 }
 
 /// Returns a username with its nickname. The username stays, because commands take only that.
-pub(crate) fn name(username: &str, nickname: Option<&str>) -> String {
+pub fn name(username: &str, nickname: Option<&str>) -> String {
     nickname.map_or(username.to_owned(), |nickname| format!("{nickname} ({username})"))
 }
 
 /// Returns what there is to say about a message besides its text, after a space; or nothing.
-pub(crate) fn notes(row: &MessageRow) -> String {
+pub fn notes(row: &MessageRow) -> String {
     let notes = [
         match &row.content {
             ContentRow::Text => None,

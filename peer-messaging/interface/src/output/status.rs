@@ -1,13 +1,15 @@
 //! State of the client, of its account and of one message, as text.
 
-use crate::client::WhoAmI;
-use crate::escape::for_terminal;
-use crate::language::t;
+use telegraph_sdk::client::WhoAmI;
+use telegraph_sdk::presence::port_mapping::PortMapping;
+use telegraph_sdk::session::SessionState;
+
 use crate::output::message::{in_history, progress};
-use crate::presence::port_mapping::PortMapping;
+use crate::response::row::MessageRow;
 use crate::response::{SendStatus, Status};
-use crate::row::MessageRow;
-use crate::time::precise;
+use crate::text::escape::for_terminal;
+use crate::text::language::t;
+use crate::text::time::precise;
 
 pub(super) fn whoami(who: &WhoAmI) -> String {
     let locked = || t!("locked");
@@ -16,7 +18,7 @@ pub(super) fn whoami(who: &WhoAmI) -> String {
         (t!("label-account"), who.account_id.clone().unwrap_or_else(locked)),
         (t!("label-device"), who.device_id.clone()),
         (t!("label-cluster"), who.cluster_id.clone().unwrap_or_else(|| t!("no-cluster"))),
-        (t!("label-session"), who.session.to_string()),
+        (t!("label-session"), session(&who.session)),
         (t!("label-address"), who.address.clone().unwrap_or_else(|| t!("not-online"))),
         (t!("label-pending"), who.pending.map_or_else(locked, |count| count.to_string())),
         (t!("label-managers"), who.managers.join(", ")),
@@ -88,4 +90,15 @@ fn table(rows: &[(String, String)]) -> String {
     let rows = rows.iter().filter(|(_, value)| !value.is_empty());
     let lines = rows.map(|(name, value)| format!("{name:<width$}  {}", for_terminal(value, " ")));
     lines.collect::<Vec<_>>().join("\n")
+}
+
+fn session(state: &SessionState) -> String {
+    match state {
+        SessionState::None => t!("session-none"),
+        SessionState::Live { until_unix_ms } => {
+            t!("session-live", until = date_and_clock(*until_unix_ms))
+        }
+        SessionState::Over { why } => t!("session-over", why),
+        SessionState::Unconfirmed { why } => t!("session-unconfirmed", why),
+    }
 }

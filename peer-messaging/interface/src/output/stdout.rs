@@ -26,12 +26,12 @@ static WRITTEN: AtomicU64 = AtomicU64::new(0);
 static IS_PLAIN: AtomicBool = AtomicBool::new(false);
 
 /// Makes [`is_styled`] return `false` from now on.
-pub(crate) fn disable_styles() {
+pub fn disable_styles() {
     IS_PLAIN.store(true, Ordering::Relaxed);
 }
 
 /// Writes one line. Fails when stdout is closed or cannot be written.
-pub(crate) fn write_line(text: &str) -> io::Result<()> {
+pub fn write_line(text: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     writeln!(out, "{text}").and_then(|()| out.flush())?;
     let bytes = u64::try_from(text.len()).unwrap_or(u64::MAX).saturating_add(1);
@@ -40,14 +40,14 @@ pub(crate) fn write_line(text: &str) -> io::Result<()> {
 }
 
 /// Returns `true` if stdout is a terminal on which styles are wanted.
-pub(crate) fn is_styled() -> bool {
+pub fn is_styled() -> bool {
     let is_plain = IS_PLAIN.load(Ordering::Relaxed)
         || std::env::var_os("TERM").is_some_and(|name| name == "dumb");
     io::stdout().is_terminal() && !is_plain && std::env::var_os("NO_COLOR").is_none() && !cfg!(test)
 }
 
 /// Returns the number of bytes written so far.
-pub(crate) fn written() -> u64 {
+pub fn written() -> u64 {
     WRITTEN.load(Ordering::Acquire)
 }
 
@@ -57,7 +57,7 @@ pub(crate) fn written() -> u64 {
 /// A reader takes all available data at once, and may process it later. The next line should
 /// therefore be written only when the reader has processed this one and asks for more. This
 /// function gives it a moment for that.
-pub(crate) fn consumed() -> (u64, io::Result<()>) {
+pub fn consumed() -> (u64, io::Result<()>) {
     let out = io::stdout();
     let is_pipe = fstat(&out).is_ok_and(|s| FileType::from_raw_mode(s.st_mode) == FileType::Fifo);
     if !is_pipe {
@@ -77,7 +77,7 @@ pub(crate) fn consumed() -> (u64, io::Result<()>) {
 }
 
 /// Waits until everything written was consumed. Fails when the reader is gone before that.
-pub(crate) async fn wait_until_consumed() -> io::Result<()> {
+pub async fn wait_until_consumed() -> io::Result<()> {
     let mut pause = MIN_CHECK_INTERVAL;
     loop {
         match consumed() {

@@ -6,32 +6,32 @@ use std::{fmt, io};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use telegraph_sdk::error::{ClientError, ERROR, USAGE, chain};
 
-use crate::error::{ClientError, ERROR, USAGE, chain};
-use crate::language::{Language, Phrase, phrase};
+use crate::text::language::{Language, Phrase, phrase};
 
 /// Failure of a request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct CommandError {
+pub struct CommandError {
     /// Exit code of `telegraph` for this failure.
-    pub(crate) exit_code: u8,
+    pub exit_code: u8,
     /// Description in English.
-    pub(crate) message: String,
+    pub message: String,
     #[serde(flatten)]
-    pub(crate) phrase: Phrase,
+    pub phrase: Phrase,
 }
 
 impl CommandError {
-    pub(crate) fn new(exit_code: u8, phrase: Phrase) -> Self {
+    pub fn new(exit_code: u8, phrase: Phrase) -> Self {
         Self { exit_code, message: phrase.english(), phrase }
     }
 
-    pub(crate) fn usage(phrase: Phrase) -> Self {
+    pub fn usage(phrase: Phrase) -> Self {
         Self::new(USAGE, phrase)
     }
 
     /// Failure to print on stdout.
-    pub(crate) fn output(error: &io::Error) -> Self {
+    pub fn output(error: &io::Error) -> Self {
         Self::new(ERROR, phrase!("error-stdout", error))
     }
 }

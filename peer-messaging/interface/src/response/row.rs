@@ -9,78 +9,78 @@ use peer_messaging::{Correspondent, DeliveryStage, Direction, Message, Messenger
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::language::{Phrase, phrase};
-pub(crate) use crate::row::account::{DeviceRow, PeerRow, SessionRow};
+pub use crate::response::row::account::{DeviceRow, PeerRow, SessionRow};
+use crate::text::language::{Phrase, phrase};
 
 /// One message of the history.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct MessageRow {
+pub struct MessageRow {
     /// Number in this profile, from 1, in the order of arrival or import.
-    pub(crate) number: u64,
+    pub number: u64,
     /// UUIDv7.
-    pub(crate) message_id: String,
+    pub message_id: String,
     /// The contact: recipient or sender.
-    pub(crate) with: String,
+    pub with: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) nickname: Option<String>,
+    pub nickname: Option<String>,
     /// True while the contact was neither answered nor accepted.
     #[serde(default)]
-    pub(crate) stranger: bool,
+    pub stranger: bool,
     /// `in` or `out`.
-    pub(crate) direction: String,
+    pub direction: String,
     #[serde(flatten)]
-    pub(crate) content: ContentRow,
+    pub content: ContentRow,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) transfer: Option<TransferRow>,
+    pub transfer: Option<TransferRow>,
     /// True if the message was exchanged with a key that the contact no longer has.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) former_key: bool,
+    pub former_key: bool,
     /// True for an unread message that may have been shown before, for example just before a crash.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) repeated: bool,
+    pub repeated: bool,
     /// Text as it was sent. Escape it before it is shown.
-    pub(crate) text: String,
+    pub text: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) spans: Vec<SpanRow>,
+    pub spans: Vec<SpanRow>,
     /// Id of the message that this one answers.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) reply_to_id: Option<String>,
+    pub reply_to_id: Option<String>,
     /// Number of that message, if it is in this conversation.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) reply_to: Option<u64>,
+    pub reply_to: Option<u64>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) forwarded: bool,
+    pub forwarded: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) own_reaction: Option<String>,
+    pub own_reaction: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) their_reaction: Option<String>,
+    pub their_reaction: Option<String>,
     /// True for a received message when an earlier one of the same sender is missing here.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) gap: bool,
+    pub gap: bool,
     /// Time by the sender's clock.
-    pub(crate) composed_unix_ms: u64,
+    pub composed_unix_ms: u64,
     #[serde(flatten)]
-    pub(crate) progress: Progress,
+    pub progress: Progress,
     /// Number of finished attempts to deliver a sent message.
-    pub(crate) attempts: u64,
+    pub attempts: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) last_attempt_unix_ms: Option<u64>,
+    pub last_attempt_unix_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) next_attempt_unix_ms: Option<u64>,
+    pub next_attempt_unix_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) delivered_unix_ms: Option<u64>,
+    pub delivered_unix_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) read_unix_ms: Option<u64>,
+    pub read_unix_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) edited_unix_ms: Option<u64>,
+    pub edited_unix_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) expires_unix_ms: Option<u64>,
+    pub expires_unix_ms: Option<u64>,
 }
 
 /// Kind of a message.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "content", rename_all = "kebab-case")]
-pub(crate) enum ContentRow {
+pub enum ContentRow {
     #[default]
     Text,
     /// Offer of a file; of a picture if it has a width. The name is made harmless.
@@ -103,74 +103,74 @@ pub(crate) enum ContentRow {
 
 /// Transfer of a file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct TransferRow {
+pub struct TransferRow {
     /// `offered`, `waiting`, `transferring`, `disk-full`, `disk-error`, `paused`, `paused-by-peer`,
     /// `held`, `complete`, `removed`, `declined`, `withdrawn` or `corrupt`.
-    pub(crate) state: String,
-    pub(crate) done_bytes: u64,
+    pub state: String,
+    pub done_bytes: u64,
     /// True if the whole file is in this profile.
-    pub(crate) stored: bool,
+    pub stored: bool,
 }
 
 /// Formatted part of a text: a range of its bytes in UTF-8, without `end`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct SpanRow {
-    pub(crate) start: usize,
-    pub(crate) end: usize,
+pub struct SpanRow {
+    pub start: usize,
+    pub end: usize,
     /// `bold`, `italic`, `strikethrough`, `code` or `plain`.
-    pub(crate) style: String,
+    pub style: String,
 }
 
 /// Stage of a message, and the reason why it gets no further.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Progress {
+pub struct Progress {
     /// `pending`, `sent`, `delivered`, `read`, `held`, `failed` or `cancelled` for a sent message;
     /// `read` or `unread` for a received one.
-    pub(crate) stage: String,
+    pub stage: String,
     /// Reason in English.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) reason: Option<String>,
+    pub reason: Option<String>,
     /// Reason with the code `not-accepted`, `held-blocked`, `held-key-changed`, `imported-unsent`,
     /// `contact-outdated`, `contact-gone` or `refused`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) cause: Option<Phrase>,
+    pub cause: Option<Phrase>,
 }
 
 /// Conversation with a user of any standing.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ConversationRow {
+pub struct ConversationRow {
     /// Absent while no name is known for the account.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) username: Option<String>,
-    pub(crate) account_id: String,
+    pub username: Option<String>,
+    pub account_id: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) nickname: Option<String>,
+    pub nickname: Option<String>,
     /// Name that the user has chosen. It proves nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) display_name: Option<String>,
+    pub display_name: Option<String>,
     /// `known`, `stranger`, `ignored`, `blocked`, or `you` for the notes to oneself.
-    pub(crate) standing: String,
+    pub standing: String,
     /// True if the safety number was compared.
-    pub(crate) verified: bool,
+    pub verified: bool,
     /// Account that the managers name instead. Nothing is sent until `accept-key` or `verify`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) new_account_id: Option<String>,
+    pub new_account_id: Option<String>,
     /// True if the user had not accepted this account when they last answered.
-    pub(crate) awaits_acceptance: bool,
-    pub(crate) unread: u64,
-    pub(crate) pending: u64,
+    pub awaits_acceptance: bool,
+    pub unread: u64,
+    pub pending: u64,
     /// Number of messages that a stranger has left.
-    pub(crate) request_messages: u64,
+    pub request_messages: u64,
     /// Absent unless the user is known.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) last_message: Option<MessageRow>,
+    pub last_message: Option<MessageRow>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) draft: Option<String>,
-    pub(crate) muted: bool,
-    pub(crate) archived: bool,
-    pub(crate) pinned: bool,
+    pub draft: Option<String>,
+    pub muted: bool,
+    pub archived: bool,
+    pub pinned: bool,
     /// Lifetime of new messages; 0 for ever.
-    pub(crate) timer_seconds: u32,
+    pub timer_seconds: u32,
 }
 
 impl From<&Conversation> for ConversationRow {
@@ -285,36 +285,36 @@ impl From<&Message> for MessageRow {
 }
 
 /// Returns `true` if a message was received and not shown yet.
-pub(crate) fn is_unread(message: &Message) -> bool {
+pub fn is_unread(message: &Message) -> bool {
     message.direction == Direction::Incoming && message.read_unix_ms.is_none()
 }
 
 /// Returns `true` if a stranger waits for a decision.
-pub(crate) fn is_request(conversation: &Conversation) -> bool {
+pub fn is_request(conversation: &Conversation) -> bool {
     conversation.standing == ContactStanding::Stranger && conversation.request_messages > 0
 }
 
 impl MessageRow {
     /// Describes a message, with what only the running messenger knows about its delay.
-    pub(crate) fn explained(messenger: &Messenger, message: &Message) -> Self {
+    pub fn explained(messenger: &Messenger, message: &Message) -> Self {
         let row = Self::from(message);
         Self { progress: row.progress.explained(messenger, &message.with), ..row }
     }
 
-    pub(crate) fn is_own(&self) -> bool {
+    pub fn is_own(&self) -> bool {
         self.direction == "out"
     }
 
-    pub(crate) fn is_unread(&self) -> bool {
+    pub fn is_unread(&self) -> bool {
         self.progress.stage == "unread"
     }
 
     /// Returns `true` if the message is in the outbox.
-    pub(crate) fn is_waiting(&self) -> bool {
+    pub fn is_waiting(&self) -> bool {
         ["pending", "sent", "held"].contains(&&*self.progress.stage)
     }
 
-    pub(crate) fn has_received_picture(&self) -> bool {
+    pub fn has_received_picture(&self) -> bool {
         self.direction == "in"
             && matches!(self.content, ContentRow::File { width: 1.., .. })
             && self.transfer.as_ref().is_some_and(|it| it.stored)
@@ -323,26 +323,26 @@ impl MessageRow {
 
 impl ConversationRow {
     /// Returns the name by which requests refer to the conversation.
-    pub(crate) fn whom(&self) -> &str {
+    pub fn whom(&self) -> &str {
         self.username.as_deref().unwrap_or(&self.account_id)
     }
 
-    pub(crate) fn is_accepted(&self) -> bool {
+    pub fn is_accepted(&self) -> bool {
         ["known", "you"].contains(&&*self.standing)
     }
 
     /// Returns `true` if the conversation is left out of the usual list.
-    pub(crate) fn is_put_away(&self) -> bool {
+    pub fn is_put_away(&self) -> bool {
         !self.is_request() && (self.archived || ["ignored", "blocked"].contains(&&*self.standing))
     }
 
-    pub(crate) fn is_request(&self) -> bool {
+    pub fn is_request(&self) -> bool {
         self.standing == "stranger" && self.request_messages > 0
     }
 }
 
 impl Progress {
-    pub(crate) fn of(message: &Message) -> Self {
+    pub fn of(message: &Message) -> Self {
         if is_unread(message) {
             return Self { stage: "unread".into(), ..Self::default() };
         }
@@ -350,7 +350,7 @@ impl Progress {
     }
 
     /// Describes a message to `who`.
-    pub(crate) fn new(who: &str, stage: &DeliveryStage, is_request: bool) -> Self {
+    pub fn new(who: &str, stage: &DeliveryStage, is_request: bool) -> Self {
         let request = is_request.then(|| phrase!("not-accepted", who));
         let (stage, cause) = match stage {
             DeliveryStage::Pending => ("pending", request),
@@ -373,7 +373,7 @@ impl Progress {
     }
 
     /// Adds the reason of a message that is pending because `who` is outdated or gone.
-    pub(crate) fn explained(self, messenger: &Messenger, who: &Correspondent) -> Self {
+    pub fn explained(self, messenger: &Messenger, who: &Correspondent) -> Self {
         let cause = match &who.account_id {
             _ if self.stage != "pending" => return self,
             it if messenger.is_gone(it) => phrase!("contact-gone", who),

@@ -11,10 +11,10 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, ValueEnum};
 use raft_core_disk::{RealDisk, replace};
 use serde::Serialize;
+use telegraph_sdk::local_file::failed;
 
-use crate::command_error::CommandError;
-use crate::language::{Language, phrase, t};
-use crate::local_file::failed;
+use crate::response::command_error::CommandError;
+use crate::text::language::{Language, phrase, t};
 
 /// Flags that the file cannot set: its own place, and what differs from one call to the next.
 const NO_SETTINGS: [&str; 3] = ["profile", "json", "peek"];
@@ -27,11 +27,11 @@ pub(super) struct ConfigFile {
 
 /// Setting as it is in effect.
 #[derive(Debug, Serialize)]
-pub(crate) struct Setting {
-    pub(crate) name: String,
-    pub(crate) value: Option<String>,
+pub struct Setting {
+    pub name: String,
+    pub value: Option<String>,
     /// `flag`, `environment`, `file`, `profile` or `default`.
-    pub(crate) source: &'static str,
+    pub source: &'static str,
 }
 
 impl ConfigFile {
@@ -101,7 +101,7 @@ impl ConfigFile {
 
 impl Setting {
     /// Returns a line for the file, with the source as a comment.
-    pub(crate) fn to_toml(&self) -> String {
+    pub fn to_toml(&self) -> String {
         let Some(value) = self.value.clone() else { return format!("# {} =", self.name) };
         let line = format!("{} = {}", self.name, toml::Value::String(value));
         format!("{line:<40} # {}", t!("source", source = self.source))
@@ -109,7 +109,7 @@ impl Setting {
 }
 
 /// Changes settings in the file, and keeps the rest of it with its comments.
-pub(crate) fn save(profile: &Path, new: &[(&str, toml_edit::Value)]) -> Result<(), CommandError> {
+pub fn save(profile: &Path, new: &[(&str, toml_edit::Value)]) -> Result<(), CommandError> {
     let path = profile.join("config.toml");
     let old = match raft_core_disk::text::read(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
@@ -153,7 +153,7 @@ pub(super) fn check_switches(words: &[OsString]) -> Result<(), CommandError> {
 }
 
 /// Returns `true` if the arguments ask for JSON.
-pub(crate) fn wants_json(words: &[OsString]) -> bool {
+pub fn wants_json(words: &[OsString]) -> bool {
     use clap::builder::{BoolishValueParser, TypedValueParser};
     let parse = |it: OsString| BoolishValueParser::new().parse(&Command::new(""), None, it).ok();
     early(words, "json").and_then(parse) == Some(true)

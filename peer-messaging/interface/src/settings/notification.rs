@@ -5,11 +5,11 @@ use std::io::{self, IsTerminal, Write};
 
 use clap::ValueEnum;
 
-use crate::language::t;
+use crate::text::language::t;
 
 /// Kind of notification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Notify {
+pub enum Notify {
     Off,
     /// Rings the bell.
     Sound,
@@ -18,7 +18,7 @@ pub(crate) enum Notify {
 }
 
 impl Notify {
-    pub(crate) fn message_from(self, who: &dyn std::fmt::Display) {
+    pub fn message_from(self, who: &dyn std::fmt::Display) {
         let sequence = match self {
             _ if !io::stderr().is_terminal() => return,
             Self::Off => return,

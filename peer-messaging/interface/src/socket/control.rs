@@ -20,6 +20,9 @@ use raft_core_net::{
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::TEMPORARY;
+use telegraph_sdk::profile::Profile;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::Semaphore;
@@ -28,15 +31,14 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use zeroize::Zeroizing;
 
-use crate::client::Client;
-use crate::command_error::CommandError;
-use crate::error::TEMPORARY;
-use crate::language::phrase;
-use crate::perform::perform;
-use crate::profile::Profile;
-use crate::request::Request;
+use crate::commands::perform::perform;
+use crate::commands::request::Request;
 use crate::response::Response;
-use crate::subscription::{self, EventRow};
+use crate::response::command_error::CommandError;
+use crate::socket::subscription::{self, EventRow};
+use crate::text::language::phrase;
+
+const LOG: &str = "telegraph_client::control";
 
 /// Maximum number of bytes in a request. The longest message, escaped, fits several times.
 const MAX_REQUEST_BYTES: u64 = 256 << 10;
@@ -74,7 +76,7 @@ enum Line {
 
 /// Reason why the process that holds the profile gave no answer.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ControlError {
+pub enum ControlError {
     /// No process is listening, so nothing was requested.
     #[error("nobody answers for it")]
     NotListening(#[source] io::Error),
@@ -85,7 +87,7 @@ pub(crate) enum ControlError {
 
 /// Listening side of the socket.
 #[derive(Debug)]
-pub(crate) struct ControlServer {
+pub struct ControlServer {
     path: PathBuf,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -94,7 +96,7 @@ pub(crate) struct ControlServer {
 impl ControlServer {
     /// Listens in the profile's directory. The caller holds the profile, so a socket found there
     /// belongs to a process that has ended.
-    pub(crate) fn bind(client: Client, directory: &Path) -> io::Result<Self> {
+    pub fn bind(client: Client, directory: &Path) -> io::Result<Self> {
         let path = Profile::socket_of(directory);
         let listener = listen_local(&path)?;
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
@@ -103,7 +105,7 @@ impl ControlServer {
     }
 
     /// Stops listening, once all running commands are answered.
-    pub(crate) async fn finish(self) {
+    pub async fn finish(self) {
         self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;
@@ -112,21 +114,21 @@ impl ControlServer {
 
     /// Stops listening. Running commands get [`SHUTDOWN_TIMEOUT`] to be answered: one of them may
     /// be waiting until the recipient reads a message.
-    pub(crate) async fn shutdown(self) {
+    pub async fn shutdown(self) {
         self.stop.cancel();
         self.tasks.close();
         if tokio::time::timeout(SHUTDOWN_TIMEOUT, self.tasks.wait()).await.is_err() {
-            tracing::debug!("a command was still waiting");
+            tracing::debug!(target: LOG, "a command was still waiting");
         }
         if let Err(error) = fs::remove_file(&self.path) {
-            tracing::debug!(%error, "the socket was gone already");
+            tracing::debug!(target: LOG, %error, "the socket was gone already");
         }
     }
 }
 
 /// Returns `true` if the process that holds the profile accepts connections. A socket file may
 /// outlive its process.
-pub(crate) async fn is_listening(directory: &Path) -> bool {
+pub async fn is_listening(directory: &Path) -> bool {
     connect_local(&Profile::socket_of(directory)).await.is_ok()
 }
 
@@ -151,7 +153,7 @@ async fn serve(
             if let Err(error) =
                 Box::pin(serve_connection(stream, &client, &subscribers, &stop)).await
             {
-                tracing::debug!(%error, "a command went away");
+                tracing::debug!(target: LOG, %error, "a command went away");
             }
         });
     }
@@ -241,7 +243,7 @@ async fn write_line(
 
 /// Sends a request to the process that holds the profile in `directory`. Returns its answer, and
 /// the connection, on which events may follow.
-pub(crate) async fn send_request(
+pub async fn send_request(
     directory: &Path,
     request: &Request,
 ) -> Result<(Result<Response, CommandError>, BufReader<UnixStream>), ControlError> {
@@ -258,14 +260,14 @@ pub(crate) async fn send_request(
 }
 
 /// Reads a reply or an event. Fails if the connection ends before the line does.
-pub(crate) async fn read_line(stream: &mut BufReader<UnixStream>) -> io::Result<String> {
+pub async fn read_line(stream: &mut BufReader<UnixStream>) -> io::Result<String> {
     let mut line = String::new();
     stream.take(MAX_RESPONSE_BYTES).read_line(&mut line).await?;
     if line.pop() == Some('\n') { Ok(line) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
 }
 
 /// Returns the JSON Schema of all lines.
-pub(crate) fn schema() -> String {
+pub fn schema() -> String {
     format!("{:#}", schemars::schema_for!(Line).as_value())
 }
 

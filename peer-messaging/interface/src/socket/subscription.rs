@@ -8,11 +8,11 @@ use peer_messaging::conversation::{Subject, Update, UpdateKind};
 use peer_messaging::{Event, Message, Messenger, MessengerError, StoreError, StoreHealth};
 use schemars::JsonSchema;
 use serde::Serialize;
+use telegraph_sdk::client::Client;
 use tokio::sync::broadcast::error::RecvError;
 
-use crate::client::Client;
-use crate::event_text::describe;
-use crate::row::{ConversationRow, MessageRow};
+use crate::response::row::{ConversationRow, MessageRow};
+use crate::text::event_text::describe;
 
 /// Number of updates that are read at a time.
 const PAGE: usize = 64;
@@ -21,7 +21,7 @@ const RETRY: Duration = Duration::from_millis(500);
 
 /// Event for a subscriber.
 #[derive(Debug, Default, Serialize, JsonSchema)]
-pub(crate) struct EventRow {
+pub struct EventRow {
     /// With a cursor: `added`, `stage`, `edited`, `deleted`, `reacted`, `removed`, `file` or
     /// `conversation`. Without: `typing`, `transfer` (progress of a file), `store-waiting`,
     /// `store-well`, `contact-outdated`, or a state of the client such as `managers-away`.
@@ -47,7 +47,7 @@ pub(crate) struct EventRow {
 }
 
 /// Returns the updates after a cursor, until the store is closed or found damaged.
-pub(crate) fn updates(messenger: Messenger, after: u64) -> BoxStream<'static, Update> {
+pub fn updates(messenger: Messenger, after: u64) -> BoxStream<'static, Update> {
     let pages = stream::unfold((messenger, after), |(messenger, after)| async move {
         loop {
             match messenger.updates(after, PAGE).await {
@@ -66,7 +66,7 @@ pub(crate) fn updates(messenger: Messenger, after: u64) -> BoxStream<'static, Up
 }
 
 /// Returns the events without a cursor, from now on.
-pub(crate) fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'static, EventRow> {
+pub fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'static, EventRow> {
     let live = stream::unfold(
         (messenger.events(), messenger.clone()),
         |(mut events, messenger)| async move {
@@ -148,7 +148,7 @@ impl From<&Update> for EventRow {
 
 impl EventRow {
     /// Returns the event for the progress of a file.
-    pub(crate) fn transfer(message: &Message) -> Self {
+    pub fn transfer(message: &Message) -> Self {
         Self {
             event: "transfer",
             number: Some(message.number),

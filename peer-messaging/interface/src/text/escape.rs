@@ -1,9 +1,9 @@
 //! Makes text of other users safe for a terminal.
 
-pub(crate) use telegraph_proto::text::printable as on_one_line;
+pub use telegraph_proto::text::printable as on_one_line;
 use unicode_segmentation::UnicodeSegmentation;
 
-use crate::language::t;
+use crate::text::language::t;
 
 /// Length of the preview of a message, in characters.
 const PREVIEW_CHARACTERS: usize = 40;
@@ -18,7 +18,7 @@ const EMPTY_LINES: usize = 3;
 /// text. Line breaks are kept, and each following line starts with `indent`; a tab becomes a space.
 /// A long run of empty lines, which would push everything else off the screen, is replaced by one
 /// line with their number.
-pub(crate) fn for_terminal(text: &str, indent: &str) -> String {
+pub fn for_terminal(text: &str, indent: &str) -> String {
     let mut lines: Vec<String> = Vec::new();
     let mut rest = split_lines(text).map(on_one_line).peekable();
     while let Some(line) = rest.next() {
@@ -36,25 +36,25 @@ pub(crate) fn for_terminal(text: &str, indent: &str) -> String {
 }
 
 /// Returns the beginning of a message, on one line and in quotation marks.
-pub(crate) fn preview(text: &str) -> String {
+pub fn preview(text: &str) -> String {
     format!("\"{}\"", beginning(text, PREVIEW_CHARACTERS))
 }
 
 /// Returns the first characters of a text on one line. An emoji, or a letter with its marks, counts
 /// as one and stays whole.
-pub(crate) fn beginning(text: &str, characters: usize) -> String {
+pub fn beginning(text: &str, characters: usize) -> String {
     let end = text.grapheme_indices(true).nth(characters).map_or(text.len(), |(at, _)| at);
     let end = text.floor_char_boundary(end.min(characters * CHARACTER_BYTES));
     on_one_line(&join_lines(&text[..end], " ")) + if end < text.len() { "…" } else { "" }
 }
 
 /// Replaces each line break.
-pub(crate) fn join_lines(text: &str, separator: &str) -> String {
+pub fn join_lines(text: &str, separator: &str) -> String {
     split_lines(text).collect::<Vec<_>>().join(separator)
 }
 
 /// Returns a text in quotation marks that it cannot end itself.
-pub(crate) fn quoted(text: &str) -> String {
+pub fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 

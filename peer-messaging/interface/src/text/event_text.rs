@@ -2,11 +2,12 @@
 
 use std::net::SocketAddr;
 
-use crate::event::ClientEvent;
-use crate::language::{Phrase, phrase};
+use telegraph_sdk::event::ClientEvent;
+
+use crate::text::language::{Phrase, phrase};
 
 /// Returns the name of an event in `--json`, and its text.
-pub(crate) fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
+pub fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
     match event {
         ClientEvent::SessionEnded { why, replaced: true } => {
             ("session-ended", phrase!("session-replaced", why))

@@ -11,10 +11,10 @@ use clap::{Arg, Command};
 use clap_complete::Shell;
 use clap_mangen::Man;
 
-use crate::language::{Language, Phrase, phrase};
+use crate::text::language::{Language, Phrase, phrase};
 
 /// Returns the command line with its help in a language.
-pub(crate) fn translate(mut command: Command, language: Language) -> Command {
+pub fn translate(mut command: Command, language: Language) -> Command {
     // This adds the flags and commands for help, which need their texts, too.
     command.build();
     if language == Language::English {
@@ -25,7 +25,7 @@ pub(crate) fn translate(mut command: Command, language: Language) -> Command {
 }
 
 /// Describes a mistake in the arguments.
-pub(crate) fn mistake(error: &clap::Error) -> Phrase {
+pub fn mistake(error: &clap::Error) -> Phrase {
     let part = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let (flag, value) = (part(ContextKind::InvalidArg), part(ContextKind::InvalidValue));
     // Our own parsers say in the reader's language what they expect.
@@ -50,14 +50,14 @@ pub(crate) fn mistake(error: &clap::Error) -> Phrase {
     }
 }
 
-pub(crate) fn completions(mut command: Command, shell: Shell) -> String {
+pub fn completions(mut command: Command, shell: Shell) -> String {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut command, "telegraph", &mut script);
     String::from_utf8_lossy(&script).into_owned()
 }
 
 /// Returns one page with all commands, in the format of man(7).
-pub(crate) fn manual(command: &Command) -> io::Result<String> {
+pub fn manual(command: &Command) -> io::Result<String> {
     let (mut page, man) = (Vec::new(), Man::new(command.clone()));
     man.render_title(&mut page)?;
     man.render_name_section(&mut page)?;
@@ -137,29 +137,4 @@ fn translate_command(command: Command, language: Language) -> Command {
         .subcommand_help_heading(word("commands"))
         .mut_args(translate_flag)
         .mut_subcommands(|inner| translate_command(inner, language))
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::CommandFactory;
-
-    use super::*;
-    use crate::cli::Arguments;
-
-    #[test]
-    fn every_command_and_flag_has_help_in_both_languages() {
-        for language in [Language::English, Language::Spanish] {
-            let root = translate(Arguments::command(), language);
-            let mut commands = vec![&root];
-            while let Some(command) = commands.pop() {
-                commands.extend(command.get_subcommands());
-                let flags = command.get_arguments().map(|it| (it.get_id().as_str(), it.get_help()));
-                for (name, help) in flags.chain([("itself", command.get_about())]) {
-                    let is_there =
-                        help.is_some_and(|it| it.to_string().starts_with(char::is_alphanumeric));
-                    assert!(is_there, "{command} {name} in {language:?}");
-                }
-            }
-        }
-    }
 }

@@ -14,7 +14,7 @@ static CURRENT: RwLock<Language> = RwLock::new(Language::English);
 
 /// Language of the texts for people.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Language {
+pub enum Language {
     #[value(name = "en")]
     English,
     #[value(name = "es")]
@@ -23,48 +23,52 @@ pub(crate) enum Language {
 
 /// Text that each reader puts into its own language. It is displayed in that of this process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Phrase {
+pub struct Phrase {
     /// Stable name of the text.
-    pub(crate) code: String,
+    pub code: String,
     /// Values that the text contains.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) arguments: BTreeMap<String, String>,
+    pub arguments: BTreeMap<String, String>,
 }
 
 /// Creates a [`Phrase`] from its code and arguments, each `name` or `name = value`.
+#[doc(hidden)]
+#[macro_export]
 macro_rules! phrase {
     (@value $name:ident) => { $name };
     (@value $name:ident $value:expr) => { $value };
     ($code:expr $(, $name:ident $(= $value:expr)?)* $(,)?) => {
-        $crate::language::Phrase {
+        $crate::text::language::Phrase {
             code: $code.to_string(),
             arguments: [$((
                 stringify!($name).to_owned(),
-                $crate::language::phrase!(@value $name $($value)?).to_string(),
+                $crate::text::language::phrase!(@value $name $($value)?).to_string(),
             )),*].into(),
         }
     };
 }
 
 /// Returns the text of a [`phrase!`] in the language of this process.
+#[doc(hidden)]
+#[macro_export]
 macro_rules! t {
-    ($($all:tt)*) => { $crate::language::phrase!($($all)*).to_string() };
+    ($($all:tt)*) => { $crate::text::language::phrase!($($all)*).to_string() };
 }
 
-pub(crate) use {phrase, t};
+pub use {phrase, t};
 
 impl Language {
-    pub(crate) fn current() -> Self {
+    pub fn current() -> Self {
         *CURRENT.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Makes this the language of the process.
-    pub(crate) fn choose(self) {
+    pub fn choose(self) {
         *CURRENT.write().unwrap_or_else(PoisonError::into_inner) = self;
     }
 
     /// Returns the language of the locale (POSIX.1, section 8.2).
-    pub(crate) fn of_locale() -> Self {
+    pub fn of_locale() -> Self {
         let set = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         let locale =
             ["LC_ALL", "LC_MESSAGES", "LANG"].into_iter().find_map(set).unwrap_or_default();
@@ -76,10 +80,12 @@ impl Language {
     }
 
     /// Returns the text of a phrase, if the catalogue has it. The argument `count` selects plurals.
-    pub(crate) fn text(self, phrase: &Phrase) -> Option<String> {
+    pub fn text(self, phrase: &Phrase) -> Option<String> {
         type Catalogue = LazyLock<FluentBundle<FluentResource>>;
-        static ENGLISH: Catalogue = LazyLock::new(|| load("en", include_str!("../locales/en.ftl")));
-        static SPANISH: Catalogue = LazyLock::new(|| load("es", include_str!("../locales/es.ftl")));
+        static ENGLISH: Catalogue =
+            LazyLock::new(|| load("en", include_str!("../../locales/en.ftl")));
+        static SPANISH: Catalogue =
+            LazyLock::new(|| load("es", include_str!("../../locales/es.ftl")));
         let catalogue = if self == Self::English { &*ENGLISH } else { &*SPANISH };
         let arguments = phrase.arguments.iter().map(|(name, value)| match name.as_str() {
             "count" => (name, FluentValue::try_number(value)),
@@ -92,7 +98,7 @@ impl Language {
 }
 
 impl Phrase {
-    pub(crate) fn english(&self) -> String {
+    pub fn english(&self) -> String {
         Language::English.text(self).unwrap_or_else(|| self.code.clone())
     }
 }

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use chrono::{
     DateTime, FixedOffset, Local, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone, Utc,
 };
+use telegraph_sdk::account::unix_ms as now;
 
-use crate::account::unix_ms as now;
-use crate::language::{Phrase, phrase, t};
+use crate::text::language::{Phrase, phrase, t};
 
 /// Whether a date without an offset is local. For commands it is in UTC, as scripts expect.
 static HAS_LOCAL_DATES: AtomicBool = AtomicBool::new(false);
@@ -23,44 +23,44 @@ const UNITS: [(&str, u32); 7] = [
 ];
 
 /// Formats a time with the specifiers of `strftime`.
-pub(crate) fn local(unix_ms: u64, format: &str) -> String {
+pub fn local(unix_ms: u64, format: &str) -> String {
     moment(unix_ms).with_timezone(&Local).format(format).to_string()
 }
 
 /// Returns date and time, such as `2026-11-23 21:08`.
-pub(crate) fn date_and_clock(unix_ms: u64) -> String {
+pub fn date_and_clock(unix_ms: u64) -> String {
     local(unix_ms, "%F %R")
 }
 
 /// Returns only the time, such as `21:08`, for today, and date and time for any other day.
-pub(crate) fn clock(unix_ms: u64) -> String {
+pub fn clock(unix_ms: u64) -> String {
     local(unix_ms, if local(unix_ms, "%F") == local(now(), "%F") { "%R" } else { "%F %R" })
 }
 
 /// Returns date and time with seconds and offset, such as `2026-11-23 21:08:05 +09:00`.
-pub(crate) fn precise(unix_ms: u64) -> String {
+pub fn precise(unix_ms: u64) -> String {
     local(unix_ms, "%F %T %:z")
 }
 
 /// Returns a time for a reply, which programs read too: `2026-11-23 21:08:05 UTC`.
-pub(crate) fn in_utc(unix_ms: u64) -> String {
+pub fn in_utc(unix_ms: u64) -> String {
     moment(unix_ms).format("%F %T UTC").to_string()
 }
 
 /// Converts the time in a reply, from [`in_utc`] or in RFC 3339.
-pub(crate) fn localized(text: &str) -> Option<String> {
+pub fn localized(text: &str) -> Option<String> {
     let time = DateTime::parse_from_rfc3339(text).map(|it| it.naive_utc());
     let time = time.or_else(|_| NaiveDateTime::parse_from_str(text, "%F %T UTC")).ok()?;
     Some(date_and_clock(time.and_utc().timestamp_millis().try_into().ok()?))
 }
 
 /// Makes dates without an offset local, for the rest of this process.
-pub(crate) fn use_local_dates() {
+pub fn use_local_dates() {
     HAS_LOCAL_DATES.store(true, Ordering::Relaxed);
 }
 
 /// Explains a day that begins at midnight in UTC, unless it does so here, too.
-pub(crate) fn utc_note(unix_ms: u64) -> Option<String> {
+pub fn utc_note(unix_ms: u64) -> Option<String> {
     let (day, when) = (moment(unix_ms), date_and_clock(unix_ms));
     let date = format!("{}{}", day.format("%F"), local(unix_ms, "%:z"));
     (day.time() == NaiveTime::MIN && !when.ends_with("00:00")).then(|| t!("since-utc", when, date))
@@ -68,7 +68,7 @@ pub(crate) fn utc_note(unix_ms: u64) -> Option<String> {
 
 /// Returns the beginning of a day in milliseconds since 1970: `today`, `yesterday`, `2026-11-23`,
 /// or that with an offset such as `+09:00`.
-pub(crate) fn parse_date(text: &str) -> Result<u64, String> {
+pub fn parse_date(text: &str) -> Result<u64, String> {
     let (text, today) = (text.trim().to_lowercase(), Local::now().date_naive());
     let start = match (text.as_str(), NaiveDate::parse_and_remainder(&text, "%F")) {
         ("today" | "hoy", _) => start_of(today, &Local),
@@ -81,7 +81,7 @@ pub(crate) fn parse_date(text: &str) -> Result<u64, String> {
 }
 
 /// Returns the seconds of a duration such as `90s` or `1w`, and 0 for `off`.
-pub(crate) fn parse_duration(text: &str) -> Result<u32, String> {
+pub fn parse_duration(text: &str) -> Result<u32, String> {
     if telegraph_input::is_word(text, "off") {
         return Ok(0);
     }
@@ -90,18 +90,18 @@ pub(crate) fn parse_duration(text: &str) -> Result<u32, String> {
 }
 
 /// Returns the seconds of a time limit, which needs no unit.
-pub(crate) fn parse_timeout(text: &str) -> Result<u64, String> {
+pub fn parse_timeout(text: &str) -> Result<u64, String> {
     let seconds = text.trim().parse().ok().or_else(|| parse_duration(text).ok());
     seconds.filter(|it| (1..=3600).contains(it)).map(u64::from).ok_or_else(|| t!("not-a-timeout"))
 }
 
 /// Describes a timer of disappearing messages.
-pub(crate) fn timer(seconds: u32) -> Phrase {
+pub fn timer(seconds: u32) -> Phrase {
     duration(seconds).map_or(phrase!("timer-off"), |time| phrase!("timer-on", time))
 }
 
 /// Formats a duration as it is typed, unless it is zero.
-pub(crate) fn duration(seconds: u32) -> Option<String> {
+pub fn duration(seconds: u32) -> Option<String> {
     let (unit, size) =
         UNITS.into_iter().find(|(_, size)| seconds > 0 && seconds.is_multiple_of(*size))?;
     Some(format!("{}{unit}", seconds / size))

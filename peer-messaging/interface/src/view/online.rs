@@ -1,7 +1,7 @@
 //! Client that stays online behind the page or the screen. Both perform requests of the local
 //! interface, and draw again from the store whenever something has changed.
 
-pub(crate) mod availability;
+pub mod availability;
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::IsTerminal;
@@ -11,26 +11,26 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use peer_messaging::conversation::{Subject, Update, UpdateKind};
 use peer_messaging::{Event, Messenger, StoreHealth};
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::event::ClientEvent;
+use telegraph_sdk::session::SessionState;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, broadcast, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::staying::OnlineSettings;
-use crate::client::Client;
-use crate::control::ControlServer;
-use crate::error::ClientError;
-use crate::escape::on_one_line;
-use crate::event::ClientEvent;
-use crate::event_text::describe;
-use crate::language::{Phrase, phrase, t};
-use crate::online::availability::{Availability, INTERVAL, Outage, Survey};
-use crate::perform::perform;
-use crate::request::Request;
+use crate::commands::perform::perform;
+use crate::commands::request::Request;
 use crate::response::Response;
-use crate::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
-use crate::session::SessionState;
-use crate::subscription;
+use crate::response::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
+use crate::settings::staying::OnlineSettings;
+use crate::socket::control::ControlServer;
+use crate::socket::subscription;
+use crate::text::escape::on_one_line;
+use crate::text::event_text::describe;
+use crate::text::language::{Phrase, phrase, t};
+use crate::view::online::availability::{Availability, INTERVAL, Outage, Survey};
 
 /// Time for which a report of typing holds.
 const TYPING: Duration = Duration::from_secs(5);
@@ -43,23 +43,23 @@ const RECENT: usize = 10;
 
 /// Client that is online, with the passing states that a user interface shows.
 #[derive(Debug)]
-pub(crate) struct Online {
-    pub(crate) client: Client,
-    pub(crate) messenger: Messenger,
+pub struct Online {
+    pub client: Client,
+    pub messenger: Messenger,
     /// Signal that something may look different. Presence is asked for while it has a receiver.
-    pub(crate) changes: watch::Sender<()>,
-    pub(crate) arrivals: broadcast::Sender<Arrival>,
+    pub changes: watch::Sender<()>,
+    pub arrivals: broadcast::Sender<Arrival>,
     /// Cancelled when the session or the messenger has ended.
-    pub(crate) ended: CancellationToken,
+    pub ended: CancellationToken,
     survey_wanted: Notify,
     state: Mutex<State>,
 }
 
 /// New message of a contact, or the request of a stranger without its text.
 #[derive(Debug, Clone)]
-pub(crate) struct Arrival {
-    pub(crate) message: MessageRow,
-    pub(crate) is_muted: bool,
+pub struct Arrival {
+    pub message: MessageRow,
+    pub is_muted: bool,
 }
 
 #[derive(Debug, Default)]
@@ -78,10 +78,7 @@ struct State {
 
 impl Online {
     /// Brings an unlocked client online, and serves its socket. Fails like [`Client::go_online`].
-    pub(crate) async fn start(
-        client: Client,
-        settings: OnlineSettings,
-    ) -> Result<Arc<Self>, ClientError> {
+    pub async fn start(client: Client, settings: OnlineSettings) -> Result<Arc<Self>, ClientError> {
         raft_core_net::descriptors::raise();
         let (events, mut state) = (client.events(), State::default());
         client.go_online(settings.listen, settings.advertise).await?;
@@ -115,7 +112,7 @@ impl Online {
         Ok(online)
     }
 
-    pub(crate) async fn stop(&self) -> Result<(), ClientError> {
+    pub async fn stop(&self) -> Result<(), ClientError> {
         let control = self.state().control.take();
         if let Some(control) = control {
             control.shutdown().await;
@@ -123,36 +120,36 @@ impl Online {
         self.client.go_offline().await
     }
 
-    pub(crate) async fn perform(&self, request: Request) -> Result<Response, ClientError> {
+    pub async fn perform(&self, request: Request) -> Result<Response, ClientError> {
         Box::pin(perform(&self.client, request)).await
     }
 
     /// Returns the conversations of every standing: requests, pinned ones, then the newest.
-    pub(crate) async fn conversations(&self) -> Result<Vec<ConversationRow>, ClientError> {
+    pub async fn conversations(&self) -> Result<Vec<ConversationRow>, ClientError> {
         let mut all: Vec<ConversationRow> =
             self.messenger.conversations().await?.iter().map(Into::into).collect();
         all.sort_by_key(|it| !it.is_request());
         Ok(all)
     }
 
-    pub(crate) fn availability(&self, with: &ConversationRow) -> Availability {
+    pub fn availability(&self, with: &ConversationRow) -> Availability {
         self.state().survey.availability(with)
     }
 
-    pub(crate) fn outage(&self) -> Option<Outage> {
+    pub fn outage(&self) -> Option<Outage> {
         self.state().survey.outage
     }
 
     /// Returns the first few hundred users who are online, by name.
-    pub(crate) fn people(&self) -> Vec<String> {
+    pub fn people(&self) -> Vec<String> {
         self.state().survey.people()
     }
 
-    pub(crate) fn is_typing(&self, who: &str) -> bool {
+    pub fn is_typing(&self, who: &str) -> bool {
         self.state().typing_until.contains_key(who)
     }
 
-    pub(crate) fn warnings(&self) -> Vec<Phrase> {
+    pub fn warnings(&self) -> Vec<Phrase> {
         let mut all: Vec<Phrase> = self.state().warnings.values().cloned().collect();
         if let StoreHealth::Waiting(why) | StoreHealth::Failed(why) =
             &*self.messenger.store_health().borrow()
@@ -163,28 +160,28 @@ impl Online {
     }
 
     /// Explains why the managers have ended the session. This names a device that replaced it.
-    pub(crate) fn ending(&self) -> Option<String> {
+    pub fn ending(&self) -> Option<String> {
         self.state().end_reason.as_ref().map(|why| t!("ui-ended-because", why))
     }
 
-    pub(crate) fn notify(&self, notice: Phrase) {
+    pub fn notify(&self, notice: Phrase) {
         self.state().warnings.insert("notice", notice);
         self.changes.send_replace(());
     }
 
-    pub(crate) fn dismiss_warnings(&self) {
+    pub fn dismiss_warnings(&self) {
         self.state().warnings.clear();
         self.changes.send_replace(());
     }
 
     /// Asks the managers now, and from now on also when this user was last seen.
-    pub(crate) fn focus(&self, who: Option<String>) {
+    pub fn focus(&self, who: Option<String>) {
         self.state().focus = who;
         self.survey_wanted.notify_one();
     }
 
     /// Asks the managers who is online.
-    pub(crate) async fn survey(&self) {
+    pub async fn survey(&self) {
         let (focus, is_partial) = {
             let state = self.state();
             (state.focus.clone(), state.survey.is_partial())
@@ -293,7 +290,7 @@ impl Online {
 }
 
 /// Completes at SIGINT or SIGTERM, and when the terminal in use is closed.
-pub(crate) async fn termination() -> Result<(), ClientError> {
+pub async fn termination() -> Result<(), ClientError> {
     // Under `nohup`, the signal has to stay ignored.
     let closing = if std::io::stdout().is_terminal() {
         SignalKind::hangup()

@@ -6,21 +6,21 @@ use std::ops::Range;
 use peer_messaging::search::fold;
 use unicode_segmentation::UnicodeSegmentation;
 
-use crate::row::MessageRow;
+use crate::response::row::MessageRow;
 
 /// Maximum number of links, and of hits, that are marked in a message.
 const MAX_MARKS: usize = 64;
 
 /// Part of a text.
 #[derive(Debug)]
-pub(crate) struct Run<'a> {
-    pub(crate) text: &'a str,
+pub struct Run<'a> {
+    pub text: &'a str,
     /// Styles of spans, `hit` for a word that was searched, and `link`. A link is one whole run.
-    pub(crate) styles: BTreeSet<&'a str>,
+    pub styles: BTreeSet<&'a str>,
 }
 
 /// Splits a message. `query` is that of a search, or empty.
-pub(crate) fn runs<'a>(row: &'a MessageRow, query: &str) -> Vec<Run<'a>> {
+pub fn runs<'a>(row: &'a MessageRow, query: &str) -> Vec<Run<'a>> {
     let (text, links) = (&*row.text, links(&row.text));
     let mut marks: Vec<_> = row.spans.iter().map(|it| (it.start..it.end, &*it.style)).collect();
     marks.extend(hits(text, query).into_iter().map(|it| (it, "hit")));
@@ -73,7 +73,7 @@ fn links(text: &str) -> Vec<Range<usize>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::row::SpanRow;
+    use crate::response::row::SpanRow;
 
     #[test]
     fn links_stay_whole_and_no_span_changes_the_text() {

@@ -6,21 +6,21 @@ use std::collections::HashMap;
 use peer_messaging::conversation::{Page, Scope};
 use peer_messaging::{HistoryOrder, Messenger, MessengerError};
 
-use crate::escape::{beginning, on_one_line};
-use crate::language::t;
-use crate::online::availability::Availability;
 use crate::output::message::name;
-use crate::row::{ContentRow, ConversationRow, MessageRow};
-use crate::time::timer;
+use crate::response::row::{ContentRow, ConversationRow, MessageRow};
+use crate::text::escape::{beginning, on_one_line};
+use crate::text::language::t;
+use crate::text::time::timer;
+use crate::view::online::availability::Availability;
 
 /// Number of messages on each side of a position.
-pub(crate) const REACH: usize = 50;
+pub const REACH: usize = 50;
 /// Length of an excerpt in characters.
 const EXCERPT: usize = 120;
 
 /// Position in a conversation.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) enum Position {
+pub enum Position {
     /// First unread message, or else the end.
     Unread,
     Message(u64),
@@ -29,26 +29,26 @@ pub(crate) enum Position {
 
 /// Messages around a position.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Timeline {
-    pub(crate) conversation: ConversationRow,
+pub struct Timeline {
+    pub conversation: ConversationRow,
     /// Messages, oldest first. At the end of the conversation, waiting ones are last.
-    pub(crate) messages: Vec<MessageRow>,
+    pub messages: Vec<MessageRow>,
     /// Excerpts of the messages that these answer, by number.
-    pub(crate) quotes: HashMap<u64, String>,
-    pub(crate) first_unread: Option<u64>,
-    pub(crate) has_older: bool,
-    pub(crate) has_newer: bool,
+    pub quotes: HashMap<u64, String>,
+    pub first_unread: Option<u64>,
+    pub has_older: bool,
+    pub has_newer: bool,
     /// Whether messages are left out, because their sender is not accepted.
-    pub(crate) is_concealed: bool,
+    pub is_concealed: bool,
     /// Whether the program of the other user is too old to exchange messages with.
-    pub(crate) is_outdated: bool,
+    pub is_outdated: bool,
     /// Whether the managers no longer know the other user.
-    pub(crate) is_gone: bool,
-    pub(crate) order: HistoryOrder,
+    pub is_gone: bool,
+    pub order: HistoryOrder,
 }
 
 impl Timeline {
-    pub(crate) async fn load(
+    pub async fn load(
         messenger: &Messenger,
         whom: &str,
         position: Position,
@@ -101,24 +101,24 @@ impl Timeline {
     }
 
     /// Returns `true` if the message at this index is the last with a former key.
-    pub(crate) fn key_changes_after(&self, index: usize) -> bool {
+    pub fn key_changes_after(&self, index: usize) -> bool {
         self.messages[index].former_key
             && self.messages.get(index + 1).map_or(!self.has_newer, |next| !next.former_key)
     }
 
     /// Returns the excerpt of the message that one answers.
-    pub(crate) fn quote(&self, row: &MessageRow) -> Option<String> {
+    pub fn quote(&self, row: &MessageRow) -> Option<String> {
         let quoted = row.reply_to.and_then(|it| self.quotes.get(&it).cloned());
         quoted.or_else(|| row.reply_to_id.as_ref().map(|_| t!("note-reply-gone")))
     }
 
     /// Returns `true` if an attempt to deliver what waits has failed.
-    pub(crate) fn is_stalled(&self) -> bool {
+    pub fn is_stalled(&self) -> bool {
         self.messages.iter().any(|it| it.is_waiting() && it.attempts > 0)
     }
 
     /// Explains why messages wait, unless they are just on their way.
-    pub(crate) fn delay(&self, availability: Availability) -> Option<String> {
+    pub fn delay(&self, availability: Availability) -> Option<String> {
         let with = &self.conversation;
         let (who, count) = (title(with), with.pending);
 
@@ -134,12 +134,12 @@ impl Timeline {
     }
 
     /// Returns the time of the next attempt to deliver.
-    pub(crate) fn next_try_unix_ms(&self) -> Option<u64> {
+    pub fn next_try_unix_ms(&self) -> Option<u64> {
         self.messages.iter().filter_map(|it| it.next_attempt_unix_ms).min()
     }
 }
 
-pub(crate) fn title(with: &ConversationRow) -> String {
+pub fn title(with: &ConversationRow) -> String {
     match &with.username {
         _ if with.standing == "you" => t!("ui-notes"),
         Some(username) => on_one_line(&name(username, with.nickname.as_deref())),
@@ -147,7 +147,7 @@ pub(crate) fn title(with: &ConversationRow) -> String {
     }
 }
 
-pub(crate) fn author(row: &MessageRow) -> String {
+pub fn author(row: &MessageRow) -> String {
     if row.is_own() {
         t!("ui-you")
     } else {
@@ -156,7 +156,7 @@ pub(crate) fn author(row: &MessageRow) -> String {
 }
 
 /// Describes a message that is neither a text nor a file.
-pub(crate) fn remark(row: &MessageRow) -> Option<String> {
+pub fn remark(row: &MessageRow) -> Option<String> {
     match row.content {
         ContentRow::Text | ContentRow::File { .. } => None,
         ContentRow::ContactRequest => Some(t!("note-request")),
@@ -167,7 +167,7 @@ pub(crate) fn remark(row: &MessageRow) -> Option<String> {
 }
 
 /// Returns the beginning of a message, on one line.
-pub(crate) fn excerpt(row: &MessageRow) -> String {
+pub fn excerpt(row: &MessageRow) -> String {
     match &row.content {
         _ if !row.text.is_empty() => shorten(&row.text),
         ContentRow::File { name, .. } => shorten(name),
@@ -175,15 +175,15 @@ pub(crate) fn excerpt(row: &MessageRow) -> String {
     }
 }
 
-pub(crate) fn attributed(row: &MessageRow) -> String {
+pub fn attributed(row: &MessageRow) -> String {
     format!("{}: {}", author(row), excerpt(row))
 }
 
-pub(crate) fn shorten(text: &str) -> String {
+pub fn shorten(text: &str) -> String {
     beginning(text, EXCERPT)
 }
 
 /// Returns the word for a stage of a sent message.
-pub(crate) fn stage_name(stage: &str) -> String {
+pub fn stage_name(stage: &str) -> String {
     if stage == "pending" { t!("ui-queued") } else { t!("stage", stage) }
 }

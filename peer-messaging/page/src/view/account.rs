@@ -2,11 +2,11 @@
 
 use maud::{Markup, html};
 use serde_json::json;
+use telegraph_interface::text::language::{Language, t};
+use telegraph_interface::view::online::Online;
 
-use crate::language::{Language, t};
-use crate::online::Online;
-use crate::web::failure::Outcome;
-use crate::web::view::widgets::{button, dialog, field, new_secret, submit, switch, time};
+use crate::failure::Outcome;
+use crate::view::widgets::{button, dialog, field, new_secret, submit, switch, time};
 
 pub(super) fn settings(online: &Online) -> Outcome<Markup> {
     let (options, name) = (online.client.options(), online.messenger.display_name()?);

@@ -2,15 +2,15 @@
 
 use maud::{Markup, html};
 use serde_json::json;
+use telegraph_interface::response::row::ConversationRow;
+use telegraph_interface::text::escape::on_one_line;
+use telegraph_interface::text::language::t;
+use telegraph_interface::text::time::duration;
+use telegraph_interface::view::online::Online;
+use telegraph_interface::view::timeline::title;
 
-use crate::escape::on_one_line;
-use crate::language::t;
-use crate::online::Online;
-use crate::row::ConversationRow;
-use crate::time::duration;
-use crate::timeline::title;
-use crate::web::failure::Outcome;
-use crate::web::view::widgets::{button, decision, dialog, field, qr_code, submit, switch};
+use crate::failure::Outcome;
+use crate::view::widgets::{button, decision, dialog, field, qr_code, submit, switch};
 
 /// Lifetimes of messages that are offered, in seconds.
 const TIMERS: [u32; 6] = [0, 30, 300, 3600, 86_400, 604_800];

@@ -1,15 +1,15 @@
 //! Open conversation: its heading, its banners, and the messages of its timeline.
 
 use maud::{Markup, html};
+use telegraph_interface::response::row::ConversationRow;
+use telegraph_interface::text::language::t;
+use telegraph_interface::text::time::timer;
+use telegraph_interface::view::online::Online;
+use telegraph_interface::view::online::availability::Availability;
+use telegraph_interface::view::timeline::{Timeline, title};
 
-use crate::language::t;
-use crate::online::Online;
-use crate::online::availability::Availability;
-use crate::row::ConversationRow;
-use crate::time::timer;
-use crate::timeline::{Timeline, title};
-use crate::web::view::message;
-use crate::web::view::widgets::{avatar, decision, icon, next_try, presence, time, tool};
+use crate::view::message;
+use crate::view::widgets::{avatar, decision, icon, next_try, presence, time, tool};
 
 pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Markup {
     let with = &timeline.conversation;

@@ -3,11 +3,11 @@
 use maud::{Markup, html};
 use peer_messaging::MAX_TEXT_BYTES;
 use serde_json::json;
+use telegraph_interface::text::language::t;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
 
-use crate::client::Client;
-use crate::error::ClientError;
-use crate::language::t;
-use crate::web::view::widgets::{avatar, dialog, stage, submit, tool};
+use crate::view::widgets::{avatar, dialog, stage, submit, tool};
 
 pub(super) async fn render(client: &Client, lock_after_ms: u64) -> Result<Markup, ClientError> {
     let (own, key) =

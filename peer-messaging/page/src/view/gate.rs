@@ -2,13 +2,13 @@
 
 use maud::{Markup, html};
 use serde_json::json;
+use telegraph_interface::text::language::{Language, t};
+use telegraph_sdk::options::Options;
+use telegraph_sdk::profile::Profile;
 
-use crate::language::{Language, t};
-use crate::options::Options;
-use crate::profile::Profile;
-use crate::web::app::Stage;
-use crate::web::entry::Way;
-use crate::web::view::widgets::{field, new_secret, submit};
+use crate::app::Stage;
+use crate::entry::Way;
+use crate::view::widgets::{field, new_secret, submit};
 
 pub(super) fn form(stage: &Stage, options: &Options, way: Option<Way>) -> Markup {
     let owner = Profile::settings_of(&options.profile).and_then(|it| it.username);

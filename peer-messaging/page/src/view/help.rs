@@ -1,9 +1,9 @@
 //! Sheet of the stages of a message, and of the shortcuts in `assets/keys.js`.
 
 use maud::{Markup, html};
+use telegraph_interface::text::language::t;
 
-use crate::language::t;
-use crate::web::view::widgets::{dialog, stage};
+use crate::view::widgets::{dialog, stage};
 
 pub(super) fn render() -> Markup {
     let stages = [

@@ -3,14 +3,14 @@
 use maud::{Markup, html};
 use peer_messaging::search::Query;
 use serde_json::json;
+use telegraph_interface::response::row::{ConversationRow, MessageRow};
+use telegraph_interface::text::language::t;
+use telegraph_interface::view::online::Online;
+use telegraph_interface::view::timeline::{attributed, author, excerpt, shorten, title};
 
-use crate::language::t;
-use crate::online::Online;
-use crate::row::{ConversationRow, MessageRow};
-use crate::timeline::{attributed, author, excerpt, shorten, title};
-use crate::web::failure::{Outcome, wording};
-use crate::web::view::message;
-use crate::web::view::widgets::{avatar, decision, dialog, next_try, presence, time};
+use crate::failure::{Outcome, wording};
+use crate::view::message;
+use crate::view::widgets::{avatar, decision, dialog, next_try, presence, time};
 
 /// Number of hits on a page, and of requests that stand before the conversations.
 const HITS: usize = 30;

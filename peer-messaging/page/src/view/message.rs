@@ -3,15 +3,15 @@
 use maud::{Markup, html};
 use peer_messaging::Message;
 use serde_json::{Value, json};
+use telegraph_interface::output::file::{progress, size};
+use telegraph_interface::response::row::{ContentRow, MessageRow};
+use telegraph_interface::text::language::t;
+use telegraph_interface::view::rich_text::runs;
+use telegraph_interface::view::timeline::{Timeline, attributed, author, excerpt, remark, shorten};
 use unicode_segmentation::UnicodeSegmentation;
 
-use crate::language::t;
-use crate::output::file::{progress, size};
-use crate::rich_text::runs;
-use crate::row::{ContentRow, MessageRow};
-use crate::timeline::{Timeline, attributed, author, excerpt, remark, shorten};
-use crate::web::failure::wording;
-use crate::web::view::widgets::{button, dialog, stage, time, tool};
+use crate::failure::wording;
+use crate::view::widgets::{button, dialog, stage, time, tool};
 
 const REACTIONS: [&str; 6] = ["👍", "❤️", "😂", "😮", "😢", "🙏"];
 /// Maximum size of a picture that is shown in the history.

@@ -3,12 +3,11 @@
 use maud::{Markup, html};
 use qrcode::{Color, EcLevel, QrCode};
 use serde_json::{Value, json};
-
-use crate::language::t;
-use crate::online::Online;
-use crate::online::availability::Availability;
-use crate::row::ConversationRow;
-use crate::timeline::stage_name;
+use telegraph_interface::response::row::ConversationRow;
+use telegraph_interface::text::language::t;
+use telegraph_interface::view::online::Online;
+use telegraph_interface::view::online::availability::Availability;
+use telegraph_interface::view::timeline::stage_name;
 
 pub(super) fn icon(name: &str) -> Markup {
     let path = match name {
@@ -78,7 +77,7 @@ pub(super) fn field(label: &str, name: &str, purpose: &str) -> Markup {
 
 /// Returns the two fields for a new secret.
 pub(super) fn new_secret(label: &str, name: &str) -> Markup {
-    let count = crate::password::MIN_PASSWORD_BYTES;
+    let count = telegraph_sdk::password::MIN_PASSWORD_BYTES;
     html! {
         (field(&format!("{label} ({})", t!("password-rule", count)), name, "new-password"))
         label {

@@ -11,8 +11,6 @@ use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed}
 use raft_core_disk::text;
 use zeroize::Zeroizing;
 
-use crate::language::t;
-
 /// Minimum number of bytes in a new password.
 pub const MIN_PASSWORD_BYTES: usize = 8;
 /// Maximum number of bytes in a password: longer than any phrase, and shorter than a file given by
@@ -104,19 +102,20 @@ impl Password {
     /// Prompts for a new password, with `what` as its name ("Password") and with the minimum
     /// length. Prompts twice, and fails when the two entries differ.
     pub fn prompt_new(what: &str) -> Result<Self, PasswordError> {
-        Self::prompt_new_with(what, Self::prompt)
+        let rule = format!("at least {0} bytes, such as {0} letters", MIN_PASSWORD_BYTES);
+        Self::prompt_new_with(&format!("{what} ({rule}): "), "The same again: ", Self::prompt)
     }
 
-    /// Does the same with any kind of prompt. A password that is too short is rejected before the
-    /// second prompt.
-    fn prompt_new_with(
-        what: &str,
+    /// Does the same with any labels and any kind of prompt. A password that is too short is
+    /// rejected before the second prompt.
+    pub fn prompt_new_with(
+        label: &str,
+        second_label: &str,
         mut ask: impl FnMut(&str) -> Result<Self, PasswordError>,
     ) -> Result<Self, PasswordError> {
-        let first =
-            ask(&format!("{what} ({}): ", t!("password-rule", count = MIN_PASSWORD_BYTES)))?;
+        let first = ask(label)?;
         first.check_new()?;
-        let second = ask(&format!("{}: ", t!("password-again")))?;
+        let second = ask(second_label)?;
         if first == second { Ok(first) } else { Err(PasswordError::Mismatch) }
     }
 
@@ -218,17 +217,21 @@ mod tests {
     #[test]
     fn a_new_password_s_rule_comes_with_the_first_question_and_before_the_second() {
         let mut asked = Vec::new();
-        let short = Password::prompt_new_with("Password", |label| {
+        let short = Password::prompt_new_with("Password", "Again", |label| {
             asked.push(label.to_owned());
             Password::new("short")
         });
         assert!(matches!(short, Err(PasswordError::TooShort)));
         assert_eq!(asked, ["Password (at least 8 bytes, such as 8 letters): "]);
         let mut answers = ["correct horse", "correct house"].into_iter();
-        let other =
-            Password::prompt_new_with("Password", |_| Password::new(answers.next().unwrap()));
+        let other = Password::prompt_new_with("Password", "Again", |_| {
+            Password::new(answers.next().unwrap())
+        });
         assert!(matches!(other, Err(PasswordError::Mismatch)));
-        assert!(Password::prompt_new_with("Password", |_| Password::new("correct horse")).is_ok());
+        assert!(
+            Password::prompt_new_with("Password", "Again", |_| Password::new("correct horse"))
+                .is_ok()
+        );
     }
 
     #[test]

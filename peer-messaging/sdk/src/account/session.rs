@@ -2,11 +2,9 @@
 
 use std::fmt;
 
+use chrono::{DateTime, Local};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::language::t;
-use crate::time::date_and_clock;
 
 /// Whether the managers accept this profile's session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -41,13 +39,15 @@ impl SessionState {
 
 impl fmt::Display for SessionState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&match self {
-            Self::None => t!("session-none"),
+        match self {
+            Self::None => f.write_str("not logged in"),
             Self::Live { until_unix_ms } => {
-                t!("session-live", until = date_and_clock(*until_unix_ms))
+                let until = DateTime::from_timestamp_millis(until_unix_ms.cast_signed());
+                let until = until.unwrap_or_default().with_timezone(&Local);
+                write!(f, "logged in until {}", until.format("%F %R"))
             }
-            Self::Over { why } => t!("session-over", why),
-            Self::Unconfirmed { why } => t!("session-unconfirmed", why),
-        })
+            Self::Over { why } => write!(f, "not logged in: {why}"),
+            Self::Unconfirmed { why } => write!(f, "not confirmed: {why}"),
+        }
     }
 }

@@ -7,12 +7,12 @@ use telegraph_proto::identity::{DeleteBody, PasswordBody, SealedKeys, StatementK
 use telegraph_proto::rest::{Base64, DeleteRequest, PasswordRequest, Secret};
 use telegraph_proto::statement::sealed_keys_hash;
 
+use crate::account::password::Password;
 use crate::account::{Account, unix_ms};
 use crate::client::Client;
 use crate::client::derived_keys::{derive_keys, keys_for_vault};
+use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
-use crate::managers::error::ManagerError;
-use crate::password::Password;
 use crate::profile::vault::Key;
 
 impl Client {

@@ -4,8 +4,8 @@ use peer_messaging::{Derived, derive};
 use telegraph_proto::account::Username;
 use zeroize::Zeroizing;
 
+use crate::account::password::Password;
 use crate::error::ClientError;
-use crate::password::Password;
 use crate::profile::vault::Vault;
 
 /// Returns the keys of a password that open `vault`.
@@ -45,12 +45,13 @@ pub(crate) async fn derive_from(text: &str, username: &Username) -> Result<Deriv
 
 #[cfg(test)]
 mod tests {
+    use telegraph_proto::account::Username;
+    use telegraph_service::testing::manager;
+
+    use crate::account::password::Password;
     use crate::client::Client;
     use crate::error::ClientError;
     use crate::options::Options;
-    use crate::password::Password;
-    use crate::program::tests::manager;
-    use telegraph_proto::account::Username;
 
     #[tokio::test(flavor = "multi_thread")]
     async fn an_account_of_old_opens_as_it_was_typed_and_after_a_login_from_every_keyboard() {
@@ -59,7 +60,7 @@ mod tests {
         let client = |profile: &str| {
             let options = Options {
                 managers: vec![address.clone()],
-                trust: Some(trust.clone()),
+                trust: Some(crate::trust::Trust::Authority(trust.clone())),
                 timeout: std::time::Duration::from_secs(300),
                 ..Options::new(root.path().join(profile))
             };

@@ -8,17 +8,19 @@ use telegraph_proto::account::Username;
 use telegraph_proto::rest::{Base64, LoggedIn, LoginRequest, Secret};
 use zeroize::Zeroizing;
 
+use crate::account::password::Password;
 use crate::account::{Account, AccountParts};
 use crate::client::derived_keys::{derive_from, derive_keys, keys_for_vault};
 use crate::client::presence::disconnect;
 use crate::client::registration::registration;
 use crate::client::{Client, State};
+use crate::directory::managers::error::ManagerError;
+use crate::directory::person::Person;
 use crate::error::ClientError;
-use crate::managers::error::ManagerError;
-use crate::password::Password;
-use crate::person::Person;
 use crate::profile::settings::parse_cluster_id;
 use crate::profile::vault::{Key, Vault, VaultError};
+
+const LOG: &str = "telegraph_client::client::enrol";
 
 /// Time limit for asking managers whether a session is live. Known contacts need no manager, so
 /// the start must not wait long.
@@ -142,7 +144,7 @@ impl Client {
         if let Some(renewed) = renewed
             && let Err(error) = self.replace_password(&account, &derived, &renewed).await
         {
-            tracing::debug!(%error, "the password stays as it was typed when it was chosen");
+            tracing::debug!(target: LOG, %error, "the password stays as it was typed when it was chosen");
         }
         Ok(())
     }
@@ -188,7 +190,7 @@ impl Client {
         match self.managers().distance().briefly(SESSION_CHECK_TIMEOUT, asked).await {
             Some(Err(over)) if over.may_be_renewed() => {
                 self.login(None, password).await?;
-                Ok(over.is_replaced().then(|| crate::escape::on_one_line(&over.to_string())))
+                Ok(over.is_replaced().then(|| telegraph_proto::text::printable(&over.to_string())))
             }
             _ => Ok(None),
         }

@@ -7,14 +7,16 @@ use telegraph_proto::rest::{Base64, RecoveryKey, RecoveryKeyRequest, RecoveryReq
 use telegraph_proto::statement::sealed_keys_hash;
 use zeroize::Zeroizing;
 
+use crate::account::password::Password;
 use crate::account::unix_ms;
 use crate::client::Client;
 use crate::client::derived_keys::derive_keys;
 use crate::client::enrol::{Enrolled, profile_username};
+use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
-use crate::managers::error::ManagerError;
-use crate::password::Password;
 use crate::profile::{RECOVERY_CODE, vault};
+
+const LOG: &str = "telegraph_client::client::recovery";
 
 /// File of an unfinished recovery: random bytes that lead from the old code to the new one.
 const SALT: &str = "recovery-salt";
@@ -70,7 +72,7 @@ impl Client {
         self.managers().recover(&request).await?;
         let recovered = Enrolled { recovery_code: new.to_string().into() };
         if let Err(error) = self.seal_code(&key, &recovered) {
-            tracing::debug!(%error, "only the caller has the new code");
+            tracing::debug!(target: LOG, %error, "only the caller has the new code");
         }
         Ok(recovered)
     }

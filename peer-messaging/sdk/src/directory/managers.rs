@@ -21,14 +21,16 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use telegraph_proto::rest::{self, Secret};
 
+use crate::directory::managers::body::Body;
+use crate::directory::managers::distance::{Distance, FIRST_SIGN};
+use crate::directory::managers::endpoint::{Call, Endpoint, READ_TIMEOUT};
+use crate::directory::managers::error::ManagerError;
+use crate::directory::managers::race::{Finish, Race};
+use crate::directory::managers::search::Search;
 use crate::event::ClientEvent;
-use crate::managers::body::Body;
-use crate::managers::distance::{Distance, FIRST_SIGN};
-use crate::managers::endpoint::{Call, Endpoint, READ_TIMEOUT};
-use crate::managers::error::ManagerError;
-use crate::managers::race::{Finish, Race};
-use crate::managers::search::Search;
 use crate::trust::{Trust, TrustError};
+
+const LOG: &str = "telegraph_client::managers";
 
 /// Time for a manager that has to write: it may wait for a leader, and checking a password takes a
 /// while.
@@ -303,7 +305,7 @@ impl ManagerClient {
             }
             match Endpoint::new(address, &state.tls, self.distance()) {
                 Some(endpoint) => state.endpoints.push(Arc::new(endpoint)),
-                None => tracing::warn!(address, "not the address of a manager"),
+                None => tracing::warn!(target: LOG, address, "not the address of a manager"),
             }
         }
         state.endpoints.len() > before

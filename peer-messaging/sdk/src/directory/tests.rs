@@ -4,7 +4,7 @@ use telegraph_proto::rest::{Base64, Peer, Status};
 use telegraph_proto::statement;
 
 use super::*;
-use crate::managers::tests::naming;
+use crate::directory::managers::tests::naming;
 
 const CLUSTER: [u8; 16] = [3; 16];
 

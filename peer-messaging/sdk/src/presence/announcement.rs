@@ -6,9 +6,9 @@ use telegraph_proto::rest::{Base64, ReconnectRequest};
 use tokio::time::{Instant, timeout};
 
 use crate::account::SaveError;
+use crate::directory::managers::error::ManagerError;
+use crate::directory::person::Person;
 use crate::event::ClientEvent;
-use crate::managers::error::ManagerError;
-use crate::person::Person;
 use crate::presence::address::{advertised, towards_managers};
 use crate::presence::heartbeat::{HeartbeatTask, LeaseError, PresenceContext, timed_out};
 use crate::presence::second_program::SecondProgramAction;

@@ -14,12 +14,14 @@ use tokio_util::sync::CancellationToken;
 
 use crate::account::{Account, SaveError};
 use crate::directory::ManagerDirectory;
+use crate::directory::managers::ManagerClient;
+use crate::directory::managers::error::ManagerError;
 use crate::error::{ClientError, chain};
 use crate::event::{ClientEvent, EventSender};
-use crate::managers::ManagerClient;
-use crate::managers::error::ManagerError;
 use crate::presence::port_mapping::PortMapper;
 use crate::presence::second_program::SecondProgram;
+
+const LOG: &str = "telegraph_client::presence::heartbeat";
 
 /// Interval until the next heartbeat after one that reached no manager, or for which no address
 /// could be signed.
@@ -192,7 +194,7 @@ impl HeartbeatTask {
     async fn session_ended(&self, why: &ManagerError) {
         let PresenceContext { account, managers, messenger, events, .. } = &self.context;
         if let Err(error) = account.end_session(managers, why.to_string()) {
-            tracing::warn!(%error, "the end of the session was not kept");
+            tracing::warn!(target: LOG, %error, "the end of the session was not kept");
         }
         let replaced = why.is_replaced();
         if replaced {
@@ -210,9 +212,9 @@ impl HeartbeatTask {
         let managers = &self.context.managers;
         match timeout(managers.distance().extend(SIGN_OFF_TIMEOUT), managers.leave()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::debug!(%error, "the lease will run out"),
+            Ok(Err(error)) => tracing::debug!(target: LOG, %error, "the lease will run out"),
             Err(_) => {
-                tracing::debug!("no manager heard of the end in time: the lease will run out")
+                tracing::debug!(target: LOG, "no manager heard of the end in time: the lease will run out")
             }
         }
     }
@@ -256,7 +258,7 @@ impl HeartbeatTask {
         if let Err(LeaseError::Managers(error)) =
             self.check_recorded_address(answer.address_sequence).await
         {
-            tracing::debug!(%error, "the address on record was not compared");
+            tracing::debug!(target: LOG, %error, "the address on record was not compared");
         }
         if needs_discovery {
             match timeout(self.request_timeout(), managers.refresh_cluster()).await {
@@ -264,7 +266,7 @@ impl HeartbeatTask {
                     self.context.events.send(ClientEvent::ManagersRestored);
                 }
                 Ok(Ok(_)) => {}
-                _ => tracing::debug!("the managers did not say who they are"),
+                _ => tracing::debug!(target: LOG, "the managers did not say who they are"),
             }
         }
         Ok(answer)
@@ -288,7 +290,7 @@ impl HeartbeatTask {
     fn retry_deliveries(&self, answer: Heartbeat) {
         for peer in answer.watched.iter().take(MAX_WATCHED) {
             if let Some(person) = self.context.directory.refresh(peer) {
-                tracing::debug!(username = %person.username, "is there: delivering what waits");
+                tracing::debug!(target: LOG, username = %person.username, "is there: delivering what waits");
                 self.context.messenger.report_online(&person.username);
             }
         }

@@ -16,6 +16,8 @@ use crate::account::unix_ms;
 use crate::presence::address::own_ip_towards;
 use crate::presence::port_mapping::router::{Lease, Route, Routers};
 
+const LOG: &str = "telegraph_client::presence::port_mapping";
+
 /// Pause after a router has granted nothing. It may be restarted or set up meanwhile.
 const RETRY_MS: u64 = 60_000;
 /// Minimum pause between two renewals (RFC 6887, section 11.2.1).
@@ -141,7 +143,7 @@ impl Keeper {
                 self.state.send_replace(PortMapping::Mapped { address, protocol });
             }
             Err(why) if self.valid.is_empty() => drop(self.state.send_replace(failed(why, None))),
-            Err(why) => tracing::debug!(why, "the mapping was not renewed yet"),
+            Err(why) => tracing::debug!(target: LOG, why, "the mapping was not renewed yet"),
         }
         // At a half, three quarters and seven eighths of the lifetime (RFC 6887, section 11.2.1).
         let left = self.valid.end.checked_sub(now).filter(|left| *left > 0);

@@ -1,6 +1,6 @@
 //! Errors of account keys and recovery codes.
 
-use crate::cipher::CipherError;
+use crate::crypto::cipher::CipherError;
 
 /// Error of an account key or a recovery code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -6,8 +6,8 @@ use std::str::FromStr;
 use sha2::{Digest, Sha256};
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
-use crate::cipher::{self, Key};
-use crate::key::error::KeyError;
+use crate::crypto::cipher::{self, Key};
+use crate::crypto::key::error::KeyError;
 
 /// Alphabet of Crockford's base 32: without letters that look like digits, and without U.
 const ALPHABET: [char; 32] = [

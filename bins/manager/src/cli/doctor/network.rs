@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use raft_core::Config;
 use raft_core_net::listen;
-use telegraph_manager::ManagerConfig;
-use telegraph_manager::troubleshooting::advice_on_distance;
+use telegraph_service::ManagerConfig;
+use telegraph_service::troubleshooting::advice_on_distance;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 

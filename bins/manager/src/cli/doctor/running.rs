@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use telegraph_manager::admin::{AdminError, name};
-use telegraph_manager::troubleshooting::{REMOVED, STARTING, WAS_REMOVED};
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus};
+use telegraph_service::admin::{AdminError, name};
+use telegraph_service::troubleshooting::{REMOVED, STARTING, WAS_REMOVED};
 
 use crate::cli::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 use crate::cli::{overview, query};

@@ -2,14 +2,14 @@
 
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::{self, Secret};
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::password::Password;
 
-use crate::client::Client;
-use crate::error::ClientError;
-use crate::escape::on_one_line;
-use crate::language::phrase;
-use crate::password::Password;
 use crate::response::Response;
-use crate::row::{DeviceRow, PeerRow, SessionRow};
+use crate::response::row::{DeviceRow, PeerRow, SessionRow};
+use crate::text::escape::on_one_line;
+use crate::text::language::phrase;
 
 pub(super) async fn peers(client: &Client) -> Result<Response, ClientError> {
     let own = client.whoami().await?.account_id;

@@ -2,14 +2,14 @@
 
 use peer_messaging::Correspondent;
 use peer_messaging::conversation::{ContactStanding, Conversation, Preferences};
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
 
-use crate::client::Client;
-use crate::error::ClientError;
-use crate::language::phrase;
-use crate::request::{ConversationSettings, Verification};
+use crate::commands::request::{ConversationSettings, Verification};
+use crate::response::row::{ConversationRow, is_request};
 use crate::response::{Response, Safety};
-use crate::row::{ConversationRow, is_request};
-use crate::time;
+use crate::text::language::phrase;
+use crate::text::time;
 
 pub(super) async fn conversations(
     client: &Client,

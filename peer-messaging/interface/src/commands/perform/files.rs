@@ -5,15 +5,15 @@ use std::path::PathBuf;
 
 use peer_messaging::Messenger;
 use peer_messaging::file::{FileAction, FileError, safe_name};
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::local_file::{self, blocking, failed};
 
-use crate::client::Client;
-use crate::error::ClientError;
-use crate::language::phrase;
-use crate::local_file::{self, blocking, failed};
-use crate::perform::messages::{find, send};
-use crate::picture::Thumbnail;
-use crate::request::files::{FileCommand, FileRef};
+use crate::commands::perform::messages::{find, send};
+use crate::commands::request::files::{FileCommand, FileRef};
 use crate::response::Response;
+use crate::response::picture::Thumbnail;
+use crate::text::language::phrase;
 
 /// Number of files in a list.
 const PAGE: usize = 40;

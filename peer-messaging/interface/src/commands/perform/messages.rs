@@ -11,16 +11,17 @@ use peer_messaging::{
     AmendError, ComposeError, DeliveryStage, HistoryOrder, Message, MessageId, MessengerError,
 };
 use telegraph_proto::account::Username;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::local_file::{self, blocking};
 
-use crate::client::Client;
-use crate::error::ClientError;
-use crate::language::phrase;
-use crate::local_file::{self, blocking};
-use crate::perform::contacts::trying;
-use crate::request::{HistoryPage, MessageRef, Outgoing, Search, TargetStage};
+use crate::commands::markdown;
+use crate::commands::perform::contacts::trying;
+use crate::commands::request::{HistoryPage, MessageRef, Outgoing, Search, TargetStage};
+use crate::response::picture;
+use crate::response::row::{MessageRow, Progress, is_unread};
 use crate::response::{Response, SendStatus};
-use crate::row::{MessageRow, Progress, is_unread};
-use crate::{markdown, picture};
+use crate::text::language::phrase;
 
 /// Usual and maximum number of messages in a reply.
 const PAGE: u32 = 50;
@@ -247,7 +248,7 @@ fn describe(path: &Path) -> Result<(FileOffer, Content), ClientError> {
 }
 
 /// Describes a file by its content, of which the beginning is enough.
-pub(crate) fn offer(name: String, size_bytes: u64, content: impl BufRead + Seek) -> FileOffer {
+pub fn offer(name: String, size_bytes: u64, content: impl BufRead + Seek) -> FileOffer {
     let found = (size_bytes <= picture::MAX_FILE_BYTES).then(|| picture::describe(content));
     let (media_type, (width, height)) =
         found.flatten().unwrap_or(("application/octet-stream", (0, 0)));

@@ -5,16 +5,16 @@ use std::path::PathBuf;
 
 use peer_messaging::conversation::Retention;
 use telegraph_proto::rest::Secret;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::local_file::blocking;
+use telegraph_sdk::password::Password;
 
 use crate::archive::{backup, export};
-use crate::client::Client;
-use crate::error::ClientError;
-use crate::language::phrase;
-use crate::local_file::blocking;
+use crate::commands::request::ExportFormat;
 use crate::output::file::size;
-use crate::password::Password;
-use crate::request::ExportFormat;
 use crate::response::Response;
+use crate::text::language::phrase;
 
 /// Shortest retention. `6m` must not delete a history that was meant to be kept for six months.
 const MIN_RETENTION_SECONDS: u32 = 86_400;

@@ -9,113 +9,113 @@ use peer_messaging::{DeliveryStage, MessageId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::language::t;
-use crate::time::parse_date;
+use crate::text::language::t;
+use crate::text::time::parse_date;
 
 #[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Whom {
+pub struct Whom {
     /// Username, or at least the first eight digits of the account's id.
-    pub(crate) whom: String,
+    pub whom: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Search {
+pub struct Search {
     /// Words, of which a message must contain all. 'holi*' is a prefix, 'see you' a phrase.
     #[arg(required = true)]
-    pub(crate) words: Vec<String>,
+    pub words: Vec<String>,
     /// Searches only the conversation with this user.
     #[arg(long, value_name = "NAME")]
-    pub(crate) with: Option<String>,
+    pub with: Option<String>,
     /// Begins on this day: today, yesterday, 2026-11-23+09:00, or 2026-11-23, which is in UTC
     /// (in `chat`: local).
     #[arg(long = "since", value_name = "DATE", value_parser = parse_date)]
-    pub(crate) since_unix_ms: Option<u64>,
+    pub since_unix_ms: Option<u64>,
     /// Shows older messages: the newest below this number.
     #[arg(long, value_name = "NUMBER")]
-    pub(crate) before: Option<u64>,
+    pub before: Option<u64>,
     /// Maximum number of messages: 50 unless given, 1,000 at most.
     #[arg(long)]
-    pub(crate) limit: Option<u32>,
+    pub limit: Option<u32>,
 }
 
 #[derive(Debug, Clone, PartialEq, Default, Args, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct ConversationSettings {
+pub struct ConversationSettings {
     /// Username, or at least the first eight digits of the account's id.
-    pub(crate) whom: String,
+    pub whom: String,
     /// Name that only you see; empty for none.
     #[arg(long, value_name = "TEXT")]
-    pub(crate) nickname: Option<String>,
+    pub nickname: Option<String>,
     /// Text to be sent later; empty for none.
     #[arg(long, value_name = "TEXT")]
-    pub(crate) draft: Option<String>,
+    pub draft: Option<String>,
     /// Keeps new messages off the screen of `run`. They stay unread.
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new())]
     #[arg(hide_possible_values = true)]
-    pub(crate) mute: Option<bool>,
+    pub mute: Option<bool>,
     /// Leaves the conversation out of the list until its next message, or for good if it is muted.
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new())]
     #[arg(hide_possible_values = true)]
-    pub(crate) archive: Option<bool>,
+    pub archive: Option<bool>,
     /// Lists the conversation first.
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new())]
     #[arg(hide_possible_values = true)]
-    pub(crate) pin: Option<bool>,
+    pub pin: Option<bool>,
 }
 
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Outgoing {
+pub struct Outgoing {
     /// UUID of version 7. Repeating a request with the same id sends nothing more.
-    pub(crate) id: Option<String>,
+    pub id: Option<String>,
     /// Username of the recipient; your own for a note.
-    pub(crate) to: String,
+    pub to: String,
     #[serde(default)]
-    pub(crate) text: String,
+    pub text: String,
     /// Whether marks in the text are converted into formatting.
     #[serde(default)]
-    pub(crate) markdown: bool,
+    pub markdown: bool,
     /// Message of this conversation that is answered.
-    pub(crate) reply: Option<MessageRef>,
+    pub reply: Option<MessageRef>,
     /// Message whose text and file are sent instead of `text`.
-    pub(crate) forward: Option<MessageRef>,
+    pub forward: Option<MessageRef>,
     /// Absolute path of a file that is offered. The text is its caption.
-    pub(crate) file: Option<PathBuf>,
+    pub file: Option<PathBuf>,
     /// Whether this is a contact request, which needs no text.
     #[serde(default)]
-    pub(crate) request: bool,
+    pub request: bool,
     /// Stage that the reply waits for.
     #[serde(default)]
-    pub(crate) wait: TargetStage,
+    pub wait: TargetStage,
     /// Time limit for that: 15 s unless given, an hour at most.
-    pub(crate) timeout_ms: Option<u64>,
+    pub timeout_ms: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Verification {
+pub struct Verification {
     /// Username, or at least the first eight digits of the account's id.
-    pub(crate) whom: String,
+    pub whom: String,
     /// Marks the user as verified: you have compared the numbers yourself.
     #[arg(long, group = "mark")]
     #[serde(default)]
-    pub(crate) confirm: bool,
+    pub confirm: bool,
     /// Marks the user as verified if these digits from their screen or QR code, in quotes, are
     /// yours. This also accepts a new key.
     #[arg(long, group = "mark", value_name = "DIGITS")]
-    pub(crate) number: Option<String>,
+    pub number: Option<String>,
     /// Removes the mark.
     #[arg(long, group = "mark")]
     #[serde(default)]
-    pub(crate) clear: bool,
+    pub clear: bool,
 }
 
 /// Format of an export.
 #[derive(Debug, Clone, Copy, PartialEq, ValueEnum, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum ExportFormat {
+pub enum ExportFormat {
     /// Encrypted, with contacts and files. For `import`, or for `age -d FILE | tar x`.
     Age,
     /// Unencrypted: one message on each line, as JSON.
@@ -127,7 +127,7 @@ pub(crate) enum ExportFormat {
 /// Part of a history, by message numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum HistoryPage {
+pub enum HistoryPage {
     /// Starts at the oldest unread message, or shows the newest ones if they include all unread
     /// ones.
     #[default]
@@ -147,7 +147,7 @@ pub(crate) enum HistoryPage {
 /// Stage that a message must reach.
 #[derive(Debug, Clone, Copy, PartialEq, Default, ValueEnum, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum TargetStage {
+pub enum TargetStage {
     /// Stored durably on this machine.
     #[default]
     Pending,
@@ -162,7 +162,7 @@ pub(crate) enum TargetStage {
 /// Number of a message in this profile, or its id.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
-pub(crate) enum MessageRef {
+pub enum MessageRef {
     Number(u64),
     Id(String),
 }
@@ -180,7 +180,7 @@ impl FromStr for MessageRef {
 }
 
 impl TargetStage {
-    pub(crate) fn stage(self) -> DeliveryStage {
+    pub fn stage(self) -> DeliveryStage {
         match self {
             Self::Pending => DeliveryStage::Pending,
             Self::Sent => DeliveryStage::Sent,

@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use telegraph_sdk::local_file::parse_path;
 
-use crate::local_file::parse_path;
-use crate::request::arguments::{MessageRef, Outgoing};
+use crate::commands::request::arguments::{MessageRef, Outgoing};
 
 /// Request about a file. On the socket, paths are absolute, and no request waits for a transfer.
 #[derive(Debug, Clone, PartialEq, Subcommand, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub(crate) enum FileCommand {
+pub enum FileCommand {
     /// Lists the newest 40 files with their numbers and states.
     List {
         /// Shows older messages: the newest below this number.
@@ -52,14 +52,14 @@ pub(crate) enum FileCommand {
 
 #[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct FileRef {
+pub struct FileRef {
     /// Number or id of the message.
-    pub(crate) message: MessageRef,
+    pub message: MessageRef,
 }
 
 #[derive(Debug, Clone, PartialEq, Args, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct NewFile {
+pub struct NewFile {
     /// Username of the recipient.
     pub(super) username: String,
     /// File to send. It is sent as it is, with any place and time that a photo contains.

@@ -4,14 +4,14 @@
 use peer_messaging::content::ContentError;
 use peer_messaging::file::FileError;
 use peer_messaging::{AmendError, ComposeError, KeyError, MessengerError, StoreError};
+use telegraph_sdk::error::{ClientError, chain};
+use telegraph_sdk::managers::error::ManagerError;
+use telegraph_sdk::options::OptionsError;
+use telegraph_sdk::password::PasswordError;
+use telegraph_sdk::profile::ProfileError;
+use telegraph_sdk::trust::TrustError;
 
-use crate::error::{ClientError, chain};
-use crate::language::{Phrase, phrase};
-use crate::managers::error::ManagerError;
-use crate::options::OptionsError;
-use crate::password::PasswordError;
-use crate::profile::ProfileError;
-use crate::trust::TrustError;
+use crate::text::language::{Phrase, phrase};
 
 pub(super) fn client(error: &ClientError) -> Phrase {
     match error {

@@ -6,42 +6,42 @@ use telegraph_proto::rest;
 
 /// Device that has logged in to the account.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct DeviceRow {
-    pub(crate) device_id: String,
-    pub(crate) name: String,
-    pub(crate) added_unix_ms: u64,
+pub struct DeviceRow {
+    pub device_id: String,
+    pub name: String,
+    pub added_unix_ms: u64,
     /// True for this device. No other has a session.
-    pub(crate) current: bool,
+    pub current: bool,
 }
 
 /// User who is online.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct PeerRow {
-    pub(crate) username: String,
-    pub(crate) account_id: String,
+pub struct PeerRow {
+    pub username: String,
+    pub account_id: String,
     /// ip:port, as reported by the managers.
-    pub(crate) address: Option<String>,
+    pub address: Option<String>,
     /// RFC 3339.
-    pub(crate) last_seen: Option<String>,
+    pub last_seen: Option<String>,
     /// True for the account that sent the request.
     #[serde(default)]
-    pub(crate) you: bool,
+    pub you: bool,
 }
 
 /// A session of the account.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct SessionRow {
-    pub(crate) session_id: String,
-    pub(crate) device_id: String,
-    pub(crate) device_name: String,
-    pub(crate) created_unix_ms: u64,
-    pub(crate) expires_unix_ms: u64,
-    pub(crate) current: bool,
+pub struct SessionRow {
+    pub session_id: String,
+    pub device_id: String,
+    pub device_name: String,
+    pub created_unix_ms: u64,
+    pub expires_unix_ms: u64,
+    pub current: bool,
 }
 
 impl PeerRow {
     /// Converts an entry from the managers' list. `own` is the id of the requesting account.
-    pub(crate) fn from_peer(own: Option<&str>, peer: rest::Peer) -> Self {
+    pub fn from_peer(own: Option<&str>, peer: rest::Peer) -> Self {
         let address = peer.ip.zip(peer.port).map(|(ip, port)| {
             if ip.contains(':') { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") }
         });

@@ -8,11 +8,11 @@ use std::time::Duration;
 use chrono::DateTime;
 use futures_util::future::join_all;
 use telegraph_proto::rest::{Peer, Status};
+use telegraph_sdk::account::unix_ms;
+use telegraph_sdk::managers::ManagerClient;
 
-use crate::account::unix_ms;
-use crate::language::t;
-use crate::managers::ManagerClient;
-use crate::row::ConversationRow;
+use crate::response::row::ConversationRow;
+use crate::text::language::t;
 
 /// Pause between two surveys, and time limit for the lists of one: slower ones would be outdated.
 pub(super) const INTERVAL: Duration = Duration::from_secs(5);
@@ -23,7 +23,7 @@ const PAGES: usize = 2;
 
 /// Presence of a user. A hidden one is offline.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) enum Availability {
+pub enum Availability {
     Online,
     Offline { last_seen_unix_ms: Option<u64> },
     Unknown,
@@ -31,10 +31,10 @@ pub(crate) enum Availability {
 
 /// Failure to reach a manager that serves.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Outage {
+pub struct Outage {
     answering: usize,
     voters: u32,
-    pub(crate) next_try_unix_ms: u64,
+    pub next_try_unix_ms: u64,
 }
 
 /// Answers of the managers at one time.

@@ -9,7 +9,7 @@ use reqwest::redirect::Policy;
 use tokio::time::Instant;
 use tower::util::MapResponseLayer;
 
-use crate::managers::distance::Distance;
+use crate::directory::managers::distance::Distance;
 
 /// Time limit for connecting: a lookup past two dead name servers, and a handshake at a round trip
 /// of 2 s. Other attempts begin much earlier, so neither this nor the next limit delays a request.

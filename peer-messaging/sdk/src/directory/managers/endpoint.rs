@@ -13,11 +13,13 @@ use telegraph_proto::diagnosis::{Failure, NoCertificate, with_causes};
 use telegraph_proto::rest::{Problem, Reply, Secret};
 use tokio::time::{Instant, timeout_at};
 
-use crate::managers::body::{Body, SentFlag};
-use crate::managers::connection::Connection;
-use crate::managers::distance::{Distance, MAX_ROUND_TRIP};
-use crate::managers::error::{AttemptError, ManagerError, classify};
+use crate::directory::managers::body::{Body, SentFlag};
+use crate::directory::managers::connection::Connection;
+use crate::directory::managers::distance::{Distance, MAX_ROUND_TRIP};
+use crate::directory::managers::error::{AttemptError, ManagerError, classify};
 use crate::trust::SERVER_NAME;
+
+const LOG: &str = "telegraph_client::managers::endpoint";
 
 /// Time for a manager that only has to look something up.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(2);
@@ -94,7 +96,7 @@ impl Endpoint {
         let connect =
             move |number| Connection::new(resolver.clone(), tls.clone(), measured.clone(), number);
         let first = connect(0)
-            .inspect_err(|error| tracing::warn!(address, %error, "no HTTP client"))
+            .inspect_err(|error| tracing::warn!(target: LOG, address, %error, "no HTTP client"))
             .ok()?;
         Some(Self {
             address: address.to_owned(),

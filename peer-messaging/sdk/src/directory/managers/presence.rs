@@ -7,9 +7,9 @@ use reqwest::Method;
 use telegraph_proto::account::Username;
 use telegraph_proto::rest;
 
-use crate::managers::ManagerClient;
-use crate::managers::endpoint::READ_TIMEOUT;
-use crate::managers::error::ManagerError;
+use crate::directory::managers::ManagerClient;
+use crate::directory::managers::endpoint::READ_TIMEOUT;
+use crate::directory::managers::error::ManagerError;
 
 impl ManagerClient {
     /// Finds a manager that reaches a leader, and prefers it: the presence that others report may

@@ -12,8 +12,8 @@ use futures_util::stream::FuturesUnordered;
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep_until};
 
-use crate::managers::endpoint::{Attempt, Call, Endpoint, HANDSHAKE_TIME};
-use crate::managers::error::{AttemptError, ManagerError};
+use crate::directory::managers::endpoint::{Attempt, Call, Endpoint, HANDSHAKE_TIME};
+use crate::directory::managers::error::{AttemptError, ManagerError};
 
 /// Maximum number of attempts under way at one manager: an overdue one, and one on a new
 /// connection.

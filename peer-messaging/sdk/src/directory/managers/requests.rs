@@ -9,9 +9,9 @@ use telegraph_proto::account::{AccountId, Username};
 use telegraph_proto::rest;
 use tokio::time::{Instant, sleep_until};
 
-use crate::managers::endpoint::{Call, Endpoint, HANDSHAKE_TIME};
-use crate::managers::error::{AttemptError, ManagerError};
-use crate::managers::{ManagerClient, WRITE_TIMEOUT};
+use crate::directory::managers::endpoint::{Call, Endpoint, HANDSHAKE_TIME};
+use crate::directory::managers::error::{AttemptError, ManagerError};
+use crate::directory::managers::{ManagerClient, WRITE_TIMEOUT};
 
 impl ManagerClient {
     /// `POST /register`. Repeatable: the same name with the same key is the same registration.

@@ -4,6 +4,8 @@
 use raft_core_discovery::{Discovery, Stages};
 use tokio::sync::Mutex;
 
+const LOG: &str = "telegraph_client::managers::search";
+
 /// Search that starts again after its last stage: names may resolve to other addresses by then.
 pub(crate) struct Search {
     discovery: Discovery,
@@ -42,7 +44,7 @@ impl Search {
     /// slower.
     pub(crate) async fn remember(&self, addresses: Vec<String>) {
         if let Err(error) = self.discovery.remember(&addresses).await {
-            tracing::warn!(%error, "the managers' addresses were not kept");
+            tracing::warn!(target: LOG, %error, "the managers' addresses were not kept");
         }
     }
 }

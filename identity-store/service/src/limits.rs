@@ -1,0 +1,4 @@
+//! Shares of what all callers use.
+
+pub(crate) mod fair_queue;
+pub(crate) mod limiter;

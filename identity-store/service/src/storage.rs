@@ -1,0 +1,4 @@
+//! Care of the data directory.
+
+pub(crate) mod compaction;
+pub mod data_dir;

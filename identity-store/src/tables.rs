@@ -1,0 +1,10 @@
+//! The state as keys and values.
+
+pub(crate) mod checksum;
+pub(crate) mod digest;
+pub(crate) mod indexes;
+pub(crate) mod key_values;
+pub(crate) mod keys;
+pub(crate) mod lookup;
+pub(crate) mod overlay;
+pub(crate) mod record;

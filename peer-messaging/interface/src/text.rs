@@ -1,0 +1,7 @@
+//! Texts for people: languages, times, help, and the escaping of what others wrote.
+
+pub mod escape;
+pub mod event_text;
+pub mod help;
+pub mod language;
+pub mod time;

@@ -1,0 +1,5 @@
+//! What page and screen share.
+
+pub mod online;
+pub mod rich_text;
+pub mod timeline;

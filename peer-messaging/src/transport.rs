@@ -1,0 +1,5 @@
+//! Authenticated connections between two peers.
+
+pub(crate) mod connection;
+pub(crate) mod monitored_stream;
+pub(crate) mod tls;
