@@ -110,8 +110,8 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
-        let state = self.state.capture()?;
-        Ok(Box::new(move |to| image::write(state, to)))
+        let (state, shared) = (self.state.capture()?, self.state.clone());
+        Ok(Box::new(move |to| image::write(state, to, || shared.wait_for_copy())))
     }
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {

@@ -29,6 +29,8 @@ struct Inner<M> {
     /// Notified when a [`Writer`] is dropped.
     released: Notify,
     long_turn: Arc<Mutex<()>>,
+    /// Held while the state is copied.
+    copying: std::sync::Mutex<()>,
     metrics: OnceLock<Arc<Metrics>>,
 }
 
@@ -52,6 +54,7 @@ impl<M> Shared<M> {
             held,
             released: Notify::new(),
             long_turn: Arc::default(),
+            copying: std::sync::Mutex::default(),
             metrics: OnceLock::new(),
         };
         Shared { inner: Arc::new(inner), replies: Replies::default() }
@@ -93,6 +96,11 @@ impl<M> Shared<M> {
         Ok(Arc::clone(&self.inner.held.read().map_err(|_| panicked())?.state))
     }
 
+    /// Blocks while the state is being copied.
+    pub(super) fn wait_for_copy(&self) {
+        drop(self.inner.copying.lock());
+    }
+
     pub(super) fn writer(&self) -> Writer<'_, M> {
         Writer(self)
     }
@@ -114,6 +122,7 @@ impl<M: Clone> Writer<'_, M> {
         if Arc::strong_count(&held.state) == 1 {
             return Ok(());
         }
+        let _copying = self.0.inner.copying.lock();
         let began = Instant::now();
         let (copy, upto) = (M::clone(&held.state), held.upto);
         drop(held);
