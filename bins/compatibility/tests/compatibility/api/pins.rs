@@ -4,7 +4,7 @@
 //! An error in a release's `api.rs` means that a user's program no longer compiles: mend the
 //! library, not the record.
 
-#![allow(warnings, unused_qualifications, clippy::all, clippy::large_futures, reason = "generated")]
+#![allow(warnings, unused_qualifications, clippy::all, clippy::pedantic, reason = "generated")]
 
 use std::ops::Deref;
 
