@@ -11,6 +11,8 @@
 //! | `rest` | [`rest`] | managers, clients |
 //! | `diagnosis` | [`diagnosis`] | none: explains failed connections to users |
 //!
+//! With the feature `schema`, the bodies in [`rest`] implement `schemars::JsonSchema`.
+//!
 //! # The life of a signed statement
 //!
 //! 1. A client fills a body (`identity.proto`, for example `AddressBody`), encodes it once and

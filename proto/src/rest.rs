@@ -5,6 +5,8 @@
 //! alphabet, padded), ids as hexadecimal, statements as the base64 of an encoded `SignedStatement`,
 //! and times as milliseconds since 1970.
 
+mod encoding;
+
 use std::fmt;
 
 use prost::Message as _;
@@ -23,8 +25,13 @@ pub struct Reply<T> {
 
 /// Bytes, encoded as base64.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(inline))]
 #[serde(transparent)]
-pub struct Base64(#[serde(with = "encoding")] pub Vec<u8>);
+pub struct Base64(
+    #[serde(with = "encoding")]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
+    pub Vec<u8>,
+);
 
 impl fmt::Debug for Base64 {
     // Sealed keys and tokens have this type, so a log may show only their length.
@@ -45,24 +52,9 @@ impl Base64 {
     }
 }
 
-mod encoding {
-    use base64::Engine as _;
-    use base64::engine::general_purpose::STANDARD;
-    use serde::de::Error as _;
-    use serde::{Deserialize, Deserializer, Serializer};
-
-    pub(super) fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_str(&STANDARD.encode(bytes))
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
-        let text = String::deserialize(from)?;
-        STANDARD.decode(text).map_err(|_| D::Error::custom("not base64"))
-    }
-}
-
 /// Body of `POST /register`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RegisterRequest {
     /// Requested username.
@@ -87,6 +79,7 @@ pub struct RegisterRequest {
 
 /// Reply to `POST /register`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Registered {
     /// Account id, 64 hexadecimal digits.
     pub account_id: String,
@@ -94,6 +87,7 @@ pub struct Registered {
 
 /// Body of `POST /login`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LoginRequest {
     /// Registered username.
@@ -119,6 +113,7 @@ pub struct LoginRequest {
 
 /// Reply to `POST /login`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LoggedIn {
     /// Sentence for people, in the language of `Accept-Language`. Absent from older managers.
     #[serde(default)]
@@ -135,6 +130,7 @@ pub struct LoggedIn {
 
 /// Account data for its owner only, in the replies to login and `GET /account`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OwnAccount {
     /// Public part of the account data.
     pub public: Peer,
@@ -153,6 +149,7 @@ pub struct OwnAccount {
 
 /// Device of an account.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Device {
     /// Device id, 32 hexadecimal digits.
     pub device_id: String,
@@ -164,6 +161,7 @@ pub struct Device {
 
 /// Reply to `GET /users/{username}`, and element of `GET /peers`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Peer {
     /// Username.
     pub username: String,
@@ -191,6 +189,7 @@ pub struct Peer {
 
 /// Presence of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(inline))]
 #[serde(rename_all = "lowercase")]
 pub enum Status {
     /// The account has a valid lease.
@@ -201,6 +200,7 @@ pub enum Status {
 
 /// Reply to `GET /peers?after=NAME&limit=N`: accounts that are online, sorted by name.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Peers {
     /// At most `limit` accounts (100 by default, which is also the maximum).
     pub peers: Vec<Peer>,
@@ -210,6 +210,7 @@ pub struct Peers {
 
 /// Body of `POST /heartbeat`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HeartbeatRequest {
     /// Username, which must be the session's own.
@@ -221,6 +222,7 @@ pub struct HeartbeatRequest {
 
 /// Reply to `POST /heartbeat`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Heartbeat {
     /// Sentence for people, in the language of `Accept-Language`. Absent from older managers.
     #[serde(default)]
@@ -239,6 +241,7 @@ pub struct Heartbeat {
 
 /// Body of `PUT /users/reconnect/{ip}/{username}`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReconnectRequest {
     /// Port of the IP in the path.
@@ -249,6 +252,7 @@ pub struct ReconnectRequest {
 
 /// Body of `POST /account/password`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PasswordRequest {
     /// Login secret, derived from the old password.
@@ -265,6 +269,7 @@ pub struct PasswordRequest {
 
 /// Body of `POST /recovery/key`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RecoveryKeyRequest {
     /// Registered username.
@@ -275,6 +280,7 @@ pub struct RecoveryKeyRequest {
 
 /// Reply to `POST /recovery/key`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RecoveryKey {
     /// Secret key, sealed under the recovery code.
     pub sealed_by_recovery_code: Base64,
@@ -286,6 +292,7 @@ pub struct RecoveryKey {
 
 /// Body of `POST /recovery`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RecoveryRequest {
     /// Secret that is derived from the old recovery code.
@@ -302,6 +309,7 @@ pub struct RecoveryRequest {
 
 /// Body of `DELETE /account`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DeleteRequest {
     /// Login secret, derived from the password.
@@ -312,6 +320,7 @@ pub struct DeleteRequest {
 
 /// Element of `GET /sessions`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Session {
     /// Session id, 32 hexadecimal digits; `DELETE /sessions/{id}` ends the session.
     pub session_id: String,
@@ -330,6 +339,7 @@ pub struct Session {
 /// Reply to `GET /cluster`, which needs no login: the data that a client needs before it can sign a
 /// statement.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Cluster {
     /// Cluster id, 32 hexadecimal digits. Statements are signed for it.
     pub cluster_id: String,
@@ -355,6 +365,7 @@ pub struct Cluster {
 
 /// Body of every failure: `application/problem+json` (RFC 9457).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Problem {
     /// Kind of problem, for programs: `/problems/…`.
     #[serde(rename = "type")]
@@ -371,6 +382,7 @@ pub struct Problem {
 
 /// Text that must never appear in a log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(inline))]
 #[serde(transparent)]
 pub struct Secret(pub String);
 
