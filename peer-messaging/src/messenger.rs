@@ -29,7 +29,6 @@ use crate::delivery::Delivery;
 use crate::delivery::wake::WakeReason;
 use crate::listener::{Listener, StopTokens, limited_listener};
 use crate::messenger::error::MessengerError;
-use crate::messenger::timers;
 use crate::model::directory::Directory;
 use crate::model::envelope::{PROTOCOL_VERSION, Sender};
 use crate::model::event::EventStream;

@@ -161,6 +161,7 @@ impl Engine {
         Box::pin(Self::recover_and_start(config, parts))
     }
 
+    #[expect(clippy::too_many_lines, reason = "older than this check")]
     async fn recover_and_start(config: &Config, parts: EngineParts) -> Result<Engine, StartError> {
         let readable = config.readable_version;
         let EngineParts { snapshots, machine, log, observer, .. } = &parts;

@@ -193,7 +193,7 @@ fn describe_settings(global: &Global, options: &Options, mut settings: Vec<Setti
 
 /// Runs a command that either this process or the one that holds the profile can perform.
 async fn execute(global: &Global, options: Options, command: Command) -> Result<u8, CommandError> {
-    let mut executor = Executor::select(global, options).await?;
+    let mut executor = Executor::select(options).await?;
     let printer = match command {
         Command::Read(ReadArguments { all, peek, .. }) => {
             Some(HistoryPrinter { all, peek, json: global.json })

@@ -22,7 +22,6 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use sha2::{Digest, Sha256};
 
-use crate::certs::tls;
 use crate::clock;
 
 /// Name in every manager's certificate, regardless of its address. Clients and managers check it.

@@ -4,7 +4,7 @@ use crate::certs::generate_authority;
 use crate::{Manager, ManagerConfig};
 use std::net::TcpListener;
 use std::path::Path;
-pub async fn manager(directory: &Path) -> (Manager, String, String) {
+pub async fn manager(directory: &Path) -> (Manager, String, Vec<u8>) {
     let credentials = generate_authority().unwrap().issue(&[]).unwrap();
     let free = || TcpListener::bind("127.0.0.1:0").unwrap();
     let ports = [free(), free()].map(|listener| listener.local_addr().unwrap());

@@ -183,6 +183,7 @@ managers-away = no manager can be reached ({ $why }). With people already known 
 managers-back = managers are back
 managers-restored = the managers were restored from an earlier state. What they were told since then is lost to them: a newer password, for example, is the older one again
 not-announced = others are not told where you are ({ $why }). It is tried again
+event-unknown = unknown event: { $event }
 no-address = this machine has no address yet at which others could reach you. It is looked for
 address-changed = others reach you at { $address } from now on
 address-restored = others were sent to { $abandoned }, where nobody is: another program had run with this profile. They reach you at { $address } again

@@ -287,6 +287,7 @@ managers-away = no se alcanza ningún gestor. Los mensajes con tus contactos con
 managers-back = los gestores han vuelto
 managers-restored = los gestores se restauraron a un estado anterior y han perdido lo que supieron después: por ejemplo, vuelve a valer la contraseña antigua
 not-announced = no se ha podido anunciar tu dirección ({ $why }). Se volverá a intentar
+event-unknown = suceso desconocido: { $event }
 no-address = esta máquina aún no tiene una dirección en la que puedan alcanzarte. Se sigue buscando
 address-changed = desde ahora te alcanzan en { $address }
 address-restored = te buscaban en { $abandoned }, donde no hay nadie: otro programa usó este perfil. Vuelven a alcanzarte en { $address }

@@ -11,7 +11,6 @@ use std::io::{self, Write};
 use qrcode::render::unicode::Dense1x2;
 use qrcode::{EcLevel, QrCode};
 
-use crate::output::stdout;
 use crate::response::row::{DeviceRow, PeerRow, SessionRow};
 use crate::response::{Response, Safety};
 use crate::text::escape::for_terminal;

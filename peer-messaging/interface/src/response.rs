@@ -8,8 +8,8 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
+use telegraph_sdk::PortMapping;
 use telegraph_sdk::client::WhoAmI;
-use telegraph_sdk::presence::port_mapping::PortMapping;
 
 use crate::response::command_error::CommandError;
 use crate::response::picture::Thumbnail;

@@ -10,10 +10,10 @@ use axum::http::request::Parts;
 use telegraph_interface::settings::staying::OnlineSettings;
 use telegraph_interface::text::language::Phrase;
 use telegraph_interface::view::online::Online;
-use telegraph_sdk::account::unix_ms;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::options::Options;
+use telegraph_sdk::unix_ms;
 use tokio::sync::{Mutex, watch};
 
 /// Interval at which the time of the lock and the end of the session are checked.

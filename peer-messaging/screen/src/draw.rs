@@ -13,7 +13,7 @@ use telegraph_interface::text::language::t;
 use telegraph_interface::text::time::{local, timer};
 use telegraph_interface::view::online::availability::Availability;
 use telegraph_interface::view::timeline::{Position, title};
-use telegraph_sdk::account::unix_ms;
+use telegraph_sdk::unix_ms;
 
 use crate::history::wrap;
 use crate::keymap::Action;

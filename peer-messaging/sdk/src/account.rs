@@ -225,7 +225,7 @@ impl Account {
 
 /// Returns this machine's clock in milliseconds since 1970. The value is for display: no decision
 /// depends on it.
-pub(crate) fn unix_ms() -> u64 {
+pub fn unix_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

@@ -228,10 +228,8 @@ impl Client {
     /// Returns the account id that a manager gives for a name, not verified. Fails with
     /// [`ManagerError::NotFound`] if there is none. Returns `None` if no manager answers, as the
     /// user may exist.
-    pub(crate) async fn expect_user(
-        &self,
-        username: &Username,
-    ) -> Result<Option<String>, ClientError> {
+    #[doc(hidden)]
+    pub async fn expect_user(&self, username: &Username) -> Result<Option<String>, ClientError> {
         let asked = self.managers().user(username);
         match self.managers().distance().briefly(LOOKUP_TIMEOUT, asked).await {
             Some(Err(error @ ManagerError::NotFound(_))) => Err(error.into()),
@@ -254,11 +252,13 @@ impl Client {
         self.inner.profile.directory()
     }
 
-    pub(crate) fn options(&self) -> &Options {
+    #[doc(hidden)]
+    pub fn options(&self) -> &Options {
         &self.inner.options
     }
 
-    pub(crate) fn profile(&self) -> &Arc<Profile> {
+    #[doc(hidden)]
+    pub fn profile(&self) -> &Arc<Profile> {
         &self.inner.profile
     }
 

@@ -8,7 +8,8 @@ use peer_messaging::{
     ComposeError, KeyError, MessageId, MessengerError, NotAMessageId, StoreError,
 };
 use telegraph_proto::account::{AccountError, Username};
-pub(crate) use telegraph_proto::diagnosis::with_causes as chain;
+#[doc(hidden)]
+pub use telegraph_proto::diagnosis::with_causes as chain;
 
 use crate::account::SaveError;
 use crate::account::password::PasswordError;
@@ -181,7 +182,8 @@ impl From<SaveError> for ClientError {
 
 /// Text with every exit code, as shown by `telegraph --help`. The command-line parser also uses 0
 /// and 2.
-pub(crate) const EXIT_CODES: &str = "\
+#[doc(hidden)]
+pub const EXIT_CODES: &str = "\
 Exit codes:
    0  done
    1  error
@@ -192,22 +194,29 @@ Exit codes:
   69  no manager available
   75  not finished yet: a message or file is kept and still pending, or may be; `status` tells
   77  not accepted yet: the message is a request, and waits until its recipient accepts you";
-pub(crate) const ERROR: u8 = 1;
+#[doc(hidden)]
+pub const ERROR: u8 = 1;
 /// Wrong usage, or unusable settings.
-pub(crate) const USAGE: u8 = 2;
+#[doc(hidden)]
+pub const USAGE: u8 = 2;
 /// No account, user or object of that name.
 pub(crate) const NOT_FOUND: u8 = 4;
-pub(crate) const CONFLICT: u8 = 5;
-pub(crate) const AUTHENTICATION: u8 = 6;
+#[doc(hidden)]
+pub const CONFLICT: u8 = 5;
+#[doc(hidden)]
+pub const AUTHENTICATION: u8 = 6;
 const UNAVAILABLE: u8 = 69;
 /// Accepted, but not finished yet.
-pub(crate) const TEMPORARY: u8 = 75;
+#[doc(hidden)]
+pub const TEMPORARY: u8 = 75;
 /// Stopped until the recipient accepts the sender.
-pub(crate) const NOT_ACCEPTED: u8 = 77;
+#[doc(hidden)]
+pub const NOT_ACCEPTED: u8 = 77;
 
 impl ClientError {
     /// Returns `true` if the profile's disk has no room.
-    pub(crate) fn is_disk_full(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_disk_full(&self) -> bool {
         match self {
             Self::Store(it) | Self::Messenger(MessengerError::Store(it)) => {
                 matches!(it, StoreError::Full(_))

@@ -41,9 +41,13 @@ mod presence;
 pub mod profile;
 pub mod trust;
 
+#[doc(hidden)]
+pub use account::unix_ms;
 pub use account::{password, session};
 pub use directory::{managers, person};
 /// Crate of the messenger that [`client::Client::messenger`] returns, with its message types.
 pub use peer_messaging as messaging;
+#[doc(hidden)]
+pub use presence::port_mapping::PortMapping;
 /// Crate of the names and replies in this crate's functions.
 pub use telegraph_proto as proto;

@@ -16,13 +16,13 @@ const DESCRIPTORS: &str = "/proc/self/fd";
 
 /// Makes a typed path absolute, because another process may perform the request. Expands `~/`,
 /// because the prompt of `run` has no shell.
-pub(crate) fn parse_path(text: &str) -> io::Result<PathBuf> {
+pub fn parse_path(text: &str) -> io::Result<PathBuf> {
     let at_home = text.strip_prefix("~/").and_then(|rest| Some(std::env::home_dir()?.join(rest)));
     std::path::absolute(at_home.unwrap_or_else(|| text.into()))
 }
 
 /// Opens an ordinary file, and returns its length. Opening a pipe could wait for ever.
-pub(crate) fn open(path: &Path) -> Result<(File, u64), ClientError> {
+pub fn open(path: &Path) -> Result<(File, u64), ClientError> {
     let found = absolute(path)?.metadata().map_err(failed(path))?;
     if !found.is_file() {
         return Err(ClientError::NotAFile(path.to_owned()));
@@ -31,14 +31,14 @@ pub(crate) fn open(path: &Path) -> Result<(File, u64), ClientError> {
 }
 
 /// Fails if something has this name.
-pub(crate) fn check_new(path: &Path) -> Result<(), ClientError> {
+pub fn check_new(path: &Path) -> Result<(), ClientError> {
     absolute(path)?.symlink_metadata().map_or(Ok(()), |_| Err(ClientError::Exists(path.to_owned())))
 }
 
 /// Creates a file of at least `min_bytes` that only this user can read. It gets its name when it is
 /// whole and durable. A killed process leaves nothing, or `telegraph-*.part` where files cannot be
 /// unnamed.
-pub(crate) fn create<T>(
+pub fn create<T>(
     path: &Path,
     min_bytes: u64,
     write: impl FnOnce(&mut dyn Write) -> Result<T, ClientError>,
@@ -81,7 +81,7 @@ pub(crate) fn create<T>(
 }
 
 /// Returns the conversion of an error with this file.
-pub(crate) fn failed(path: &Path) -> impl Fn(io::Error) -> ClientError {
+pub fn failed(path: &Path) -> impl Fn(io::Error) -> ClientError {
     |source| match source.kind() {
         ErrorKind::AlreadyExists => ClientError::Exists(path.to_owned()),
         _ => ClientError::LocalFile { path: path.to_owned(), source },
@@ -89,7 +89,7 @@ pub(crate) fn failed(path: &Path) -> impl Fn(io::Error) -> ClientError {
 }
 
 /// Runs work with files on a thread that may block.
-pub(crate) async fn blocking<T: Send + 'static>(
+pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, ClientError> + Send + 'static,
 ) -> Result<T, ClientError> {
     tokio::task::spawn_blocking(work).await.map_err(|_| ClientError::Stopped)?

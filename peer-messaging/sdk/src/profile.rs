@@ -21,9 +21,12 @@ use crate::trust::Trust;
 
 /// Names of the message store, of the folder with its files, and of the folder of an unfinished
 /// `restore`.
-pub(crate) const STORE: &str = "messages.redb";
-pub(crate) const STORE_FILES: &str = "messages.redb.files";
-pub(crate) const RESTORING: &str = "restoring";
+#[doc(hidden)]
+pub const STORE: &str = "messages.redb";
+#[doc(hidden)]
+pub const STORE_FILES: &str = "messages.redb.files";
+#[doc(hidden)]
+pub const RESTORING: &str = "restoring";
 /// Name of the file with a sealed recovery code that the user has yet to confirm.
 pub(crate) const RECOVERY_CODE: &str = "recovery-code";
 
@@ -32,7 +35,8 @@ const DIRECTORY_MODE: u32 = 0o700;
 /// Beginning of the first line of `ca.pem`.
 const ORIGIN: &str = "Trusted because of ";
 /// Name of the saved authorities, and their name if a file of the user has the first.
-pub(crate) const AUTHORITY: &str = "ca.pem";
+#[doc(hidden)]
+pub const AUTHORITY: &str = "ca.pem";
 const OTHER_AUTHORITY: &str = "telegraph-trusted-ca.pem";
 /// Maximum number of bytes in a file that is read.
 const FILE_MAX_BYTES: usize = 2 * text::MAX_BYTES;
@@ -148,7 +152,8 @@ impl Profile {
 
     /// Returns `true` if `directory` has an account, or settings that cannot be read. Creates
     /// nothing and does not lock the profile.
-    pub(crate) fn has_account(directory: &Path) -> bool {
+    #[doc(hidden)]
+    pub fn has_account(directory: &Path) -> bool {
         match read_file(&directory.join("profile.toml")) {
             Ok(None) => false,
             Ok(Some(text)) => Settings::parse(&text).map_or(true, |s| s.username.is_some()),
@@ -157,7 +162,8 @@ impl Profile {
     }
 
     /// Returns the settings in `directory`, if they can be read. Does not lock the profile.
-    pub(crate) fn settings_of(directory: &Path) -> Option<Settings> {
+    #[doc(hidden)]
+    pub fn settings_of(directory: &Path) -> Option<Settings> {
         Settings::parse(&read_file(&directory.join("profile.toml")).ok()??).ok()
     }
 
@@ -187,7 +193,8 @@ impl Profile {
 
     /// Returns the name under which authorities are saved. A `ca.pem` without this program's first
     /// line is read, but never changed.
-    pub(crate) fn authority_name(&self) -> Result<&'static str, ProfileError> {
+    #[doc(hidden)]
+    pub fn authority_name(&self) -> Result<&'static str, ProfileError> {
         let is_own = self.read(AUTHORITY)?.is_none_or(|it| it.starts_with(ORIGIN.as_bytes()));
         Ok(if is_own && self.read(OTHER_AUTHORITY)?.is_none() {
             AUTHORITY
@@ -197,7 +204,8 @@ impl Profile {
     }
 
     /// Returns the content of the file of authorities that is in force.
-    pub(crate) fn authority_file(&self) -> Result<Option<Vec<u8>>, ProfileError> {
+    #[doc(hidden)]
+    pub fn authority_file(&self) -> Result<Option<Vec<u8>>, ProfileError> {
         match self.read(OTHER_AUTHORITY)? {
             None => self.read(AUTHORITY),
             other => Ok(other.filter(|it| !it.is_empty())),
@@ -231,7 +239,8 @@ impl Profile {
     }
 
     /// Returns the sealed secrets, or `None` before there is an account.
-    pub(crate) fn vault(&self) -> Result<Option<Vault>, ProfileError> {
+    #[doc(hidden)]
+    pub fn vault(&self) -> Result<Option<Vault>, ProfileError> {
         let Some(json) = self.read("vault.json")? else { return Ok(None) };
         serde_json::from_slice(&json).map(Some).map_err(|error| ProfileError::Damaged {
             path: self.directory.join("vault.json"),
@@ -240,7 +249,8 @@ impl Profile {
     }
 
     /// Saves the sealed secrets.
-    pub(crate) fn save_vault(&self, vault: &Vault) -> Result<(), ProfileError> {
+    #[doc(hidden)]
+    pub fn save_vault(&self, vault: &Vault) -> Result<(), ProfileError> {
         let json = serde_json::to_vec_pretty(vault).map_err(|error| ProfileError::Damaged {
             path: self.directory.join("vault.json"),
             reason: error.to_string(),
@@ -256,7 +266,8 @@ impl Profile {
     }
 
     /// Removes keys, messages and files.
-    pub(crate) fn remove_secrets(&self) -> Result<(), ProfileError> {
+    #[doc(hidden)]
+    pub fn remove_secrets(&self) -> Result<(), ProfileError> {
         for name in [STORE, "messages.redb.wal", "messages.redb.new", RECOVERY_CODE, "vault.json"] {
             self.remove(name)?;
             self.remove(&format!("{name}.{}", Replacement::EXTENSION))?;
@@ -275,12 +286,14 @@ impl Profile {
         Ok(())
     }
 
-    pub(crate) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, ProfileError> {
+    #[doc(hidden)]
+    pub fn read(&self, name: &str) -> Result<Option<Vec<u8>>, ProfileError> {
         let path = self.directory.join(name);
         read_file(&path).map_err(|source| ProfileError::Io { doing: "read", path, source })
     }
 
-    pub(crate) fn remove(&self, name: &str) -> Result<(), ProfileError> {
+    #[doc(hidden)]
+    pub fn remove(&self, name: &str) -> Result<(), ProfileError> {
         let path = self.directory.join(name);
         remove_unsynced(&RealDisk, &path).map_err(|source| ProfileError::Io {
             doing: "remove",
@@ -289,7 +302,8 @@ impl Profile {
         })
     }
 
-    pub(crate) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), ProfileError> {
+    #[doc(hidden)]
+    pub fn write(&self, name: &str, bytes: &[u8]) -> Result<(), ProfileError> {
         let path = self.directory.join(name);
         replace(&RealDisk, &path, bytes).map_err(|source| ProfileError::Io {
             doing: "write",

@@ -59,7 +59,8 @@ impl Trust {
     }
 
     /// Returns the fingerprints of the trusted authorities, as managers print them.
-    pub(crate) fn fingerprints(&self) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn fingerprints(&self) -> Vec<String> {
         match self {
             Self::Authority(pem) => {
                 CertificateDer::pem_slice_iter(&text::pem(pem).unwrap_or_default())

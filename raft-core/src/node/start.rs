@@ -42,6 +42,7 @@ use crate::types::membership::MemberRecord;
 use crate::types::status::{Role, Status};
 
 /// Starts a node. If a step fails, the earlier ones are undone.
+#[expect(clippy::too_many_lines, reason = "older than this check")]
 pub(crate) async fn start(
     config: Config,
     machine: impl OnDiskStateMachine,

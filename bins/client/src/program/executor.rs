@@ -1,12 +1,11 @@
 //! Runs a command in this process, or in the one that holds the profile.
 
 use std::io::ErrorKind::TimedOut;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use telegraph_interface::commands::perform::perform;
 use telegraph_interface::commands::request::{MessageRef, Outgoing, Request, TargetStage};
-use telegraph_interface::opening::{RETRY_INTERVAL, password};
+use telegraph_interface::opening::{RETRY_INTERVAL, open_profile, password};
 use telegraph_interface::output;
 use telegraph_interface::response::Response;
 use telegraph_interface::response::command_error::CommandError;
@@ -18,7 +17,7 @@ use telegraph_sdk::error::{CONFLICT, ClientError};
 use telegraph_sdk::event::ClientEvent;
 use telegraph_sdk::managers::ManagerClient;
 use telegraph_sdk::options::Options;
-use telegraph_sdk::password::{Password, PasswordError};
+use telegraph_sdk::password::Password;
 use telegraph_sdk::profile::ProfileError;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
@@ -75,7 +74,7 @@ fn waiting<T: Clone>(receiver: &mut Receiver<T>) -> Vec<T> {
 
 impl Executor {
     /// Opens the profile, or finds that another process holds it.
-    pub(crate) async fn select(global: &Global, options: Options) -> Result<Self, CommandError> {
+    pub(crate) async fn select(options: Options) -> Result<Self, CommandError> {
         let client = match open_profile(options.clone()).await {
             Ok(client) => {
                 let warnings = Warnings::of(&client);
@@ -135,7 +134,7 @@ impl Executor {
             if matches!(&lost, ControlError::NoResponse(error) if error.kind() == TimedOut) {
                 break;
             }
-            *self = Self::select(global, self.options.clone()).await?;
+            *self = Self::select(self.options.clone()).await?;
             if self.prepare(global, request).await.is_err() {
                 // The message cannot be sent now, but it may have been accepted before.
                 let status =

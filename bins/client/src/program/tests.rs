@@ -83,7 +83,8 @@ impl Story {
         let line =
             self.dates.iter().zip(1..).fold(format!("telegraph --timeout 300 {line}"), dated);
         let Arguments { global, command } =
-            Arguments::try_parse_from(crate::cli::words(&line)).unwrap();
+            Arguments::try_parse_from(telegraph_interface::commands::typed_line::words(&line))
+                .unwrap();
         let marks = matches!(&command, Command::Read(read) if !read.peek);
         let profile = self.options.profile.join(name);
         let ask = async |request| control::send_request(&profile, &request).await.unwrap().0;

@@ -165,6 +165,7 @@ struct Planned {
 impl Planned {
     /// Finds the members of a change that `leader` is to make. Fails if it could not be made with
     /// them.
+    #[expect(clippy::too_many_lines, reason = "older than this check")]
     fn new(members: &Members, leader: NodeId, change: &Change) -> Result<Planned, Status> {
         let voter = |id| Some(id).filter(|id| members.is_voter(*id));
         let plain = |member: Member| Planned {

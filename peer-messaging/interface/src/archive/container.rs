@@ -11,10 +11,10 @@ use age::{DecryptError, Decryptor, Encryptor, scrypt};
 use peer_messaging::MAX_PART_BYTES;
 use peer_messaging::file::FileError;
 use serde::{Deserialize, Serialize};
-use telegraph_sdk::account::unix_ms;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file::{self, failed};
 use telegraph_sdk::password::Password;
+use telegraph_sdk::unix_ms;
 
 const LOG: &str = "telegraph_client::archive::container";
 

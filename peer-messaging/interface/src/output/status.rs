@@ -1,7 +1,7 @@
 //! State of the client, of its account and of one message, as text.
 
+use telegraph_sdk::PortMapping;
 use telegraph_sdk::client::WhoAmI;
-use telegraph_sdk::presence::port_mapping::PortMapping;
 use telegraph_sdk::session::SessionState;
 
 use crate::output::message::{in_history, progress};
@@ -96,7 +96,7 @@ fn session(state: &SessionState) -> String {
     match state {
         SessionState::None => t!("session-none"),
         SessionState::Live { until_unix_ms } => {
-            t!("session-live", until = date_and_clock(*until_unix_ms))
+            t!("session-live", until = crate::text::time::date_and_clock(*until_unix_ms))
         }
         SessionState::Over { why } => t!("session-over", why),
         SessionState::Unconfirmed { why } => t!("session-unconfirmed", why),

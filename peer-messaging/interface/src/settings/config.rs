@@ -20,7 +20,8 @@ use crate::text::language::{Language, phrase, t};
 const NO_SETTINGS: [&str; 3] = ["profile", "json", "peek"];
 
 /// Content of the file.
-pub(super) struct ConfigFile {
+#[derive(Debug)]
+pub struct ConfigFile {
     path: PathBuf,
     values: BTreeMap<String, String>,
 }
@@ -36,7 +37,7 @@ pub struct Setting {
 
 impl ConfigFile {
     /// Reads the file. One that does not exist is empty.
-    pub(super) fn read(profile: &Path) -> Result<Self, CommandError> {
+    pub fn read(profile: &Path) -> Result<Self, CommandError> {
         let path = profile.join("config.toml");
         let unreadable = |why: &dyn std::error::Error| {
             CommandError::usage(phrase!("error-config", why, path = path.display()))
@@ -53,7 +54,7 @@ impl ConfigFile {
     }
 
     /// Gives the flags their defaults. Fails if a key is no setting, or a value does not parse.
-    pub(super) fn apply(&self, command: Command) -> Result<Command, CommandError> {
+    pub fn apply(&self, command: Command) -> Result<Command, CommandError> {
         let (known, path) = (settings(&command), self.path.display());
         for (key, value) in &self.values {
             let Some(flag) = known.iter().find(|flag| flag.get_long() == Some(key)) else {
@@ -70,7 +71,7 @@ impl ConfigFile {
     }
 
     /// Returns the settings that a parsed command has.
-    pub(super) fn effective(&self, command: Command, mut matches: &ArgMatches) -> Vec<Setting> {
+    pub fn effective(&self, command: Command, mut matches: &ArgMatches) -> Vec<Setting> {
         while let Some((_, inner)) = matches.subcommand() {
             matches = inner;
         }
@@ -124,7 +125,7 @@ pub fn save(profile: &Path, new: &[(&str, toml_edit::Value)]) -> Result<(), Comm
 
 /// Returns the value of a flag or of its variable before the arguments are parsed, which needs the
 /// file and the language.
-pub(super) fn early(words: &[OsString], name: &str) -> Option<OsString> {
+pub fn early(words: &[OsString], name: &str) -> Option<OsString> {
     let (flag, mut words) = (format!("--{name}"), words.iter().take_while(|word| *word != "--"));
     let mut found = std::env::var_os(format!("TELEGRAPH_{}", name.to_uppercase()));
     while let Some(word) = words.next() {
@@ -139,7 +140,7 @@ pub(super) fn early(words: &[OsString], name: &str) -> Option<OsString> {
 }
 
 /// Refuses `--hidden off`, which would turn it on and make `off` a word of a message.
-pub(super) fn check_switches(words: &[OsString]) -> Result<(), CommandError> {
+pub fn check_switches(words: &[OsString]) -> Result<(), CommandError> {
     for pair in words.windows(2).take_while(|pair| pair[0] != "--") {
         if let (
             Some(flag @ ("--hidden" | "--accept-all" | "--port-mapping")),
@@ -159,7 +160,7 @@ pub fn wants_json(words: &[OsString]) -> bool {
     early(words, "json").and_then(parse) == Some(true)
 }
 
-pub(super) fn language(words: &[OsString], file: Option<&ConfigFile>) -> Language {
+pub fn language(words: &[OsString], file: Option<&ConfigFile>) -> Language {
     let given = early(words, "language").and_then(|it| it.into_string().ok());
     let name = given.or_else(|| file?.values.get("language").cloned());
     let chosen = name.and_then(|name| Language::from_str(&name, true).ok());

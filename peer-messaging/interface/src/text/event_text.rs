@@ -19,7 +19,7 @@ pub fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
         ClientEvent::FewCompared { username, compared, wanted } => {
             ("few-compared", phrase!("few-compared", username, compared, wanted))
         }
-        ClientEvent::AuthorityAdded { fingerprints } => {
+        ClientEvent::AuthorityAdded { fingerprints, .. } => {
             ("authority-added", phrase!("authority-added", fingerprints = fingerprints.join(", ")))
         }
         ClientEvent::ManagersBack => ("managers-back", phrase!("managers-back")),
@@ -35,6 +35,7 @@ pub fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
         ClientEvent::SecondProgram { address, is_newer } => {
             ("second-program", second_program(*address, *is_newer))
         }
+        other => ("unknown", phrase!("event-unknown", event = format!("{other:?}"))),
     }
 }
 

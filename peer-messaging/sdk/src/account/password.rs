@@ -143,7 +143,8 @@ impl Password {
 
     /// Returns the text as typed, without what an editor has added. Archives are encrypted under
     /// it, because `age` prepares nothing.
-    pub(crate) fn bare(&self) -> &str {
+    #[doc(hidden)]
+    pub fn bare(&self) -> &str {
         bare(&self.typed)
     }
 
@@ -156,7 +157,8 @@ impl Password {
 
     /// Returns the texts under which an archive may be encrypted: by this version, by an earlier
     /// one, or with another keyboard.
-    pub(crate) fn archive_forms(&self) -> Vec<Zeroizing<String>> {
+    #[doc(hidden)]
+    pub fn archive_forms(&self) -> Vec<Zeroizing<String>> {
         let decomposed = DecomposingNormalizerBorrowed::new_nfd().normalize(&self.prepared);
         let [bare, decomposed] =
             [self.bare().to_owned(), decomposed.into_owned()].map(Zeroizing::new);

@@ -17,7 +17,8 @@ use crate::profile::vault::Key;
 
 impl Client {
     /// Fails with [`ClientError::WrongPassword`] unless the password opens this profile.
-    pub(crate) async fn check_password(&self, password: &Password) -> Result<(), ClientError> {
+    #[doc(hidden)]
+    pub async fn check_password(&self, password: &Password) -> Result<(), ClientError> {
         let account = self.state().await.account()?.clone();
         let vault = self.profile().vault()?.ok_or(ClientError::NoAccount)?;
         let derived = keys_for_vault(Some(&vault), password, &account.username).await?;
@@ -25,7 +26,8 @@ impl Client {
     }
 
     /// Derives a key of this profile (RFC 5869) that opens nothing of another purpose.
-    pub(crate) async fn key_for(&self, purpose: &str) -> Result<Key, ClientError> {
+    #[doc(hidden)]
+    pub async fn key_for(&self, purpose: &str) -> Result<Key, ClientError> {
         let (secret, mut key) =
             (Key::new(self.state().await.account()?.data_key()), Key::default());
         let keys = Hkdf::<Sha256>::new(Some(b"telegraph/profile"), &*secret);

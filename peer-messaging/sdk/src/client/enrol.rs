@@ -179,10 +179,8 @@ impl Client {
     }
 
     /// Like [`Client::renew`]. Returns the managers' reason if another device had taken over.
-    pub(crate) async fn take_back(
-        &self,
-        password: &Password,
-    ) -> Result<Option<String>, ClientError> {
+    #[doc(hidden)]
+    pub async fn take_back(&self, password: &Password) -> Result<Option<String>, ClientError> {
         if self.state().await.account()?.token()?.is_none() {
             return Ok(None);
         }

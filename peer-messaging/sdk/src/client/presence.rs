@@ -89,7 +89,8 @@ impl Client {
 
     /// Goes offline, and hands profile and account over to a client with other options for messages
     /// and presence. This one is locked afterwards.
-    pub(crate) async fn reconfigure(&self, options: Options) -> Result<Self, ClientError> {
+    #[doc(hidden)]
+    pub async fn reconfigure(&self, options: Options) -> Result<Self, ClientError> {
         let mut old = self.state().await;
         disconnect(&mut old).await?;
         let state = State {
@@ -110,7 +111,8 @@ impl Client {
         })
     }
 
-    pub(crate) async fn port_mapping(&self) -> PortMapping {
+    #[doc(hidden)]
+    pub async fn port_mapping(&self) -> PortMapping {
         self.state().await.presence.as_ref().map_or(PortMapping::Off, Presence::port_mapping)
     }
 

@@ -83,7 +83,8 @@ impl Client {
     }
 
     /// Keeps a new code, sealed, until [`Client::finish_recovery`].
-    pub(crate) async fn keep_recovery_code(&self, new: &Enrolled) -> Result<(), ClientError> {
+    #[doc(hidden)]
+    pub async fn keep_recovery_code(&self, new: &Enrolled) -> Result<(), ClientError> {
         self.seal_code(&self.state().await.account()?.key, new)
     }
 
@@ -93,9 +94,8 @@ impl Client {
     }
 
     /// Returns the code that the user has yet to confirm.
-    pub(crate) async fn kept_recovery_code(
-        &self,
-    ) -> Result<Option<Zeroizing<String>>, ClientError> {
+    #[doc(hidden)]
+    pub async fn kept_recovery_code(&self) -> Result<Option<Zeroizing<String>>, ClientError> {
         let (key, sealed) =
             (self.state().await.account()?.key.local_key(), self.profile().read(RECOVERY_CODE)?);
         let code = sealed.and_then(|it| vault::open(&key, RECOVERY_CODE, &Base64(it)).ok());

@@ -232,12 +232,14 @@ impl ManagerClient {
         }
     }
 
-    pub(crate) fn distance(&self) -> &Distance {
+    #[doc(hidden)]
+    pub fn distance(&self) -> &Distance {
         &self.inner.distance
     }
 
     /// Returns the event for the authorities that became trusted since the last call, if any did.
-    pub(crate) fn take_new_authorities(&self) -> Option<ClientEvent> {
+    #[doc(hidden)]
+    pub fn take_new_authorities(&self) -> Option<ClientEvent> {
         let fingerprints = std::mem::take(&mut self.state().new_authorities);
         (!fingerprints.is_empty()).then_some(ClientEvent::AuthorityAdded { fingerprints })
     }

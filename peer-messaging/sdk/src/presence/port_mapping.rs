@@ -30,7 +30,8 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 /// State of the port mapping.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "state", rename_all = "kebab-case")]
-pub(crate) enum PortMapping {
+#[doc(hidden)]
+pub enum PortMapping {
     Off,
     Searching,
     Mapped {

@@ -89,7 +89,8 @@ impl Settings {
         })
     }
 
-    pub(crate) fn parse(text: &[u8]) -> Result<Self, SettingsError> {
+    #[doc(hidden)]
+    pub fn parse(text: &[u8]) -> Result<Self, SettingsError> {
         let text =
             raft_core_disk::text::decode(text).map_err(|e| SettingsError::Syntax(e.to_string()))?;
         let file: File =
@@ -109,7 +110,8 @@ impl Settings {
         })
     }
 
-    pub(crate) fn to_toml(&self) -> Result<String, SettingsError> {
+    #[doc(hidden)]
+    pub fn to_toml(&self) -> Result<String, SettingsError> {
         let file = File {
             version: VERSION,
             device_id: self.device_id.to_string(),

@@ -12,7 +12,8 @@ const VERSION: u32 = 1;
 const NONCE_BYTES: usize = 24;
 
 /// Key of 32 bytes, wiped when dropped.
-pub(crate) type Key = Zeroizing<[u8; 32]>;
+#[doc(hidden)]
+pub type Key = Zeroizing<[u8; 32]>;
 
 /// Error of the vault.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -44,7 +45,8 @@ pub enum VaultError {
 /// - No secret here is readable without the password or the recovery code.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Vault {
+#[doc(hidden)]
+pub struct Vault {
     version: u32,
     data_key_by_password: Base64,
     data_key_by_account: Base64,
@@ -102,7 +104,8 @@ impl Vault {
 
     /// Returns the vault for a restored profile: without the session, and past the numbers that the
     /// old device may have announced to contacts alone.
-    pub(crate) fn for_new_device(self) -> Self {
+    #[doc(hidden)]
+    pub fn for_new_device(self) -> Self {
         Self { token: None, sequence: self.sequence.saturating_add(1 << 20), ..self }
     }
 
@@ -151,7 +154,8 @@ impl Vault {
     }
 
     /// Returns `true` if the registration is still unconfirmed by the managers.
-    pub(crate) fn is_unconfirmed(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_unconfirmed(&self) -> bool {
         self.unconfirmed_code.is_some()
     }
 
@@ -196,7 +200,8 @@ pub(crate) fn seal(key: &[u8; 32], purpose: &str, plain: &[u8]) -> Result<Base64
     Ok(Base64([nonce.as_slice(), &sealed].concat()))
 }
 
-pub(crate) fn open(
+#[doc(hidden)]
+pub fn open(
     key: &[u8; 32],
     purpose: &str,
     sealed: &Base64,

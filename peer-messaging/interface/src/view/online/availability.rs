@@ -8,8 +8,8 @@ use std::time::Duration;
 use chrono::DateTime;
 use futures_util::future::join_all;
 use telegraph_proto::rest::{Peer, Status};
-use telegraph_sdk::account::unix_ms;
 use telegraph_sdk::managers::ManagerClient;
+use telegraph_sdk::unix_ms;
 
 use crate::response::row::ConversationRow;
 use crate::text::language::t;

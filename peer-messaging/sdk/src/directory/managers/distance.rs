@@ -14,7 +14,8 @@ pub(super) const FIRST_SIGN: Duration = Duration::from_secs(6);
 
 /// Round trip of the last handshake or read. A clone is the same measurement.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Distance(Arc<Mutex<Option<Duration>>>);
+#[doc(hidden)]
+pub struct Distance(Arc<Mutex<Option<Duration>>>);
 
 impl Distance {
     pub(super) fn record(&self, round_trip: Duration) {
@@ -31,7 +32,8 @@ impl Distance {
     }
 
     /// Returns a limit that suits one network, plus the round trips of TCP, TLS and a request.
-    pub(crate) fn extend(&self, limit: Duration) -> Duration {
+    #[doc(hidden)]
+    pub fn extend(&self, limit: Duration) -> Duration {
         limit + 3 * self.round_trip()
     }
 

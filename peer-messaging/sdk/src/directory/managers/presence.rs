@@ -14,7 +14,8 @@ use crate::directory::managers::error::ManagerError;
 impl ManagerClient {
     /// Finds a manager that reaches a leader, and prefers it: the presence that others report may
     /// be of any age. Fails with the number of managers that answer.
-    pub(crate) async fn find_current(&self) -> Result<(), usize> {
+    #[doc(hidden)]
+    pub async fn find_current(&self) -> Result<(), usize> {
         let (call, endpoints, mut answering) =
             (Self::read_call(&["cluster"]), self.endpoints(), HashSet::new());
         let (preferred, others) = endpoints.split_at(endpoints.len().min(1));
