@@ -8,7 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,6 +17,7 @@ use peer_messaging::content::{Attachment, FileOffer, NewMessage};
 use peer_messaging::file::{FileAction, TransferState};
 use peer_messaging::{DeliveryStage, MessageId};
 use telegraph_benches::{Bound, Person, Summary, Town};
+use telegraph_service::testing::Child;
 use tokio::time::sleep;
 
 /// Folder in the build directory, which is on a real disk.
@@ -201,7 +202,7 @@ impl Sshd {
         command
             .arg(format!("-oListenAddress=127.0.0.1:{port}"))
             .arg(format!("-oAuthorizedKeysFile={}.pub", key.display()));
-        let mut sshd = Self { child: command.arg("-h").arg(&key).spawn()?, port, key };
+        let mut sshd = Self { child: Child(command.arg("-h").arg(&key).spawn()?), port, key };
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
             ensure!(sshd.child.try_wait()?.is_none(), "sshd has ended");
             std::thread::sleep(CHAT_PAUSE);
@@ -229,11 +230,5 @@ impl Sshd {
         );
         let took = began.elapsed();
         Ok(fs::remove_file(copy).map(|()| took)?)
-    }
-}
-
-impl Drop for Sshd {
-    fn drop(&mut self) {
-        let _ = self.child.kill().and_then(|()| self.child.wait());
     }
 }

@@ -15,7 +15,7 @@
 //! 5. A [`Summary`] (`summary.rs`) prints both side by side, with the targets. The results of
 //!    `compare` and `plot` include their [`Circumstances`] (`circumstances.rs`).
 //!
-//! A separate program runs as a [`Process`] (`process.rs`), whose resource [`Usage`] (`usage.rs`)
+//! A separate program runs as a `Process`, whose resource [`Usage`] (`usage.rs`)
 //! is read from the kernel.
 //!
 //! # What this crate does not do
@@ -37,7 +37,6 @@ mod load;
 mod median;
 mod people;
 mod population;
-mod process;
 mod samples;
 mod summary;
 mod timings;
@@ -59,9 +58,9 @@ pub use load::propose;
 pub use median::median;
 pub use people::{Person, Town};
 pub use population::{Population, entries};
-pub use process::{Process, signal};
 pub use samples::{SAMPLES, Samples, is_measured};
 pub use summary::{Bound, Summary};
+pub use telegraph_service::testing::{Process, signal};
 pub use timings::{Timings, at_once};
 pub use usage::{Usage, bytes_fetched, bytes_read, forget_peak};
 

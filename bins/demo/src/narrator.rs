@@ -3,7 +3,9 @@
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
-use crate::cluster::Cluster;
+use telegraph_service::testing::Cluster;
+
+use crate::cluster;
 use crate::report::Report;
 
 /// Prints to stdout, or to stderr if stdout is reserved for JSON.
@@ -65,7 +67,7 @@ impl Narrator {
     /// Prints how to use the managers that are left running.
     pub(crate) fn explain_keeping(&mut self, cluster: &Cluster) {
         let managers = cluster.addresses().join(" --manager ");
-        let ca = cluster.ca_file().display().to_string();
+        let ca = cluster::ca_file(cluster).display().to_string();
         let base = format!("telegraph --manager {managers} --ca {ca}");
         self.line("\n── The managers keep running. In another terminal (NAME is yours to choose):");
         self.line(&format!("   {base} --profile ./NAME register NAME"));

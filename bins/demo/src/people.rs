@@ -11,8 +11,9 @@ use telegraph_client::password::Password;
 use telegraph_client::proto::account::Username;
 use telegraph_client::proto::rest::Status;
 use telegraph_client::trust::Trust;
+use telegraph_service::testing::Cluster;
 
-use crate::cluster::{Cluster, TIMEOUT};
+use crate::cluster::TIMEOUT;
 
 /// A user with an account.
 pub(crate) struct Person {

@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use telegraph_client::messaging::DeliveryStage;
+use telegraph_service::testing::Cluster;
 
-use crate::cluster::{Cluster, LEASE};
+use crate::cluster::{self, LEASE};
 use crate::narrator::Narrator;
 use crate::people::Person;
 use crate::report::Report;
@@ -38,7 +39,7 @@ async fn form_cluster(narrator: &mut Narrator, report: &mut Report) -> Result<Cl
         "There are {all}, with the same book, so that any {minority} may break."
     ));
     narrator.explain("What they agree on is on the disks of most before anybody hears \"done\".");
-    let cluster = Cluster::start(report.managers).await?;
+    let cluster = cluster::start(report.managers).await?;
     narrator.done(&format!("{all} managers run, each with a directory and ports of its own"));
     report.leader_before = cluster.leader().await?;
     let leader = report.leader_before;
@@ -119,7 +120,7 @@ async fn lose_the_leader(
     narrator.explain("The rest notice the silence and elect one of themselves. Messages do not");
     narrator.explain("wait for that: they need no manager once the two people know each other.");
     let broken = Instant::now();
-    let stopped = cluster.halt_minority().await?;
+    let stopped = cluster::halt_minority(cluster).await?;
     (report.managers_stopped, report.leader_before) = (stopped.len(), stopped[0]);
     let (count, all) = (word(stopped.len()), word(report.managers));
     narrator.done(&format!("{count} of {all} stopped at once, the leader among them"));
@@ -161,7 +162,7 @@ async fn exchange(
     let answer = bob.send(&alice.name, "nobody, and it does not matter").await?;
     alice.wait_for(question, DeliveryStage::Delivered).await?;
     bob.wait_for(answer, DeliveryStage::Delivered).await?;
-    Ok((begin.elapsed(), cluster.is_leaderless()))
+    Ok((begin.elapsed(), cluster::is_leaderless(cluster)))
 }
 
 async fn come_back(narrator: &mut Narrator, report: &Report, cluster: &mut Cluster) -> Result<()> {
@@ -169,7 +170,7 @@ async fn come_back(narrator: &mut Narrator, report: &Report, cluster: &mut Clust
     narrator.explain("A manager finds its log on disk, asks for what it missed and applies it.");
     cluster.restart().await?;
     narrator.done(&format!("all {} run again", word(report.managers)));
-    cluster.digests().await?;
+    cluster::digests(cluster).await?;
     narrator.done("all have applied the same changes");
     Ok(())
 }
@@ -197,7 +198,7 @@ async fn count(
         }
     }
     narrator.done("every message looked up in the receiver's history");
-    (report.applied_index, report.digests) = cluster.digests().await?;
+    (report.applied_index, report.digests) = cluster::digests(cluster).await?;
     report.digests_equal = report.digests.windows(2).all(|pair| pair[0] == pair[1]);
     narrator.done("every manager's whole state hashed");
     Ok(())

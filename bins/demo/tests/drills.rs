@@ -1,5 +1,5 @@
 //! Failure drills: managers as real processes on hosts of a network that can be cut. They take
-//! minutes, so they run on demand, on Linux with `unshare` and `ip`:
+//! minutes, so they run on demand, on Linux with `unshare`, `setpriv` and `ip`:
 //!
 //! ```sh
 //! cargo test -p telegraph-demo --test drills -- --ignored
@@ -9,8 +9,6 @@
 mod managers;
 #[path = "drills/network.rs"]
 mod network;
-#[path = "kills/process.rs"]
-mod process;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;

@@ -11,12 +11,8 @@ mod managers;
 #[allow(dead_code, reason = "the drills use the rest")]
 #[path = "drills/network.rs"]
 mod network;
-#[path = "kills/process.rs"]
-mod process;
 #[path = "kills/registration.rs"]
 mod registration;
-#[path = "kills/system.rs"]
-mod system;
 #[path = "kills/views.rs"]
 mod views;
 

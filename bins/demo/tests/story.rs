@@ -5,6 +5,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
+use telegraph_service::testing::Child;
 
 /// Path of the demo program.
 const DEMO: &str = env!("CARGO_BIN_EXE_telegraph-demo");
@@ -52,12 +53,9 @@ fn check(told: &Output) -> Value {
 #[test]
 fn kept_managers_say_how_to_reach_them_and_stop_at_an_interrupt() {
     let _turn = alone();
-    let mut demo = Command::new(DEMO)
-        .arg("--keep")
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()
-        .expect("the demo starts");
+    let demo =
+        Command::new(DEMO).arg("--keep").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
+    let mut demo = Child(demo.expect("the demo starts"));
     let mut lines = BufReader::new(demo.stdout.take().expect("a pipe")).lines();
     let register = lines
         .by_ref()
@@ -68,8 +66,7 @@ fn kept_managers_say_how_to_reach_them_and_stop_at_an_interrupt() {
     let address = hint.split("--manager ").nth(1).and_then(|rest| rest.split(' ').next());
     let address = address.expect("an address");
     std::net::TcpStream::connect(address).expect("the manager still listens");
-    let interrupted = Command::new("sh").args(["-c", &format!("kill -INT {}", demo.id())]).status();
-    assert!(interrupted.is_ok_and(|status| status.success()), "SIGINT was sent");
+    demo.signal("INT");
     while lines.next().is_some() {}
     let ended = demo.wait().expect("the demo ends");
     assert!(ended.success(), "an interrupt is a clean end: {ended}");

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "what a test cannot go on without")]
 
 use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use http_body_util::Empty;
@@ -10,12 +10,9 @@ use hyper::body::Incoming;
 use hyper::client::conn::http2;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::version::TLS13;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::pki_types::ServerName;
 use telegraph_manager::certs::SERVER_NAME;
+use telegraph_service::testing::{Child, tls};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
@@ -35,26 +32,17 @@ struct Program {
 
 impl Program {
     fn start() -> Self {
-        let mut child = Command::new(env!("CARGO_BIN_EXE_telegraph-manager"))
-            .args(["serve", "--dev", "--rest-listen", "127.0.0.1:0", "--bcrypt-cost", "4"])
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_telegraph-manager"));
+        command.args(["serve", "--dev", "--rest-listen", "127.0.0.1:0", "--bcrypt-cost", "4"]);
+        let mut child =
+            Child(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
         let mut printed = |word: &str| {
             let line = lines.find(|line| line.starts_with(word)).unwrap();
             line.split_whitespace().nth(1).unwrap().to_owned()
         };
         let address = printed("manager").replace("https://", "");
-        let ca = CertificateDer::from_pem_file(printed("authority")).unwrap();
-        let mut roots = RootCertStore::empty();
-        roots.add(ca).unwrap();
-        let mut tls = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
-            .with_protocol_versions(&[&TLS13])
-            .unwrap()
-            .with_root_certificates(roots)
-            .with_no_client_auth();
+        let mut tls = tls(&std::fs::read(printed("authority")).unwrap(), None);
         tls.alpn_protocols = vec![b"h2".to_vec()];
         Self { child, address, tls: TlsConnector::from(Arc::new(tls)) }
     }
@@ -85,13 +73,6 @@ impl Program {
         }
         // On a slow machine, the first requests may be evicted in favour of the last ones.
         heads.join_all().await.into_iter().filter_map(Result::ok).collect()
-    }
-}
-
-impl Drop for Program {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

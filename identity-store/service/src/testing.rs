@@ -1,35 +1,25 @@
-//! Managers for tests.
-#![allow(missing_docs, clippy::unwrap_used)]
-use crate::certs::generate_authority;
-use crate::{Manager, ManagerConfig};
-use std::net::TcpListener;
-use std::path::Path;
-pub async fn manager(directory: &Path) -> (Manager, String, Vec<u8>) {
-    let credentials = generate_authority().unwrap().issue(&[]).unwrap();
-    let free = || TcpListener::bind("127.0.0.1:0").unwrap();
-    let ports = [free(), free()].map(|listener| listener.local_addr().unwrap());
-    let [address, service_address] = ports.map(|address| address.to_string());
-    let member = raft_core::membership::Member {
-        id: 1,
-        address,
-        service_address: service_address.clone(),
-        ..raft_core::membership::Member::default()
-    };
-    let node = raft_core::Config {
-        node_id: 1,
-        data_dir: directory.join("manager"),
-        listen: ports[0],
-        members: vec![member],
-        tls: Some(credentials.clone().into()),
-        ..raft_core::Config::default()
-    };
-    let config = ManagerConfig {
-        node,
-        rest_listen: ports[1],
-        discovery_listen: None,
-        bcrypt_cost: 4,
-        ..ManagerConfig::default()
-    };
-    let manager = Box::pin(Manager::bind(config)).await.unwrap();
-    (manager, service_address, credentials.ca_pem)
-}
+//! Real managers for tests, with the feature `testing`.
+//!
+//! A [`Cluster`] runs in the process of the test. A client needs only its
+//! [addresses](Cluster::addresses) and its [authority](Cluster::ca_pem).
+
+// The hidden parts serve this project's own tests and benches, and are no part of the API.
+#[doc(hidden)]
+mod child;
+mod cluster;
+#[doc(hidden)]
+mod files;
+#[doc(hidden)]
+mod network;
+#[doc(hidden)]
+mod plan;
+#[doc(hidden)]
+mod process;
+#[doc(hidden)]
+mod system;
+#[doc(hidden)]
+mod waiting;
+
+pub use cluster::Cluster;
+#[doc(hidden)]
+pub use {child::*, files::*, network::*, plan::*, process::*, system::*, waiting::*};

@@ -18,12 +18,13 @@ use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use telegraph_benches::Process;
+use telegraph_service::testing::free_address;
 use tokio::net::TcpListener;
 use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
 
 use crate::https::HONEST;
-use crate::system::{System, free_addresses};
+use crate::system::System;
 
 /// Answer to every request: as long as that to a heartbeat.
 static ANSWER: [u8; 130] = [b' '; 130];
@@ -38,16 +39,15 @@ pub(crate) struct BareServers {
 impl BareServers {
     /// Starts a server for each manager, with its certificate, and waits until all answer.
     pub(crate) async fn beside(system: &System) -> anyhow::Result<BareServers> {
-        let addresses = free_addresses(system.addresses.len())?;
-        let addresses: Vec<_> = addresses.iter().map(|address| address.rest).collect();
+        let addresses: Vec<_> = system.addresses.iter().map(|_| free_address()).collect();
         let (mut processes, mut process_ids) = (Vec::new(), Vec::new());
         for address in &addresses {
             let (files, port) = (system.directory(), address.port());
             let arguments = ["--bare", &port.to_string(), "--data"].map(Into::into);
-            let arguments = [&arguments[..], &[files.join("certs").into()]].concat();
+            let arguments = [&arguments[..], &[files.join("certs").into_os_string()]].concat();
             let log = files.join(format!("bare-{port}.log"));
-            let mut process = Process::new(std::env::current_exe()?, arguments, log);
-            process.start()?;
+            let mut process = Process::unattended(std::env::current_exe()?, arguments, log);
+            process.try_start()?;
             while system.caller.visit(*address, "/").await.is_err() {
                 process.check()?;
                 sleep(Duration::from_millis(20)).await;

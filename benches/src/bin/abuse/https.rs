@@ -9,13 +9,12 @@ use http::{Method, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use rustls::RootCertStore;
-use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::ServerName;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use telegraph_proto::rest::Reply;
+use telegraph_service::certs::Credentials;
+use telegraph_service::testing::tls;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -53,27 +52,11 @@ pub(crate) struct Caller {
 
 impl Caller {
     /// Creates a caller at the address `from` that trusts the authority with the certificate `ca`,
-    /// given as PEM. A manager also has `credentials`: certificate and key, as PEM.
-    pub(crate) fn new(
-        from: Ipv4Addr,
-        ca: &[u8],
-        credentials: Option<[&[u8]; 2]>,
-    ) -> anyhow::Result<Caller> {
-        let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_slice(ca)?)?;
-        let provider = Arc::new(aws_lc_rs::default_provider());
-        let config = rustls::ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[&rustls::version::TLS13])?
-            .with_root_certificates(roots);
-        let mut config = match credentials {
-            None => config.with_no_client_auth(),
-            Some([cert, key]) => config.with_client_auth_cert(
-                vec![CertificateDer::from_pem_slice(cert)?],
-                PrivateKeyDer::from_pem_slice(key)?,
-            )?,
-        };
+    /// given as PEM. A manager also has `credentials`.
+    pub(crate) fn new(from: Ipv4Addr, ca: &[u8], credentials: Option<&Credentials>) -> Caller {
+        let mut config = tls(ca, credentials);
         config.alpn_protocols = vec![b"h2".to_vec()];
-        Ok(Caller { from, tls: TlsConnector::from(Arc::new(config)) })
+        Caller { from, tls: TlsConnector::from(Arc::new(config)) }
     }
 
     /// Returns the same caller at another address.

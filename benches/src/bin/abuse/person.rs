@@ -59,7 +59,7 @@ impl Person {
         // The program prints for a user, so that messages from strangers have their normal effect.
         let mut arguments = flags[1..].to_vec();
         arguments.extend(["run", "--listen", "127.0.0.1:0"].map(OsString::from));
-        let online = Process::new(program.clone(), arguments, directory.join("screen"));
+        let online = Process::unattended(&program, arguments, directory.join("screen"));
         let person = Person { name, program, directory, flags, online };
         person.command(&["register", name]).await?;
         Ok(person)
@@ -67,7 +67,7 @@ impl Person {
 
     /// Starts `telegraph run` and waits until others can reach it.
     pub(crate) async fn go_online(&mut self) -> anyhow::Result<SocketAddr> {
-        self.online.start()?;
+        self.online.try_start()?;
         let deadline = Instant::now() + ONLINE_TIMEOUT;
         loop {
             self.online.check()?;

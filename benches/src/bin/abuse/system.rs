@@ -2,7 +2,6 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,6 +10,8 @@ use bytes::Bytes;
 use http::Method;
 use telegraph_benches::{Process, Usage};
 use telegraph_proto::rest::Cluster;
+use telegraph_service::certs::Credentials;
+use telegraph_service::testing::{self, Ports};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -27,10 +28,6 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(900);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Ports outside of the system's ephemeral range, so that a killed manager finds its port free when
-/// it restarts.
-const PORTS: std::ops::Range<u16> = 20_000..32_000;
-
 /// Parameters of all attacks.
 #[derive(Clone, Debug)]
 pub(crate) struct Setup {
@@ -44,19 +41,12 @@ pub(crate) struct Setup {
     pub(crate) users: u64,
 }
 
-/// Addresses of a manager.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Address {
-    pub(crate) raft: SocketAddr,
-    pub(crate) rest: SocketAddr,
-}
-
 /// A cluster. Dropping it kills its managers and removes their data.
 pub(crate) struct System {
-    pub(crate) addresses: Vec<Address>,
+    pub(crate) addresses: Vec<Ports>,
     /// Caller at an honest address.
     pub(crate) caller: Caller,
-    managers: Vec<Process>,
+    processes: testing::System,
     files: TempDir,
 }
 
@@ -81,29 +71,27 @@ impl System {
     ) -> anyhow::Result<System> {
         let files = tempfile::Builder::new().prefix("abuse-").tempdir_in(&setup.directory)?;
         let manager = setup.programs.join("telegraph-manager");
-        let certificates = files.path().join("certs");
-        let arguments =
-            ["certs".into(), "init".into(), "--dir".into(), certificates.clone().into_os_string()];
-        run(&manager, &arguments, &files.path().join("certs.log")).await?;
-        let addresses = free_addresses(count)?;
-        let mut managers = Vec::new();
-        for index in 0..count {
-            let mut arguments = settings(index, &addresses, files.path());
+        let addresses = Ports::free(count);
+        let mut processes = testing::System::at(files.path(), addresses.clone());
+        for number in 1..=count {
+            let settings = Vec::from_iter(processes.settings(number).iter().map(OsString::from));
             if let Some(backup) = backup {
-                let restore = [&["restore".into(), backup.into()], &arguments[..]].concat();
-                run(&manager, &restore, &files.path().join("restore.log")).await?;
+                let restore = [&["restore".into(), backup.into()], &settings[..]].concat();
+                run(&manager, &restore, &processes.log("restore")).await?;
             }
-            arguments.insert(0, "serve".into());
-            arguments.extend(flags.iter().map(OsString::from));
-            let log = files.path().join(format!("manager-{}.log", index + 1));
-            managers.push(match descriptors {
-                None => Process::new(manager.clone(), arguments, log),
-                Some(limit) => limited(limit, &manager, arguments, log),
-            });
+            let mut line = [vec![manager.clone().into(), "serve".into()], settings].concat();
+            line.extend(flags.iter().map(OsString::from));
+            if let Some(limit) = descriptors {
+                // The manager cannot raise this limit.
+                let script = format!("ulimit -n {limit} && exec \"$0\" \"$@\"");
+                line.splice(..0, ["sh", "-c", &script].map(OsString::from));
+            }
+            let log = processes.log(&format!("manager-{number}"));
+            processes.managers.push(Process::unattended(&line[0], &line[1..], log));
         }
-        managers.iter_mut().try_for_each(Process::start)?;
-        let caller = Caller::new(HONEST, &fs::read(certificates.join("ca.pem"))?, None)?;
-        let mut system = System { addresses, caller, managers, files };
+        processes.managers.iter_mut().try_for_each(Process::try_start)?;
+        let caller = Caller::new(HONEST, &fs::read(processes.authority())?, None);
+        let mut system = System { addresses, caller, processes, files };
         system.settle().await?;
         Ok(system)
     }
@@ -116,7 +104,7 @@ impl System {
     pub(crate) async fn settle(&mut self) -> anyhow::Result<usize> {
         let deadline = Instant::now() + SETTLE_TIMEOUT;
         loop {
-            for manager in &mut self.managers {
+            for manager in &mut self.processes.managers {
                 manager.check()?;
             }
             if let Some(leader) = self.agreed().await {
@@ -189,11 +177,13 @@ impl System {
     /// Returns a caller that managers take for one of them.
     pub(crate) fn caller_with_certificate(&self) -> anyhow::Result<Caller> {
         let read = |name| fs::read(self.directory().join("certs").join(name));
-        Caller::new(HONEST, &read("ca.pem")?, Some([&read("manager.pem")?, &read("manager.key")?]))
+        let (cert_pem, key_pem) = (read("manager.pem")?, read("manager.key")?);
+        let own = Credentials { ca_pem: read("ca.pem")?, cert_pem, key_pem };
+        Ok(Caller::new(HONEST, &own.ca_pem, Some(&own)))
     }
 
     pub(crate) fn data_dir(&self, index: usize) -> PathBuf {
-        self.directory().join(format!("manager-{}", index + 1))
+        self.processes.data(index + 1)
     }
 
     /// Returns the processor time of a manager so far, in seconds.
@@ -215,16 +205,16 @@ impl System {
     }
 
     pub(crate) fn kill(&mut self, index: usize) {
-        self.managers[index].kill();
+        self.processes.managers[index].kill();
     }
 
     pub(crate) fn restart(&mut self, index: usize) -> anyhow::Result<()> {
-        self.managers[index].start()
+        self.processes.managers[index].try_start()
     }
 
     /// Returns the number of managers that have ended by themselves.
     pub(crate) fn ended(&mut self) -> usize {
-        self.managers.iter_mut().filter_map(|manager| manager.check().err()).count()
+        self.processes.managers.iter_mut().filter_map(|manager| manager.check().err()).count()
     }
 
     /// Returns a manager's resident memory in bytes: the current value, and the peak since it was
@@ -235,7 +225,7 @@ impl System {
     }
 
     pub(crate) fn process(&self, index: usize) -> anyhow::Result<u32> {
-        self.managers[index].id().context("the manager runs")
+        self.processes.managers[index].id().context("the manager runs")
     }
 
     /// Returns the directory that is removed when this value is dropped.
@@ -254,53 +244,10 @@ pub(crate) async fn run(
     arguments: &[OsString],
     log: &Path,
 ) -> anyhow::Result<String> {
-    let mut process = Process::new(program.to_owned(), arguments.to_vec(), log.to_owned());
-    process.start()?;
-    let status = process.ended().await?;
+    let mut process = Process::unattended(program, arguments, log.to_owned());
+    process.try_start()?;
+    let status = process.exited().await?;
     let said = fs::read_to_string(log)?;
     anyhow::ensure!(status.success(), "{}: {status}\n{said}", program.display());
     Ok(said)
-}
-
-fn settings(index: usize, all: &[Address], directory: &Path) -> Vec<OsString> {
-    let mut arguments: Vec<OsString> = Vec::new();
-    let mut flag = |name: &str, value: OsString| arguments.extend([name.into(), value]);
-    flag("--node-id", (index + 1).to_string().into());
-    flag("--data-dir", directory.join(format!("manager-{}", index + 1)).into());
-    for (index, Address { raft, rest }) in all.iter().enumerate() {
-        flag("--member", format!("{}={raft}/{rest}", index + 1).into());
-    }
-    flag("--raft-listen", all[index].raft.to_string().into());
-    flag("--rest-listen", all[index].rest.to_string().into());
-    flag("--discovery-listen", "off".into());
-    let certificates = directory.join("certs");
-    for (name, file) in [("--ca", "ca.pem"), ("--cert", "manager.pem"), ("--key", "manager.key")] {
-        flag(name, certificates.join(file).into());
-    }
-    arguments
-}
-
-/// Creates a process with a fixed limit of open files, which it cannot raise.
-fn limited(limit: u32, program: &Path, arguments: Vec<OsString>, log: PathBuf) -> Process {
-    let script = format!("ulimit -n {limit} && exec \"$0\" \"$@\"");
-    let mut all: Vec<OsString> = vec!["-c".into(), script.into(), program.into()];
-    all.extend(arguments);
-    Process::new("sh".into(), all, log)
-}
-
-pub(crate) fn free_addresses(count: usize) -> anyhow::Result<Vec<Address>> {
-    // The sockets stay open until all ports are known, so that no port is chosen twice.
-    let mut held = Vec::new();
-    // Two instances of this program that run at the same time start their search at different
-    // ports.
-    let own = u16::try_from(std::process::id() % 1_000).unwrap_or_default() * 10;
-    let mut ports = PORTS.skip(own.into());
-    let mut free = || {
-        let listener = ports.find_map(|port| TcpListener::bind((HONEST, port)).ok());
-        let listener = listener.context("no port is free")?;
-        let address = listener.local_addr()?;
-        held.push(listener);
-        anyhow::Ok(address)
-    };
-    (0..count).map(|_| Ok(Address { raft: free()?, rest: free()? })).collect()
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use serde::Serialize;
-use telegraph_benches::Process;
+use telegraph_benches::{Process, signal};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -71,7 +71,7 @@ impl Cluster {
         let member = |index: usize| {
             let data = directory.path().join(index.to_string());
             let log = directory.path().join(format!("{index}.log"));
-            Process::new(path.clone(), ways.arguments(index, &data), log)
+            Process::unattended(path, ways.arguments(index, &data), log)
         };
         let members = (0..MEMBERS).map(member).collect();
         let mut cluster = Cluster { members, ways, _directory: directory };
@@ -82,20 +82,21 @@ impl Cluster {
 
     /// Starts all members. None of them may be running.
     pub(crate) fn start_all(&mut self) -> anyhow::Result<()> {
-        self.members.iter_mut().try_for_each(Process::start)
+        self.members.iter_mut().try_for_each(Process::try_start)
     }
 
     /// Asks all members to stop and waits for them.
     pub(crate) async fn stop_all(&mut self) -> anyhow::Result<()> {
-        self.members.iter().try_for_each(Process::ask_to_stop)?;
-        for member in &mut self.members {
-            member.stopped().await?;
+        self.processes().into_iter().try_for_each(|process| signal("TERM", process))?;
+        for member in self.members.iter_mut().filter(|member| member.id().is_some()) {
+            let stopping = timeout(Duration::from_secs(60), member.exited());
+            stopping.await.context("a member did not stop in a minute")??;
         }
         Ok(())
     }
 
     pub(crate) fn start_member(&mut self, index: usize) -> anyhow::Result<()> {
-        self.members[index].start()
+        self.members[index].try_start()
     }
 
     /// Kills a member, as `kill -9` does.

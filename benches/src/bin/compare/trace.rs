@@ -2,11 +2,12 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde::Serialize;
 use telegraph_benches::signal;
+use telegraph_service::testing::Child;
 use tokio::time::{Instant, sleep};
 
 /// Maximum time for strace to print its counts.
@@ -54,7 +55,7 @@ impl Tracer {
         }
         command.stdin(Stdio::null()).stdout(Stdio::null());
         command.stderr(messages.map_err(|error| error.to_string())?);
-        match command.spawn() {
+        match command.spawn().map(Child) {
             Ok(child) => Ok(Tracer { child, directory }),
             Err(error) => Err(format!("strace does not run ({error}): apt-get install strace")),
         }
@@ -80,13 +81,6 @@ impl Tracer {
             0 => Err(format!("strace saw none, and said: {}", said.trim())),
             syncs => Ok(syncs),
         }
-    }
-}
-
-impl Drop for Tracer {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

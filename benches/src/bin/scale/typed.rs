@@ -96,12 +96,12 @@ pub(crate) async fn measure(
         for id in 1..=MEMBERS as u64 {
             let (addresses, directory) = (addresses.clone(), files.path().join(id.to_string()));
             let task = Task { id, addresses, directory, mib, reads_back, snapshots, in_turn };
-            let arguments = vec!["--typed-member".into(), serde_json::to_string(&task)?.into()];
+            let arguments = ["--typed-member".into(), serde_json::to_string(&task)?];
             let log = task.directory.with_extension("log");
-            processes.push(Process::new(std::env::current_exe()?, arguments, log));
+            processes.push(Process::unattended(std::env::current_exe()?, arguments, log));
             rows.push(task.directory.with_extension("row"));
         }
-        processes.iter_mut().try_for_each(Process::start)?;
+        processes.iter_mut().try_for_each(Process::try_start)?;
         for row in rows {
             while !fs::read_to_string(&row).is_ok_and(|row| row.ends_with('\n')) {
                 processes.iter_mut().try_for_each(Process::check)?;

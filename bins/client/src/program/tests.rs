@@ -9,7 +9,7 @@ use peer_messaging::Clock;
 use telegraph_interface::socket::control::ControlServer;
 use telegraph_interface::text::time::in_utc;
 use telegraph_sdk::client::Client;
-use telegraph_service::testing::manager;
+use telegraph_service::testing::Cluster;
 
 use super::*;
 
@@ -125,15 +125,14 @@ fn everything(path: &Path) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_days_of_two_people_go_as_written_and_leave_nothing_readable() {
-    let root = tempfile::tempdir().unwrap();
-    let (_manager, address, trust) = manager(root.path()).await;
+    let cluster = Cluster::start(1).await.unwrap();
     let options = Options {
-        managers: vec![address],
-        trust: Some(Trust::Authority(trust)),
+        managers: cluster.addresses(),
+        trust: Some(Trust::Authority(cluster.ca_pem().to_vec())),
         timeout: TIMEOUT,
         max_retry: Duration::from_secs(1),
         clock: Clock::default(),
-        ..Options::new(root.path())
+        ..Options::new(cluster.directory())
     };
     let mut story = Story { options, running: BTreeMap::new(), dates: Vec::new() };
     let lines = include_str!("../../tests/ten_days.txt").lines();
@@ -150,9 +149,9 @@ async fn ten_days_of_two_people_go_as_written_and_leave_nothing_readable() {
     for (folder, present, contact) in [
         ("amalia", "amalia", Some("benito")),
         ("benito", "benito", Some("amalia")),
-        ("manager", "amalia", None),
+        ("manager-1", "amalia", None),
     ] {
-        let files = everything(&root.path().join(folder));
+        let files = everything(&cluster.directory().join(folder));
         assert!(
             files.matches(present).count() > usize::from(folder == present),
             "the search works"

@@ -97,12 +97,12 @@ async fn a_taken_name_leaves_the_profile_free_for_another() {
 #[tokio::test(flavor = "multi_thread")]
 async fn who_was_refused_without_an_invitation_registers_with_one() {
     let mut site = Site::new();
-    site.registration = telegraph_manager::RegistrationPolicy::Invite;
+    site.config().registration = telegraph_manager::RegistrationPolicy::Invite;
     let (manager, client) = (site.manager().await, site.client("alice"));
     let refused = client.register(&name("alice"), &password(PASSWORD)).await.unwrap_err();
     assert!(refused.to_string().contains("by invitation"), "{refused}");
     manager.wait_until_ready().await;
-    let mut operator = telegraph_manager::admin::connect(&site.profile("manager")).await.unwrap();
+    let mut operator = telegraph_manager::admin::connect(&site.data_dir(1)).await.unwrap();
     let request = InviteRequest { lifetime_ms: 3_600_000, reason: String::new() };
     let code = Secret(operator.invite(request).await.unwrap().into_inner().code);
     client.register_invited(&name("alice"), &password(PASSWORD), Some(code)).await.unwrap();

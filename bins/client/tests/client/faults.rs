@@ -170,9 +170,9 @@ async fn a_full_disk_on_either_side_pauses_says_so_and_goes_on() {
     // The disk fills amid the transfer, whose sender is stopped meanwhile.
     about_file(&bob, "accept", &id);
     at_alice.until("transfer");
-    at_alice.signal("-STOP");
+    at_alice.signal("STOP");
     fill(&bob);
-    at_alice.signal("-CONT");
+    at_alice.signal("CONT");
     wait_until(|| {
         ["disk-full", "complete"].iter().any(|it| about_file(&bob, "wait", &id)["state"] == *it)
     });
@@ -188,10 +188,10 @@ async fn a_full_disk_on_either_side_pauses_says_so_and_goes_on() {
     free(&bob);
     wait_until(|| bob.error("compact") == "compacted");
     wait_until(|| fs::read_dir(bob.profile.join("messages.redb.files")).unwrap().count() == 0);
-    at_alice.signal("-STOP");
+    at_alice.signal("STOP");
     bob.ok(&format!("files accept {id} --background"));
     fill(&bob);
-    at_alice.signal("-CONT");
+    at_alice.signal("CONT");
     wait_until(|| about_file(&bob, "wait", &id)["state"] == "disk-full");
     while at_bob.until("transfer")["message"]["transfer"]["state"] != "disk-full" {}
     at_bob.kill();

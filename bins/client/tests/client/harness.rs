@@ -1,6 +1,7 @@
 //! Test environment: a real manager on loopback, and clients with their own profiles.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -8,11 +9,10 @@ use telegraph_client::client::Client;
 use telegraph_client::options::Options;
 use telegraph_client::password::Password;
 use telegraph_client::trust::Trust;
-use telegraph_manager::certs::{Credentials, generate_authority};
-use telegraph_manager::{LoginLimit, Manager, ManagerConfig, RegistrationPolicy};
+use telegraph_manager::{Manager, ManagerConfig};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::Peer;
-use tempfile::TempDir;
+use telegraph_service::testing::{Plan, files_below};
 
 /// Timeout that is longer than any operation takes, even on a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
@@ -21,13 +21,14 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
 pub(crate) const PASSWORD: &str = "correct horse canary";
 
 /// Manager, and a directory for profiles.
-pub(crate) struct Site {
-    credentials: Credentials,
-    member: raft_core::membership::Member,
-    rest_listen: SocketAddr,
-    lease: Duration,
-    pub(crate) registration: RegistrationPolicy,
-    pub(crate) directory: TempDir,
+pub(crate) struct Site(Plan);
+
+impl Deref for Site {
+    type Target = Plan;
+
+    fn deref(&self) -> &Plan {
+        &self.0
+    }
 }
 
 impl Site {
@@ -38,48 +39,25 @@ impl Site {
     /// Creates a site with a manager at `ip`. It considers a client offline after `lease` without a
     /// heartbeat.
     pub(crate) fn at(ip: Ipv4Addr, lease: Duration) -> Self {
-        let credentials = generate_authority().unwrap().issue(&[]).unwrap();
-        let [raft, rest] = free_ports(ip);
-        let (address, service_address) = (raft.to_string(), rest.to_string());
-        let member = raft_core::membership::Member {
-            id: 1,
-            address,
-            service_address,
-            ..raft_core::membership::Member::default()
-        };
-        let (registration, directory) = (RegistrationPolicy::Open, tempfile::tempdir().unwrap());
-        Self { credentials, member, rest_listen: rest, lease, registration, directory }
+        let mut site = Self(Plan::new(1, ip, tempfile::tempdir().unwrap()).unwrap());
+        site.config().lease = lease;
+        site
+    }
+
+    /// Returns the configuration with which the manager starts next.
+    pub(crate) fn config(&mut self) -> &mut ManagerConfig {
+        &mut self.0.configs[0]
     }
 
     /// Starts the manager, again or for the first time.
     pub(crate) async fn manager(&self) -> Manager {
-        let node = raft_core::Config {
-            node_id: 1,
-            data_dir: self.directory.path().join("manager"),
-            listen: self.member.address.parse().unwrap(),
-            members: vec![self.member.clone()],
-            tls: Some(self.credentials.clone().into()),
-            ..raft_core::Config::default()
-        };
-        let config = ManagerConfig {
-            node,
-            rest_listen: self.rest_listen,
-            discovery_listen: None,
-            lease: self.lease,
-            presence_interval: Duration::from_millis(50),
-            registration: self.registration,
-            bcrypt_cost: 4,
-            login_limit: LoginLimit { burst: 200, ..LoginLimit::default() },
-            network_limit: LoginLimit { burst: 200, ..LoginLimit::default() },
-            ..ManagerConfig::default()
-        };
-        Box::pin(Manager::bind(config)).await.unwrap()
+        Box::pin(Manager::bind(self.configs[0].clone())).await.unwrap()
     }
 
     /// Makes `gateway` the only address that clients learn. Returns that of the manager itself.
     pub(crate) fn put_behind(&mut self, gateway: SocketAddr) -> SocketAddr {
-        self.member.service_address = gateway.to_string();
-        self.rest_listen
+        self.config().node.members[0].service_address = gateway.to_string();
+        self.config().rest_listen
     }
 
     pub(crate) fn profile(&self, name: &str) -> PathBuf {
@@ -87,22 +65,22 @@ impl Site {
     }
 
     pub(crate) fn rest_address(&self) -> &str {
-        &self.member.service_address
+        &self.configs[0].node.members[0].service_address
     }
 
     /// Returns the address for calls between managers.
     pub(crate) fn raft_address(&self) -> &str {
-        &self.member.address
+        &self.configs[0].node.members[0].address
     }
 
     /// Returns the fingerprint of the authority's certificate.
     pub(crate) fn fingerprint(&self) -> String {
-        telegraph_manager::certs::fingerprint(&self.credentials.ca_pem).unwrap()
+        telegraph_manager::certs::fingerprint(self.authority.ca_pem()).unwrap()
     }
 
     /// Writes the authority's certificate to a file for programs, and returns its path.
     pub(crate) fn ca_file(&self) -> PathBuf {
-        self.file("ca.pem", &self.credentials.ca_pem)
+        self.file("ca.pem", self.authority.ca_pem())
     }
 
     pub(crate) fn file(&self, name: &str, bytes: &[u8]) -> PathBuf {
@@ -113,8 +91,8 @@ impl Site {
 
     pub(crate) fn options(&self, profile: &str) -> Options {
         Options {
-            managers: vec![self.member.service_address.clone()],
-            trust: Some(Trust::Authority(self.credentials.ca_pem.clone())),
+            managers: vec![self.rest_address().into()],
+            trust: Some(Trust::Authority(self.authority.ca_pem().to_vec())),
             timeout: TIMEOUT,
             first_retry: Duration::from_millis(50),
             max_retry: Duration::from_millis(500),
@@ -171,22 +149,6 @@ pub(crate) fn password(text: &str) -> Password {
 
 /// Returns a file below `directory` that contains `needle`, if there is one.
 pub(crate) fn contains(directory: &Path, needle: &[u8]) -> Option<PathBuf> {
-    for entry in std::fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            if let Some(found) = contains(&path, needle) {
-                return Some(found);
-            }
-        } else if let Ok(bytes) = std::fs::read(&path)
-            && bytes.windows(needle.len()).any(|window| window == needle)
-        {
-            return Some(path);
-        }
-    }
-    None
-}
-
-fn free_ports<const N: usize>(ip: Ipv4Addr) -> [SocketAddr; N] {
-    let listeners: [TcpListener; N] = std::array::from_fn(|_| TcpListener::bind((ip, 0)).unwrap());
-    listeners.map(|listener| listener.local_addr().unwrap())
+    let has_it = |bytes: Vec<u8>| bytes.windows(needle.len()).any(|window| window == needle);
+    files_below(directory).into_iter().find(|file| std::fs::read(file).is_ok_and(has_it))
 }

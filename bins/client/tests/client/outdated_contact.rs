@@ -4,6 +4,7 @@ mod old_program;
 
 use peer_messaging::Event;
 use serde_json::{Value, json};
+use telegraph_service::testing::http_client;
 use tokio::task::block_in_place;
 
 use crate::earlier_release::alice_without_timer;
@@ -64,10 +65,7 @@ fn commands_explain(alice: &Person) {
 /// Follows the link to a page. Returns a function that fetches the conversation with bob.
 async fn open_page(link: &str) -> impl AsyncFn() -> String {
     let (origin, token) = link.split_once("/#token=").unwrap();
-    let tls =
-        rustls::ClientConfig::builder().with_root_certificates(rustls::RootCertStore::empty());
-    let client = reqwest::Client::builder().tls_backend_preconfigured(tls.with_no_client_auth());
-    let client = client.no_proxy().build().unwrap();
+    let client = http_client(None).build().unwrap();
     let exchange = client.post(format!("{origin}/credential")).header("origin", origin);
     let access: Value = exchange.bearer_auth(token).send().await.unwrap().json().await.unwrap();
     async move || {

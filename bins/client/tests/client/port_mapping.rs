@@ -1,8 +1,10 @@
 //! Test with a real router: miniupnpd and nftables between two network namespaces.
 
 use std::net::Ipv4Addr;
-use std::process::{Child, Command};
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
+
+use telegraph_service::testing::{Child, wait_until};
 
 use crate::harness::{Site, TIMEOUT};
 use crate::program::{Person, code, json, person};
@@ -32,15 +34,6 @@ const WITHOUT_PCP: &str = "nft 'table ip old {
     chain out { type filter hook output priority 0; udp sport 5351 @th,64,8 != 0 @th,64,8 set 0; }
 }'";
 
-struct Router(Child);
-
-impl Drop for Router {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 fn shell(script: &str) -> String {
     let output = Command::new("sh").args(["-ec", script]).output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -54,14 +47,6 @@ fn within(network: &str, command: &Command) -> Command {
         .arg(command.get_program())
         .args(command.get_args());
     inside
-}
-
-fn wait_until(is_so: impl Fn() -> bool) {
-    let end = Instant::now() + TIMEOUT;
-    while !is_so() {
-        assert!(Instant::now() < end);
-        std::thread::sleep(Duration::from_millis(100));
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -94,7 +79,7 @@ async fn a_router_forwards_a_port_only_when_asked_and_until_the_program_ends() {
         assert_eq!(code(&bob.does(&["accept", "alice"])), 0);
 
         let without_router = run("--port-mapping");
-        wait_until(|| mapping()["state"] == "failed");
+        wait_until("failed", TIMEOUT, || mapping()["state"] == "failed");
         drop(without_router);
         for (protocol, has_pcp) in [("PCP", "yes"), ("UPnP", "no"), ("NAT-PMP", "yes")] {
             if protocol == "NAT-PMP" {
@@ -103,7 +88,7 @@ async fn a_router_forwards_a_port_only_when_asked_and_until_the_program_ends() {
             let config = format!("ext_ifname=wan\nlistening_ip=lan\nenable_natpmp={has_pcp}\n");
             let mut router = Command::new(std::env::var_os("MINIUPNPD").unwrap());
             router.arg("-f").arg(site.file("router", config.as_bytes())).arg("-d");
-            let _router = Router(router.spawn().unwrap());
+            let _router = Child(router.spawn().unwrap());
             let unasked = run("--peek");
             assert_eq!(
                 (send("3"), mapping()["state"].as_str(), is_forwarded()),
@@ -112,7 +97,7 @@ async fn a_router_forwards_a_port_only_when_asked_and_until_the_program_ends() {
             drop(unasked);
 
             let mut asked = run("--port-mapping");
-            wait_until(|| mapping()["state"] == "mapped");
+            wait_until("mapped", TIMEOUT, || mapping()["state"] == "mapped");
             assert_eq!(
                 (mapping()["protocol"].as_str(), send("300"), is_forwarded()),
                 (Some(protocol), 0, true)

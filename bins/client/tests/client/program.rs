@@ -3,11 +3,12 @@
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::Value;
+use telegraph_service::testing::{Child, clean_command};
 
 use crate::harness::{PASSWORD, Site, TIMEOUT};
 
@@ -30,11 +31,7 @@ pub(crate) fn person(site: &Site, name: &str) -> Person {
 
 impl Person {
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_telegraph"));
-        // The environment of the test run must not affect the program.
-        for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("TELEGRAPH_")) {
-            command.env_remove(name);
-        }
+        let mut command = clean_command(env!("CARGO_BIN_EXE_telegraph"));
         command.env("LC_ALL", "C");
         command.args(arguments).arg("--profile").arg(&self.profile);
         command.arg("--password-file").arg(&self.password);
@@ -78,7 +75,7 @@ impl Person {
     /// Starts a command that prints events as JSON.
     pub(crate) fn spawn(mut command: Command) -> Running {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut child = command.spawn().unwrap();
+        let mut child = Child(command.spawn().unwrap());
         let (said, lines) = channel();
         let out = BufReader::new(child.stdout.take().unwrap());
         std::thread::spawn(move || {
@@ -119,13 +116,7 @@ impl Running {
     }
 
     pub(crate) fn signal(&self, name: &str) {
-        assert!(
-            Command::new("sh")
-                .args(["-c", &format!("kill {name} {}", self.child.id())])
-                .status()
-                .unwrap()
-                .success()
-        );
+        self.child.signal(name);
     }
 
     pub(crate) fn types(&mut self, line: &str) {
@@ -133,21 +124,7 @@ impl Running {
     }
 
     pub(crate) fn ends(&mut self) -> Option<i32> {
-        let end = Instant::now() + TIMEOUT;
-        while Instant::now() < end {
-            if let Some(status) = self.child.try_wait().unwrap() {
-                return status.code();
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        panic!("does not end")
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.child.wait_for_exit().code()
     }
 }
 
@@ -206,8 +183,7 @@ async fn two_people_chat_in_two_terminals_while_other_commands_go_through_the_so
         at_alice.types("/quit");
         assert_eq!(at_alice.ends(), Some(0));
         assert!(!alice.profile.join("control.sock").exists());
-        let kill = format!("kill -TERM {}", at_bob.child.id());
-        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+        at_bob.signal("TERM");
         assert_eq!(at_bob.ends(), Some(0));
     });
 }
@@ -341,7 +317,8 @@ async fn the_end_of_the_input_is_told_and_ends_nothing() {
         let alice = person(&site, "alice");
         alice.register("alice");
         let mut command = alice.command(&["run", "--listen", "127.0.0.1:0"]);
-        let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut child =
+            Child(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
         let notes = BufReader::new(child.stderr.take().unwrap());
         let (said, lines) = channel();
         let mut running = Running { child, lines };

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
-use std::process::{Child, ChildStdout, Command, Stdio};
-use std::time::Instant;
+use std::process::{ChildStdout, Command, Stdio};
 
 use futures_util::future::join_all;
 use serde_json::Value;
 use telegraph_client::client::Client;
 use telegraph_client::messaging::{DeliveryStage, Direction, MessageId};
+use telegraph_service::testing::Child;
 
 use crate::harness::{Site, TIMEOUT, anywhere, name};
 use crate::program::{Person, code, json, person};
@@ -34,7 +34,8 @@ impl Stream {
     fn with(person: &Person, flags: &[&str]) -> Self {
         let mut command = person.command(&["run", "--json", "--listen", "127.0.0.1:0"]);
         command.args(flags);
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let mut child =
+            Child(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());
         let out = child.stdout.take().unwrap();
         let mut stream = Self { child, lines: BufReader::with_capacity(1, out) };
         assert_eq!(stream.event()["event"], "online");
@@ -57,18 +58,6 @@ impl Stream {
             }
         }
         texts
-    }
-
-    fn signal(&self, signal: &str) {
-        let kill = format!("kill -{signal} {}", self.child.id());
-        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
-    }
-}
-
-impl Drop for Stream {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -127,12 +116,12 @@ async fn of_ten_thousand_messages_each_is_shown_once_or_still_unread() {
     all_are_read(&alice, &ids).await;
 
     // The program is suspended for a while.
-    stream.signal("STOP");
+    stream.child.signal("STOP");
     let sent = tokio::spawn({
         let alice = alice.clone();
         async move { send(&alice, "stopped").await }
     });
-    stream.signal("CONT");
+    stream.child.signal("CONT");
     let shown = tokio::task::block_in_place(|| stream.messages(MANY));
     let (texts, ids) = sent.await.unwrap();
     assert_eq!(set(&shown), texts);
@@ -143,14 +132,7 @@ async fn of_ten_thousand_messages_each_is_shown_once_or_still_unread() {
     let first = stream.messages(500);
     let Stream { child, lines } = &mut stream;
     drop(std::mem::replace(lines, BufReader::with_capacity(1, nothing())));
-    let end = Instant::now() + TIMEOUT;
-    let status = loop {
-        match child.try_wait().unwrap() {
-            Some(status) => break status,
-            None => assert!(Instant::now() < end, "does not end"),
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    };
+    let status = tokio::task::block_in_place(|| child.wait_for_exit());
     assert_eq!(status.code(), Some(1));
     let mut stream = Stream::of(&bob);
     let rest = stream.messages(MANY - 500);

@@ -1,9 +1,9 @@
 //! Tests of the commands for files, trust, archives and recovery.
 
 use std::fs;
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use telegraph_service::testing::poll;
 
 use crate::harness::{Site, TIMEOUT, contains, name, password};
 use crate::program::{Person, code, json, person};
@@ -50,11 +50,7 @@ pub(crate) fn contacts(site: &Site) -> [Person; 2] {
 
 #[track_caller]
 pub(crate) fn wait_until(mut holds: impl FnMut() -> bool) {
-    let end = Instant::now() + TIMEOUT;
-    while !holds() {
-        assert!(Instant::now() < end, "in vain");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    poll(TIMEOUT, 20, || holds().then_some(())).expect("the condition comes to hold");
 }
 
 #[tokio::test(flavor = "multi_thread")]

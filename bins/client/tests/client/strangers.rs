@@ -3,9 +3,11 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::os::unix::net::UnixStream;
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::process::{ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Instant;
+
+use telegraph_service::testing::Child;
 
 use crate::harness::{Site, TIMEOUT};
 use crate::program::{Person, code, json, person};
@@ -15,7 +17,7 @@ const MANY: usize = 12;
 
 /// Running `telegraph run`, with the lines of its stdout and stderr.
 struct Terminal {
-    child: Child,
+    _child: Child,
     keys: ChildStdin,
     lines: Receiver<String>,
     /// Address at which others reach it.
@@ -35,12 +37,12 @@ impl Terminal {
 
     fn start(mut command: Command) -> Self {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().unwrap();
+        let mut child = Child(command.spawn().unwrap());
         let (said, lines) = channel();
         pass_on(child.stdout.take().unwrap(), said.clone());
         pass_on(child.stderr.take().unwrap(), said);
         let mut terminal =
-            Self { keys: child.stdin.take().unwrap(), child, lines, door: String::new() };
+            Self { keys: child.stdin.take().unwrap(), _child: child, lines, door: String::new() };
         let online = terminal.until("is online at").pop().unwrap();
         let address = online.split("online at ").nth(1).unwrap().split(". ").next().unwrap();
         terminal.door = address.to_owned();
@@ -63,13 +65,6 @@ impl Terminal {
 
     fn types(&mut self, line: &str) {
         writeln!(self.keys, "{line}").unwrap();
-    }
-}
-
-impl Drop for Terminal {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

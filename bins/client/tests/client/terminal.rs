@@ -2,12 +2,13 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Write};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Instant;
 
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
+use telegraph_service::testing::Child;
 
 use crate::harness::{Site, TIMEOUT};
 use crate::program::{Person, Running, code, person};
@@ -58,7 +59,7 @@ impl Terminal {
         }
         let end = || Stdio::from(line.try_clone().unwrap());
         command.env("TERM", "xterm").stdin(end()).stdout(end()).stderr(end());
-        let child = command.spawn().unwrap();
+        let child = Child(command.spawn().unwrap());
         let keys = File::from(keys);
         let (said, output) = channel();
         let mut from = keys.try_clone().unwrap();
@@ -101,23 +102,10 @@ impl Terminal {
 
     /// Waits for the exit, and returns the exit code. The modes of the terminal must be restored.
     fn ends(mut self) -> Option<i32> {
-        let end = Instant::now() + TIMEOUT;
-        loop {
-            if let Some(status) = self.child.try_wait().unwrap() {
-                let modes = tcgetattr(&self.line).unwrap().local_modes;
-                assert!(modes.contains(LocalModes::ICANON | LocalModes::ECHO), "{modes:?}");
-                return status.code();
-            }
-            assert!(Instant::now() < end, "does not end");
-            std::thread::sleep(std::time::Duration::from_millis(20));
-        }
-    }
-}
-
-impl Drop for Terminal {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        let status = self.child.wait_for_exit();
+        let modes = tcgetattr(&self.line).unwrap().local_modes;
+        assert!(modes.contains(LocalModes::ICANON | LocalModes::ECHO), "{modes:?}");
+        status.code()
     }
 }
 
@@ -266,8 +254,7 @@ async fn a_message_that_waits_is_said_to_wait_and_has_a_number() {
             let mut at_alice = Terminal::run(&alice, &[]);
             at_alice.types("begun");
             at_alice.until_typed("(nobody chosen)> begun");
-            let kill = format!("kill -{signal} {}", at_alice.child.id());
-            assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+            at_alice.child.signal(signal);
             at_alice.until("not sent: \"begun\"");
             assert_eq!(at_alice.ends(), Some(0), "{signal}");
         }

@@ -4,9 +4,6 @@
 
 mod api;
 mod mixed;
-#[allow(dead_code, reason = "shared with the tests of the demo")]
-#[path = "../../../demo/tests/kills/process.rs"]
-mod process;
 #[path = "../../../demo/tests/power_loss/registrar.rs"]
 mod registrar;
 #[path = "../../../demo/tests/kills/registration.rs"]
@@ -15,9 +12,6 @@ mod restored;
 mod site;
 mod stored;
 mod surface;
-#[allow(dead_code, reason = "shared with the tests of the demo")]
-#[path = "../../../demo/tests/kills/system.rs"]
-mod system;
 #[path = "../../../demo/tests/kills/views.rs"]
 mod views;
 mod wire;

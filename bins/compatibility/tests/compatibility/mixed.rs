@@ -8,11 +8,11 @@ use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::process::{Process, wait_until};
+use telegraph_service::testing::{PATIENCE, Process, text, wait_until};
+
 use crate::registrar::register_until;
+use crate::site::Site;
 use crate::site::programs::Programs::{self, New, Old};
-use crate::site::{PATIENCE, Site};
-use crate::system::text;
 use crate::views;
 
 #[test]

@@ -20,16 +20,13 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use serde_json::{Value, json};
+use telegraph_service::testing::{
+    PATIENCE, Process, System, eventually, free_address, shown, text, wait_until,
+};
 
-use crate::process::{Process, wait_until};
 use crate::site::programs::{Programs, printed};
-use crate::system::{System, free_port, shown, text};
-
-/// Maximum time for one step, even on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 
 pub(crate) struct Site {
     pub(crate) root: PathBuf,
@@ -59,11 +56,9 @@ impl Site {
     pub(crate) fn manager(&self, number: usize, of: Programs, settings: &[[&str; 2]]) -> Process {
         let mut dropped: Vec<&str> = settings.iter().map(|[flag, _]| *flag).collect();
         dropped.extend(of.is_first_release().then_some("--attempts-per-network"));
-        let usual = self.system.manager_arguments(number);
-        let mut arguments = usual[..1].to_vec();
-        let kept = usual[1..].chunks(2).filter(|pair| !dropped.contains(&pair[0].as_str()));
-        arguments.extend(kept.flatten().cloned());
-        arguments.extend(settings.concat().into_iter().map(String::from));
+        let mut arguments = self.system.manager_arguments(number);
+        arguments.retain(|it| it.split_once('=').is_none_or(|(flag, _)| !dropped.contains(&flag)));
+        arguments.extend(settings.iter().map(|setting| setting.join("=")));
         let log = self.system.log(&format!("manager-{number}"));
         Process::new(&of.path("telegraph-manager"), arguments, log)
     }
@@ -127,7 +122,7 @@ impl Site {
 
     fn bring_online(&mut self, name: &str) {
         let mut arguments = self.arguments(name);
-        let address = format!("127.0.0.1:{}", free_port());
+        let address = free_address().to_string();
         arguments.extend(["run", "--peek", "--listen", &address].map(String::from));
         let program = self.programs_of(name).path("telegraph");
         let profile = name.replace('/', "-");
@@ -173,14 +168,4 @@ impl Site {
 
 pub(crate) fn steps(script: &str) -> impl Iterator<Item = &str> {
     script.lines().map(str::trim).filter(|line| !line.is_empty())
-}
-
-/// Repeats `attempt` until it has a result.
-pub(crate) fn eventually<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
-    let mut result = None;
-    wait_until(what, PATIENCE, || {
-        result = attempt();
-        result.is_some()
-    });
-    result.unwrap()
 }

@@ -18,12 +18,12 @@ use sha2::{Digest as _, Sha256};
 use telegraph_client::profile::Profile;
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::Base64;
+use telegraph_service::testing::shown;
 
 use crate::site::Site;
 use crate::site::programs::Programs::New;
 use crate::stored::members::{Kind, Members};
 use crate::stored::records::{Records, for_each_release};
-use crate::system::shown;
 
 #[test]
 fn managers_profiles_and_archives_open_whole() {

@@ -18,7 +18,8 @@ mod vocabulary;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use crate::process::built;
+use telegraph_service::testing::built;
+
 use crate::surface::facts::Facts;
 use crate::surface::managers::Managers;
 use crate::surface::scenario::Scenario;

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Output;
-use std::time::Duration;
 
 use serde_json::Value;
+use telegraph_service::testing::{PATIENCE, Ports, Process, built, run, succeed, wait_until};
 use tempfile::TempDir;
 
 use crate::network::{HOSTS, NAME, Network, RANGE, address};
-use crate::process::{Process, built, run, wait_until};
 
 /// Number of a manager, with its host.
 pub(crate) type Assignment = (u8, u8);
@@ -42,9 +41,6 @@ impl Addressing {
         }
     }
 }
-
-/// Maximum time for each step, on a busy machine too.
-const STEP: Duration = Duration::from_secs(300);
 
 pub(crate) struct Managers {
     pub(crate) directory: TempDir,
@@ -78,8 +74,7 @@ impl Managers {
         let network = Network::new(directory.path());
         let (addressing, running) = (Addressing::V4, BTreeMap::new());
         let managers = Self { directory, network, addressing, size: 5, running };
-        let made = run("telegraph-manager", &["certs", "init", "--dir", &managers.path("certs")]);
-        assert!(made.status.success(), "{made:?}");
+        succeed("telegraph-manager", &["certs", "init", "--dir", &managers.path("certs")]);
         managers
     }
 
@@ -102,19 +97,13 @@ impl Managers {
 
     /// Returns the settings of a manager at a host. They differ in the name and the address alone.
     pub(crate) fn settings(&self, number: u8, host: u8) -> Vec<String> {
-        let (listen, certs) = (self.addressing.listen(host), self.path("certs"));
+        let at = |port| format!("{}:{port}", self.addressing.listen(host)).parse().expect("an IP");
+        let ports = Ports { raft: at(7000), rest: at(8000) };
         let advertised = |host| self.addressing.advertised(host);
-        let mut settings = vec![
-            format!("--name=manager-{number}"),
-            format!("--bootstrap-expect={}", self.size),
-            format!("--advertise={}", advertised(host)),
-            format!("--data-dir={}", self.data(number)),
-            format!("--raft-listen={listen}:7000"),
-            format!("--rest-listen={listen}:8000"),
-            format!("--ca={certs}/ca.pem"),
-            format!("--cert={certs}/manager.pem"),
-            format!("--key={certs}/manager.key"),
-        ];
+        let mut settings = ports.settings(&self.data(number), &self.path("certs"));
+        settings.push(format!("--name=manager-{number}"));
+        settings.push(format!("--bootstrap-expect={}", self.size));
+        settings.push(format!("--advertise={}", advertised(host)));
         if self.addressing == Addressing::V4 {
             settings.push(format!("--discovery-dns={NAME}"));
             settings.push(format!("--discovery-scan={RANGE}"));
@@ -125,12 +114,9 @@ impl Managers {
     }
 
     pub(crate) fn start(&mut self, number: u8, host: u8) {
-        let program = built("telegraph-manager").display().to_string();
-        let namespace = format!("host-{host}");
-        let mut arguments =
-            ["ip", "netns", "exec", &namespace, &program, "serve"].map(String::from).to_vec();
-        arguments.extend(self.settings(number, host));
-        let mut process = Process::new("/usr/bin/env", arguments, self.log(number));
+        let serve = vec![built("telegraph-manager").display().to_string(), "serve".into()];
+        let line = [serve, self.settings(number, host)].concat();
+        let mut process = at_host(host, line, self.log(number));
         process.start();
         self.running.insert(host, process);
     }
@@ -152,22 +138,15 @@ impl Managers {
 
     /// Makes a new cluster from the data of a stopped manager.
     pub(crate) fn recover(&self, number: u8, host: u8) {
-        let settings = self.settings(number, host);
-        let settings = settings.iter().map(String::as_str);
-        let recovered = run(
-            "telegraph-manager",
-            &["recover", "--accept-loss"].into_iter().chain(settings).collect::<Vec<_>>(),
-        );
-        assert!(recovered.status.success(), "{recovered:?}");
+        let command = vec!["recover".to_owned(), "--accept-loss".to_owned()];
+        succeed("telegraph-manager", &[command, self.settings(number, host)].concat());
         // The others have no data that could still be of use.
         (2..=5).filter(|it| *it != number).for_each(|other| self.wipe(other));
     }
 
     /// Runs an operator's command with the data directory of a manager.
     pub(crate) fn command(&self, number: u8, command: &[&str]) {
-        let data = self.data(number);
-        let output = run("telegraph-manager", &[command, &["--data-dir", &data]].concat());
-        assert!(output.status.success(), "{command:?}: {output:?}");
+        succeed("telegraph-manager", &[command, &["--data-dir", &self.data(number)]].concat());
     }
 
     /// Returns what a manager says of all.
@@ -186,7 +165,7 @@ impl Managers {
         let mut expected: Vec<(String, String)> = places.iter().map(voter).collect();
         expected.sort();
         let mut clusters = Vec::new();
-        wait_until(&format!("a cluster of {places:?}"), STEP, || {
+        wait_until(&format!("a cluster of {places:?}"), PATIENCE, || {
             self.running.values_mut().for_each(Process::assert_running);
             clusters.clear();
             places.iter().all(|(number, _)| {
@@ -203,21 +182,21 @@ impl Managers {
     }
 
     pub(crate) fn await_leader(&self, number: u8) {
-        wait_until("a leader", STEP, || self.overview(number)["ready"] == true);
+        wait_until("a leader", PATIENCE, || self.overview(number)["ready"] == true);
     }
 
     /// Waits until a manager without a majority says so.
     pub(crate) fn await_unready(&self, number: u8) {
-        wait_until("a minority to notice", STEP, || self.overview(number)["ready"] == false);
+        wait_until("a minority to notice", PATIENCE, || self.overview(number)["ready"] == false);
     }
 
     pub(crate) fn await_voters(&self, number: u8, count: usize) {
-        wait_until("all voters", STEP, || voters(&self.overview(number)).len() == count);
+        wait_until("all voters", PATIENCE, || voters(&self.overview(number)).len() == count);
     }
 
     pub(crate) fn await_member(&self, number: u8, other: u8) {
         let name = format!("manager-{other}");
-        wait_until("a new member", STEP, || {
+        wait_until("a new member", PATIENCE, || {
             let overview = self.overview(number);
             overview["managers"]
                 .as_array()
@@ -227,7 +206,7 @@ impl Managers {
 
     /// Waits until these managers have applied the same entries and know the same accounts.
     pub(crate) fn await_same_state(&self, places: &[Assignment]) {
-        wait_until("the same state", STEP, || {
+        wait_until("the same state", PATIENCE, || {
             let overview = self.overview(places[0].0);
             let states = overview["managers"].as_array().cloned().unwrap_or_default();
             let state = |it: &Value| {
@@ -240,7 +219,7 @@ impl Managers {
 
     pub(crate) fn await_log(&self, number: u8, text: &str) {
         let log = self.log(number);
-        wait_until(text, STEP, || fs::read_to_string(&log).is_ok_and(|log| log.contains(text)));
+        wait_until(text, PATIENCE, || fs::read_to_string(&log).is_ok_and(|log| log.contains(text)));
     }
 
     /// Does the next of three steps that replace the authority. All managers read the same files.
@@ -276,4 +255,11 @@ fn voters(overview: &Value) -> Vec<(String, String)> {
     let managers = overview["managers"].as_array().cloned().unwrap_or_default();
     let voters = managers.iter().filter(|it| it["votes"] == true && !it["status"].is_null());
     voters.map(|it| (word(&it["name"]), word(&it["service_address"]))).collect()
+}
+
+/// Prepares a command line to run at a host.
+pub(crate) fn at_host(host: u8, line: Vec<String>, log: PathBuf) -> Process {
+    // The program ends with the test, also if that is killed.
+    let start = format!("setpriv --pdeathsig KILL ip netns exec host-{host}");
+    Process::new("/usr/bin/env", start.split(' ').map(String::from).chain(line).collect(), log)
 }

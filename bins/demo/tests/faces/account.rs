@@ -3,11 +3,10 @@
 use std::fs;
 
 use serde_json::json;
+use telegraph_service::testing::{run, text};
 
 use super::browser::Browser;
 use super::site::{Site, link, password};
-use crate::process::run;
-use crate::system::text;
 
 fn confirm_code(page: &Browser) -> String {
     let code = page.text("#code");

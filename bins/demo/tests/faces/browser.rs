@@ -9,11 +9,11 @@ use fantoccini::wd::WebDriverCompatibleCommand;
 use fantoccini::{Client, ClientBuilder, Locator};
 use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::{Value, json};
+use telegraph_service::testing::Process;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use super::site::{eventually, link};
-use crate::process::Process;
 
 /// Keys of WebDriver. A modifier is held until the end of the text.
 const KEYS: [(&str, &str); 8] = [

@@ -5,10 +5,10 @@ use std::fs;
 use serde_json::json;
 use telegraph_client::messaging::AccountKey;
 use telegraph_client::messaging::link::ContactLink;
+use telegraph_service::testing::text;
 
 use super::browser::Browser;
 use super::site::Site;
-use crate::system::text;
 
 #[test]
 #[ignore = "needs Chromium: faces.sh"]

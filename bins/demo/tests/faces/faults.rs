@@ -1,8 +1,9 @@
 //! The pages while contacts, managers and their own programs are killed.
 
+use telegraph_service::testing::text;
+
 use super::browser::Browser;
 use super::site::{Site, eventually, link};
-use crate::system::text;
 
 #[test]
 #[ignore = "needs Chromium: faces.sh"]

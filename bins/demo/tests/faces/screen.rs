@@ -2,11 +2,11 @@
 
 use std::fs;
 
+use telegraph_service::testing::text;
 use vt100::{Color, MouseProtocolMode};
 
 use super::site::{Site, eventually};
 use super::terminal::Terminal;
-use crate::system::text;
 
 #[test]
 fn a_request_becomes_a_conversation_with_replies_files_and_verification() {

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::Value;
 use telegraph_client::client::Client;
@@ -10,12 +10,10 @@ use telegraph_client::messaging::DeliveryStage;
 use telegraph_client::options::Options;
 use telegraph_client::password::Password;
 use telegraph_client::trust::Trust;
+use telegraph_service::testing::{CANARY_PASSWORD, Process, System, poll, shown, text};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
-
-use crate::process::{Process, wait_until};
-use crate::system::{CANARY_PASSWORD, System, shown, text};
 
 pub(crate) struct Site {
     pub(crate) system: System,
@@ -28,14 +26,7 @@ pub(crate) fn patience() -> Duration {
 
 /// Waits for a condition, and returns whether it came to hold.
 pub(crate) fn eventually(mut condition: impl FnMut() -> bool) -> bool {
-    let deadline = Instant::now() + patience();
-    while !condition() {
-        if Instant::now() > deadline {
-            return false;
-        }
-        std::thread::park_timeout(Duration::from_millis(40));
-    }
-    true
+    poll(patience(), 40, || condition().then_some(())).is_some()
 }
 
 pub(crate) fn password(name: &str) -> String {
@@ -44,18 +35,13 @@ pub(crate) fn password(name: &str) -> String {
 
 /// Returns the newest link that a program has printed since its last start.
 pub(crate) fn link(program: &mut Process) -> String {
-    let mut link = None;
-    wait_until("a link", patience(), || {
+    let link = poll(patience(), 50, || {
         program.assert_running();
         let printed = fs::read_to_string(&program.screen).unwrap();
-        link = printed
-            .strip_suffix('\n')
-            .and_then(|it| it.lines().last())
-            .filter(|it| it.starts_with("http"))
-            .map(String::from);
-        link.is_some()
+        let last = printed.strip_suffix('\n')?.lines().last()?;
+        last.starts_with("http").then(|| last.to_owned())
     });
-    link.unwrap()
+    link.expect("a link is printed")
 }
 
 impl Site {
@@ -130,19 +116,10 @@ impl Site {
             for (index, count) in counts.iter().enumerate() {
                 let (name, mut sending) = (format!("user{index}"), JoinSet::new());
                 let user = self.client(&name).await;
-                alice
-                    .messenger()
-                    .await
-                    .unwrap()
-                    .add_contact(user.link().await.unwrap())
-                    .await
-                    .unwrap();
-                user.messenger()
-                    .await
-                    .unwrap()
-                    .add_contact(alice.link().await.unwrap())
-                    .await
-                    .unwrap();
+                for (one, other) in [(&alice, &user), (&user, &alice)] {
+                    let link = other.link().await.unwrap();
+                    one.messenger().await.unwrap().add_contact(link).await.unwrap();
+                }
                 for number in 1..=*count {
                     let (user, text) = (
                         user.clone(),
@@ -153,13 +130,8 @@ impl Site {
                         user.wait_for(id, DeliveryStage::Delivered, patience()).await.unwrap()
                     });
                     if sending.len() == 500 || number == *count {
-                        assert!(
-                            std::mem::take(&mut sending)
-                                .join_all()
-                                .await
-                                .iter()
-                                .all(|it| *it == DeliveryStage::Delivered)
-                        );
+                        let stages = std::mem::take(&mut sending).join_all().await;
+                        assert!(stages.iter().all(|it| *it == DeliveryStage::Delivered));
                     }
                 }
                 user.go_offline().await.unwrap();

@@ -3,15 +3,15 @@
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::path::Path;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::{Arc, Mutex};
 
 use regex::Regex;
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
+use telegraph_service::testing::{Child, built};
 
 use super::site::{Site, eventually};
-use crate::process::built;
 
 pub(crate) struct Terminal {
     pub(crate) child: Child,
@@ -36,7 +36,7 @@ impl Terminal {
             .env("TERM", "xterm")
             .env_remove("NO_COLOR")
             .envs(variables.iter().copied());
-        let child = command.stdin(end()).stdout(end()).stderr(end()).spawn().unwrap();
+        let child = Child(command.stdin(end()).stdout(end()).stderr(end()).spawn().unwrap());
         let terminal = Self { child, keys, output: Arc::default() };
         let (mut from, output, mut bytes) =
             (terminal.keys.try_clone().unwrap(), terminal.output.clone(), [0; 4096]);
@@ -110,11 +110,4 @@ impl Terminal {
 
 fn set_size(terminal: &File, ws_col: u16, ws_row: u16) {
     tcsetwinsize(terminal, Winsize { ws_row, ws_col, ws_xpixel: 0, ws_ypixel: 0 }).unwrap();
-}
-
-impl Drop for Terminal {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }

@@ -7,12 +7,12 @@
 //! contains a password or a message in plain text.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use crate::system::{CANARY_PASSWORD, System, files_with, shown};
+use telegraph_service::testing::{CANARY_PASSWORD, System, files_below, shown};
 
 /// Number of kills, in turn over all processes: managers 1 to 3, alice, bob.
 const KILLS: usize = 25;
@@ -167,9 +167,19 @@ fn check_secrets(system: &System, root: &Path) {
         let data = system.data(number);
         let snapshots = fs::read_dir(data.join("snapshots")).expect("the directory lists");
         assert!(snapshots.count() > 0, "manager {number} wrote a snapshot");
-        let named = files_with(&data, &["user-0-0"]);
+        let named = files_with(&data, "user-0-0");
         assert!(!named.is_empty(), "the search finds what manager {number} does keep");
     }
-    let leaks = files_with(root, &[CANARY_PASSWORD, CANARY_TEXT]);
+    let leaks = [CANARY_PASSWORD, CANARY_TEXT].map(|secret| files_with(root, secret)).concat();
     assert!(leaks.is_empty(), "secrets in the clear: {leaks:?}");
+}
+
+/// Returns the files below `directory` that contain `secret`, except for the users' passwords and
+/// screens.
+fn files_with(directory: &Path, secret: &str) -> Vec<PathBuf> {
+    let mut files = files_below(directory);
+    files.retain(|file| !file.starts_with(directory.join("private")));
+    files
+        .retain(|it| fs::read(it).unwrap().windows(secret.len()).any(|it| it == secret.as_bytes()));
+    files
 }

@@ -4,9 +4,7 @@ use std::time::Instant;
 
 use identity_store::{IdentityReader, IdentityStore};
 use telegraph_client::proto::account::Username;
-
-use crate::process::Process;
-use crate::system::{RECOVERY, System};
+use telegraph_service::testing::{Process, RECOVERY, System};
 
 /// Stops the managers. Checks that they have the same state and that every account exists.
 pub(crate) fn check(system: &mut System, accounts: &[String]) {

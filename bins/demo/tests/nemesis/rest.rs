@@ -4,12 +4,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use reqwest::{Client, Method, RequestBuilder};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
 use serde::de::DeserializeOwned;
 use telegraph_client::proto::rest::{Problem, Reply};
-use telegraph_manager::certs::SERVER_NAME;
+use telegraph_service::certs::SERVER_NAME;
+use telegraph_service::testing::http_client;
 
 use crate::network::address;
 
@@ -24,10 +22,7 @@ pub(crate) struct Rest {
 
 impl Rest {
     pub(crate) fn new(authority: &Path, manager: u8) -> Rest {
-        let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_file(authority).unwrap()).unwrap();
-        let tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
-        let http = Client::builder().tls_backend_preconfigured(tls).no_proxy().timeout(TIMEOUT);
+        let http = http_client(Some(authority)).timeout(TIMEOUT);
         let http = http.resolve(SERVER_NAME, (address(manager), 0).into()).build().unwrap();
         Rest { manager, http }
     }

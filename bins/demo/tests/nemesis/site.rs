@@ -10,6 +10,7 @@ use raft_core_disk::sim::Random;
 use reqwest::Method;
 use serde_json::json;
 use telegraph_client::proto::rest::Cluster;
+use telegraph_service::testing::{Process, built};
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
@@ -18,9 +19,8 @@ use super::registers::Registers;
 use super::rest::{Rest, send};
 use super::supervisor::{RECOVERY, Supervisor};
 use super::volume::Volume;
-use crate::managers::Managers;
+use crate::managers::{Managers, at_host};
 use crate::network::{address, run};
-use crate::process::{Process, built};
 
 /// Hosts of the managers, which have the same numbers.
 pub(crate) const MANAGERS: [u8; 5] = [1, 2, 3, 4, 5];
@@ -312,12 +312,6 @@ fn manager(managers: &Managers, host: u8) -> Process {
     ];
     line.extend(managers.settings(host, host));
     at_host(host, line, managers.log(host))
-}
-
-fn at_host(host: u8, line: Vec<String>, log: PathBuf) -> Process {
-    // The program ends with the test, also if that is killed.
-    let start = format!("setpriv --pdeathsig KILL ip netns exec host-{host}");
-    Process::new("/usr/bin/env", start.split(' ').map(String::from).chain(line).collect(), log)
 }
 
 fn clock(managers: &Managers, host: u8) -> PathBuf {

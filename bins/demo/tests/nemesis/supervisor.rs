@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-
-use crate::process::Process;
+use telegraph_service::testing::Process;
 
 /// Maximum time for anything that must happen, on a busy machine too.
 pub(crate) const RECOVERY: Duration = Duration::from_secs(120);

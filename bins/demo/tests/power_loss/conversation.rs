@@ -4,9 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use serde_json::{Deserializer, Value};
-
-use crate::process::wait_until;
-use crate::system::{RECOVERY, System, shown};
+use telegraph_service::testing::{RECOVERY, System, shown, wait_until};
 
 /// Promises that the two programs have made so far.
 #[derive(Default)]

@@ -6,6 +6,7 @@ use std::{mem, thread};
 
 use raft_core_disk::sim::{Crash, Random};
 use serde_json::Value;
+use telegraph_service::testing::{Process, RECOVERY, System, machine, run, text, wait_until};
 use tempfile::TempDir;
 
 use super::conversation::Conversation;
@@ -14,8 +15,6 @@ use super::registrar::register_until;
 use super::remains::{self, Reported};
 use super::volume::Trap;
 use super::{seed, setting};
-use crate::process::{Process, run, wait_until};
-use crate::system::{RECOVERY, System, machine, text};
 use crate::views;
 
 const MACHINES: [&str; 5] = ["manager-1", "manager-2", "manager-3", "alice", "bob"];
@@ -75,8 +74,8 @@ fn a_flush_that_is_taken_for_a_sync_is_found() {
     // A snapshot just before the power fails would hold all that was reported, and hide the loss.
     for number in 1..=ALICE {
         let mut arguments = site.system.manager_arguments(number);
-        let flag = arguments.iter().position(|it| it == "--snapshot-after").unwrap();
-        arguments[flag + 1] = "100000".into();
+        let flag = arguments.iter().position(|it| it.starts_with("--snapshot-after=")).unwrap();
+        arguments[flag] = "--snapshot-after=100000".into();
         let log = site.system.log(MACHINES[number - 1]);
         site.system.managers[number - 1] = Process::new("telegraph-manager", arguments, log);
     }

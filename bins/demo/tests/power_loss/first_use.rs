@@ -3,12 +3,11 @@
 use std::path::Path;
 
 use raft_core_disk::sim::{Crash, Random};
+use telegraph_service::testing::{RECOVERY, System, machine, shown, wait_until};
 
 use super::mount::Mount;
 use super::volume::Trap;
 use super::{seed, setting};
-use crate::process::wait_until;
-use crate::system::{RECOVERY, System, machine, shown};
 
 /// Number of changes in which a file comes to exist.
 const FIRST: u64 = 6;

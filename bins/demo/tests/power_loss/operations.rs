@@ -7,11 +7,10 @@ use std::path::{Path, PathBuf};
 
 use raft_core_disk::sim::Crash;
 use raft_core_disk::{Disk as _, RealDisk, replace};
+use telegraph_service::testing::{System, machine, run, shown, succeed, text};
 
 use super::first_use::sweep;
 use super::mount::Mount;
-use crate::process::run;
-use crate::system::{System, machine, shown, text};
 
 #[test]
 #[ignore = "needs FUSE"]
@@ -51,8 +50,8 @@ fn an_interrupted_authority_is_completed() {
     sweep(root.path(), "/ca", |_, _, restart| {
         run("telegraph-manager", &init);
         restart();
-        succeed(&init);
-        succeed(&["certs", "renew", "--dir", text(root.path())]);
+        succeed("telegraph-manager", &init);
+        succeed("telegraph-manager", &["certs", "renew", "--dir", text(root.path())]);
     });
 }
 
@@ -76,7 +75,7 @@ fn an_interrupted_recovery_is_completed() {
         mount.volume().trap = trap;
         run("telegraph-manager", &recover);
         restart();
-        succeed(&recover);
+        succeed("telegraph-manager", &recover);
         system.managers[0].start();
         system.await_manager(0);
         let login = system.command("carol", &["login"]);
@@ -85,13 +84,8 @@ fn an_interrupted_recovery_is_completed() {
     });
 }
 
-fn succeed(arguments: &[&str]) {
-    let done = run("telegraph-manager", arguments);
-    assert!(done.status.success(), "{}", shown(&done));
-}
-
 fn assert_durable(mount: &Mount, at: &Path, arguments: &[&str]) {
-    succeed(arguments);
+    succeed("telegraph-manager", arguments);
     let written = files(at);
     mount.volume().restart(Crash::PowerNothing);
     let left = files(at);

@@ -7,9 +7,9 @@ use std::time::Duration;
 use raft_core::membership::discovery::Discovery;
 use telegraph_client::managers::ManagerClient;
 use telegraph_client::trust::Trust;
+use telegraph_service::testing::{RECOVERY, System};
 
 use crate::registration::registration;
-use crate::system::{RECOVERY, System};
 
 /// Registers accounts whose names begin with `prefix`, `most` or until `stop` is set. Returns the
 /// names of those that were acknowledged.

@@ -7,8 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
-
-use crate::process::{built, wait_until};
+use telegraph_service::testing::{built, wait_until};
 
 const ENGLISH: &str = include_str!("../../../../README.md");
 const SPANISH: &str = include_str!("../../../../README.es.md");

@@ -8,8 +8,9 @@ use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{
     ChangeAccountRequest, DescribeAccountRequest, Invitation, InviteRequest, ListAccountsRequest,
 };
+use telegraph_service::testing::files_below;
 
-use crate::harness::{TestEnvironment, files_below, leader, wait_until};
+use crate::harness::{TestEnvironment, leader, wait_until};
 use crate::user::TestUser;
 
 const LONG: Duration = Duration::from_secs(3600);

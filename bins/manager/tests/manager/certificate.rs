@@ -8,10 +8,11 @@ use raft_core::Tls;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use telegraph_manager::certs::{Files, SERVER_NAME};
+use telegraph_service::testing::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::harness::{TestEnvironment, client, read_response, tls, wait_until};
+use crate::harness::{TestEnvironment, client, read_response, wait_until};
 
 /// Returns the certificate that the manager at an address presents to clients.
 async fn presented_certificate(address: SocketAddr, authority: &Tls) -> CertificateDer<'static> {

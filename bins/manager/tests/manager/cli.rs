@@ -8,23 +8,20 @@ mod operating;
 mod starting;
 
 use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
+use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::fs::{Mode, OFlags, open};
+use telegraph_service::testing::{Child, Ports, System, clean_command, eventually, reserve};
 use tokio::net::TcpSocket;
 
 /// Time limit for any step, even on a very busy machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(300);
 
 fn program(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_telegraph-manager"));
-    // The tests must not depend on the settings of the user who runs them.
-    for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("TELEGRAPH_")) {
-        command.env_remove(name);
-    }
+    let mut command = clean_command(env!("CARGO_BIN_EXE_telegraph-manager"));
     command.args(arguments);
     command
 }
@@ -55,7 +52,8 @@ impl Development {
         for name in ["TELEGRAPH_CA", "TELEGRAPH_CERT", "TELEGRAPH_KEY"] {
             command.env(name, "/nowhere/real.pem");
         }
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut child =
+            Child(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap());
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let mut printed = |word: &str| {
             let line = lines.by_ref().map_while(Result::ok).find(|line| line.starts_with(word));
@@ -80,28 +78,8 @@ impl Development {
 
     /// Sends a signal, waits for the process to end, and returns its exit code.
     fn stop(&mut self, signal: &str) -> Option<i32> {
-        let pid = self.child.id().to_string();
-        let kill = format!("kill -{signal} {pid}");
-        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
-        self.wait_for_exit()
-    }
-
-    fn wait_for_exit(&mut self) -> Option<i32> {
-        let started = Instant::now();
-        loop {
-            if let Some(status) = self.child.try_wait().unwrap() {
-                return status.code();
-            }
-            assert!(started.elapsed() < STEP_TIMEOUT, "does not stop");
-            std::thread::sleep(Duration::from_millis(20));
-        }
-    }
-}
-
-impl Drop for Development {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.child.signal(signal);
+        self.child.wait_for_exit().code()
     }
 }
 
@@ -139,13 +117,11 @@ fn a_failed_manager_ends_although_one_of_its_threads_hangs() {
     development.wait_until_ready();
     std::fs::remove_file(&development.ca).unwrap();
     assert!(Command::new("mkfifo").arg(&development.ca).status().unwrap().success());
-    let mut writer = None;
-    fleet::wait_until("a reader of the pipe", || {
-        writer = open(&development.ca, OFlags::WRONLY | OFlags::NONBLOCK, Mode::empty()).ok();
-        writer.is_some()
+    let _writer = eventually("a reader of the pipe", || {
+        open(&development.ca, OFlags::WRONLY | OFlags::NONBLOCK, Mode::empty()).ok()
     });
     std::fs::remove_file(development.data.join("identity")).unwrap();
-    assert_eq!(development.wait_for_exit(), Some(1));
+    assert_eq!(development.child.wait_for_exit().code(), Some(1));
     let logs = std::io::read_to_string(development.child.stderr.take().unwrap()).unwrap();
     assert!(logs.contains("hangs after its failure"), "{logs}");
 }
@@ -253,28 +229,17 @@ fn logs_for_collectors_have_fields_once_and_in_no_language_of_programmers() {
 #[test]
 fn a_manager_refuses_nobody_who_only_looks_whether_it_listens() {
     let directory = tempfile::tempdir().unwrap();
-    let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
-    assert!(output(&["certs", "init", "--dir", &path("")]).status.success());
-    // Bound but not listening, so that no other process gets these ports before the manager
-    // listens.
-    let ports = [(); 2].map(|()| {
-        let port = TcpSocket::new_v4().unwrap();
-        port.set_reuseaddr(true).unwrap();
-        port.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        port
-    });
-    let [raft, rest] = ports.each_ref().map(|port| port.local_addr().unwrap().to_string());
-    let (member, data, ca) = (format!("1={raft}/{rest}"), path("data"), path("ca.pem"));
-    let mut arguments = vec!["serve", "--node-id", "1", "--data-dir", &data, "--member", &member];
-    let (cert, key) = (path("manager.pem"), path("manager.key"));
-    arguments.extend(["--raft-listen", &raft, "--rest-listen", &rest, "--ca", &ca]);
-    arguments.extend(["--discovery-listen", "off", "--cert", &cert, "--key", &key]);
-    let mut child = program(&arguments).stderr(Stdio::piped()).spawn().unwrap();
+    let ports = [(); 2].map(|()| reserve(Ipv4Addr::LOCALHOST, 0).unwrap());
+    let [raft, rest] = ports.each_ref().map(|port| port.local_addr().unwrap());
+    let system = System::at(directory.path(), vec![Ports { raft, rest }]);
+    let mut command = program(&["serve"]);
+    let mut child = Child(command.args(system.settings(1)).stderr(Stdio::piped()).spawn().unwrap());
     let logs = BufReader::new(child.stderr.take().unwrap());
-    let (manager, fingerprint) = (rest, String::new());
-    let mut server = Development { child, manager, ca, fingerprint, data: data.into() };
+    let (manager, ca) = (rest.to_string(), system.authority().display().to_string());
+    let (fingerprint, data) = Default::default();
+    let mut server = Development { child, manager, ca, fingerprint, data };
     server.wait_until_ready();
-    drop(std::net::TcpStream::connect(&raft).unwrap());
+    drop(std::net::TcpStream::connect(raft).unwrap());
     assert_eq!(server.stop("TERM"), Some(0));
     let refused = logs.lines().map_while(Result::ok).find(|line| line.contains("are refused"));
     assert_eq!(refused, None, "its own look at its address is one of those");

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::json;
+use telegraph_service::testing::Cluster;
 
 use crate::harness::{TestEnvironment, TestManager, leader, wait_until};
 use crate::user::TestUser;
@@ -207,4 +208,17 @@ async fn a_new_leader_grants_everybody_a_full_lease() {
     let after = lost.elapsed();
     assert!(after >= lease, "offline {after:?} after the leader was lost, before a full lease");
     shut_down(all).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_cluster_for_tests_outlives_its_leader_and_takes_it_back() {
+    let mut cluster = Cluster::start(3).await.unwrap();
+    let first = cluster.leader().await.unwrap();
+    cluster.halt(&[first]).await;
+    let second = cluster.leader().await.unwrap();
+    assert_ne!(second, first);
+    cluster.restart().await.unwrap();
+    cluster.halt(&[second]).await;
+    assert_ne!(cluster.leader().await.unwrap(), second, "the first has voted");
+    cluster.shutdown().await.unwrap();
 }

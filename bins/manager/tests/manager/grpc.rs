@@ -9,8 +9,9 @@ use telegraph_manager::certs::{SERVER_NAME, generate_authority};
 use telegraph_proto::admin::change_request::Change;
 use telegraph_proto::admin::{Caller, ChangeRequest, DescribeManagerRequest};
 use telegraph_proto::identity::{RenewReply, RenewRequest, Renewal};
+use telegraph_service::testing::tls;
 
-use crate::harness::{TestEnvironment, TestManager, client, leader, tls};
+use crate::harness::{TestEnvironment, TestManager, client, leader};
 
 /// gRPC status codes that these tests expect.
 const OK: u16 = 0;

@@ -2,32 +2,28 @@
 //! authority.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr, TcpListener};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::ops::Deref;
 use std::time::{Duration, Instant};
 
-use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::version::TLS13;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::ClientConfig;
 use serde_json::Value;
-use telegraph_manager::certs::{Authority, Credentials, SERVER_NAME, generate_authority};
-use telegraph_manager::{LoginLimit, Manager, ManagerConfig};
-use tempfile::TempDir;
+use telegraph_manager::certs::SERVER_NAME;
+use telegraph_manager::{Manager, ManagerConfig};
+use telegraph_service::testing::{Plan, tls};
 
 /// Time limit for any step, even on a very busy machine.
 pub(crate) const STEP_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Environment for several managers, with ports and directories that are known before they start.
-pub(crate) struct TestEnvironment {
-    pub(crate) authority: Authority,
-    credentials: Credentials,
-    pub(crate) directory: TempDir,
-    members: Vec<raft_core::membership::Member>,
-    lease: Duration,
+pub(crate) struct TestEnvironment(Plan);
+
+impl Deref for TestEnvironment {
+    type Target = Plan;
+
+    fn deref(&self) -> &Plan {
+        &self.0
+    }
 }
 
 /// Running manager, with a client for it.
@@ -41,63 +37,29 @@ impl TestEnvironment {
     /// Creates an environment for managers 1 to `count`. Users without heartbeats are offline after
     /// `lease`.
     pub(crate) fn new(count: u64, lease: Duration) -> Self {
-        let authority = generate_authority().unwrap();
-        let credentials = authority.issue(&[]).unwrap();
-        let (ip, mut reserved) = (own_ip(), Vec::new());
-        let mut free_address = || {
-            reserved.push(TcpListener::bind((ip, 0)).unwrap());
-            reserved[reserved.len() - 1].local_addr().unwrap().to_string()
-        };
-        let members = (1..=count)
-            .map(|id| raft_core::membership::Member {
-                id,
-                address: free_address(),
-                service_address: free_address(),
-                ..raft_core::membership::Member::default()
-            })
-            .collect();
-        let directory = tempfile::tempdir().unwrap();
-        Self { authority, credentials, directory, members, lease }
+        let mut plan = Plan::new(count, Ipv4Addr::LOCALHOST, tempfile::tempdir().unwrap()).unwrap();
+        for config in &mut plan.configs {
+            // A busy machine must not look like a failed leader, and some tests wait for an
+            // election.
+            config.node.heartbeat_interval = Duration::from_millis(200);
+            config.node.election_timeout_min = Duration::from_millis(2000);
+            config.node.election_timeout_max = Duration::from_millis(3500);
+            config.node.quorum_loss_probe_interval = Duration::from_millis(7000);
+            // Includes an election on a busy machine.
+            config.consensus_deadline = Duration::from_secs(60);
+            config.discovery_listen = Some((Ipv4Addr::LOCALHOST, 0).into());
+            config.lease = lease;
+        }
+        Self(plan)
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = u64> + use<> {
-        1..=self.members.len() as u64
-    }
-
-    pub(crate) fn data_dir(&self, id: u64) -> PathBuf {
-        self.directory.path().join(format!("manager-{id}"))
+        1..=self.configs.len() as u64
     }
 
     /// Returns the default configuration of manager `id`, which tests can change.
     pub(crate) fn config(&self, id: u64) -> ManagerConfig {
-        let member = self.members.iter().find(|member| member.id == id).unwrap();
-        let node = raft_core::Config {
-            node_id: id,
-            data_dir: self.data_dir(id),
-            listen: member.address.parse().unwrap(),
-            members: self.members.clone(),
-            tls: Some(self.credentials.clone().into()),
-            // A busy machine must not look like a failed leader, and some tests wait for an
-            // election.
-            heartbeat_interval: Duration::from_millis(200),
-            election_timeout_min: Duration::from_millis(2000),
-            election_timeout_max: Duration::from_millis(3500),
-            quorum_loss_probe_interval: Duration::from_millis(7000),
-            ..raft_core::Config::default()
-        };
-        ManagerConfig {
-            node,
-            rest_listen: member.service_address.parse().unwrap(),
-            discovery_listen: Some(SocketAddr::from(([127, 0, 0, 1], 0))),
-            lease: self.lease,
-            presence_interval: Duration::from_millis(50),
-            bcrypt_cost: 4,
-            login_limit: LoginLimit { burst: 200, ..LoginLimit::default() },
-            network_limit: LoginLimit { burst: 2000, ..LoginLimit::default() },
-            // Includes an election on a busy machine.
-            consensus_deadline: Duration::from_secs(60),
-            ..ManagerConfig::default()
-        }
+        self.configs[id as usize - 1].clone()
     }
 
     /// Starts a manager, without waiting until it is ready.
@@ -108,7 +70,7 @@ impl TestEnvironment {
     /// Starts a manager with the given configuration.
     pub(crate) async fn start_with(&self, config: ManagerConfig) -> TestManager {
         let manager = Box::pin(Manager::bind(config)).await.unwrap();
-        let client = client(tls(&self.credentials.ca_pem, None), manager.rest_addr());
+        let client = client(tls(self.authority.ca_pem(), None), manager.rest_addr());
         let base = format!("https://{SERVER_NAME}:{}", manager.rest_addr().port());
         TestManager { manager, client, base }
     }
@@ -227,26 +189,6 @@ pub(crate) async fn wait_until(what: &str, mut holds: impl AsyncFnMut() -> bool)
     }
 }
 
-/// Creates a TLS configuration that trusts `ca_pem` and presents a certificate, if given.
-pub(crate) fn tls(ca_pem: &[u8], certificate: Option<&Credentials>) -> ClientConfig {
-    let mut roots = RootCertStore::empty();
-    for authority in CertificateDer::pem_slice_iter(ca_pem) {
-        roots.add(authority.unwrap()).unwrap();
-    }
-    let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
-        .with_protocol_versions(&[&TLS13])
-        .unwrap()
-        .with_root_certificates(roots);
-    match certificate {
-        None => config.with_no_client_auth(),
-        Some(credentials) => {
-            let chain = vec![CertificateDer::from_pem_slice(&credentials.cert_pem).unwrap()];
-            let key = PrivateKeyDer::from_pem_slice(&credentials.key_pem).unwrap();
-            config.with_client_auth_cert(chain, key).unwrap()
-        }
-    }
-}
-
 /// Creates a client of the manager at `address`.
 pub(crate) fn client(tls: ClientConfig, address: SocketAddr) -> reqwest::Client {
     reqwest::Client::builder()
@@ -256,27 +198,4 @@ pub(crate) fn client(tls: ClientConfig, address: SocketAddr) -> reqwest::Client 
         .no_proxy()
         .build()
         .unwrap()
-}
-
-/// Returns a loopback address that no other test uses, so that its ports stay free while a manager
-/// is stopped.
-fn own_ip() -> IpAddr {
-    static GIVEN: AtomicU8 = AtomicU8::new(0);
-    let [.., high, low] = std::process::id().to_be_bytes();
-    IpAddr::from([127, 1 + GIVEN.fetch_add(1, Ordering::Relaxed) % 254, high, low])
-}
-
-/// Returns all files below a directory.
-#[allow(dead_code, reason = "one of the two programs that share this file needs it")]
-pub(crate) fn files_below(directory: &Path) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for entry in std::fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        // A socket is no file.
-        match path.is_dir() {
-            true => files.extend(files_below(&path)),
-            false => files.extend(path.is_file().then_some(path)),
-        }
-    }
-    files
 }

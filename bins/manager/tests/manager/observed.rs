@@ -7,9 +7,10 @@ use std::time::Duration;
 use serde_json::Value;
 use telegraph_manager::certs::SERVER_NAME;
 use telegraph_manager::{BackupSchedule, LoginLimit, ManagerConfig, routes, unix_ms};
+use telegraph_service::testing::tls;
 
 use crate::cases::{TestUsers, good_body, path_of};
-use crate::harness::{TestEnvironment, client, read_response, tls, wait_until};
+use crate::harness::{TestEnvironment, client, read_response, wait_until};
 use crate::user::TestUser;
 
 const LONG: Duration = Duration::from_secs(3600);

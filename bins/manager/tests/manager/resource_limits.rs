@@ -15,6 +15,7 @@ use rustls::pki_types::ServerName;
 use serde_json::{Value, json};
 use telegraph_manager::certs::SERVER_NAME;
 use telegraph_manager::{LoginLimit, ManagerConfig};
+use telegraph_service::testing::tls;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
@@ -23,8 +24,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use crate::harness::{
-    STEP_TIMEOUT, TestEnvironment, TestManager, TestResponse, client, read_response, tls,
-    wait_until,
+    STEP_TIMEOUT, TestEnvironment, TestManager, TestResponse, client, read_response, wait_until,
 };
 use crate::user::TestUser;
 

@@ -15,7 +15,8 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use harness::{TestEnvironment, TestManager, files_below};
+use harness::{TestEnvironment, TestManager};
+use telegraph_service::testing::files_below;
 use tracing_subscriber::fmt::MakeWriter;
 use user::TestUser;
 

@@ -1,135 +1,162 @@
-//! One of our programs as a real process that can be killed and restarted.
+//! A program as a real process that can be killed and restarted.
 
-use std::fs::{File, OpenOptions};
-use std::io::{self, Write as _};
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Output, Stdio};
-use std::sync::OnceLock;
-use std::time::{Duration, Instant};
+use std::process::{Command, ExitStatus, Stdio};
+use std::time::Duration;
 
-/// Maximum time for a program to stop on request, even on a busy machine.
-const STOPPING: Duration = Duration::from_secs(300);
+use anyhow::{Context as _, Result, bail, ensure};
 
-/// A long-running program with its arguments. Its output goes to its own log file.
-pub(crate) struct Process {
-    binary: PathBuf,
-    arguments: Vec<String>,
+use crate::testing::child::{Child, built, clean_command};
+
+/// A program with its arguments, which may be running. Dropping it kills the process.
+#[derive(Debug)]
+pub struct Process {
+    command: Command,
     log: PathBuf,
-    /// File to which its standard output is appended, after the line `"started"` at each start.
-    pub(crate) screen: PathBuf,
-    pub(crate) child: Option<Child>,
+    is_attended: bool,
+    /// File to which its standard output is appended.
+    pub screen: PathBuf,
+    pub child: Option<Child>,
 }
 
 impl Process {
-    pub(crate) fn new(binary: &str, arguments: Vec<String>, log: PathBuf) -> Self {
-        Self { binary: built(binary), arguments, log, screen: "/dev/null".into(), child: None }
+    /// Prepares one of our programs. Its input is an open pipe, similar to a terminal, and its
+    /// screen gets the line `"started"` at each start.
+    pub fn new(binary: &str, arguments: Vec<String>, log: PathBuf) -> Self {
+        let mut process = Self::unattended(built(binary), arguments, log);
+        (process.is_attended, process.screen) = (true, "/dev/null".into());
+        process
     }
 
-    pub(crate) fn start(&mut self) {
-        assert!(self.child.is_none(), "{} is running already", self.binary.display());
-        let log = append(&self.log).expect("the log file opens");
-        let mut screen = append(&self.screen).expect("the file for its output opens");
-        writeln!(screen, "\n\"started\"").expect("it can be written");
-        let child = Command::new(&self.binary)
-            .args(&self.arguments)
-            // Standard input is an open pipe, similar to a terminal.
-            .stdin(Stdio::piped())
-            .stdout(screen)
-            .stderr(log)
-            .spawn()
-            .expect("the program starts");
-        self.child = Some(child);
+    /// Prepares any program, without input. All its output is appended to `log`.
+    pub fn unattended(
+        program: impl AsRef<OsStr>,
+        arguments: impl IntoIterator<Item: AsRef<OsStr>>,
+        log: PathBuf,
+    ) -> Self {
+        let mut command = clean_command(program);
+        command.args(arguments).stdin(Stdio::null());
+        Self { command, screen: log.clone(), log, is_attended: false, child: None }
+    }
+
+    pub fn start(&mut self) {
+        self.try_start().expect("the program starts");
+    }
+
+    pub fn try_start(&mut self) -> Result<()> {
+        let program = self.command.get_program().display().to_string();
+        ensure!(self.child.is_none(), "{program} is running already");
+        let append = |path: &Path| File::options().create(true).append(true).open(path);
+        let mut screen = append(&self.screen)?;
+        if self.is_attended {
+            writeln!(screen, "\n\"started\"")?;
+            self.command.stdin(Stdio::piped());
+        }
+        let child = self.command.stdout(screen).stderr(append(&self.log)?).spawn();
+        self.child = Some(Child(child.context(program)?));
+        Ok(())
+    }
+
+    pub fn id(&self) -> Option<u32> {
+        self.child.as_ref().map(|child| child.id())
     }
 
     /// Sends SIGKILL: no handler runs, and nothing is flushed.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         let mut child = self.child.take().expect("the program is running");
-        child.kill().expect("the process can be killed");
-        child.wait().expect("the process is gone");
+        child.kill().and_then(|()| child.wait()).expect("the process can be killed");
     }
 
     /// Sends SIGTERM and returns the exit status.
-    pub(crate) fn terminate(&mut self) -> ExitStatus {
+    pub fn terminate(&mut self) -> ExitStatus {
         let mut child = self.child.take().expect("the program is running");
-        let killed = Command::new("sh").args(["-c", &format!("kill {}", child.id())]).status();
-        assert!(killed.is_ok_and(|status| status.success()), "SIGTERM was sent");
-        let deadline = Instant::now() + STOPPING;
-        loop {
-            if let Some(status) = child.try_wait().expect("the process can be waited for") {
-                return status;
-            }
-            if Instant::now() > deadline {
-                let _ = child.kill();
-                panic!(
-                    "{} did not stop in {STOPPING:?}: see {}",
-                    self.binary.display(),
-                    self.log.display()
-                );
-            }
-            std::thread::yield_now();
-            std::thread::park_timeout(Duration::from_millis(20));
-        }
+        child.signal("TERM");
+        child.wait_for_exit()
     }
 
     /// Returns the exit status if the program has ended by itself.
-    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
+    pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child.as_mut()?.try_wait().expect("the process can be waited for")
     }
 
-    /// Fails the test if the program has ended by itself.
-    pub(crate) fn assert_running(&mut self) {
-        if let Some(status) = self.ended() {
-            let log = std::fs::read_to_string(&self.log).unwrap_or_default();
-            let tail: Vec<&str> = log.lines().rev().take(15).collect();
-            panic!("{} ended by itself with {status}: {tail:#?}", self.binary.display());
+    /// Waits without a timeout until the program ends by itself. It can then be started again.
+    pub async fn exited(&mut self) -> Result<ExitStatus> {
+        while self.child.is_some() && self.ended().is_none() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
+        Ok(self.child.take().context("the program was not started")?.wait()?)
+    }
+
+    /// Fails with the end of the log if the program has ended by itself.
+    pub fn check(&mut self) -> Result<()> {
+        let Some(status) = self.ended() else { return Ok(()) };
+        bail!("{} ended by itself: {status}\n{}", self.command.get_program().display(), self.tail())
+    }
+
+    pub fn assert_running(&mut self) {
+        self.check().expect("the program is running");
+    }
+
+    fn tail(&self) -> String {
+        let log = fs::read_to_string(&self.log).unwrap_or_default();
+        let lines: Vec<&str> = log.lines().collect();
+        lines[lines.len().saturating_sub(30)..].join("\n")
     }
 }
 
 impl Drop for Process {
+    #[allow(clippy::print_stderr, reason = "the test runner shows it when the test fails")]
     fn drop(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            let _ = child.kill();
-            let _ = child.wait();
+        if std::thread::panicking() {
+            eprintln!("{} ends with:\n{}", self.log.display(), self.tail());
         }
     }
 }
 
-/// Runs a program until it ends.
-pub(crate) fn run(binary: &str, arguments: &[&str]) -> Output {
-    Command::new(built(binary))
-        .args(arguments)
-        .stdin(Stdio::null())
-        .output()
-        .expect("the program runs")
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::waiting::eventually;
 
-/// Repeats `condition` until it holds. After `timeout`, the test fails with `what`.
-pub(crate) fn wait_until(what: &str, timeout: Duration, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + timeout;
-    while !condition() {
-        assert!(Instant::now() < deadline, "not within {timeout:?}: {what}");
-        std::thread::park_timeout(Duration::from_millis(50));
+    #[test]
+    fn a_process_ends_when_it_is_asked_to_and_when_it_is_forgotten() {
+        let directory = tempfile::tempdir().unwrap();
+        let sleeper = || {
+            let log = directory.path().join("log");
+            let mut process = Process::unattended("sleep", ["600"], log);
+            process.start();
+            process
+        };
+        let mut asked = sleeper();
+        asked.check().unwrap();
+        asked.terminate();
+        assert_eq!(asked.id(), None);
+        let forgotten = sleeper();
+        let id = forgotten.id().unwrap();
+        drop(forgotten);
+        assert!(!fs::exists(format!("/proc/{id}")).unwrap());
     }
-}
 
-fn append(path: &Path) -> io::Result<File> {
-    OpenOptions::new().create(true).append(true).open(path)
-}
+    #[tokio::test]
+    async fn a_process_that_ends_by_itself_is_waited_for() {
+        let directory = tempfile::tempdir().unwrap();
+        let arguments = ["-c", "exit 3"];
+        let mut process = Process::unattended("sh", arguments, directory.path().join("log"));
+        assert!(process.exited().await.is_err(), "it was not started");
+        process.start();
+        assert_eq!(process.exited().await.unwrap().code(), Some(3));
+    }
 
-/// Returns the directory of our programs, and builds them if only this package was built.
-pub(crate) fn built(binary: &str) -> PathBuf {
-    static BUILT: OnceLock<()> = OnceLock::new();
-    let test = std::env::current_exe().expect("this test has a path");
-    let directory = test.parent().and_then(Path::parent).expect("target/PROFILE/deps/TEST");
-    BUILT.get_or_init(|| {
-        let missing = |name: &str| !directory.join(name).exists();
-        if missing("telegraph-manager") || missing("telegraph") {
-            let status = Command::new(env!("CARGO"))
-                .args(["build", "-p", "telegraph-manager", "-p", "telegraph-client"])
-                .status();
-            assert!(status.is_ok_and(|status| status.success()), "the programs build");
-        }
-    });
-    directory.join(binary)
+    #[test]
+    fn a_process_that_failed_is_quoted() {
+        let directory = tempfile::tempdir().unwrap();
+        let arguments = ["-c", "echo no such thing; exit 3"];
+        let mut process = Process::unattended("sh", arguments, directory.path().join("log"));
+        process.start();
+        let error = eventually("its end", || process.check().err()).to_string();
+        assert!(error.contains("no such thing") && error.contains('3'), "{error}");
+    }
 }

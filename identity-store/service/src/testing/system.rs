@@ -1,54 +1,68 @@
-//! Three managers and two users as real processes on this machine, in one directory.
+//! Managers and their users as real processes on this machine, in one directory.
 
 use std::fs;
-use std::net::TcpStream;
-use std::os::unix::fs::FileTypeExt;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Output;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use crate::process::{Process, run, wait_until};
+use crate::certs::Files;
+use crate::testing::child::run;
+use crate::testing::files::text;
+use crate::testing::network::free_address;
+use crate::testing::process::Process;
+use crate::testing::waiting::wait_until;
 
 /// Part of every user's password, so that one search finds all of them.
-pub(crate) const CANARY_PASSWORD: &str = "canary-password-7f3a";
-
-/// Timeout of one command of the client, elections included, in seconds.
-const TIMEOUT: &str = "300";
+pub const CANARY_PASSWORD: &str = "canary-password-7f3a";
 
 /// Maximum time until a restarted program works again.
-pub(crate) const RECOVERY: Duration = Duration::from_secs(600);
+pub const RECOVERY: Duration = Duration::from_secs(600);
 
-pub(crate) struct System {
+#[derive(Debug, Default)]
+pub struct System {
     root: PathBuf,
     ports: Vec<Ports>,
-    pub(crate) managers: Vec<Process>,
-    pub(crate) people: Vec<Process>,
+    pub managers: Vec<Process>,
+    pub people: Vec<Process>,
     names: Vec<&'static str>,
 }
 
-#[derive(Clone, Copy)]
-struct Ports {
-    raft: u16,
-    rest: u16,
+/// Addresses at which a manager listens.
+#[derive(Clone, Copy, Debug)]
+pub struct Ports {
+    pub raft: SocketAddr,
+    pub rest: SocketAddr,
+}
+
+impl Ports {
+    pub fn free(managers: usize) -> Vec<Self> {
+        (0..managers).map(|_| Self { raft: free_address(), rest: free_address() }).collect()
+    }
+
+    /// Returns the settings of a manager at these ports, with its two directories.
+    pub fn settings(self, data: &str, certificates: &str) -> Vec<String> {
+        vec![
+            format!("--raft-listen={}", self.raft),
+            format!("--rest-listen={}", self.rest),
+            format!("--data-dir={data}"),
+            format!("--ca={certificates}/ca.pem"),
+            format!("--cert={certificates}/manager.pem"),
+            format!("--key={certificates}/manager.key"),
+        ]
+    }
 }
 
 impl System {
+    /// Makes the certificates for managers at these ports, and no processes.
+    pub fn at(root: &Path, ports: Vec<Ports>) -> Self {
+        Files::of(&root.join("certs")).initialise(&[]).expect("the certificates are made");
+        Self { root: root.to_owned(), ports, ..Self::default() }
+    }
+
     /// Prepares managers without starting them.
-    pub(crate) fn prepare(root: &Path, managers: usize) -> Self {
-        let certs = root.join("certs");
-        let made = run(
-            "telegraph-manager",
-            &["certs", "init", "--dir", text(&certs), "--host", "127.0.0.1"],
-        );
-        assert!(made.status.success(), "certificates: {}", shown(&made));
-        let mut system = Self {
-            root: root.to_owned(),
-            ports: (0..managers).map(|_| Ports { raft: free_port(), rest: free_port() }).collect(),
-            managers: Vec::new(),
-            people: Vec::new(),
-            names: Vec::new(),
-        };
+    pub fn prepare(root: &Path, managers: usize) -> Self {
+        let mut system = Self::at(root, Ports::free(managers));
         for number in 1..=managers {
             let log = system.log(&format!("manager-{number}"));
             let arguments = system.manager_arguments(number);
@@ -58,16 +72,12 @@ impl System {
     }
 
     /// Starts three managers, registers all users and brings them online.
-    pub(crate) fn start(root: &Path, names: &[&'static str]) -> Self {
+    pub fn start(root: &Path, names: &[&'static str]) -> Self {
         let mut system = Self { names: names.to_vec(), ..Self::prepare(root, 3) };
         system.managers.iter_mut().for_each(Process::start);
         for name in names {
-            system.write_password(name);
             // Registration is idempotent, so it is retried until there is a leader.
-            wait_until(&format!("{name} is registered"), RECOVERY, || {
-                let done = system.command(name, &["register", name]);
-                done.status.success()
-            });
+            wait_until(&format!("{name} is registered"), RECOVERY, || system.register(name));
             let mut arguments = system.person_arguments(name);
             arguments.extend(["run", "--listen", "127.0.0.1:0"].map(String::from));
             let log = system.log(name);
@@ -83,28 +93,27 @@ impl System {
     }
 
     /// Runs one `telegraph` command for a user.
-    pub(crate) fn command(&self, name: &str, arguments: &[&str]) -> Output {
+    pub fn command(&self, name: &str, arguments: &[&str]) -> Output {
         let mut all = self.person_arguments(name);
         all.extend(arguments.iter().map(|argument| (*argument).to_owned()));
-        let all: Vec<&str> = all.iter().map(String::as_str).collect();
         run("telegraph", &all)
     }
 
     /// Registers a new user with a separate profile. Returns whether it was acknowledged.
-    pub(crate) fn register(&self, name: &str) -> bool {
+    pub fn register(&self, name: &str) -> bool {
         self.write_password(name);
         self.command(name, &["register", name]).status.success()
     }
 
     /// Waits until a manager answers and knows its leader.
-    pub(crate) fn await_manager(&mut self, index: usize) {
+    pub fn await_manager(&mut self, index: usize) {
         wait_until(&format!("manager {} is ready", index + 1), RECOVERY, || {
             self.managers[index].assert_running();
             self.is_ready(index)
         });
     }
 
-    pub(crate) fn is_ready(&self, index: usize) -> bool {
+    pub fn is_ready(&self, index: usize) -> bool {
         let (address, ca) = (&self.addresses()[index], self.authority());
         run("telegraph-manager", &["health", "--manager", address, "--ca", text(&ca)])
             .status
@@ -113,7 +122,7 @@ impl System {
 
     /// Waits until a user's running program reports that it is online. If the program is not
     /// running, the command reads the profile itself and reports that the user is offline.
-    pub(crate) fn await_person(&mut self, index: usize) {
+    pub fn await_person(&mut self, index: usize) {
         let name = self.names[index];
         wait_until(&format!("{name} is back"), RECOVERY, || {
             self.people[index].assert_running();
@@ -124,69 +133,60 @@ impl System {
     }
 
     /// Returns the directory of a manager.
-    pub(crate) fn data(&self, number: usize) -> PathBuf {
+    pub fn data(&self, number: usize) -> PathBuf {
         machine(&self.root, &format!("manager-{number}")).join("data")
     }
 
     /// Returns the addresses at which the managers serve clients.
-    pub(crate) fn addresses(&self) -> Vec<String> {
-        self.ports.iter().map(|ports| format!("127.0.0.1:{}", ports.rest)).collect()
+    pub fn addresses(&self) -> Vec<String> {
+        self.ports.iter().map(|ports| ports.rest.to_string()).collect()
     }
 
     /// Returns the file with the certificate of the managers' authority.
-    pub(crate) fn authority(&self) -> PathBuf {
+    pub fn authority(&self) -> PathBuf {
         self.root.join("certs/ca.pem")
     }
 
     /// Returns the file with all that a user's running programs have printed.
-    pub(crate) fn screen(&self, name: &str) -> PathBuf {
+    pub fn screen(&self, name: &str) -> PathBuf {
         self.password_file(name).with_extension("screen")
     }
 
-    pub(crate) fn manager_arguments(&self, number: usize) -> Vec<String> {
-        let certs = self.root.join("certs");
-        let own = self.ports[number - 1];
-        let mut arguments: Vec<String> = vec!["serve".into()];
-        let mut flag = |name: &str, value: String| {
-            arguments.extend([name.to_owned(), value]);
-        };
-        flag("--node-id", number.to_string());
-        flag("--data-dir", text(&self.data(number)).into());
-        for (at, ports) in self.ports.iter().enumerate() {
-            let Ports { raft, rest } = ports;
-            flag("--member", format!("{}=127.0.0.1:{raft}/127.0.0.1:{rest}", at + 1));
+    /// Returns only the settings that a manager needs as one of this fixed list.
+    pub fn settings(&self, number: usize) -> Vec<String> {
+        let (data, certificates) = (self.data(number), self.root.join("certs"));
+        let mut settings = self.ports[number - 1].settings(text(&data), text(&certificates));
+        settings.extend([format!("--node-id={number}"), "--discovery-listen=off".into()]);
+        for (id, Ports { raft, rest }) in (1..).zip(&self.ports) {
+            settings.push(format!("--member={id}={raft}/{rest}"));
         }
-        flag("--raft-listen", format!("127.0.0.1:{}", own.raft));
-        flag("--rest-listen", format!("127.0.0.1:{}", own.rest));
-        flag("--discovery-listen", "off".into());
-        flag("--ca", text(&certs.join("ca.pem")).into());
-        flag("--cert", text(&certs.join("manager.pem")).into());
-        flag("--key", text(&certs.join("manager.key")).into());
-        flag("--log-format", "json".into());
-        flag("--bcrypt-cost", "4".into());
-        flag("--attempts-per-network", "1000000".into());
+        settings
+    }
+
+    /// Returns `serve` and the settings for a test, each as `--flag=value`.
+    pub fn manager_arguments(&self, number: usize) -> Vec<String> {
+        let usual =
+            ["serve", "--log-format=json", "--bcrypt-cost=4", "--attempts-per-network=1000000"];
         // Low enough that some kills happen during a snapshot, and that there are snapshots to
         // search.
-        flag("--snapshot-after", "25".into());
+        let usual = usual.into_iter().chain(["--snapshot-after=25"]);
+        usual.map(String::from).chain(self.settings(number)).collect()
+    }
+
+    pub fn person_arguments(&self, name: &str) -> Vec<String> {
+        let mut arguments = vec![
+            "--json".into(),
+            format!("--profile={}", text(&self.profile(name))),
+            format!("--ca={}", text(&self.authority())),
+            format!("--password-file={}", text(&self.password_file(name))),
+            // Includes elections on a busy machine.
+            "--timeout=300".into(),
+        ];
+        arguments.extend(self.ports.iter().map(|ports| format!("--manager={}", ports.rest)));
         arguments
     }
 
-    pub(crate) fn person_arguments(&self, name: &str) -> Vec<String> {
-        let mut arguments: Vec<String> = vec!["--json".into()];
-        let mut flag = |name: &str, value: String| {
-            arguments.extend([name.to_owned(), value]);
-        };
-        flag("--profile", text(&self.profile(name)).into());
-        for address in self.addresses() {
-            flag("--manager", address);
-        }
-        flag("--ca", text(&self.authority()).into());
-        flag("--password-file", text(&self.password_file(name)).into());
-        flag("--timeout", TIMEOUT.into());
-        arguments
-    }
-
-    pub(crate) fn write_password(&self, name: &str) {
+    pub fn write_password(&self, name: &str) {
         let file = self.password_file(name);
         let directory = file.parent().expect("a file has a directory");
         fs::create_dir_all(directory).expect("the directory is made");
@@ -194,15 +194,15 @@ impl System {
     }
 
     /// Returns a path outside of the directories that are searched for secrets.
-    pub(crate) fn password_file(&self, name: &str) -> PathBuf {
+    pub fn password_file(&self, name: &str) -> PathBuf {
         self.root.join("private").join(name)
     }
 
-    pub(crate) fn profile(&self, name: &str) -> PathBuf {
+    pub fn profile(&self, name: &str) -> PathBuf {
         machine(&self.root, name).join("profile")
     }
 
-    pub(crate) fn log(&self, name: &str) -> PathBuf {
+    pub fn log(&self, name: &str) -> PathBuf {
         let logs = self.root.join("logs");
         fs::create_dir_all(&logs).expect("the directory is made");
         logs.join(format!("{name}.log"))
@@ -210,52 +210,6 @@ impl System {
 }
 
 /// Returns the directory that stands for the disk of a manager's or a user's machine.
-pub(crate) fn machine(root: &Path, name: &str) -> PathBuf {
+pub fn machine(root: &Path, name: &str) -> PathBuf {
     root.join("machines").join(name)
-}
-
-/// Returns the files below `directory` that contain one of `secrets`, except for the users'
-/// passwords and screens.
-pub(crate) fn files_with(directory: &Path, secrets: &[&str]) -> Vec<(PathBuf, String)> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(directory).expect("the directory lists") {
-        let path = entry.expect("the directory lists").path();
-        if path.is_dir() {
-            if path.file_name().is_none_or(|name| name != "private") {
-                found.extend(files_with(&path, secrets));
-            }
-            continue;
-        }
-        let kind = fs::symlink_metadata(&path).expect("the file is there").file_type();
-        if kind.is_socket() {
-            continue;
-        }
-        let bytes = fs::read(&path).expect("the file reads");
-        for secret in secrets {
-            if bytes.windows(secret.len()).any(|window| window == secret.as_bytes()) {
-                found.push((path.clone(), (*secret).to_owned()));
-            }
-        }
-    }
-    found
-}
-
-/// Formats a program's output for a failing test.
-pub(crate) fn shown(output: &Output) -> String {
-    let out = String::from_utf8_lossy(&output.stdout);
-    let err = String::from_utf8_lossy(&output.stderr);
-    format!("{}\n{out}\n{err}", output.status)
-}
-
-pub(crate) fn text(path: &Path) -> &str {
-    path.to_str().expect("temporary directories have plain names")
-}
-
-/// Returns a free port that this process has not returned before. It is below those that the system
-/// gives to connections, so that it stays free while its manager is down.
-pub(crate) fn free_port() -> u16 {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    let next = || (std::process::id() * 100 + NEXT.fetch_add(1, Ordering::Relaxed)) % 20_000;
-    let mut ports = (0..20_000).map(|_| 10_000 + next() as u16);
-    ports.find(|port| TcpStream::connect(("127.0.0.1", *port)).is_err()).expect("a free port")
 }

@@ -46,7 +46,7 @@ pub(crate) async fn derive_from(text: &str, username: &Username) -> Result<Deriv
 #[cfg(test)]
 mod tests {
     use telegraph_proto::account::Username;
-    use telegraph_service::testing::manager;
+    use telegraph_service::testing::Cluster;
 
     use crate::account::password::Password;
     use crate::client::Client;
@@ -55,14 +55,13 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn an_account_of_old_opens_as_it_was_typed_and_after_a_login_from_every_keyboard() {
-        let root = tempfile::tempdir().unwrap();
-        let (_manager, address, trust) = manager(root.path()).await;
+        let cluster = Cluster::start(1).await.unwrap();
         let client = |profile: &str| {
             let options = Options {
-                managers: vec![address.clone()],
-                trust: Some(crate::trust::Trust::Authority(trust.clone())),
+                managers: cluster.addresses(),
+                trust: Some(crate::trust::Trust::Authority(cluster.ca_pem().to_vec())),
                 timeout: std::time::Duration::from_secs(300),
-                ..Options::new(root.path().join(profile))
+                ..Options::new(cluster.directory().join(profile))
             };
             Client::open(options).unwrap()
         };
@@ -87,7 +86,7 @@ mod tests {
         // A file with a byte order mark keeps working, also for earlier versions.
         let (mark, saved) = (Username::parse("mark").unwrap(), "\u{feff}correct horse");
         client("mark").register(&mark, &Password::legacy(saved)).await.unwrap();
-        let file = root.path().join("password");
+        let file = cluster.directory().join("password");
         std::fs::write(&file, format!("{saved}\r\n")).unwrap();
         let password = Password::from_file(&file).unwrap();
         client("mark").login(None, &password).await.unwrap();

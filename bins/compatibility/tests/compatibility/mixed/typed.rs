@@ -8,9 +8,9 @@ use raft_core::error::KeyLimitsError;
 use raft_core::membership::Member;
 use raft_core::{Context, Node, StateMachine};
 use serde::{Deserialize, Serialize};
+use telegraph_service::testing::PATIENCE;
 use tokio::runtime::Runtime;
 
-use crate::site::PATIENCE;
 use crate::site::programs::Programs::{New, Old};
 use crate::stored::members::{Kind, Members, NEVER};
 

@@ -4,9 +4,7 @@ use std::path::Path;
 use std::process::Output;
 
 use serde_json::Value;
-
-use crate::process::{built, run};
-use crate::system::{shown, text};
+use telegraph_service::testing::{built, run, shown, text};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Programs {

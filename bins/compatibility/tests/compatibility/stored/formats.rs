@@ -7,10 +7,10 @@ use std::path::Path;
 use raft_core::offline::log::{Carries, LogItem, dump_log};
 use raft_core::offline::snapshot::{snapshot_files, verify_snapshot};
 use redb::{Database, ReadableDatabase as _, TableDefinition};
+use telegraph_service::testing::machine;
 
 use crate::stored::members::Kind;
 use crate::stored::records::for_each_release;
-use crate::system::machine;
 
 pub(super) const LOG: &[u8] = b"TGWALSEG";
 

@@ -6,11 +6,10 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use telegraph_service::testing::{Process, eventually, free_address, text};
 
-use crate::process::Process;
 use crate::site::programs::{Programs, printed};
-use crate::site::{eventually, request};
-use crate::system::{free_port, text};
+use crate::site::request;
 
 /// A number of entries before a snapshot that no test reaches.
 pub(crate) const NEVER: &str = "1000000";
@@ -51,7 +50,7 @@ pub(crate) struct Members {
 
 impl Members {
     pub(crate) fn prepare(root: &Path, kind: Kind, programs: Programs) -> Self {
-        let free = || kind.ids().map(|_| format!("127.0.0.1:{}", free_port())).collect();
+        let free = || kind.ids().map(|_| free_address().to_string()).collect();
         Self {
             root: root.into(),
             processes: Vec::new(),

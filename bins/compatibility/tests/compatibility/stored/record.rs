@@ -5,16 +5,15 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
+use telegraph_service::testing::{PATIENCE, Process, free_port, text, wait_until};
 
-use crate::process::{Process, wait_until};
 use crate::registration::registration;
 use crate::site::programs::Programs::Old;
 use crate::site::programs::printed;
-use crate::site::{PATIENCE, Site, steps};
+use crate::site::{Site, steps};
 use crate::stored::members::{Kind, Members, NEVER};
 use crate::stored::records::{Records, remove};
 use crate::stored::{answer, formats, story};
-use crate::system::{free_port, text};
 
 /// Keys whose values are not stored: wording, and the circumstances of one run.
 const NOT_STORED: [&str; 5] = ["message", "reason", "managers", "path", "next_attempt_unix_ms"];

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::io::Write as _;
 
 use serde_json::Value;
+use telegraph_service::testing::Process;
 
-use crate::process::Process;
 use crate::surface::command_line;
 use crate::surface::facts::Facts;
 use crate::surface::http::Http;

@@ -2,14 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Arc;
 
 use axum::Router;
 use axum::routing::get;
 use reqwest::{Client, Method, RequestBuilder, StatusCode};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use serde_json::Value;
+use telegraph_service::testing::http_client;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::surface::facts::{Facts, assert_edits};
@@ -24,15 +22,7 @@ pub(super) struct Http {
 
 impl Http {
     pub(super) fn new(authority: Option<&Path>) -> Self {
-        let mut roots = rustls::RootCertStore::empty();
-        roots.add_parsable_certificates(
-            authority.map(|it| CertificateDer::from_pem_file(it).unwrap()),
-        );
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let tls = rustls::ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions();
-        let tls = tls.unwrap().with_root_certificates(roots).with_no_client_auth();
-        let client = Client::builder().tls_backend_preconfigured(tls).no_proxy().timeout(PATIENCE);
+        let client = http_client(authority).timeout(PATIENCE);
         Self {
             client: client.pool_max_idle_per_host(0).build().unwrap(),
             runtime: Builder::new_current_thread().enable_all().build().unwrap(),

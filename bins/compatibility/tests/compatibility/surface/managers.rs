@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use telegraph_service::testing::{Process, free_address, wait_until};
 
-use crate::process::{Process, wait_until};
 use crate::surface::http::{Http, add_metrics};
 use crate::surface::scenario::{PATIENCE, Scenario};
 use crate::surface::schema::add_openapi;
-use crate::system::free_port;
 
 const NAMES: [&str; 3] = ["m1", "m2", "m3"];
 
@@ -42,7 +41,7 @@ pub(super) struct Managers {
 
 impl Managers {
     pub(super) fn start(scenario: &mut Scenario) -> Self {
-        let address = || format!("127.0.0.1:{}", free_port());
+        let address = || free_address().to_string();
         let (raft, rest, operations) =
             (NAMES.map(|_| address()), NAMES.map(|_| address()), address());
         scenario.step("telegraph-manager certs init --dir . --host 127.0.0.1");

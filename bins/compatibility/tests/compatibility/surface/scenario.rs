@@ -9,11 +9,10 @@ use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use telegraph_service::testing::{Process, built, eventually, shown, text, wait_until};
 use tempfile::TempDir;
 
-use crate::process::{Process, built, wait_until};
 use crate::surface::facts::{Facts, assert_edits};
-use crate::system::{shown, text};
 
 /// Maximum time for one step, even on a busy machine.
 pub(super) const PATIENCE: Duration = Duration::from_secs(180);
@@ -65,15 +64,11 @@ impl Scenario {
 
     /// Waits until `process` has written a whole line with `part` to a file, and returns that line.
     pub(super) fn await_line(&self, process: &mut Process, file: &str, part: &str) -> String {
-        let mut found = None;
-        wait_until(&format!("{file} has {part}"), PATIENCE, || {
+        eventually(&format!("{file} has {part}"), || {
             process.assert_running();
             let is_it = |line: &&str| line.contains(part) && line.ends_with('\n');
-            found =
-                self.read(file).split_inclusive('\n').find(is_it).map(|it| it.trim().to_owned());
-            found.is_some()
-        });
-        found.unwrap()
+            self.read(file).split_inclusive('\n').find(is_it).map(|it| it.trim().to_owned())
+        })
     }
 
     /// Repeats a command line until it succeeds, since an election may come between. Wrong usage is

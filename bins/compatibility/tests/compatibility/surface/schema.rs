@@ -5,8 +5,8 @@ use std::path::Path;
 use std::slice;
 
 use serde_json::Value;
+use telegraph_service::testing::built;
 
-use crate::process::built;
 use crate::surface::facts::{Facts, assert_edits};
 use crate::surface::scenario::Scenario;
 

@@ -5,6 +5,7 @@ use std::os::unix::net::UnixDatagram;
 use std::process::Stdio;
 
 use serde_json::{Value, json};
+use telegraph_service::testing::Child;
 
 use super::{Development, STEP_TIMEOUT, output, program, text};
 
@@ -94,7 +95,7 @@ fn systemd_is_notified_when_the_manager_is_ready() {
     let mut command = program(&["serve", "--dev", "--rest-listen", "127.0.0.1:0", "--data-dir"]);
     command.arg(&data).env("NOTIFY_SOCKET", &path).stdout(Stdio::null()).stderr(Stdio::null());
     let [manager, ca, fingerprint] = Default::default();
-    let child = command.spawn().unwrap();
+    let child = Child(command.spawn().unwrap());
     let mut development = Development { child, manager, ca, fingerprint, data };
     let wait_for = |state: &str| loop {
         let mut message = [0; 256];

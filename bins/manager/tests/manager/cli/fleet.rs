@@ -2,16 +2,15 @@
 //! alone.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
-use std::process::{Child, Command};
-use std::time::Instant;
 
 use serde_json::Value;
+use telegraph_service::testing::{Child, Ports, Process, eventually};
 use tempfile::TempDir;
 
-use super::{STEP_TIMEOUT, output, program, text};
+use super::{output, text};
 
 /// Ports of all managers. The system never chooses them by itself for another program.
 pub(crate) const RAFT_PORT: u16 = 17_000;
@@ -19,16 +18,17 @@ pub(crate) const REST_PORT: u16 = 18_000;
 
 /// Managers of one test, each at a loopback address of its own.
 pub(crate) struct Fleet {
+    /// By host. Dropped before the directory, so that a failed test shows their logs.
+    processes: BTreeMap<u8, Process>,
     directory: TempDir,
     /// Directory of the certificates for managers that are started next.
     pub(crate) certificates: &'static str,
-    running: BTreeMap<u8, Child>,
 }
 
 impl Fleet {
     pub(crate) fn new() -> Self {
-        let (directory, running) = (tempfile::tempdir().unwrap(), BTreeMap::new());
-        let fleet = Self { directory, certificates: "certs", running };
+        let (directory, processes) = (tempfile::tempdir().unwrap(), BTreeMap::new());
+        let fleet = Self { directory, certificates: "certs", processes };
         assert!(output(&["certs", "init", "--dir", &fleet.path("certs")]).status.success());
         fleet
     }
@@ -48,25 +48,20 @@ impl Fleet {
 
     /// Starts the manager `name` with these settings, its address and its files.
     pub(crate) fn serve(&mut self, name: &str, host: u8, settings: &[&str]) {
-        let log = File::options().create(true).append(true).open(self.log(name)).unwrap();
-        let mut command = program(&["serve", "--discovery-listen", "off"]);
-        command.args(settings).args(self.files_of(name, host)).stderr(log);
-        self.running.insert(host, command.spawn().unwrap());
+        let files = self.files_of(name, host);
+        let mut arguments = [&["serve", "--discovery-listen", "off"], settings].concat();
+        arguments.extend(files.iter().map(String::as_str));
+        let program = env!("CARGO_BIN_EXE_telegraph-manager");
+        let mut process = Process::unattended(program, arguments, self.log(name));
+        process.start();
+        self.processes.insert(host, process);
     }
 
     /// Returns the settings of a manager that name its address and its files.
     pub(crate) fn files_of(&self, name: &str, host: u8) -> Vec<String> {
-        let address = address(host);
-        let mut settings = vec![
-            format!("--raft-listen={address}:{RAFT_PORT}"),
-            format!("--rest-listen={address}:{REST_PORT}"),
-            format!("--data-dir={}", self.path(name)),
-        ];
-        for (flag, file) in [("ca", "ca.pem"), ("cert", "manager.pem"), ("key", "manager.key")] {
-            let file = format!("{}/{file}", self.certificates);
-            settings.push(format!("--{flag}={}", self.path(&file)));
-        }
-        settings
+        let at = |port| format!("{}:{port}", address(host)).parse().unwrap();
+        let ports = Ports { raft: at(RAFT_PORT), rest: at(REST_PORT) };
+        ports.settings(&self.path(name), &self.path(self.certificates))
     }
 
     /// Starts a manager that knows the addresses of three. Its settings are in `NAME.toml`.
@@ -87,34 +82,25 @@ impl Fleet {
     pub(crate) fn says(&self, host: u8, command: &str, words: &str) -> (Option<i32>, String) {
         let file = self.path(&format!("{}.toml", name(host)));
         let arguments: Vec<&str> = command.split(' ').chain(["--config", &file]).collect();
-        let mut said = (None, String::new());
-        wait_until(words, || {
+        eventually(words, || {
             let ended = output(&arguments);
-            said = (ended.status.code(), text(&ended.stdout) + &text(&ended.stderr));
-            said.1.contains(words)
-        });
-        said
+            let said = text(&ended.stdout) + &text(&ended.stderr);
+            said.contains(words).then_some((ended.status.code(), said))
+        })
     }
 
     pub(crate) fn process(&self, host: u8) -> &Child {
-        &self.running[&host]
+        self.processes[&host].child.as_ref().unwrap()
     }
 
     /// Sends a signal to the manager at an address.
     pub(crate) fn signal(&self, host: u8, signal: &str) {
-        let kill = format!("kill -{signal} {}", self.running[&host].id());
-        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+        self.process(host).signal(signal);
     }
 
     /// Waits until a manager has ended by itself, and returns its exit code.
     pub(crate) fn ended(&mut self, host: u8) -> Option<i32> {
-        let mut child = self.running.remove(&host).unwrap();
-        let mut status = None;
-        wait_until("a manager to end", || {
-            status = child.try_wait().unwrap();
-            status.is_some()
-        });
-        status.unwrap().code()
+        self.processes.get_mut(&host).unwrap().child.take().unwrap().wait_for_exit().code()
     }
 
     pub(crate) fn log(&self, name: &str) -> PathBuf {
@@ -123,9 +109,7 @@ impl Fleet {
 
     /// Kills the manager at an address, as a power failure would.
     pub(crate) fn kill(&mut self, host: u8) {
-        let mut child = self.running.remove(&host).unwrap();
-        child.kill().unwrap();
-        child.wait().unwrap();
+        self.processes.get_mut(&host).unwrap().kill();
     }
 
     pub(crate) fn status(&self, host: u8) -> Value {
@@ -143,12 +127,8 @@ impl Fleet {
         wait_until(&format!("a cluster of {expected:?}"), || {
             found = hosts.map(|host| self.status(host)).to_vec();
             found.iter().all(|status| {
-                let managers = status["cluster"]["managers"].as_array().cloned();
-                let mut managers: Vec<String> = managers
-                    .unwrap_or_default()
-                    .iter()
-                    .map(|manager| manager.as_str().unwrap().to_owned())
-                    .collect();
+                let managers = status["cluster"]["managers"].as_array().into_iter().flatten();
+                let mut managers: Vec<&str> = managers.map(|it| it.as_str().unwrap()).collect();
                 managers.sort();
                 status["ready"] == true && managers == expected
             })
@@ -156,23 +136,6 @@ impl Fleet {
         let id = |status: &Value| status["cluster"]["cluster_id"].as_str().unwrap().to_owned();
         assert!(found.iter().all(|status| id(status) == id(&found[0])), "{found:?}");
         id(&found[0])
-    }
-}
-
-/// Prints the ends of the logs when a test fails.
-impl Drop for Fleet {
-    #[allow(clippy::print_stderr, reason = "the test runner shows it when the test fails")]
-    fn drop(&mut self) {
-        for host in self.running.keys().copied().collect::<Vec<_>>() {
-            self.kill(host);
-        }
-        if std::thread::panicking() {
-            for name in (1..5).map(|number| format!("manager-{number}")) {
-                let log = fs::read_to_string(self.log(&name)).unwrap_or_default();
-                let lines: Vec<&str> = log.lines().rev().take(30).collect();
-                eprintln!("{name}, newest first:\n{}", lines.join("\n"));
-            }
-        }
     }
 }
 
@@ -188,9 +151,5 @@ pub(crate) fn name(host: u8) -> String {
 }
 
 pub(crate) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let started = Instant::now();
-    while !holds() {
-        assert!(started.elapsed() < STEP_TIMEOUT, "waited in vain for {what}");
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
+    eventually(what, || holds().then_some(()));
 }

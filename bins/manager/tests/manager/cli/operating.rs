@@ -6,11 +6,10 @@ use std::net::{TcpStream, UdpSocket};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use rustls::pki_types::ServerName;
+use rustls::{ClientConnection, StreamOwned};
 use serde_json::Value;
+use telegraph_service::testing::tls;
 
 use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name, wait_until};
 use super::{Development, output, text};
@@ -289,14 +288,7 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
 fn idle_and_half_sent_requests_do_not_hold_up_a_manager_that_is_to_end() {
     let mut development = Development::start(&[]);
     development.wait_until_ready();
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(&development.ca).unwrap()).unwrap();
-    let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    let config = Arc::new(config);
+    let config = Arc::new(tls(&fs::read(&development.ca).unwrap(), None));
     let silent = TcpStream::connect(&development.manager).unwrap();
     let head = "POST /login HTTP/1.1\r\nhost: localhost\r\n";
     let body = format!("{head}content-type: application/json\r\ncontent-length: 99\r\n\r\n{{");

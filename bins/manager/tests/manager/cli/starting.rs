@@ -7,8 +7,9 @@ use std::process::{Command, Stdio};
 
 use raft_core::offline::identity::identity;
 use rustix::fs::{Mode, OFlags, open};
+use telegraph_service::testing::{Child, eventually};
 
-use super::fleet::{Fleet, REST_PORT, address, wait_until};
+use super::fleet::{Fleet, REST_PORT, address};
 use super::{Development, output, program, text};
 
 #[test]
@@ -58,16 +59,8 @@ fn stops_during_a_start_cost_no_rebuild_but_repeated_crashes_do() {
             fs::rename(&current, fleet.path("current")).unwrap();
             assert!(Command::new("mkfifo").arg(&current).status().unwrap().success());
             fleet.start_from_file(185, [185; 3]);
-            let mut writer = None;
-            wait_until("a reader of the pipe", || {
-                writer = open(
-                    &current,
-                    OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC,
-                    Mode::empty(),
-                )
-                .ok();
-                writer.is_some()
-            });
+            let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
+            let _writer = eventually("a reader", || open(&current, flags, Mode::empty()).ok());
             assert_eq!(fleet.says(185, "health --live", "is starting").0, Some(69));
             fleet.signal(185, signal);
             assert_eq!(fleet.ended(185), (*signal != "KILL").then_some(0));
@@ -94,7 +87,7 @@ fn a_taken_discovery_port_is_a_warning_unless_it_was_asked_for() {
     let doctor = || text(&output(&[&["doctor"], &settings[..]].concat()).stdout);
     assert!(doctor().contains("look   port (UDP)"));
 
-    let child = program(&["serve"]).args(&settings).stderr(Stdio::piped()).spawn().unwrap();
+    let child = Child(program(&["serve"]).args(&settings).stderr(Stdio::piped()).spawn().unwrap());
     let (manager, ca) = (format!("{own}:{REST_PORT}"), fleet.path("certs/ca.pem"));
     let (fingerprint, data) = (String::new(), fleet.path("alone").into());
     let mut server = Development { child, manager, ca, fingerprint, data };

@@ -1,0 +1,102 @@
+//! One run of a program.
+
+use std::ffi::OsStr;
+use std::ops::{Deref, DerefMut};
+use std::path::{Path, PathBuf};
+use std::process::{self, Command, ExitStatus, Output, Stdio};
+use std::sync::OnceLock;
+
+use crate::testing::waiting::{PATIENCE, poll};
+
+/// Child process that is killed when it is dropped.
+#[derive(Debug)]
+pub struct Child(pub process::Child);
+
+impl Child {
+    pub fn signal(&self, name: &str) {
+        signal(name, self.id()).expect("the process exists");
+    }
+
+    /// Waits until the process ends by itself. Its input stays open.
+    #[track_caller]
+    pub fn wait_for_exit(&mut self) -> ExitStatus {
+        poll(PATIENCE, 20, || self.try_wait().expect("it is a child")).expect("the process ends")
+    }
+}
+
+impl Deref for Child {
+    type Target = process::Child;
+
+    fn deref(&self) -> &process::Child {
+        &self.0
+    }
+}
+
+impl DerefMut for Child {
+    fn deref_mut(&mut self) -> &mut process::Child {
+        &mut self.0
+    }
+}
+
+impl Drop for Child {
+    fn drop(&mut self) {
+        let _ = self.kill();
+        let _ = self.wait();
+    }
+}
+
+/// Sends a signal, for example `TERM`, to a process that was started here.
+pub fn signal(name: &str, process: u32) -> anyhow::Result<()> {
+    // The shell's own `kill`: a small system has no program of that name.
+    let status = Command::new("sh").args(["-c", &format!("kill -s {name} {process}")]).status()?;
+    anyhow::ensure!(status.success(), "no signal could be sent to process {process}");
+    Ok(())
+}
+
+/// Prepares a program, ours or etcd, without the settings in the user's environment.
+pub fn clean_command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if ["TELEGRAPH_", "ETCD_", "RUST_LOG"].iter().any(|prefix| text.starts_with(prefix)) {
+            command.env_remove(&name);
+        }
+    }
+    command
+}
+
+/// Runs one of our programs until it ends.
+pub fn run(binary: &str, arguments: &[impl AsRef<OsStr>]) -> Output {
+    clean_command(built(binary)).args(arguments).stdin(Stdio::null()).output().expect("it runs")
+}
+
+/// Works like [`run`] for a command that must succeed.
+#[track_caller]
+pub fn succeed(binary: &str, arguments: &[impl AsRef<OsStr>]) {
+    let output = run(binary, arguments);
+    assert!(output.status.success(), "{}", shown(&output));
+}
+
+/// Formats a program's output for a failing test.
+pub fn shown(output: &Output) -> String {
+    let out = String::from_utf8_lossy(&output.stdout);
+    let err = String::from_utf8_lossy(&output.stderr);
+    format!("{}\n{out}\n{err}", output.status)
+}
+
+/// Returns the path of one of our programs, and builds them if only the test was built.
+pub fn built(binary: &str) -> PathBuf {
+    static BUILT: OnceLock<()> = OnceLock::new();
+    let test = std::env::current_exe().expect("this test has a path");
+    let directory = test.parent().and_then(Path::parent).expect("target/PROFILE/deps/TEST");
+    BUILT.get_or_init(|| {
+        let missing = |name: &str| !directory.join(name).exists();
+        if missing("telegraph-manager") || missing("telegraph") {
+            let status = Command::new(env!("CARGO"))
+                .args(["build", "-p", "telegraph-manager", "-p", "telegraph-client"])
+                .status();
+            assert!(status.is_ok_and(|status| status.success()), "the programs build");
+        }
+    });
+    directory.join(binary)
+}
