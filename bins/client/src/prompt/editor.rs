@@ -1,4 +1,4 @@
-//! Editor for the line being typed.
+//! Editor for the line being typed. Unlike ratatui-textarea, it erases an emoji as a whole.
 
 use std::collections::VecDeque;
 
@@ -8,35 +8,31 @@ use telegraph_interface::text::language::t;
 use unicode_segmentation::UnicodeSegmentation;
 use unicode_width::UnicodeWidthStr;
 
-use crate::prompt::keys::{Key, MAX_PASTE_BYTES};
+use crate::prompt::keys::{Key, MAX_LINE_BYTES, Place};
 
 /// Maximum number of earlier lines that the key Up brings back.
 const MAX_HISTORY: usize = 50;
-/// Replacement for a byte that is not UTF-8.
-const REPLACEMENT: char = '\u{fffd}';
 /// Replacement for text that does not fit into the window.
 const ELLIPSIS: &str = "…";
 
 /// Line with a cursor, and the lines before it.
-///
-/// - `before` and `after` are the text on both sides of the cursor, at most [`MAX_PASTE_BYTES`]
-///   bytes.
-/// - `history_offset` is the position of the visible line in `history`, counted from the end. 0
-///   means a new line; `draft` is then empty.
 #[derive(Debug, Default)]
-pub(crate) struct Editor {
-    before: String,
-    after: String,
+pub(super) struct Editor {
+    line: String,
+    /// Position in `line`, in bytes.
+    cursor: usize,
     /// Whether a byte was entered that is not UTF-8.
     has_invalid_utf8: bool,
+    /// Earlier lines, the newest first.
     history: VecDeque<String>,
+    /// Number of steps back into `history`. The line at step 0 is kept in `draft` meanwhile.
     history_offset: usize,
     draft: String,
 }
 
 /// Effect of a key, apart from a change of the visible line.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum EditorEvent {
+pub(super) enum EditorEvent {
     None,
     /// Finished line.
     Line(String),
@@ -50,61 +46,45 @@ pub(crate) enum EditorEvent {
 
 impl Editor {
     /// Handles a key.
-    pub(crate) fn press(&mut self, key: Key) -> EditorEvent {
+    pub(super) fn press(&mut self, key: Key) -> EditorEvent {
         match key {
-            Key::Text(text) => return self.insert(&text),
-            Key::InvalidUtf8 => {
-                self.has_invalid_utf8 = true;
-                return self.insert(REPLACEMENT.encode_utf8(&mut [0; 4]));
+            Key::Text(bytes) => return self.insert(&bytes, str::to_owned),
+            Key::Paste(_, bytes) if bytes > MAX_LINE_BYTES => return too_long(bytes),
+            Key::Paste(bytes, _) => {
+                let is_at_start = self.cursor == 0;
+                return self.insert(&bytes, |text| pasted(text, is_at_start));
             }
-            Key::Paste(bytes) => return self.paste(&bytes),
-            Key::PasteTooLong(bytes) => return too_long(bytes),
             Key::Enter => return self.submit(),
-            Key::Eof if self.before.is_empty() && self.after.is_empty() => return EditorEvent::Eof,
+            Key::Eof if self.line.is_empty() => return EditorEvent::Eof,
+            Key::Eof => return self.press(Key::Erase(Place::Right)),
             Key::Suspend => return EditorEvent::Suspend,
-            Key::Left => self.left(),
-            Key::Right => self.right(),
-            Key::WordLeft => self.by_word(|line| line.before.chars().next_back(), Self::left),
-            Key::WordRight => self.by_word(|line| line.after.chars().next(), Self::right),
-            Key::Home => self.after.insert_str(0, &std::mem::take(&mut self.before)),
-            Key::End => self.before.push_str(&std::mem::take(&mut self.after)),
+            Key::Move(place) => self.cursor = self.position(place),
+            Key::Erase(place) => {
+                let (from, to) = (self.cursor, self.position(place));
+                self.cursor = from.min(to);
+                self.line.drain(self.cursor..from.max(to));
+            }
             Key::Up => self.recall_history(self.history_offset + 1),
             Key::Down => self.recall_history(self.history_offset.saturating_sub(1)),
-            Key::Backspace => {
-                pop_grapheme(&mut self.before);
-            }
-            Key::Delete | Key::Eof => self.erase_next(),
-            Key::EraseWord => {
-                self.by_word(
-                    |line| line.before.chars().next_back(),
-                    |line| {
-                        pop_grapheme(&mut line.before);
-                    },
-                );
-            }
-            Key::EraseBefore => self.before.clear(),
-            Key::EraseAfter => self.after.clear(),
-            Key::Redraw => {}
+            Key::Other => {}
         }
         EditorEvent::None
     }
 
     /// Returns the unfinished line, and clears it.
-    pub(crate) fn take(&mut self) -> String {
-        (self.history_offset, self.has_invalid_utf8) = (0, false);
-        self.draft.clear();
-        let after = std::mem::take(&mut self.after);
-        std::mem::take(&mut self.before) + &after
+    pub(super) fn take(&mut self) -> String {
+        (self.cursor, self.history_offset, self.has_invalid_utf8) = (0, 0, false);
+        std::mem::take(&mut self.line)
     }
 
     /// Returns the part around the cursor that fits into `columns`, and the column of the cursor.
-    pub(crate) fn visible(&self, columns: usize) -> (String, usize) {
-        // One column is for the cursor. If text follows the cursor, a quarter of the columns is for
-        // it.
-        let room = if self.after.is_empty() { columns } else { columns - columns / 4 };
+    pub(super) fn visible(&self, columns: usize) -> (String, usize) {
+        let (before, after) = self.line.split_at(self.cursor);
+        // The cursor gets one column, and text after it a quarter of them.
+        let room = if after.is_empty() { columns } else { columns - columns / 4 };
         let room = room.saturating_sub(1);
-        let (mut start, mut width) = (self.before.len(), 0);
-        for (at, cluster) in self.before.grapheme_indices(true).rev() {
+        let (mut start, mut width) = (before.len(), 0);
+        for (at, cluster) in before.grapheme_indices(true).rev() {
             let wider = width + rendered(cluster).width();
             // The ellipsis needs a column if text is left out.
             if wider + usize::from(at > 0) > room {
@@ -117,9 +97,9 @@ impl Editor {
             line.push_str(ELLIPSIS);
             width += 1;
         }
-        line.extend(self.before.get(start..).unwrap_or_default().graphemes(true).map(rendered));
+        line.extend(before[start..].graphemes(true).map(rendered));
         let cursor = width;
-        for cluster in self.after.graphemes(true) {
+        for cluster in after.graphemes(true) {
             let cluster = rendered(cluster);
             width += cluster.width();
             if width > columns {
@@ -130,90 +110,59 @@ impl Editor {
         (line, cursor)
     }
 
-    fn insert(&mut self, text: &str) -> EditorEvent {
-        let bytes = self.before.len() + self.after.len() + text.len();
-        if bytes > MAX_PASTE_BYTES {
-            return too_long(bytes);
+    fn position(&self, place: Place) -> usize {
+        let ((before, after), end) = (self.line.split_at(self.cursor), self.line.len());
+        let is_in_word = |character: char| !character.is_whitespace();
+        match place {
+            Place::Start => 0,
+            Place::WordLeft => before.trim_end().trim_end_matches(is_in_word).len(),
+            Place::Left => self.cursor - before.graphemes(true).next_back().map_or(0, str::len),
+            Place::Right => self.cursor + after.graphemes(true).next().map_or(0, str::len),
+            Place::WordRight => end - after.trim_start().trim_start_matches(is_in_word).len(),
+            Place::End => end,
         }
-        self.before.push_str(text);
+    }
+
+    fn insert(&mut self, bytes: &[u8], convert: impl FnOnce(&str) -> String) -> EditorEvent {
+        self.has_invalid_utf8 |= str::from_utf8(bytes).is_err();
+        let text = convert(&String::from_utf8_lossy(bytes));
+        if self.line.len() + text.len() > MAX_LINE_BYTES {
+            return too_long(self.line.len() + text.len());
+        }
+        self.line.insert_str(self.cursor, &text);
+        self.cursor += text.len();
         EditorEvent::None
     }
 
-    /// Inserts pasted text, which is never a command. If it would be one at the beginning of a
-    /// line, it is escaped, and the user sees that.
-    fn paste(&mut self, bytes: &[u8]) -> EditorEvent {
-        let text = String::from_utf8_lossy(bytes);
-        self.has_invalid_utf8 |= matches!(text, std::borrow::Cow::Owned(_));
-        let mut text = text.replace("\r\n", "\n").replace('\r', "\n");
-        if let Some(first @ ('/' | '@')) = text.chars().next().filter(|_| self.before.is_empty()) {
-            text.insert(0, first);
-        }
-        self.insert(&text)
-    }
-
     fn submit(&mut self) -> EditorEvent {
-        let has_invalid_utf8 = self.has_invalid_utf8;
+        let is_damaged = self.has_invalid_utf8 && self.line.contains(char::REPLACEMENT_CHARACTER);
         let line = self.take();
-        if line.is_empty() {
-            return EditorEvent::Line(line);
+        if !line.is_empty() && self.history.front() != Some(&line) {
+            self.history.push_front(line.clone());
+            self.history.truncate(MAX_HISTORY);
         }
-        if self.history.back() != Some(&line) {
-            self.history.push_back(line.clone());
+        if is_damaged {
+            EditorEvent::Rejected(t!("typed-no-utf8"))
+        } else {
+            EditorEvent::Line(line)
         }
-        if self.history.len() > MAX_HISTORY {
-            self.history.pop_front();
-        }
-        if has_invalid_utf8 && line.contains(REPLACEMENT) {
-            return EditorEvent::Rejected(t!("typed-no-utf8"));
-        }
-        EditorEvent::Line(line)
     }
 
     fn recall_history(&mut self, offset: usize) {
-        let Some(at) = self.history.len().checked_sub(offset) else { return };
         if self.history_offset == 0 {
-            self.draft = self.take();
+            self.draft.clone_from(&self.line);
         }
-        let draft = std::mem::take(&mut self.draft);
-        self.after.clear();
-        match self.history.get(at) {
-            Some(line) => (self.before, self.draft) = (line.clone(), draft),
-            None => self.before = draft,
-        }
-        self.history_offset = offset;
-    }
-
-    fn left(&mut self) {
-        if let Some(cluster) = pop_grapheme(&mut self.before) {
-            self.after.insert_str(0, &cluster);
-        }
-    }
-
-    fn right(&mut self) {
-        let first = self.after.graphemes(true).next().map_or(0, str::len);
-        self.before.extend(self.after.drain(..first));
-    }
-
-    fn erase_next(&mut self) {
-        let first = self.after.graphemes(true).next().map_or(0, str::len);
-        self.after.drain(..first);
-    }
-
-    /// Repeats `step` over whitespace, and then over the word after it. `next` returns the next
-    /// character.
-    fn by_word(&mut self, next: fn(&Self) -> Option<char>, step: fn(&mut Self)) {
-        for is_blank in [true, false] {
-            while next(self).is_some_and(|character| character.is_whitespace() == is_blank) {
-                step(self);
-            }
+        if let Some(line) = std::iter::once(&self.draft).chain(&self.history).nth(offset) {
+            (self.line, self.cursor, self.history_offset) = (line.clone(), line.len(), offset);
         }
     }
 }
 
-/// Removes the last grapheme cluster and returns it.
-fn pop_grapheme(text: &mut String) -> Option<String> {
-    let (at, _) = text.grapheme_indices(true).next_back()?;
-    Some(text.split_off(at))
+/// Converts pasted text, which is never a command. If it would be one at the beginning of a line,
+/// it is escaped, and the user sees that.
+fn pasted(text: &str, is_at_start: bool) -> String {
+    let escape = if is_at_start && text.starts_with(['/', '@']) { &text[..1] } else { "" };
+    escape.to_owned() + &text.replace("\r\n", "\n").replace('\r', "\n")
 }
 
 /// Returns a grapheme cluster as it is displayed in the line.
@@ -227,88 +176,72 @@ fn too_long(bytes: usize) -> EditorEvent {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead, BufReader, Read};
+
     use super::*;
+    use crate::prompt::keys;
 
-    fn typed(editor: &mut Editor, text: &str) {
-        assert_eq!(editor.press(Key::Text(text.into())), EditorEvent::None);
-    }
-
-    fn press(editor: &mut Editor, keys: &[Key]) {
-        for key in keys {
-            assert_eq!(editor.press(key.clone()), EditorEvent::None);
+    /// Returns the editor after this input, and its lines and other events, each with a `|`.
+    fn typed(mut input: impl BufRead) -> (Editor, String) {
+        let (mut editor, mut events) = (Editor::default(), String::new());
+        while let Some(key) = keys::read(&mut input).unwrap() {
+            match editor.press(key) {
+                EditorEvent::None => {}
+                EditorEvent::Line(line) => events += &format!("{line}|"),
+                EditorEvent::Rejected(_) => events += "Rejected|",
+                other => events += &format!("{other:?}|"),
+            }
         }
+        (editor, events)
     }
 
     #[test]
-    fn a_line_is_edited_by_characters_as_people_see_them() {
-        let mut editor = Editor::default();
-        typed(&mut editor, "one two 👍🏽e\u{301}x");
-        press(&mut editor, &[Key::Left, Key::Backspace, Key::Left, Key::Delete]);
-        press(&mut editor, &[Key::EraseWord, Key::Home]);
-        typed(&mut editor, "zero ");
-        press(&mut editor, &[Key::WordRight, Key::EraseAfter]);
-        typed(&mut editor, "!");
-        press(&mut editor, &[Key::WordLeft, Key::WordLeft, Key::Right, Key::EraseBefore]);
-        assert_eq!(editor.press(Key::Enter), EditorEvent::Line("ero one!".into()));
-        assert_eq!(editor.press(Key::Eof), EditorEvent::Eof);
-    }
-
-    #[test]
-    fn earlier_lines_come_back_and_so_does_the_one_that_was_begun() {
-        let mut editor = Editor::default();
-        for line in ["one", "two", "two"] {
-            typed(&mut editor, line);
-            assert_eq!(editor.press(Key::Enter), EditorEvent::Line(line.into()));
+    fn keys_have_their_effect_in_whatever_pieces_they_come() {
+        for (keys, events) in [
+            ("one two 👍🏽e\u{301}x\x1b[D\x7f\x1b[D\x1b[3~\x17\r\x04\x1a", "one x|Eof|Suspend|"),
+            ("one x\x1bOHzero \x1b[1;5C\x0b!\x1b[1;5D\x1b[1;3D\x1b[C\x15\r", "ero one!|"),
+            ("ñu\x01\x06\t\x05abc\x02\x02\x04\x08\x0c\x1b[1~<\x1b[4~>\n", "<ñ\tuc>|"),
+            // Earlier lines come back, and so does the one that was begun.
+            ("1\r2\r2\r\x1b[A\x10\r", "1|2|2|1|"),
+            ("1\r2\r\x10\x10\x10\x1b[B\rbegun\x10\x0e\x0e\r", "1|2|2|begun|"),
+            // Pasted text is neither a command nor keys.
+            ("\x1b[200~/quit\r\na\r\x03\x1b[A\x1b[201~\r", "//quit\na\n\x03\x1b[A|"),
+            ("/to \x1b[200~@bob\x1b[201~\r", "/to @bob|"),
+            // Escape and unknown keys take no text with them.
+            ("\x1ba\x1bb\x1b[15~c\x1b[\r", "abc|"),
+        ] {
+            let keys = keys.as_bytes();
+            // Terminals do not cut a sequence between its first two bytes.
+            for size in
+                (1..=keys.len()).filter(|n| keys.chunks(*n).all(|it| !it.ends_with(b"\x1b")))
+            {
+                assert_eq!(typed(BufReader::with_capacity(size, keys)).1, events, "by {size}");
+            }
         }
-        typed(&mut editor, "begun");
-        press(&mut editor, &[Key::Up, Key::Up, Key::Up]);
-        assert_eq!(editor.visible(80).0, "one");
-        press(&mut editor, &[Key::Down]);
-        assert_eq!(editor.visible(80).0, "two");
-        press(&mut editor, &[Key::Down, Key::Down]);
-        assert_eq!(editor.press(Key::Enter), EditorEvent::Line("begun".into()));
-    }
-
-    #[test]
-    fn pasted_text_is_never_a_command() {
-        let mut editor = Editor::default();
-        press(&mut editor, &[Key::Paste(b"/quit\r\nnow\rthen".to_vec())]);
-        assert_eq!(editor.visible(80).0, "//quit↵now↵then");
-        assert_eq!(editor.press(Key::Enter), EditorEvent::Line("//quit\nnow\nthen".into()));
-        typed(&mut editor, "/to ");
-        press(&mut editor, &[Key::Paste(b"bob".to_vec())]);
-        assert_eq!(editor.press(Key::Enter), EditorEvent::Line("/to bob".into()));
+        assert_eq!(typed(b"\x1b".chain(&b"Oh \xc3"[..]).chain(&b"\xb1\r"[..])).1, "Oh ñ|");
     }
 
     #[test]
     fn what_cannot_be_sent_is_said_and_costs_that_line_only() {
-        let mut editor = Editor::default();
-        typed(&mut editor, "caf");
-        press(&mut editor, &[Key::InvalidUtf8]);
-        assert!(matches!(editor.press(Key::Enter), EditorEvent::Rejected(_)));
-        typed(&mut editor, "whole \u{fffd}");
-        assert_eq!(editor.press(Key::Enter), EditorEvent::Line("whole \u{fffd}".into()));
-        typed(&mut editor, "kept");
-        let long = Key::Paste(vec![b'x'; MAX_PASTE_BYTES]);
-        assert!(matches!(editor.press(long), EditorEvent::Rejected(_)));
-        assert!(matches!(editor.press(Key::PasteTooLong(1 << 20)), EditorEvent::Rejected(_)));
-        assert_eq!(editor.press(Key::Enter), EditorEvent::Line("kept".into()));
+        let keys = b"\xc3\rcaf\xe9 au\r\x10\r";
+        assert_eq!(typed(&keys[..]).1, "Rejected|Rejected|caf\u{fffd} au|");
+        assert_eq!(typed("whole \u{fffd}\r".as_bytes()).1, "whole \u{fffd}|");
+        for bytes in [MAX_LINE_BYTES, 1 << 20] {
+            let keys = format!("kept\x1b[200~{}\x1b[201~\r", "x".repeat(bytes));
+            assert_eq!(typed(keys.as_bytes()).1, "Rejected|kept|");
+        }
     }
 
     #[test]
     fn the_part_around_the_cursor_is_seen_in_any_window() {
-        let mut editor = Editor::default();
-        typed(&mut editor, "0123456789");
-        assert_eq!(editor.visible(11), ("0123456789".into(), 10));
-        assert_eq!(editor.visible(10), ("…23456789".into(), 9));
-        press(&mut editor, &[Key::Left, Key::Left, Key::Left, Key::Left]);
-        assert_eq!(editor.visible(8), ("…2345678".into(), 5));
-        press(&mut editor, &[Key::Home]);
-        assert_eq!(editor.visible(4), ("0123".into(), 0));
-        let mut editor = Editor::default();
-        typed(&mut editor, "你好你好");
+        let visible = |keys: &str, columns| typed(keys.as_bytes()).0.visible(columns);
+        assert_eq!(visible("0123456789", 11), ("0123456789".into(), 10));
+        assert_eq!(visible("0123456789", 10), ("…23456789".into(), 9));
+        assert_eq!(visible("0123456789\x02\x02\x02\x02", 8), ("…2345678".into(), 5));
+        assert_eq!(visible("0123456789\x01", 4), ("0123".into(), 0));
+        assert_eq!(visible("\x1b[200~/quit\r\nnow\rthen\x1b[201~", 80).0, "//quit↵now↵then");
         for columns in 0..12 {
-            let (line, cursor) = editor.visible(columns);
+            let (line, cursor) = visible("你好你好", columns);
             assert!(line.width() <= columns && cursor <= columns, "{columns}: {line}");
         }
     }

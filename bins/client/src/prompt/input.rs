@@ -3,7 +3,7 @@
 //! A separate thread reads them. The program does not wait for its end, as a blocked read cannot be
 //! interrupted.
 
-use std::io::{self, BufRead, ErrorKind, IsTerminal, Read};
+use std::io::{self, BufRead, BufReader, ErrorKind, IsTerminal, Read};
 use std::time::Duration;
 
 use peer_messaging::MAX_TEXT_BYTES;
@@ -12,15 +12,13 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
 use crate::prompt::editor::EditorEvent;
-use crate::prompt::keys::{KeyParser, MAX_PASTE_BYTES};
+use crate::prompt::keys::{self, MAX_LINE_BYTES};
 use crate::prompt::screen::Screen;
 
 /// Maximum number of lines read ahead from a pipe. Further lines wait in the pipe.
 const PIPE_QUEUE: usize = 16;
 /// Maximum number of lines typed ahead. Lines from a terminal cannot wait anywhere else.
 const TERMINAL_QUEUE: usize = 1000;
-/// Maximum number of bytes of a line that are kept: several times the limit for a message.
-const MAX_LINE_BYTES: u64 = MAX_PASTE_BYTES as u64;
 /// Maximum length of a line, in bytes, when the terminal itself reads lines. It silently drops the
 /// rest.
 const MAX_CANONICAL_LINE: usize = 4095;
@@ -33,19 +31,13 @@ pub(super) fn spawn_reader(screen: Screen) -> Receiver<String> {
     let capacity = if screen.is_raw() { TERMINAL_QUEUE } else { PIPE_QUEUE };
     let (sender, receiver) = mpsc::channel(capacity);
     std::thread::spawn(move || {
+        let input = BufReader::new(Retrying(io::stdin()));
         let ended = if screen.is_raw() {
-            read_keys(screen, &sender)
+            read_keys(input, screen, &sender)
         } else {
-            let stdin = io::stdin();
-            let cut = stdin.is_terminal().then_some(MAX_CANONICAL_LINE);
-            read_lines(
-                stdin.lock(),
-                cut,
-                |line| sender.blocking_send(line).is_ok(),
-                |text| {
-                    screen.remark(text);
-                },
-            )
+            let cut = io::stdin().is_terminal().then_some(MAX_CANONICAL_LINE);
+            let take = |line| sender.blocking_send(line).is_ok();
+            read_lines(input, cut, take, |text| screen.remark(text))
         };
         if let Err(error) = ended {
             screen.remark(&t!("input-failed", error));
@@ -55,27 +47,21 @@ pub(super) fn spawn_reader(screen: Screen) -> Receiver<String> {
 }
 
 /// Reads keys until the input ends, or until the receiver of `lines` is gone.
-fn read_keys(screen: Screen, lines: &Sender<String>) -> io::Result<()> {
-    let (mut keys, mut bytes) = (KeyParser::default(), [0; 8192]);
-    loop {
-        let count = retry_read(|| io::stdin().lock().read(&mut bytes))?;
-        if count == 0 {
-            return Ok(());
-        }
-        for key in keys.read(bytes.get(..count).unwrap_or_default()) {
-            match screen.press(key) {
-                EditorEvent::None => {}
-                EditorEvent::Rejected(why) => screen.remark(&why),
-                EditorEvent::Suspend => screen.suspend(),
-                EditorEvent::Eof => return Ok(()),
-                EditorEvent::Line(line) => match lines.try_send(line) {
-                    Ok(()) => {}
-                    Err(TrySendError::Full(_)) => screen.remark(&t!("input-full")),
-                    Err(TrySendError::Closed(_)) => return Ok(()),
-                },
-            }
+fn read_keys(mut input: impl BufRead, screen: Screen, lines: &Sender<String>) -> io::Result<()> {
+    while let Some(key) = keys::read(&mut input)? {
+        match screen.press(key) {
+            EditorEvent::None => {}
+            EditorEvent::Rejected(why) => screen.remark(&why),
+            EditorEvent::Suspend => screen.suspend(),
+            EditorEvent::Eof => return Ok(()),
+            EditorEvent::Line(line) => match lines.try_send(line) {
+                Ok(()) => {}
+                Err(TrySendError::Full(_)) => screen.remark(&t!("input-full")),
+                Err(TrySendError::Closed(_)) => return Ok(()),
+            },
         }
     }
+    Ok(())
 }
 
 /// Reads lines until the input ends, or until `take` returns false. Lines that are too long or not
@@ -90,13 +76,13 @@ fn read_lines(
     let mut number = 0_u64;
     loop {
         let (mut line, mut missing) = (Vec::new(), 0);
-        retry_read(|| input.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line))?;
+        input.by_ref().take(MAX_LINE_BYTES as u64).read_until(b'\n', &mut line)?;
         if line.is_empty() {
             return Ok(());
         }
         number += 1;
         if line.last() != Some(&b'\n') {
-            missing = retry_read(|| input.skip_until(b'\n'))?;
+            missing = input.skip_until(b'\n')?;
         }
         let text = line.strip_suffix(b"\n").unwrap_or(&line);
         let text = text.strip_suffix(b"\r").unwrap_or(text);
@@ -116,33 +102,35 @@ fn read_lines(
     }
 }
 
-/// Reads, and repeats the read after a temporary error.
-fn retry_read(mut read: impl FnMut() -> io::Result<usize>) -> io::Result<usize> {
-    loop {
-        match read() {
-            Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            // Another process that uses the same terminal or pipe may have made it non-blocking.
-            Err(error) if error.kind() == ErrorKind::WouldBlock => std::thread::sleep(RETRY_DELAY),
-            outcome => return outcome,
+/// Reader that repeats a read after a temporary error.
+struct Retrying<R>(R);
+
+impl<R: Read> Read for Retrying<R> {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        loop {
+            match self.0.read(to) {
+                Err(it) if it.kind() == ErrorKind::Interrupted => {}
+                // Another process with the same terminal or pipe may have made it non-blocking.
+                Err(it) if it.kind() == ErrorKind::WouldBlock => std::thread::sleep(RETRY_DELAY),
+                outcome => return outcome,
+            }
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::io::BufReader;
-
     use super::*;
 
     /// Returns the accepted lines of `input`, and the reports about the others.
-    fn read(input: &[u8], cut: Option<usize>) -> (Vec<String>, Vec<String>) {
+    fn read(input: impl Read, cut: Option<usize>) -> (Vec<String>, Vec<String>) {
         let (mut lines, mut told) = (Vec::new(), Vec::new());
         let take = |line| {
             lines.push(line);
             true
         };
-        read_lines(BufReader::with_capacity(7, input), cut, take, |text| told.push(text.into()))
-            .unwrap();
+        let input = BufReader::with_capacity(7, Retrying(input));
+        read_lines(input, cut, take, |text| told.push(text.into())).unwrap();
         (lines, told)
     }
 
@@ -150,7 +138,7 @@ mod tests {
     fn a_line_that_cannot_be_read_costs_itself_only_and_is_named() {
         let long = "x".repeat(70_000);
         let input = [b"one\r\ntw\xc3\n  three\n", long.as_bytes(), b"\n\nfive"].concat();
-        let (lines, told) = read(&input, None);
+        let (lines, told) = read(&input[..], None);
         assert_eq!(lines, ["one", "  three", "", "five"]);
         assert_eq!(told.len(), 2, "{told:?}");
         assert!(told[0].contains("line 2") && told[0].contains("UTF-8"), "{told:?}");
@@ -160,9 +148,9 @@ mod tests {
     #[test]
     fn a_line_that_the_terminal_has_cut_is_not_sent() {
         let input = [&[b'x'; 4095], &b"\nshort\n"[..]].concat();
-        let (lines, told) = read(&input, Some(MAX_CANONICAL_LINE));
+        let (lines, told) = read(&input[..], Some(MAX_CANONICAL_LINE));
         assert_eq!((lines.as_slice(), told.len()), (&["short".to_owned()][..], 1));
-        assert_eq!(read(&input, None).0.len(), 2);
+        assert_eq!(read(&input[..], None).0.len(), 2);
     }
 
     #[test]
@@ -182,14 +170,8 @@ mod tests {
             error(ErrorKind::WouldBlock),
             Ok(b"one "),
         ];
-        let mut lines = Vec::new();
-        let take = |line| {
-            lines.push(line);
-            true
-        };
-        read_lines(BufReader::new(Broken(passing)), None, take, |_| {}).unwrap();
-        assert_eq!(lines, ["one two"]);
-        let gone = Broken(vec![error(ErrorKind::Other)]);
+        assert_eq!(read(Broken(passing), None).0, ["one two"]);
+        let gone = Retrying(Broken(vec![error(ErrorKind::Other)]));
         assert!(read_lines(BufReader::new(gone), None, |_| true, |_| {}).is_err());
     }
 }
