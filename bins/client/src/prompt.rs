@@ -27,6 +27,7 @@ use peer_messaging::{
     StoreError,
 };
 use raft_core_net::descriptors;
+use serde_json::json;
 use telegraph_interface::output;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::response::row::Progress;
@@ -114,14 +115,12 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
     let address = go_online(&client, options.listen, options.advertise).await?;
     let who = client.whoami().await?;
     let control = ControlServer::bind(client.clone(), client.directory())
-        .inspect_err(|error| {
-            output::note(&t!("no-socket", error));
-        })
+        .inspect_err(|error| output::note(&t!("no-socket", error)))
         .ok();
     let screen = Screen;
     // From here on, the terminal is restored on every exit.
     let _raw_mode = if options.json { None } else { screen.enter_raw_mode() };
-    let stop = signals::watch(screen).map_err(output_error)?;
+    let stop = signals::watch(screen).map_err(ClientError::Output)?;
     let mut input_lines = input::spawn_reader(screen);
     let messenger = client.messenger().await?;
     let mut events = messenger.events();
@@ -149,7 +148,7 @@ pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), Clien
     }
     client.go_offline().await?;
     // A replaced session takes precedence over `ended`: it has caused any other failure.
-    let outcome = prompt.drain_client_events(&mut client_events)?.map_or(ended, Err);
+    let outcome = prompt.drain_client_events(&mut client_events).and(ended);
     // This releases the profile for other processes.
     drop((prompt, client));
     let why = match &outcome {
@@ -190,12 +189,8 @@ impl Prompt {
                 Some(update) = journal.next(), if output_due.is_none() => {
                     self.show_update(&update)?;
                 }
-                () = sleep_until_due(updates_due) => {
-                    self.report_delivery().await;
-                }
-                () = sleep_until_due(output_due) => {
-                    self.show_unread().await?;
-                }
+                () = sleep_until_due(updates_due) => self.report_delivery().await,
+                () = sleep_until_due(output_due) => self.show_unread().await?,
                 Some((task, outcome)) = self.tasks.next() => {
                     self.report_task(task, outcome)?;
                     self.mark_shown().await?;
@@ -209,12 +204,7 @@ impl Prompt {
                     let now = health.borrow_and_update().clone();
                     self.store_health_changed(now).await?;
                 }
-                Ok(event) = client_events.recv() => {
-                    self.report_client_event(&event)?;
-                    if let ClientEvent::SessionEnded { why, replaced: true } = event {
-                        return Err(ManagerError::SessionEnded(why).into());
-                    }
-                }
+                Ok(event) = client_events.recv() => self.report_client_event(event)?,
                 line = input_lines.recv(), if is_input_open && self.tasks.has_room() => match line {
                     Some(line) => {
                         if self.execute(&line).await.is_break() {
@@ -231,23 +221,14 @@ impl Prompt {
         }
     }
 
-    /// Reports the remaining client events. Returns the error if the user logged in on another
-    /// device.
-    fn drain_client_events(
-        &self,
-        client_events: &mut Receiver<ClientEvent>,
-    ) -> Result<Option<ClientError>, ClientError> {
+    /// Reports the remaining client events.
+    fn drain_client_events(&self, events: &mut Receiver<ClientEvent>) -> Result<(), ClientError> {
         loop {
-            let event = match client_events.try_recv() {
-                Ok(event) => event,
-                // A slow receiver loses the oldest events. The last one shows how the session
-                // ended.
-                Err(TryRecvError::Lagged(_)) => continue,
-                Err(TryRecvError::Empty | TryRecvError::Closed) => return Ok(None),
-            };
-            self.report_client_event(&event)?;
-            if let ClientEvent::SessionEnded { why, replaced: true } = event {
-                return Ok(Some(ManagerError::SessionEnded(why).into()));
+            match events.try_recv() {
+                Ok(event) => self.report_client_event(event)?,
+                // Only the oldest are lost. The last one shows how the session ended.
+                Err(TryRecvError::Lagged(_)) => {}
+                Err(TryRecvError::Empty | TryRecvError::Closed) => return Ok(()),
             }
         }
     }
@@ -276,10 +257,8 @@ impl Prompt {
     fn print_online(&self, username: &str, address: SocketAddr) -> Result<(), ClientError> {
         let address = (!self.client.options().hidden).then_some(address);
         if self.options.json {
-            let event = serde_json::json!({
-                "event": "online", "username": username, "address": address,
-            });
-            return self.screen.line(&event.to_string()).map_err(output_error);
+            let event = json!({ "event": "online", "username": username, "address": address });
+            return self.screen.line(event);
         }
         self.screen.note(&match address {
             Some(address) => t!("online", username, address),
@@ -293,35 +272,29 @@ impl Prompt {
             Event::Received | Event::ContactAccepted { .. } => self.show_unread().await,
             Event::Missed(count) => {
                 if self.options.json {
-                    let event = serde_json::json!({ "event": "missed", "count": count });
-                    self.screen.line(&event.to_string()).map_err(output_error)?;
+                    self.screen.line(json!({ "event": "missed", "count": count }))?;
                 }
                 self.show_unread().await
             }
             Event::Typing { with } if self.options.json => {
-                let event = serde_json::json!({ "event": "typing", "with": with.to_string() });
-                self.screen.line(&event.to_string()).map_err(output_error)
+                self.screen.line(json!({ "event": "typing", "with": with.to_string() }))
             }
             Event::Transfer(number) => self.show_progress(number).await,
             Event::StageChanged { id, stage } => self.show_stage(id, &stage).await,
-            Event::ContactHeld { username, .. } => {
-                let text = t!("contact-held", username);
-                let username = username.to_string();
-                self.report(
-                    serde_json::json!({ "event": "contact-held", "username": username }),
-                    &text,
-                )
-            }
+            Event::ContactHeld { username, .. } => self.report(
+                json!({ "event": "contact-held", "username": username.as_str() }),
+                &t!("contact-held", username),
+            ),
             Event::ProfileOutdated { with } => self.report(
-                serde_json::json!({ "event": "profile-outdated", "with": with.to_string() }),
+                json!({ "event": "profile-outdated", "with": with.to_string() }),
                 &t!("profile-outdated", with),
             ),
             Event::ContactGone { with } => self.report(
-                serde_json::json!({ "event": "contact-gone", "with": with.to_string() }),
+                json!({ "event": "contact-gone", "with": with.to_string() }),
                 &t!("contact-gone", who = with),
             ),
             Event::ContactOutdated { with } => self.report(
-                serde_json::json!({ "event": "contact-outdated", "with": with.to_string() }),
+                json!({ "event": "contact-outdated", "with": with.to_string() }),
                 &t!("contact-outdated", who = with),
             ),
             other => {
@@ -347,11 +320,11 @@ impl Prompt {
         if self.options.json {
             let progress =
                 Progress::new(&message.with.to_string(), stage, message.awaits_acceptance);
-            let event = serde_json::json!({
+            let event = json!({
                 "event": "stage", "message_id": id.to_string(), "to": message.with.to_string(),
                 "stage": progress.stage, "reason": progress.reason,
             });
-            return self.screen.line(&event.to_string()).map_err(output_error);
+            return self.screen.line(event);
         }
         if !matches!(stage, DeliveryStage::Pending | DeliveryStage::Sent) {
             self.updates.add(message, Instant::now());
@@ -359,16 +332,21 @@ impl Prompt {
         Ok(())
     }
 
-    fn report_client_event(&self, event: &ClientEvent) -> Result<(), ClientError> {
-        let (name, text) = describe(event);
-        self.report(serde_json::json!({ "event": name }), &text.to_string())
+    /// Reports an event of the client. Fails if the user has logged in on another device.
+    fn report_client_event(&self, event: ClientEvent) -> Result<(), ClientError> {
+        let (name, text) = describe(&event);
+        self.report(json!({ "event": name }), &text.to_string())?;
+        if let ClientEvent::SessionEnded { why, replaced: true } = event {
+            return Err(ManagerError::SessionEnded(why).into());
+        }
+        Ok(())
     }
 
     /// Reports anything but a message: to the user as `text`, to programs as `event`.
     fn report(&self, mut event: serde_json::Value, text: &str) -> Result<(), ClientError> {
         if self.options.json {
             event["detail"] = text.into();
-            return self.screen.line(&event.to_string()).map_err(output_error);
+            return self.screen.line(event);
         }
         self.screen.note(&for_terminal(&format!("  {text}"), " "));
         Ok(())
@@ -381,10 +359,6 @@ async fn sleep_until_due(due: Option<Instant>) {
         Some(due) => sleep_until(due).await,
         None => std::future::pending().await,
     }
-}
-
-fn output_error(error: std::io::Error) -> ClientError {
-    ClientError::Output(error)
 }
 
 /// Describes an error in the user's language.

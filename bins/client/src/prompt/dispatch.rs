@@ -3,6 +3,7 @@
 use std::ops::ControlFlow;
 
 use peer_messaging::{DeliveryStage, Message};
+use serde_json::json;
 use telegraph_interface::commands::request::MessageRef;
 use telegraph_interface::commands::typed_line::TypedLine;
 use telegraph_interface::output;
@@ -15,7 +16,7 @@ use tokio::sync::mpsc::Receiver;
 use tokio::time::{Duration, Instant, timeout, timeout_at};
 
 use crate::prompt::tasks::{Task, TaskOutput};
-use crate::prompt::{Prompt, delivery_updates, explain, output_error};
+use crate::prompt::{Prompt, delivery_updates, explain};
 
 /// Maximum number of lines of a response that are shown between messages.
 const MAX_LINES: usize = 50;
@@ -94,10 +95,10 @@ impl Prompt {
     ) -> Result<(), ClientError> {
         match (task, outcome) {
             (Task::Send { to, .. }, Ok(TaskOutput::Queued(id, _))) if self.options.json => {
-                let event = serde_json::json!({
+                let event = json!({
                     "event": "accepted", "message_id": id.to_string(), "to": to.to_string(),
                 });
-                self.screen.line(&event.to_string()).map_err(output_error)?;
+                self.screen.line(event)?;
             }
             (_, Ok(TaskOutput::Queued(_, message))) => {
                 if let Some(message) = message {
@@ -226,11 +227,11 @@ impl Prompt {
     /// Reports that a message is not sent, and why.
     fn report_unsent(&self, to: Option<&Username>, text: &str, why: &str) {
         if self.options.json {
-            let event = serde_json::json!({
+            let event = json!({
                 "event": "refused", "to": to.map(ToString::to_string), "text": text, "detail": why,
             });
             // If the reader is gone, the next received message will show it.
-            let _ = self.screen.line(&event.to_string());
+            let _ = self.screen.line(event);
         }
         let head = to.map_or(t!("not-sent"), |to| t!("not-sent-to", to));
         self.screen.remark(&format!("{head}: {}: {why}", preview(text)));

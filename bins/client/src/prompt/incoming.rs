@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use peer_messaging::conversation::{Subject, Update, UpdateKind};
 use peer_messaging::{Correspondent, Direction, Message, MessengerError, StoreError, StoreHealth};
+use serde_json::{Value, json};
 use telegraph_interface::output;
 use telegraph_interface::response::row::{MessageRow, is_unread};
 use telegraph_interface::socket::subscription::EventRow;
@@ -14,7 +15,7 @@ use telegraph_interface::text::language::t;
 use telegraph_sdk::error::ClientError;
 use tokio::time::Instant;
 
-use crate::prompt::{Prompt, RunOptions, explain, output_error};
+use crate::prompt::{Prompt, RunOptions, explain};
 
 /// Maximum number of messages that are read from the store at a time, and marked with one durable
 /// write.
@@ -35,7 +36,7 @@ impl Prompt {
             if outcome.is_err() || (self.page.is_empty() && self.output_tracker.due().is_none()) {
                 self.mark_shown().await?;
             }
-            outcome.map_err(output_error)?;
+            outcome.map_err(ClientError::Output)?;
             if self.output_tracker.due().is_some() {
                 return Ok(());
             }
@@ -118,7 +119,7 @@ impl Prompt {
             }
             StoreHealth::Healthy => ("store-well", t!("store-well")),
         };
-        self.report(serde_json::json!({ "event": name }), &text)?;
+        self.report(json!({ "event": name }), &text)?;
         self.show_unread().await
     }
 
@@ -140,10 +141,7 @@ impl Prompt {
                 }
             }
             _ if !is_change => {}
-            _ if self.options.json => {
-                let event = serde_json::json!(EventRow::from(update));
-                self.screen.line(&event.to_string()).map_err(output_error)?;
-            }
+            _ if self.options.json => self.screen.line(json!(EventRow::from(update)))?,
             Subject::Message(message) if update.kind == UpdateKind::File => {
                 self.show_transfer(message)
             }
@@ -168,8 +166,7 @@ impl Prompt {
         let new = self.requests.take();
         if self.options.json {
             for with in new {
-                let event = serde_json::json!({ "event": "request", "with": with });
-                self.screen.line(&event.to_string()).map_err(output_error)?;
+                self.screen.line(json!({ "event": "request", "with": with }))?;
             }
         } else if let [who] = new.as_slice() {
             self.screen.remark(&t!("new-request", who));
@@ -212,17 +209,13 @@ impl Prompt {
 
     fn print(&self, message: &Message) -> Result<(), ClientError> {
         let row = MessageRow::from(message);
-        let text = if self.options.json {
-            let mut event = serde_json::json!({ "event": "message" });
-            if let (Some(event), Ok(serde_json::Value::Object(fields))) =
-                (event.as_object_mut(), serde_json::to_value(&row))
-            {
-                event.extend(fields);
-            }
-            event.to_string()
-        } else {
-            output::message::in_chat(&row)
-        };
-        self.screen.line(&text).map_err(output_error)
+        if !self.options.json {
+            return self.screen.line(output::message::in_chat(&row));
+        }
+        let mut event = json!({ "event": "message" });
+        if let (Some(event), Value::Object(fields)) = (event.as_object_mut(), json!(row)) {
+            event.extend(fields);
+        }
+        self.screen.line(event)
     }
 }

@@ -8,6 +8,7 @@ use telegraph_interface::output;
 use telegraph_interface::output::stdout;
 use telegraph_interface::text::language::t;
 use telegraph_proto::account::Username;
+use telegraph_sdk::error::ClientError;
 use unicode_width::UnicodeWidthStr;
 
 use crate::prompt::editor::{Editor, EditorEvent};
@@ -41,8 +42,9 @@ pub(super) struct RawMode;
 impl Screen {
     /// Writes a line to stdout, for the user or a program, and flushes it. Fails if the reader is
     /// gone.
-    pub(crate) fn line(&self, text: &str) -> io::Result<()> {
-        write_above(&self.input_line(), || stdout::write_line(text))
+    pub(crate) fn line(&self, text: impl ToString) -> Result<(), ClientError> {
+        let text = text.to_string();
+        write_above(&self.input_line(), || stdout::write_line(&text)).map_err(ClientError::Output)
     }
 
     /// Writes a line to stderr, for the user alone. Errors are ignored.
@@ -78,49 +80,41 @@ impl Screen {
 
     /// Sets the prompt, which is shown before the typed text.
     pub(super) fn set_prompt(&self, prompt: &str) {
-        if let Some(input_line) = self.input_line().as_mut() {
-            input_line.prompt = format!("{prompt}> ");
-            input_line.draw();
-        }
+        self.update(|line| line.prompt = format!("{prompt}> "));
     }
 
     /// Handles a key.
     pub(super) fn press(&self, key: Key) -> EditorEvent {
-        let mut input_line = self.input_line();
-        let Some(input_line) = input_line.as_mut() else { return EditorEvent::Eof };
-        let pressed = input_line.editor.press(key);
-        input_line.draw();
-        pressed
+        self.update(|line| line.editor.press(key)).unwrap_or(EditorEvent::Eof)
     }
 
     /// Returns the unfinished line, and clears it.
     pub(super) fn take_draft(&self) -> String {
-        let mut input_line = self.input_line();
-        let Some(input_line) = input_line.as_mut() else { return String::new() };
-        let begun = input_line.editor.take();
-        input_line.draw();
-        begun
+        self.update(|line| line.editor.take()).unwrap_or_default()
     }
 
     /// Draws the line being typed again.
     pub(super) fn redraw(&self) {
-        if let Some(input_line) = self.input_line().as_ref() {
-            input_line.draw();
-        }
+        self.update(|_| ());
     }
 
     /// Restores raw mode and the line being typed, after another process may have used the
     /// terminal.
     pub(super) fn resume(&self) {
-        if let Some(input_line) = self.input_line().as_ref() {
-            terminal::set_raw_mode();
-            input_line.draw();
-        }
+        self.update(|_| terminal::set_raw_mode());
     }
 
     /// Suspends the process, as Ctrl-Z does. Returns when it continues.
     pub(super) fn suspend(&self) {
         write_above(&self.input_line(), terminal::suspend);
+    }
+
+    /// Changes the line being typed and draws it, if there is one.
+    fn update<T>(&self, change: impl FnOnce(&mut InputLine) -> T) -> Option<T> {
+        let mut input_line = self.input_line();
+        let outcome = change(input_line.as_mut()?);
+        input_line.as_ref()?.draw();
+        Some(outcome)
     }
 
     fn input_line(&self) -> MutexGuard<'static, Option<InputLine>> {

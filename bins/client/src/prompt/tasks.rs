@@ -4,7 +4,6 @@
 //! person wait for them.
 
 use std::collections::{HashMap, HashSet, VecDeque};
-use std::fmt;
 
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
@@ -168,11 +167,4 @@ async fn send(
     // The message will be sent even if it cannot be read back.
     let message = if loads_sent { client.own_message(id).await.ok().map(Box::new) } else { None };
     Ok(TaskOutput::Queued(id, message))
-}
-
-impl fmt::Debug for TaskQueue {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (queued, futures) = (self.queued.len(), self.futures.len());
-        f.debug_struct("Orders").field("waiting", &queued).field("running", &futures).finish()
-    }
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use peer_messaging::Message;
 use peer_messaging::file::TransferState;
+use serde_json::json;
 use telegraph_interface::commands::request::MessageRef;
 use telegraph_interface::commands::request::files::{FileCommand, FileRef};
 use telegraph_interface::output;
@@ -13,8 +14,8 @@ use telegraph_interface::socket::subscription::EventRow;
 use telegraph_sdk::error::ClientError;
 use tokio::time::Instant;
 
+use crate::prompt::Prompt;
 use crate::prompt::tasks::Task;
-use crate::prompt::{Prompt, output_error};
 
 /// Minimum time between two lines about a file in the same state.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -23,10 +24,7 @@ impl Prompt {
     pub(super) async fn show_progress(&mut self, number: u64) -> Result<(), ClientError> {
         let Ok(message) = self.messenger.message(number).await else { return Ok(()) };
         if self.options.json {
-            return self
-                .screen
-                .line(&serde_json::json!(EventRow::transfer(&message)).to_string())
-                .map_err(output_error);
+            return self.screen.line(json!(EventRow::transfer(&message)));
         }
         self.show_transfer(&message);
         Ok(())
