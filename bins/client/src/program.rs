@@ -7,27 +7,33 @@ mod secrets;
 mod telemetry;
 mod transfer_printer;
 
-use std::io::{self, IsTerminal, Read};
+use std::io::{self, IsTerminal, Read as _};
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{CommandFactory, ValueEnum};
 use peer_messaging::{MAX_TEXT_BYTES, MessageId};
-use telegraph_interface::commands::request::files::FileCommand;
-use telegraph_interface::commands::request::{
-    ExportFormat, HistoryPage, Outgoing, Request, TargetStage,
+use telegraph_interface::commands::Request;
+use telegraph_interface::commands::account::{
+    DeleteAccount, Passwd, Revoke, RevokeOthers, Sessions,
 };
+use telegraph_interface::commands::arguments::TargetStage;
+use telegraph_interface::commands::files::{FileCommand, Files};
+use telegraph_interface::commands::history::{HistoryPage, Read, Search};
+use telegraph_interface::commands::messages::Outgoing;
+use telegraph_interface::commands::status::Subscribe;
+use telegraph_interface::commands::storage::{Backup, Export, ExportFormat, Import};
 use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
 use telegraph_interface::response::command_error::CommandError;
-use telegraph_interface::response::{Response, SendStatus};
 use telegraph_interface::settings::config::{self, Setting};
 use telegraph_interface::settings::staying::{OnlineSettings, RunSettings};
 use telegraph_interface::socket::control;
 use telegraph_interface::text::help;
 use telegraph_interface::text::language::{Language, Phrase, phrase, t};
+use telegraph_interface::text::time::utc_note;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::{self, ClientError};
@@ -40,7 +46,7 @@ use crate::cli::safekeeping::Safekeeping;
 use crate::cli::{
     Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction, Strangers,
 };
-use crate::program::executor::{Executor, Warnings, unlock};
+use crate::program::executor::{Executor, Warnings};
 use crate::program::history_printer::HistoryPrinter;
 use crate::prompt;
 
@@ -147,7 +153,7 @@ fn staying(
 async fn unlocked(global: &Global, options: Options) -> Result<Client, CommandError> {
     let client = open_profile(options).await?;
     let password = password(global.password_file.as_deref())?;
-    unlock(&client, &password).await?;
+    client.unlock(&password).await?;
     // After a failure, no heartbeat follows that would report a new authority.
     let taken = client.take_back(&password).await.inspect_err(|_| drop(Warnings::of(&client)))?;
     if let Some(why) = taken {
@@ -160,8 +166,8 @@ async fn unlocked(global: &Global, options: Options) -> Result<Client, CommandEr
 async fn print_events(profile: &Path, after: Option<u64>) -> Result<u8, CommandError> {
     let ended = || CommandError::new(error::TEMPORARY, phrase!("error-no-events"));
     let (reply, mut events) =
-        control::send_request(profile, &Request::Subscribe { after }).await.map_err(|_| ended())?;
-    output::print(&reply?, true).map_err(|e| CommandError::output(&e))?;
+        control::send_request(profile, &Subscribe { after }.into()).await.map_err(|_| ended())?;
+    reply?.print(true)?;
     loop {
         match stdout::write_line(&control::read_line(&mut events).await.map_err(|_| ended())?) {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(0),
@@ -193,7 +199,7 @@ fn describe_settings(global: &Global, options: &Options, mut settings: Vec<Setti
 
 /// Runs a command that either this process or the one that holds the profile can perform.
 async fn execute(global: &Global, options: Options, command: Command) -> Result<u8, CommandError> {
-    let mut executor = Executor::select(options).await?;
+    let mut executor = Executor::select(options, global.password_file.clone()).await?;
     let printer = match command {
         Command::Read(ReadArguments { all, peek, .. }) => {
             Some(HistoryPrinter { all, peek, json: global.json })
@@ -201,30 +207,25 @@ async fn execute(global: &Global, options: Options, command: Command) -> Result<
         _ => None,
     };
     let request = request(global, command)?;
-    let since = request.since_unix_ms().filter(|_| !global.json);
-    since
-        .and_then(telegraph_interface::text::time::utc_note)
-        .iter()
-        .for_each(|it| output::note(it));
-    executor.prepare(global, &request).await?;
-    let outcome = match (printer, request.followed_file().cloned()) {
-        (Some(printer), _) => printer.run(&executor, request).await.map(|()| 0),
-        (_, Some(file)) => transfer_printer::run(global, &executor, &request, file).await,
-        _ => execute_once(global, &mut executor, &request).await,
+    if let Request::Read(Read { page: HistoryPage::Since(since), .. })
+    | Request::Search(Search { since_unix_ms: Some(since), .. }) = &request
+        && let Some(note) = utc_note(*since).filter(|_| !global.json)
+    {
+        output::note(&note);
+    }
+    executor.prepare(&request).await?;
+    let outcome = if let (Some(printer), Request::Read(read)) = (printer, &request) {
+        printer.run(&executor, read.clone()).await.map(|()| 0)
+    } else if let Some(file) = request.followed_file() {
+        transfer_printer::run(global, &executor, &request, file.clone()).await
+    } else {
+        executor
+            .perform(&request)
+            .await
+            .and_then(|it| it.print(global.json).map(|()| it.exit_code()))
     };
     executor.finish().await?;
     outcome
-}
-
-/// Performs one request and prints its answer.
-async fn execute_once(
-    global: &Global,
-    executor: &mut Executor,
-    request: &Request,
-) -> Result<u8, CommandError> {
-    let response = executor.perform(global, request).await?;
-    output::print(&response, global.json).map_err(|e| CommandError::output(&e))?;
-    Ok(exit_code(&response))
 }
 
 /// Returns the request of a command, and prompts for missing input.
@@ -237,7 +238,7 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
         })
     };
     Ok(match command {
-        Command::Request(Request::Files { action: Some(FileCommand::Send(file)) }) => {
+        Command::Request(Request::Files(Files { action: Some(FileCommand::Send(file)) })) => {
             send(Outgoing { wait: TargetStage::Delivered, ..file.into() })
         }
         Command::Request(request) => request,
@@ -255,44 +256,34 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
                 all.then_some(HistoryPage::After(0)),
             ];
             let page = pages.into_iter().flatten().next().unwrap_or_default();
-            Request::Read { with: username, page, limit: Some(limit), peek: None, by_time }
+            Request::Read(Read { with: username, page, limit: Some(limit), peek: None, by_time })
         }
-        Command::Sessions { action: None } => Request::Sessions,
-        Command::Sessions { action: Some(SessionsAction::Revoke { id }) } => {
-            Request::Revoke { session_id: id }
-        }
-
-        Command::Sessions { action: Some(SessionsAction::RevokeOthers) } => Request::RevokeOthers,
+        Command::Sessions { action } => match action {
+            None => Sessions {}.into(),
+            Some(SessionsAction::Revoke { id }) => Revoke { session_id: id }.into(),
+            Some(SessionsAction::RevokeOthers) => RevokeOthers {}.into(),
+        },
         Command::Passwd { new_password_file } => {
             let old = password(global.password_file.as_deref())?;
             let new = secrets::new_password(new_password_file.as_deref())?;
-            Request::Passwd { old: secret(&old), new: secret(&new) }
+            Request::Passwd(Passwd { old: secret(&old), new: secret(&new) })
         }
         Command::DeleteAccount { yes } => {
             if !yes {
                 confirm_deletion()?;
             }
-            Request::DeleteAccount { password: secret(&password(global.password_file.as_deref())?) }
+            DeleteAccount { password: secret(&password(global.password_file.as_deref())?) }.into()
         }
         _ => unreachable!("`dispatch` runs the other commands itself"),
     })
 }
 
 fn outgoing(arguments: SendArguments) -> Result<Outgoing, CommandError> {
-    let SendArguments { username, text, reply, forward, request, markdown, wait, id } = arguments;
+    let SendArguments { username: to, text, reply, forward, request, markdown, wait, id } =
+        arguments;
     let (id, text) =
         (id.map(|id| id.to_string()), if text == ["-"] { read_stdin()? } else { text.join(" ") });
-    Ok(Outgoing {
-        id,
-        to: username,
-        text,
-        markdown,
-        reply,
-        forward,
-        request,
-        wait,
-        ..Outgoing::default()
-    })
+    Ok(Outgoing { id, to, text, markdown, reply, forward, request, wait, ..Outgoing::default() })
 }
 
 fn archive_request(command: Safekeeping) -> Result<Request, CommandError> {
@@ -303,17 +294,14 @@ fn archive_request(command: Safekeeping) -> Result<Request, CommandError> {
             let passphrase = (format == ExportFormat::Age || archive.passphrase_file.is_some())
                 .then(|| secrets::new_passphrase(&archive))
                 .transpose()?;
-            Request::Export {
-                path: archive.file,
-                format,
-                passphrase: passphrase.as_ref().map(secret),
-            }
+            let passphrase = passphrase.as_ref().map(secret);
+            Export { path: archive.file, format, passphrase }.into()
         }
         Safekeeping::Import(it) => {
-            Request::Import { passphrase: secret(&secrets::passphrase(&it)?), path: it.file }
+            Import { passphrase: secret(&secrets::passphrase(&it)?), path: it.file }.into()
         }
         Safekeeping::Backup(it) => {
-            Request::Backup { passphrase: secret(&secrets::new_passphrase(&it)?), path: it.file }
+            Backup { passphrase: secret(&secrets::new_passphrase(&it)?), path: it.file }.into()
         }
         _ => unreachable!("`dispatch` runs the other commands itself"),
     })
@@ -337,20 +325,6 @@ fn read_stdin() -> Result<String, CommandError> {
     let text = text.map_err(|error| usage(phrase!("error-stdin", error)))?;
     let text = text.strip_suffix('\n').unwrap_or(&text);
     Ok(text.strip_suffix('\r').unwrap_or(text).to_owned())
-}
-
-/// Returns the exit code for an answer. A message that did not reach the requested stage is not a
-/// success.
-fn exit_code(response: &Response) -> u8 {
-    let Response::Sent(SendStatus { done: false, progress, .. }) = response else { return 0 };
-    match &progress.cause {
-        Some(cause) if cause.code == "not-accepted" => error::NOT_ACCEPTED,
-        Some(cause) if ["contact-outdated", "contact-gone"].contains(&&*cause.code) => {
-            error::TEMPORARY
-        }
-        None if progress.stage != "cancelled" => error::TEMPORARY,
-        _ => error::ERROR,
-    }
 }
 
 fn confirm_deletion() -> Result<(), CommandError> {

@@ -8,12 +8,11 @@ use telegraph_proto::rest;
 use telegraph_sdk::managers::error::classify;
 use telegraph_sdk::person::Person;
 
-pub use crate::archive::fuzzing::archive;
+use crate::archive::fuzzing::archive;
+pub use crate::commands::history::Messages;
 use crate::commands::markdown;
-use crate::commands::request::Request;
 use crate::commands::typed_line::TypedLine;
-use crate::output;
-use crate::response::Response;
+use crate::commands::{Request, Response};
 use crate::response::command_error::CommandError;
 use crate::response::row::MessageRow;
 use crate::text::escape;
@@ -21,7 +20,7 @@ use crate::view::rich_text;
 
 /// Reads a line of the control socket as a request, an error, and a response, which is printed.
 pub fn control_line(line: &[u8]) -> bool {
-    let response = round_trip::<Response>(line).map(|response| output::to_text(&response));
+    let response = round_trip::<Response>(line).map(|response| response.text());
     let error = round_trip::<CommandError>(line);
     round_trip::<Request>(line).is_some() || response.is_some() || error.is_some()
 }
@@ -53,7 +52,7 @@ pub fn show(message: &Message) {
     let row = MessageRow::from(message);
     let runs = rich_text::runs(&row, "a");
     assert_eq!(runs.iter().map(|run| run.text).collect::<String>(), row.text);
-    check_harmless(&output::to_text(&Response::Messages { messages: vec![row], more_unread: 0 }));
+    check_harmless(&Response::Messages(Messages { messages: vec![row], more_unread: 0 }).text());
 }
 
 /// Verifies a manager's answer about a person.

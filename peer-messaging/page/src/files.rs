@@ -13,9 +13,9 @@ use peer_messaging::file::FileError;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use telegraph_interface::commands::perform::messages::offer;
-use telegraph_interface::commands::request::{ExportFormat, Request};
-use telegraph_interface::output;
+use telegraph_interface::commands::Request;
+use telegraph_interface::commands::messages::offer;
+use telegraph_interface::commands::storage::{Export, ExportFormat, Import};
 use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::local_file::failed;
@@ -75,13 +75,13 @@ pub(super) async fn export(
 ) -> Outcome<Response> {
     let folder = scratch(online.client.directory())?;
     let path = folder.path().join("telegraph.age");
-    let request = Request::Export {
+    let request = Request::Export(Export {
         path: path.clone(),
         format: ExportFormat::Age,
         passphrase: Some(passphrase),
-    };
-    let summary = output::to_text(&online.perform(request).await?)
-        .replace(&*path.to_string_lossy(), "telegraph.age");
+    });
+    let summary =
+        online.perform(request).await?.text().replace(&*path.to_string_lossy(), "telegraph.age");
     let file = File::open(&path).map_err(failed(&path))?;
     let size_bytes = file.metadata().map_err(failed(&path))?.len();
     Ok(([("telegraph-summary", hex::encode(summary))], attachment(file, size_bytes))
@@ -94,8 +94,8 @@ pub(super) async fn import(Open(online): Open, body: Body) -> Outcome<Json<Value
         let path = folder.path().join("import");
         let mut file = tokio::fs::File::create(&path).await.map_err(failed(&path))?;
         tokio::io::copy_buf(&mut content, &mut file).await.map_err(failed(&path))?;
-        let imported = online.perform(Request::Import { path, passphrase }).await?;
-        Ok(Json(json!({ "message": output::to_text(&imported) })))
+        let imported = online.perform(Request::Import(Import { path, passphrase })).await?;
+        Ok(Json(json!({ "message": imported.text() })))
     })
     .await
 }

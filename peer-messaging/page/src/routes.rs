@@ -10,9 +10,8 @@ use clap::ValueEnum;
 use futures_util::stream;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use telegraph_interface::commands::request::files::FileCommand;
-use telegraph_interface::commands::request::{Request, Whom};
-use telegraph_interface::response::Response;
+use telegraph_interface::commands::status::Done;
+use telegraph_interface::commands::{Request, Response};
 use telegraph_interface::settings::config;
 use telegraph_interface::text::language::{Language, phrase, t};
 use telegraph_interface::view::online::{Arrival, Online};
@@ -76,24 +75,23 @@ async fn request(
     Open(online): Open,
     Json(request): Json<Request>,
 ) -> Outcome<Json<Value>> {
-    let has_path = match &request {
-        Request::Send(it) => it.file.is_some(),
-        Request::Export { .. } | Request::Import { .. } | Request::Backup { .. } => true,
-        other => {
-            matches!(other.file_command(), Some(FileCommand::Send(_) | FileCommand::Save { .. }))
-        }
-    };
-    if has_path {
+    if request.traits().has_path {
         return Err(Failure::of(phrase!("error-usage")));
     }
-    let is_last = matches!(request, Request::Logout | Request::DeleteAccount { .. });
+    let is_last = matches!(request, Request::Logout(_) | Request::DeleteAccount(_));
     let _turn = if is_last { Some(app.options.lock().await) } else { None };
     Ok(Json(match online.perform(request).await? {
-        Response::Done { phrase, .. } if phrase.code != "done" => {
+        Response::Done(Done { phrase, .. }) if phrase.code != "done" => {
             json!({ "message": wording(&phrase) })
         }
         _ => json!({}),
     }))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Whom {
+    whom: String,
 }
 
 /// Looks up a name, or adds a contact link.

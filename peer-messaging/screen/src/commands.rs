@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use peer_messaging::MessengerError;
-use telegraph_interface::commands::request::{MessageRef, Outgoing, Request};
+use telegraph_interface::commands::arguments::MessageRef;
+use telegraph_interface::commands::history::{Hits, Read};
+use telegraph_interface::commands::messages::Outgoing;
 use telegraph_interface::commands::typed_line::TypedLine;
-use telegraph_interface::output;
-use telegraph_interface::response::Response;
+use telegraph_interface::commands::{Request, Response};
 use telegraph_interface::text::language::t;
 use telegraph_interface::text::time::parse_duration;
 use telegraph_interface::view::timeline::Position;
@@ -44,15 +45,13 @@ impl Chat {
             TypedLine::Send(text) => self.send(text, None).await?,
             TypedLine::Reply(number, text) => self.send(text, Some(number)).await?,
             TypedLine::SetRecipient(Some(name)) => return self.change_to(name).await,
-            TypedLine::Perform(Request::Read { with, .. }) => {
+            TypedLine::Perform(Request::Read(Read { with, .. })) => {
                 self.change_to(&with.unwrap_or(whom)).await?;
                 self.history.reveals = true;
                 self.reload_history().await;
                 return Ok(());
             }
-            TypedLine::Perform(edit @ Request::Edit { .. }) => {
-                drop(self.online.perform(edit).await?)
-            }
+            TypedLine::Perform(edit @ Request::Edit(_)) => drop(self.online.perform(edit).await?),
             TypedLine::Perform(request) => self.start(request),
             TypedLine::Invalid(help) if line.ends_with("--help") => {
                 self.overlay = Some(Overlay::text(&help))
@@ -85,16 +84,14 @@ impl Chat {
     pub(super) async fn finish(&mut self, finished: Finished) {
         match finished {
             (_, Err(error)) => self.fail(error),
-            (Request::Search(search), Ok(Response::Hits { messages, next })) => {
+            (Request::Search(search), Ok(Response::Hits(Hits { messages, next }))) => {
                 self.answer(Overlay::hits(search, &messages, next))
             }
-            (_, Ok(done @ Response::Done { .. })) => {
-                self.outcome = Some((output::to_text(&done), false))
-            }
+            (_, Ok(done @ Response::Done(_))) => self.outcome = Some((done.text(), false)),
             // The history and the list show these.
-            (Request::Files { .. }, Ok(Response::Sent(_))) => {}
+            (Request::Files(_), Ok(Response::Sent(_))) => {}
             (Request::Conversation(_), _) => self.outcome = Some((t!("done"), false)),
-            (request, Ok(Response::Files { .. })) if request.starts_delivery() => {}
+            (request, Ok(Response::Files(_))) if request.traits().starts_delivery => {}
             (_, Ok(response)) => self.answer(Overlay::of(&response, &self.palette)),
         }
         self.reload().await;

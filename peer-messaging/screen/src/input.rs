@@ -8,7 +8,10 @@ use crossterm::event::{
 };
 use peer_messaging::MAX_TEXT_BYTES;
 use ratatui_textarea::TextArea;
-use telegraph_interface::commands::request::{MessageRef, Request, TargetStage, Whom};
+use telegraph_interface::commands::Request;
+use telegraph_interface::commands::arguments::{MessageRef, TargetStage};
+use telegraph_interface::commands::conversations::Connect;
+use telegraph_interface::commands::status::ShowStatus;
 use telegraph_interface::commands::typed_line::TypedLine;
 use telegraph_interface::response::row::ContentRow;
 use telegraph_interface::text::language::t;
@@ -119,7 +122,7 @@ impl Chat {
             }
             Action::Retry => {
                 self.online.focus(Some(self.whom()));
-                self.start(Request::Connect(Whom { whom: self.whom() }));
+                self.start(Request::Connect(Connect { whom: self.whom() }));
             }
             Action::Cancel if self.late_answer.is_some() => self.overlay = self.late_answer.take(),
             Action::Cancel => {
@@ -168,10 +171,10 @@ impl Chat {
                 );
                 self.outcome = Some((t!("ui-copy-asked"), false));
             }
-            _ => self.start(Request::Status {
+            _ => self.start(Request::Status(ShowStatus {
                 message: Some(MessageRef::Number(number)),
                 wait: TargetStage::Pending,
-            }),
+            })),
         }
     }
 

@@ -3,9 +3,8 @@
 
 use ratatui::style::{Color, Style};
 use ratatui::text::{Line, Span};
-use telegraph_interface::commands::request::Search;
-use telegraph_interface::output;
-use telegraph_interface::response::Response;
+use telegraph_interface::commands::Response;
+use telegraph_interface::commands::history::Search;
 use telegraph_interface::response::picture::Thumbnail;
 use telegraph_interface::response::row::{ConversationRow, MessageRow};
 use telegraph_interface::text::escape::on_one_line;
@@ -62,12 +61,12 @@ impl Overlay {
     }
 
     pub(super) fn of(response: &Response, palette: &Palette) -> Self {
-        let mut overlay = Self::text(&output::to_text(response));
+        let mut overlay = Self::text(&response.text());
         match response {
             Response::Picture(it) if palette.has_colour => {
                 (overlay.picture, overlay.lines) = (picture(it), Vec::new())
             }
-            Response::SafetyNumber(_) | Response::Link { .. } => {
+            Response::SafetyNumber(_) | Response::Link(_) => {
                 let length = overlay.lines.iter().take_while(|it| !it.is_empty()).count();
                 let black_on_white = Style::new().fg(Color::Indexed(16)).bg(Color::Indexed(231));
                 let style =

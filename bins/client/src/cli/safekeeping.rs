@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use telegraph_interface::commands::request::ExportFormat;
+use telegraph_interface::commands::storage::ExportFormat;
 use telegraph_sdk::local_file::parse_path;
 
 #[derive(Debug, Clone, Subcommand)]

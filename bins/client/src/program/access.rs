@@ -2,10 +2,11 @@
 
 use peer_messaging::RecoveryCode;
 use telegraph_interface::archive::backup;
+use telegraph_interface::commands::Response;
+use telegraph_interface::commands::account::{Enrolled, Recovered};
 use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
-use telegraph_interface::response::Response;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_proto::account::Username;
@@ -38,7 +39,7 @@ pub(super) async fn register(
     let account_id = client.whoami().await.ok().and_then(|who| who.account_id);
     let username = username.to_string();
     // Printed even if the login failed, because the recovery code is shown only now.
-    print(global, &Response::Enrolled { username, account_id, recovery_code })?;
+    Response::from(Enrolled { username, account_id, recovery_code }).print(global.json)?;
     login?;
     Ok(0)
 }
@@ -56,7 +57,7 @@ pub(super) async fn login(
     client.login(username.as_ref(), &password).await?;
     let who = client.whoami().await?;
     let name = who.username.unwrap_or_default();
-    print(global, &phrase!("logged-in", name).into())?;
+    Response::from(phrase!("logged-in", name)).print(global.json)?;
     if is_new_device && !global.json {
         output::note(&t!("new-device"));
     }
@@ -84,9 +85,8 @@ pub(super) async fn recover(
     }
     let recovery_code = recovered?.recovery_code.to_string();
     // Unlike other output, this must not get lost in a closed pipe.
-    let shown = output::format(&Response::Recovered { recovery_code }, global.json)
-        .and_then(|it| stdout::write_line(&it));
-    shown.map_err(|error| CommandError::output(&error))?;
+    let shown = Response::from(Recovered { recovery_code }).format(global.json);
+    shown.and_then(|it| stdout::write_line(&it)).map_err(|error| CommandError::output(&error))?;
     client.finish_recovery()?;
     client
         .login(username.as_ref(), &password)
@@ -104,15 +104,11 @@ pub(super) async fn restore(
     let passphrase = secrets::passphrase(&archive)?;
     let done =
         blocking(move || backup::restore(&options.profile, &archive.file, &passphrase)).await?;
-    print(global, &done.into()).map(|()| 0)
+    Response::from(done).print(global.json).map(|()| 0)
 }
 
 fn parse_name(text: &str) -> Result<Username, CommandError> {
     Username::parse(telegraph_input::name(text)).map_err(|error| ClientError::Name(error).into())
-}
-
-fn print(global: &Global, response: &Response) -> Result<(), CommandError> {
-    output::print(response, global.json).map_err(|e| CommandError::output(&e))
 }
 
 /// Adds advice to the error for a profile in use: `register` and `login` change the profile itself,

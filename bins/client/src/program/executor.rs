@@ -1,13 +1,16 @@
 //! Runs a command in this process, or in the one that holds the profile.
 
 use std::io::ErrorKind::TimedOut;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use telegraph_interface::commands::perform::perform;
-use telegraph_interface::commands::request::{MessageRef, Outgoing, Request, TargetStage};
-use telegraph_interface::opening::{RETRY_INTERVAL, open_profile, password};
+use telegraph_interface::commands::arguments::{MessageRef, TargetStage};
+use telegraph_interface::commands::history::{HistoryPage, Read};
+use telegraph_interface::commands::messages::Outgoing;
+use telegraph_interface::commands::status::ShowStatus;
+use telegraph_interface::commands::{Request, Response, perform};
+use telegraph_interface::opening::{RETRY_INTERVAL, password};
 use telegraph_interface::output;
-use telegraph_interface::response::Response;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::socket::control::{self, ControlError, ControlServer};
 use telegraph_interface::text::event_text::describe;
@@ -23,8 +26,6 @@ use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 use tokio::time::timeout;
 
-use crate::cli::Global;
-
 /// Time for which a command without `run` stays to deliver what it has caused. The rest waits in
 /// the outbox.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -37,6 +38,7 @@ const ATTEMPTS: usize = 5;
 /// Executor of a command: this process, or the one that holds the profile.
 pub(crate) struct Executor {
     options: Options,
+    password_file: Option<PathBuf>,
     /// `None` when another process holds the profile.
     client: Option<(Client, Warnings)>,
 }
@@ -74,7 +76,10 @@ fn waiting<T: Clone>(receiver: &mut Receiver<T>) -> Vec<T> {
 
 impl Executor {
     /// Opens the profile, or finds that another process holds it.
-    pub(crate) async fn select(options: Options) -> Result<Self, CommandError> {
+    pub(crate) async fn select(
+        options: Options,
+        password_file: Option<PathBuf>,
+    ) -> Result<Self, CommandError> {
         let client = match open_profile(options.clone()).await {
             Ok(client) => {
                 let warnings = Warnings::of(&client);
@@ -83,45 +88,35 @@ impl Executor {
             Err(ClientError::Profile(ProfileError::InUse(_))) => None,
             Err(error) => return Err(CommandError::from(&error)),
         };
-        Ok(Self { options, client })
+        Ok(Self { options, password_file, client })
     }
 
     /// Unlocks what `request` needs, and goes online if it sends a message.
-    pub(crate) async fn prepare(
-        &self,
-        global: &Global,
-        request: &Request,
-    ) -> Result<(), CommandError> {
+    pub(crate) async fn prepare(&self, request: &Request) -> Result<(), CommandError> {
         let Some((client, _)) = &self.client else { return self.check_privacy(request).await };
-        let failure = |error: ClientError| CommandError::from(&error);
         let old = match request {
             // Without a password, `whoami` shows only what is not sealed.
-            Request::Whoami if global.password_file.is_none() => None,
-            Request::Passwd { old, .. } => Some(Password::new(&old.0)),
-            Request::DeleteAccount { password } => Some(Password::new(&password.0)),
-            _ => Some(Ok(password(global.password_file.as_deref())?)),
+            Request::Whoami(_) if self.password_file.is_none() => None,
+            Request::Passwd(it) => Some(Password::new(&it.old.0)),
+            Request::DeleteAccount(it) => Some(Password::new(&it.password.0)),
+            _ => Some(Ok(password(self.password_file.as_deref())?)),
         };
         if let Some(password) = old {
-            let password = password.map_err(|e| failure(e.into()))?;
-            unlock(client, &password).await?;
+            client.unlock(&password.map_err(ClientError::from)?).await?;
         }
         if matches!(request, Request::Send(_)) || request.followed_file().is_some() {
-            client.go_online(raft_core_net::everywhere(0), None).await.map_err(failure)?;
+            client.go_online(raft_core_net::everywhere(0), None).await?;
         }
-        if matches!(request, Request::Whoami) && global.password_file.is_some() {
+        if matches!(request, Request::Whoami(_)) && self.password_file.is_some() {
             // Opens the message store, to count the pending messages.
-            client.messenger().await.map_err(failure)?;
+            client.messenger().await?;
         }
         Ok(())
     }
 
     /// Performs the request. If the process that holds the profile ends while it sends a message,
     /// the next holder of the profile sends it. The message is sent only once.
-    pub(crate) async fn perform(
-        &mut self,
-        global: &Global,
-        request: &Request,
-    ) -> Result<Response, CommandError> {
+    pub(crate) async fn perform(&mut self, request: &Request) -> Result<Response, CommandError> {
         let Request::Send(Outgoing { id: Some(id), wait, .. }) = request else {
             return self.request(request).await;
         };
@@ -134,12 +129,11 @@ impl Executor {
             if matches!(&lost, ControlError::NoResponse(error) if error.kind() == TimedOut) {
                 break;
             }
-            *self = Self::select(self.options.clone()).await?;
-            if self.prepare(global, request).await.is_err() {
+            *self = Self::select(self.options.clone(), self.password_file.clone()).await?;
+            if self.prepare(request).await.is_err() {
                 // The message cannot be sent now, but it may have been accepted before.
-                let status =
-                    Request::Status { message: Some(MessageRef::Id(id.clone())), wait: *wait };
-                if let Ok(Ok(taken)) = self.attempt(&status).await {
+                let status = ShowStatus { message: Some(MessageRef::Id(id.clone())), wait: *wait };
+                if let Ok(Ok(taken)) = self.attempt(&status.into()).await {
                     return Ok(taken);
                 }
                 break;
@@ -158,6 +152,20 @@ impl Executor {
         self.attempt(request).await.unwrap_or_else(|error| Err(no_response(&error)))
     }
 
+    /// Requests a page, also from an older program, which knows neither `after` nor `by_time`.
+    pub(crate) async fn read(&self, read: Read) -> Result<Response, CommandError> {
+        let page = match read.page {
+            HistoryPage::After(number) => HistoryPage::From(number.saturating_add(1)),
+            page => page,
+        };
+        match self.request(&read.clone().into()).await {
+            Err(error) if error.phrase.code == "error-request" => {
+                self.request(&Read { page, by_time: None, ..read }.into()).await
+            }
+            outcome => outcome,
+        }
+    }
+
     /// Performs the request here, or sends it to the process that holds the profile. Fails when
     /// that process gives no answer.
     async fn attempt(
@@ -167,18 +175,18 @@ impl Executor {
         match &self.client {
             Some((client, _)) => {
                 let response = Box::pin(perform(client, request.clone())).await;
-                if response.is_ok() && request.starts_delivery() {
+                if response.is_ok() && request.traits().starts_delivery {
                     // A hidden client cannot know whether the other side has anything for it.
                     self.linger(self.options.hidden && matches!(request, Request::Connect(_)))
                         .await;
                 }
-                Ok(response.map_err(|error| CommandError::from(&error)))
+                Ok(response.map_err(CommandError::from))
             }
             None => {
                 let asked = control::send_request(&self.options.profile, request);
                 // Longer than the other process may take.
-                let request_timeout = self.options.timeout.saturating_mul(2) + RESPONSE_MARGIN;
-                timeout(if request.is_long() { Duration::MAX } else { request_timeout }, asked)
+                let limit = self.options.timeout.saturating_mul(2) + RESPONSE_MARGIN;
+                timeout(if request.traits().is_long { Duration::MAX } else { limit }, asked)
                     .await
                     .unwrap_or_else(|_| Err(ControlError::NoResponse(TimedOut.into())))
                     .map(|(outcome, _)| outcome)
@@ -211,16 +219,15 @@ impl Executor {
     /// Goes offline, and prints the warnings that arose meanwhile.
     pub(crate) async fn finish(self) -> Result<(), CommandError> {
         let Some((client, _warnings)) = self.client else { return Ok(()) };
-        client.go_offline().await.map_err(|error| CommandError::from(&error))
+        client.go_offline().await.map_err(CommandError::from)
     }
 
     /// Fails if this command was asked for more privacy than the process has that would perform it.
     pub(crate) async fn check_privacy(&self, request: &Request) -> Result<(), CommandError> {
         let Options { hidden, read_receipts, .. } = self.options;
-        let sends = request.starts_delivery()
-            || matches!(request, Request::Send(_) | Request::Add { .. } | Request::Unblock(_));
-        let status = Request::Status { message: None, wait: TargetStage::Pending };
-        if sends
+        let traits = request.traits();
+        let status = Request::Status(ShowStatus { message: None, wait: TargetStage::Pending });
+        if (traits.starts_delivery || traits.connects)
             && self.client.is_none()
             && (hidden || !read_receipts)
             && let Response::Status(running) = self.request(&status).await?
@@ -238,10 +245,6 @@ fn no_response(error: &ControlError) -> CommandError {
         ControlError::NoResponse(why) => phrase!("error-no-response", why),
     };
     CommandError::new(CONFLICT, phrase)
-}
-
-pub(crate) async fn unlock(client: &Client, password: &Password) -> Result<(), CommandError> {
-    client.unlock(password).await.map_err(|error| CommandError::from(&error))
 }
 
 #[cfg(test)]

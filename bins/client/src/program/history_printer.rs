@@ -3,10 +3,10 @@
 
 use std::io;
 
-use telegraph_interface::commands::request::{HistoryPage, Request};
+use telegraph_interface::commands::history::{HistoryPage, Messages, Read, Showing, Shown};
+use telegraph_interface::commands::{Request, Response};
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
-use telegraph_interface::response::Response;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::response::row::MessageRow;
 use telegraph_interface::text::language::t;
@@ -28,15 +28,17 @@ impl HistoryPrinter {
     pub(crate) async fn run(
         &self,
         executor: &Executor,
-        mut request: Request,
+        mut request: Read,
     ) -> Result<(), CommandError> {
         if !self.peek {
-            executor.check_privacy(&Request::Shown { numbers: Vec::new() }).await?;
+            executor.check_privacy(&Request::Shown(Shown { numbers: Vec::new() })).await?;
         }
         let mut is_first = true;
         loop {
-            let response = fetch(executor, request.clone()).await?;
-            let Response::Messages { messages, more_unread } = &response else { return Ok(()) };
+            let response = executor.read(request.clone()).await?;
+            let Response::Messages(Messages { messages, more_unread }) = &response else {
+                return Ok(());
+            };
             let last = messages.last().map(|message| message.number);
             if last.is_some() || is_first {
                 match self.print_page(executor, &response, messages).await? {
@@ -45,12 +47,8 @@ impl HistoryPrinter {
                 }
             }
             is_first = false;
-            match (&mut request, last) {
-                (Request::Read { page: HistoryPage::After(number), .. }, Some(last))
-                    if self.all =>
-                {
-                    *number = last;
-                }
+            match last {
+                Some(last) if self.all => request.page = HistoryPage::After(last),
                 _ if !self.all && !self.json => {
                     self.hint_more(executor, request, messages, *more_unread).await;
                     return Ok(());
@@ -69,20 +67,17 @@ impl HistoryPrinter {
         messages: &[MessageRow],
     ) -> Result<io::Result<()>, CommandError> {
         let unread = |count| {
-            let unread = messages
-                .iter()
-                .take(count)
-                .filter(|it| !self.peek && it.progress.stage == "unread");
+            let unread = messages.iter().take(count).filter(|it| !self.peek && it.is_unread());
             Some(unread.map(|message| message.number).collect::<Vec<_>>())
                 .filter(|it| !it.is_empty())
         };
         if let Some(numbers) = unread(messages.len()) {
             // Messages can be read on a full disk, too. The next request reports it.
-            let _ = executor.request(&Request::Showing { numbers }).await;
+            let _ = executor.request(&Request::Showing(Showing { numbers })).await;
         }
         let (printed, outcome) = self.print_messages(page, messages).await;
         if let Some(numbers) = unread(printed) {
-            executor.request(&Request::Shown { numbers }).await?;
+            executor.request(&Request::Shown(Shown { numbers })).await?;
         }
         Ok(outcome)
     }
@@ -95,12 +90,7 @@ impl HistoryPrinter {
         messages: &[MessageRow],
     ) -> (usize, io::Result<()>) {
         if self.json || messages.is_empty() {
-            let text = if self.json {
-                serde_json::to_string(page).map_err(io::Error::other)
-            } else {
-                Ok(output::to_text(page))
-            };
-            let outcome = print_text(text).await;
+            let outcome = print_text(page.format(self.json)).await;
             return (if outcome.is_ok() { messages.len() } else { 0 }, outcome);
         }
         for (count, message) in messages.iter().enumerate() {
@@ -116,11 +106,11 @@ impl HistoryPrinter {
     async fn hint_more(
         &self,
         executor: &Executor,
-        request: Request,
+        request: Read,
         messages: &[MessageRow],
         more_unread: u64,
     ) {
-        let Request::Read { with, page, limit, by_time, .. } = request else { return };
+        let Read { with, page, limit, by_time, .. } = request;
         if let (Some(first), Some(last)) = (messages.first(), messages.last())
             && limit == Some(messages.len() as u32)
         {
@@ -129,8 +119,8 @@ impl HistoryPrinter {
                 output::note(&t!("more-newer", number = format!("{}{flag}", last.number)));
             }
             let page = HistoryPage::Before(first.number);
-            let older = Request::Read { with, page, limit: Some(1), peek: None, by_time };
-            if let Ok(Response::Messages { messages, .. }) = fetch(executor, older).await
+            let older = Read { with, page, limit: Some(1), peek: None, by_time };
+            if let Ok(Response::Messages(Messages { messages, .. })) = executor.read(older).await
                 && !messages.is_empty()
             {
                 output::note(&t!("more-older", number = format!("{}{flag}", first.number)));
@@ -140,26 +130,9 @@ impl HistoryPrinter {
         match (next, self.peek) {
             (0, _) => {}
             (_, true) => output::note(&t!("more-new", next)),
-            (_, false) => {
-                output::note(&t!("more-new-again", next));
-            }
+            (_, false) => output::note(&t!("more-new-again", next)),
         }
     }
-}
-
-/// Requests a page, also from an older program, which knows neither `after` nor `by_time`.
-async fn fetch(executor: &Executor, mut request: Request) -> Result<Response, CommandError> {
-    let outcome = executor.request(&request).await;
-    if outcome.as_ref().is_err_and(|it| it.phrase.code == "error-request")
-        && let Request::Read { page, by_time, .. } = &mut request
-    {
-        *by_time = None;
-        if let HistoryPage::After(number) = *page {
-            *page = HistoryPage::From(number.saturating_add(1));
-        }
-        return executor.request(&request).await;
-    }
-    outcome
 }
 
 /// Prints a text, and waits until it is consumed.

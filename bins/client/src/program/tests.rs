@@ -6,6 +6,8 @@ use std::time::Instant;
 
 use clap::Parser;
 use peer_messaging::Clock;
+use telegraph_interface::commands::Response;
+use telegraph_interface::commands::history::{Messages, Shown};
 use telegraph_interface::socket::control::ControlServer;
 use telegraph_interface::text::time::in_utc;
 use telegraph_sdk::client::Client;
@@ -92,14 +94,13 @@ impl Story {
             Ok(response) => response,
             Err(error) => return format!("{error}\nexit {}", error.exit_code),
         };
-        if let Response::Messages { messages, .. } = &response
+        if let Response::Messages(Messages { messages, .. }) = &response
             && marks
         {
-            ask(Request::Shown { numbers: messages.iter().map(|it| it.number).collect() })
-                .await
-                .unwrap();
+            let numbers = messages.iter().map(|it| it.number).collect();
+            ask(Shown { numbers }.into()).await.unwrap();
         }
-        format!("{}\nexit {}", output::to_text(&response), exit_code(&response))
+        format!("{}\nexit {}", response.text(), response.exit_code())
     }
 }
 

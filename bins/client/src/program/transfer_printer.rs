@@ -3,11 +3,11 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
-use telegraph_interface::commands::request::files::{FileCommand, FileRef};
-use telegraph_interface::commands::request::{MessageRef, Request};
+use telegraph_interface::commands::arguments::MessageRef;
+use telegraph_interface::commands::files::{FileCommand, FileList, FileRef};
+use telegraph_interface::commands::{Request, Response};
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
-use telegraph_interface::response::Response;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::response::row::MessageRow;
 use telegraph_interface::text::language::t;
@@ -37,10 +37,9 @@ pub(crate) async fn run(
         && !global.json
         && let Ok(picture) = executor.request(&FileCommand::Show(file).into()).await
     {
-        output::print(&picture, false).map_err(|error| CommandError::output(&error))?;
+        picture.print(false)?;
     }
-    output::print(&Response::Files { messages: vec![row], next: None }, global.json)
-        .map_err(|error| CommandError::output(&error))?;
+    Response::Files(FileList { messages: vec![row], next: None }).print(global.json)?;
     if code == TEMPORARY && !global.json {
         output::note(&t!("transfer-later"));
     }
@@ -61,10 +60,10 @@ async fn follow(
         state: String::new(),
     };
     loop {
-        let Response::Files { mut messages, .. } = executor.request(next).await? else {
+        let Response::Files(mut list) = executor.request(next).await? else {
             unreachable!("the reply to these requests")
         };
-        let row = messages.pop().unwrap_or_default();
+        let row = list.messages.pop().unwrap_or_default();
         if last != row.transfer {
             (last, since) = (row.transfer.clone(), Instant::now());
         }

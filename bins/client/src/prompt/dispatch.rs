@@ -4,10 +4,12 @@ use std::ops::ControlFlow;
 
 use peer_messaging::{DeliveryStage, Message};
 use serde_json::json;
-use telegraph_interface::commands::request::MessageRef;
+use telegraph_interface::commands::Response;
+use telegraph_interface::commands::account::PeerList;
+use telegraph_interface::commands::arguments::MessageRef;
+use telegraph_interface::commands::history::Messages;
 use telegraph_interface::commands::typed_line::TypedLine;
 use telegraph_interface::output;
-use telegraph_interface::response::Response;
 use telegraph_interface::text::escape::{for_terminal, preview};
 use telegraph_interface::text::language::t;
 use telegraph_proto::account::Username;
@@ -246,13 +248,13 @@ impl Prompt {
 
     fn show_response(&mut self, response: &Response) {
         let text = match response {
-            Response::Peers { peers } if !peers.is_empty() => {
+            Response::Peers(PeerList { peers }) if !peers.is_empty() => {
                 let names = peers.iter().map(|peer| for_terminal(&peer.username, " "));
                 names.collect::<Vec<_>>().join("\n")
             }
-            other => output::to_text(other),
+            other => other.text(),
         };
-        if let Response::Messages { messages, more_unread: next } = response {
+        if let Response::Messages(Messages { messages, more_unread: next }) = response {
             self.screen.remark(&text);
             if *next > 0 {
                 self.screen.remark(&t!("more-new", next));

@@ -9,9 +9,10 @@ use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use peer_messaging::{Message, MessageId};
-use telegraph_interface::commands::perform::perform;
-use telegraph_interface::commands::request::{MessageRef, Outgoing, Request, Whom};
-use telegraph_interface::response::Response;
+use telegraph_interface::commands::arguments::MessageRef;
+use telegraph_interface::commands::entry::{Queue, Traits};
+use telegraph_interface::commands::messages::Outgoing;
+use telegraph_interface::commands::{Request, Response, perform};
 use telegraph_proto::account::Username;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
@@ -118,27 +119,19 @@ impl TaskQueue {
 
 impl Task {
     pub(crate) fn is_long(&self) -> bool {
-        matches!(self, Self::Perform(request) if request.is_long())
+        matches!(self, Self::Perform(request) if request.traits().is_long)
     }
 
     /// Returns the person that the task is about, or otherwise a word that is not a valid username.
     fn subject(&self) -> &str {
         match self {
             Self::Send { to: who, .. } | Self::Lookup(who) => who.as_str(),
-            Self::Perform(
-                Request::Accept(Whom { whom })
-                | Request::Ignore(Whom { whom })
-                | Request::Unblock(Whom { whom })
-                | Request::Block { whom: Some(whom) }
-                | Request::AcceptKey { username: whom, .. }
-                | Request::Timer { username: whom, .. },
-            ) => whom,
-            Self::Perform(Request::Peers | Request::Whoami | Request::Logout) => "(managers)",
-            Self::Perform(Request::Seen { .. } | Request::Devices | Request::Verify(_)) => {
-                "(managers)"
-            }
-            _ if self.is_long() => "(disk)",
-            Self::Perform(_) => "(store)",
+            Self::Perform(request) => match request.traits() {
+                Traits { queue: Queue::User, user: Some(who), .. } => who,
+                Traits { queue: Queue::Managers, .. } => "(managers)",
+                Traits { is_long: true, .. } => "(disk)",
+                _ => "(store)",
+            },
         }
     }
 }

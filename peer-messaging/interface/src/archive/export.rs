@@ -5,12 +5,14 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use peer_messaging::conversation::Retention;
 use peer_messaging::file::safe_name;
 use peer_messaging::link::ContactLink;
 use peer_messaging::{ExportPage, Merged, Message, Messenger};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file::{self, failed};
 use telegraph_sdk::password::Password;
@@ -19,7 +21,38 @@ use tokio::runtime::Handle;
 use crate::archive::container::{self, Purpose, Reader, invalid, read_part};
 use crate::archive::html::Document;
 use crate::response::row::MessageRow;
-use crate::response::{Exported, Imported};
+
+/// Content of an export.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
+pub struct Exported {
+    pub path: PathBuf,
+    pub encrypted: bool,
+    pub messages: u64,
+    pub files: u64,
+    /// Number of disappearing messages, which are left out.
+    pub disappearing: u64,
+    /// Numbers of the messages whose files could not be read.
+    pub unreadable: Vec<u64>,
+}
+
+/// Additions by an import.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
+pub struct Imported {
+    pub messages: u64,
+    pub files: u64,
+    /// Number of messages here that took an edit, a deletion, a reaction or a stage.
+    #[serde(default)]
+    pub changed: u64,
+    /// Number of messages here that keep another text or reaction than the export has.
+    #[serde(default)]
+    pub kept: u64,
+    /// Number of the newest message that was here before. The imported ones have higher numbers.
+    pub after: Option<u64>,
+    /// Contacts who have another key here than in the export.
+    pub other_keys: Vec<String>,
+    /// True if a retention is set, which deletes old ones of them again.
+    pub has_retention: bool,
+}
 
 /// Writes contacts, messages and files, encrypted.
 pub fn encrypted(

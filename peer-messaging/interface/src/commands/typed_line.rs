@@ -3,7 +3,11 @@
 use clap::error::ErrorKind;
 use clap::{Command, FromArgMatches, Subcommand};
 
-use crate::commands::request::{HistoryPage, MessageRef, Request};
+use crate::commands::Request;
+use crate::commands::arguments::MessageRef;
+use crate::commands::conversations::Timer;
+use crate::commands::history::{HistoryPage, Read};
+use crate::commands::messages::Edit;
 use crate::text::help;
 use crate::text::language::{Language, t};
 use crate::text::time::parse_duration;
@@ -70,16 +74,16 @@ impl<'a> TypedLine<'a> {
             ("read", Some(rest), _) if rest.starts_with('-') || rest.contains(' ') => {
                 Self::Invalid(t!("typed-read"))
             }
-            ("read", ..) => Self::Perform(Request::Read {
+            ("read", ..) => Self::Perform(Request::Read(Read {
                 with: rest.map(Into::into),
                 page: HistoryPage::Next,
                 limit: Some(READ_LIMIT),
                 peek: None,
                 by_time: Some(true),
-            }),
+            })),
             ("reply", _, Some((MessageRef::Number(number), text))) => Self::Reply(number, text),
             ("edit", _, Some((message, text))) => {
-                Self::Perform(Request::Edit { message, text: text.into(), markdown: false })
+                Self::Perform(Edit { message, text: text.into(), markdown: false }.into())
             }
             ("reply" | "edit", ..) => Self::Invalid(t!("typed-about", name)),
             _ => parse_request(name, rest.unwrap_or_default())
@@ -97,7 +101,7 @@ pub fn words(line: &str) -> impl Iterator<Item = &str> {
 /// Parses a name and a duration, which may have spaces without being quoted.
 fn parse_timer(arguments: &str) -> Option<Request> {
     let (name, time) = arguments.split_once(' ').filter(|_| !arguments.starts_with(['-', '"']))?;
-    Some(Request::Timer { username: name.into(), seconds: parse_duration(time).ok()? })
+    Some(Request::Timer(Timer { username: name.into(), seconds: parse_duration(time).ok()? }))
 }
 
 /// Parses a command of `telegraph`.
@@ -120,6 +124,8 @@ fn parse_request(name: &str, arguments: &str) -> Result<Request, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::commands::account::Peers;
+    use crate::commands::contacts::Block;
 
     #[test]
     fn the_first_character_tells_a_message_from_a_command() {
@@ -141,14 +147,11 @@ mod tests {
             ("/TO @bob ", TypedLine::SetRecipient(Some("bob"))),
             (
                 "/timer bob 5 min",
-                TypedLine::Perform(Request::Timer { username: "bob".into(), seconds: 300 }),
+                TypedLine::Perform(Timer { username: "bob".into(), seconds: 300 }.into()),
             ),
             ("/to", TypedLine::SetRecipient(None)),
-            ("/peers", TypedLine::Perform(Request::Peers)),
-            (
-                "/block 1a2b3c4d",
-                TypedLine::Perform(Request::Block { whom: Some("1a2b3c4d".into()) }),
-            ),
+            ("/peers", TypedLine::Perform(Peers {}.into())),
+            ("/block 1a2b3c4d", TypedLine::Perform(Block { whom: Some("1a2b3c4d".into()) }.into())),
             ("/reply #7 -5 \"degrees", TypedLine::Reply(7, "-5 \"degrees")),
             ("/quit", TypedLine::Quit),
             ("/help ", TypedLine::Help),

@@ -6,18 +6,18 @@ use crate::text::escape::{for_terminal, preview, quoted};
 use crate::text::language::t;
 use crate::text::time::{clock, timer};
 
-pub(super) fn contact(row: &ConversationRow) -> String {
+pub(crate) fn contact(row: &ConversationRow) -> String {
     let standing = [t!("standing", standing = row.standing)].into_iter();
     let all: Vec<String> = standing.chain(marks(row)).collect();
     for_terminal(&format!("{:<32} {} {}", who(row), short_id(row), all.join(", ")), " ")
 }
 
-pub(super) fn request(row: &ConversationRow) -> String {
+pub(crate) fn request(row: &ConversationRow) -> String {
     let who = row.username.as_deref().unwrap_or(short_id(row));
     t!("request", who, count = row.request_messages)
 }
 
-pub(super) fn summary(row: &ConversationRow) -> String {
+pub(crate) fn summary(row: &ConversationRow) -> String {
     let mut lines =
         vec![format!("{:<32} {}", who(row), marks(row).join(", ")).trim_end().to_owned()];
     if let Some(last) = &row.last_message {

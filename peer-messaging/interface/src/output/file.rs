@@ -1,7 +1,6 @@
-//! Files, exports and imports as text.
+//! Files as text.
 
 use crate::response::row::{ContentRow, MessageRow};
-use crate::response::{Exported, Imported};
 use crate::text::escape::{on_one_line, quoted};
 use crate::text::language::t;
 
@@ -55,25 +54,4 @@ pub fn size(bytes: u64) -> String {
     unit.map_or(format!("{bytes} B"), |(bits, name)| {
         format!("{:.1} {name}", bytes as f64 / f64::from(1 << bits))
     })
-}
-
-pub(super) fn exported(it: &Exported) -> String {
-    let Exported { messages, files, disappearing, .. } = *it;
-    let path = it.path.display();
-    let mut lines = vec![match it.encrypted {
-        true => t!("exported", path, messages, files),
-        false => t!("exported-plain", path, messages),
-    }];
-    lines.extend((disappearing > 0).then(|| t!("exported-without", disappearing)));
-    lines.extend(it.unreadable.iter().map(|number| t!("exported-unreadable", number)));
-    lines.join("\n")
-}
-
-pub(super) fn imported(it: &Imported) -> String {
-    let mut lines = vec![t!("imported", messages = it.messages, files = it.files)];
-    lines.extend((it.changed > 0).then(|| t!("imported-changed", count = it.changed)));
-    lines.extend((it.kept > 0).then(|| t!("imported-kept", count = it.kept)));
-    lines.extend(it.has_retention.then(|| t!("imported-retention")));
-    lines.extend(it.other_keys.iter().map(|who| t!("imported-other-key", who)));
-    lines.join("\n")
 }

@@ -31,9 +31,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use zeroize::Zeroizing;
 
-use crate::commands::perform::perform;
-use crate::commands::request::Request;
-use crate::response::Response;
+use crate::commands::status::Subscribed;
+use crate::commands::{Request, Response, perform};
 use crate::response::command_error::CommandError;
 use crate::socket::subscription::{self, EventRow};
 use crate::text::language::phrase;
@@ -196,7 +195,7 @@ async fn serve_connection(
             Err(error) => Err(CommandError::usage(phrase!("error-request", error))),
         };
         let reply = match outcome {
-            Ok(Response::Subscribed { cursor }) => match subscribers.try_acquire() {
+            Ok(Response::Subscribed(Subscribed { cursor })) => match subscribers.try_acquire() {
                 Ok(_place) => {
                     return stop
                         .run_until_cancelled(publish(stream, client, cursor))
@@ -220,7 +219,7 @@ async fn publish(
     let messenger = client.messenger().await.map_err(io::Error::other)?;
     let mut passing = subscription::passing(client, &messenger);
     let mut updates = subscription::updates(messenger, cursor);
-    write_line(&mut stream, &Reply::Ok(Response::Subscribed { cursor })).await?;
+    write_line(&mut stream, &Reply::Ok(Response::Subscribed(Subscribed { cursor }))).await?;
     loop {
         let event = tokio::select! {
             update = updates.next() => update.as_ref().map(EventRow::from),
@@ -274,12 +273,15 @@ pub fn schema() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::commands::status::Whoami;
+
+    const WHOAMI: Request = Request::Whoami(Whoami {});
 
     #[tokio::test]
     async fn where_no_process_listens_nothing_was_requested() {
         let directory = tempfile::tempdir().unwrap();
         assert!(!is_listening(directory.path()).await);
-        let asked = send_request(directory.path(), &Request::Whoami).await;
+        let asked = send_request(directory.path(), &WHOAMI).await;
         assert!(matches!(asked, Err(ControlError::NotListening(_))), "{asked:?}");
     }
 
@@ -294,7 +296,7 @@ mod tests {
                 BufReader::new(&mut stream).read_line(&mut asked).await.unwrap();
                 stream.write_all(response.as_bytes()).await.unwrap();
             };
-            let (asked, ()) = tokio::join!(send_request(directory.path(), &Request::Whoami), half);
+            let (asked, ()) = tokio::join!(send_request(directory.path(), &WHOAMI), half);
             assert!(matches!(asked, Err(ControlError::NoResponse(_))), "{asked:?}");
         }
     }

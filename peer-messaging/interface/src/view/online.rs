@@ -20,9 +20,7 @@ use tokio::sync::{Notify, broadcast, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::commands::perform::perform;
-use crate::commands::request::Request;
-use crate::response::Response;
+use crate::commands::{Request, Response, perform};
 use crate::response::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
 use crate::settings::staying::OnlineSettings;
 use crate::socket::control::ControlServer;
