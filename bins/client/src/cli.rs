@@ -364,6 +364,17 @@ mod tests {
     }
 
     #[test]
+    fn the_tables_of_the_manual_name_only_commands_that_exist() {
+        let tables = include_str!("../../../docs/client.md").split("| command | effect |").skip(1);
+        let rows = tables.flat_map(|it| it.lines().skip(2).take_while(|row| !row.is_empty()));
+        let names: Vec<_> = rows.filter_map(|row| row.split(['`', ' ']).nth(2)).collect();
+        assert!(
+            names.len() > 20 && names.iter().all(|it| Command::has_subcommand(it)),
+            "{names:?}"
+        );
+    }
+
+    #[test]
     fn the_command_line_is_consistent() {
         Arguments::command().debug_assert();
     }

@@ -1,7 +1,6 @@
 //! The `telegraph` program, from its arguments to its exit code.
 
 mod access;
-mod executor;
 mod history_printer;
 mod secrets;
 mod telemetry;
@@ -24,6 +23,7 @@ use telegraph_interface::commands::history::{HistoryPage, Read, Search};
 use telegraph_interface::commands::messages::Outgoing;
 use telegraph_interface::commands::status::Subscribe;
 use telegraph_interface::commands::storage::{Backup, Export, ExportFormat, Import};
+use telegraph_interface::opening::executor::{Executor, Warnings};
 use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
@@ -46,7 +46,6 @@ use crate::cli::safekeeping::Safekeeping;
 use crate::cli::{
     Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction, Strangers,
 };
-use crate::program::executor::{Executor, Warnings};
 use crate::program::history_printer::HistoryPrinter;
 use crate::prompt;
 

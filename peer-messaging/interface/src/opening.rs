@@ -1,5 +1,7 @@
 //! Takes a profile for this process, and reads its password.
 
+pub mod executor;
+
 use std::path::Path;
 use std::time::{Duration, Instant};
 

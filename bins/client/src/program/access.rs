@@ -4,6 +4,7 @@ use peer_messaging::RecoveryCode;
 use telegraph_interface::archive::backup;
 use telegraph_interface::commands::Response;
 use telegraph_interface::commands::account::{Enrolled, Recovered};
+use telegraph_interface::opening::executor::Warnings;
 use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
@@ -18,7 +19,6 @@ use telegraph_sdk::profile::{Profile, ProfileError};
 
 use crate::cli::Global;
 use crate::cli::safekeeping::{Archive, Recovery};
-use crate::program::executor::Warnings;
 use crate::program::secrets;
 
 /// Creates the account, then logs in: a user who registers wants to be logged in.

@@ -5,13 +5,12 @@ use std::io;
 
 use telegraph_interface::commands::history::{HistoryPage, Messages, Read, Showing, Shown};
 use telegraph_interface::commands::{Request, Response};
+use telegraph_interface::opening::executor::Executor;
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::response::row::MessageRow;
 use telegraph_interface::text::language::t;
-
-use crate::program::executor::Executor;
 
 /// Printer of a message history.
 pub(crate) struct HistoryPrinter {

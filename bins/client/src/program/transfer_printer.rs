@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use telegraph_interface::commands::arguments::MessageRef;
 use telegraph_interface::commands::files::{FileCommand, FileList, FileRef};
 use telegraph_interface::commands::{Request, Response};
+use telegraph_interface::opening::executor::Executor;
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
 use telegraph_interface::response::command_error::CommandError;
@@ -14,7 +15,6 @@ use telegraph_interface::text::language::t;
 use telegraph_sdk::error::{ERROR, TEMPORARY};
 
 use crate::cli::Global;
-use crate::program::executor::Executor;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

@@ -101,6 +101,7 @@ async fn wrong_requests_get_a_code_and_subscribers_leave_room_for_commands() {
         ] {
             assert_eq!(socket.ask(request)["err"]["code"], code);
         }
+        assert_eq!(socket.ask(r#"{"command":"link","ignored":1}"#)["ok"]["kind"], "link");
         let mut subscribers = Vec::new();
         for _ in 0..40 {
             let mut socket = Socket::of(&alice);

@@ -4,17 +4,6 @@ use std::io::ErrorKind::TimedOut;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use telegraph_interface::commands::arguments::{MessageRef, TargetStage};
-use telegraph_interface::commands::history::{HistoryPage, Read};
-use telegraph_interface::commands::messages::Outgoing;
-use telegraph_interface::commands::status::ShowStatus;
-use telegraph_interface::commands::{Request, Response, perform};
-use telegraph_interface::opening::{RETRY_INTERVAL, password};
-use telegraph_interface::output;
-use telegraph_interface::response::command_error::CommandError;
-use telegraph_interface::socket::control::{self, ControlError, ControlServer};
-use telegraph_interface::text::event_text::describe;
-use telegraph_interface::text::language::{phrase, t};
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::{CONFLICT, ClientError};
 use telegraph_sdk::event::ClientEvent;
@@ -26,6 +15,18 @@ use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 use tokio::time::timeout;
 
+use crate::commands::arguments::{MessageRef, TargetStage};
+use crate::commands::history::{HistoryPage, Read};
+use crate::commands::messages::Outgoing;
+use crate::commands::status::ShowStatus;
+use crate::commands::{Request, Response, perform};
+use crate::opening::{RETRY_INTERVAL, open_profile, password};
+use crate::output;
+use crate::response::command_error::CommandError;
+use crate::socket::control::{self, ControlError, ControlServer};
+use crate::text::event_text::describe;
+use crate::text::language::{phrase, t};
+
 /// Time for which a command without `run` stays to deliver what it has caused. The rest waits in
 /// the outbox.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -36,7 +37,8 @@ const RESPONSE_MARGIN: Duration = Duration::from_secs(5);
 const ATTEMPTS: usize = 5;
 
 /// Executor of a command: this process, or the one that holds the profile.
-pub(crate) struct Executor {
+#[derive(Debug)]
+pub struct Executor {
     options: Options,
     password_file: Option<PathBuf>,
     /// `None` when another process holds the profile.
@@ -44,10 +46,11 @@ pub(crate) struct Executor {
 }
 
 /// Prints the warnings about trust when a command ends, also if it has failed.
-pub(crate) struct Warnings(ManagerClient, Receiver<ClientEvent>);
+#[derive(Debug)]
+pub struct Warnings(ManagerClient, Receiver<ClientEvent>);
 
 impl Warnings {
-    pub(crate) fn of(client: &Client) -> Self {
+    pub fn of(client: &Client) -> Self {
         Self(client.managers().clone(), client.events())
     }
 }
@@ -76,7 +79,7 @@ fn waiting<T: Clone>(receiver: &mut Receiver<T>) -> Vec<T> {
 
 impl Executor {
     /// Opens the profile, or finds that another process holds it.
-    pub(crate) async fn select(
+    pub async fn select(
         options: Options,
         password_file: Option<PathBuf>,
     ) -> Result<Self, CommandError> {
@@ -92,7 +95,7 @@ impl Executor {
     }
 
     /// Unlocks what `request` needs, and goes online if it sends a message.
-    pub(crate) async fn prepare(&self, request: &Request) -> Result<(), CommandError> {
+    pub async fn prepare(&self, request: &Request) -> Result<(), CommandError> {
         let Some((client, _)) = &self.client else { return self.check_privacy(request).await };
         let old = match request {
             // Without a password, `whoami` shows only what is not sealed.
@@ -116,7 +119,7 @@ impl Executor {
 
     /// Performs the request. If the process that holds the profile ends while it sends a message,
     /// the next holder of the profile sends it. The message is sent only once.
-    pub(crate) async fn perform(&mut self, request: &Request) -> Result<Response, CommandError> {
+    pub async fn perform(&mut self, request: &Request) -> Result<Response, CommandError> {
         let Request::Send(Outgoing { id: Some(id), wait, .. }) = request else {
             return self.request(request).await;
         };
@@ -148,12 +151,12 @@ impl Executor {
     }
 
     /// Performs a request that must not, or need not, be repeated.
-    pub(crate) async fn request(&self, request: &Request) -> Result<Response, CommandError> {
+    pub async fn request(&self, request: &Request) -> Result<Response, CommandError> {
         self.attempt(request).await.unwrap_or_else(|error| Err(no_response(&error)))
     }
 
     /// Requests a page, also from an older program, which knows neither `after` nor `by_time`.
-    pub(crate) async fn read(&self, read: Read) -> Result<Response, CommandError> {
+    pub async fn read(&self, read: Read) -> Result<Response, CommandError> {
         let page = match read.page {
             HistoryPage::After(number) => HistoryPage::From(number.saturating_add(1)),
             page => page,
@@ -195,7 +198,7 @@ impl Executor {
     }
 
     /// Gives this process a moment to deliver what waits; with `listens`, the whole moment.
-    pub(crate) async fn linger(&self, listens: bool) {
+    pub async fn linger(&self, listens: bool) {
         let Some((client, _)) = &self.client else { return };
         let (Ok(messenger), deadline) = (
             client.messenger().await,
@@ -209,7 +212,7 @@ impl Executor {
     }
 
     /// Performs the requests of other commands, if this process holds the profile for long.
-    pub(crate) fn serve(&self) -> Option<ControlServer> {
+    pub fn serve(&self) -> Option<ControlServer> {
         let (client, _) = self.client.as_ref()?;
         ControlServer::bind(client.clone(), client.directory())
             .inspect_err(|error| output::note(&t!("no-socket", error)))
@@ -217,13 +220,13 @@ impl Executor {
     }
 
     /// Goes offline, and prints the warnings that arose meanwhile.
-    pub(crate) async fn finish(self) -> Result<(), CommandError> {
+    pub async fn finish(self) -> Result<(), CommandError> {
         let Some((client, _warnings)) = self.client else { return Ok(()) };
         client.go_offline().await.map_err(CommandError::from)
     }
 
     /// Fails if this command was asked for more privacy than the process has that would perform it.
-    pub(crate) async fn check_privacy(&self, request: &Request) -> Result<(), CommandError> {
+    pub async fn check_privacy(&self, request: &Request) -> Result<(), CommandError> {
         let Options { hidden, read_receipts, .. } = self.options;
         let traits = request.traits();
         let status = Request::Status(ShowStatus { message: None, wait: TargetStage::Pending });
