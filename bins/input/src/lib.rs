@@ -7,6 +7,7 @@
 use std::net::{Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+#[cfg(feature = "clap")]
 use clap::{Arg, Command};
 
 /// Returns a username or an account id without the `@` of a mention. It is not checked.
@@ -21,6 +22,7 @@ pub fn is_word(text: &str, word: &str) -> bool {
 }
 
 /// Makes all arguments that choose from a list of words take them in any case.
+#[cfg(feature = "clap")]
 pub fn any_case(command: Command) -> Command {
     let relax = |argument: Arg| {
         let has_words = argument.get_action().takes_values();
