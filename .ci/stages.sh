@@ -138,6 +138,8 @@ stage_rustdoc() {
 # use the crate that the workspace replaces (`[patch.crates-io]`).
 stage_packages() {
   need_compiler
+  git rev-parse || missing "a git clone"
+  peer-messaging/sdk/test-outside.sh
   unset RUSTC_WORKSPACE_WRAPPER
   local public=(telegraph-proto raft-core{,-client,-discovery,-disk,-log,-metrics,-net,-rpc,-types})
   cargo package --quiet "${public[@]/#/--package=}"

@@ -3,6 +3,7 @@
 mod account;
 mod derived_keys;
 pub mod enrol;
+pub(crate) mod inbox;
 mod messages;
 mod presence;
 mod recovery;

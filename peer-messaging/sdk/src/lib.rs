@@ -1,32 +1,20 @@
-//! Telegraph client: one profile for one user, with messages sent directly to the recipient.
+//! Telegraph for bots and other clients: an account, the directory and a running messenger.
 //!
-//! # The life of a sent message, as far as this crate goes
+//! 1. [`Client::open`] takes a [`profile`], which one process holds at a time. It believes only
+//!    managers of the authority in [`Trust`].
+//! 2. [`Client::register`] creates the account, and [`Client::login`] a session. Later starts need
+//!    only [`Client::unlock`], which asks no manager.
+//! 3. [`Client::go_online`] listens for other clients, and announces the signed address.
+//! 4. [`Client::send`] stores a message, which [`messaging`] delivers directly to its recipient.
+//!    The [`managers`] give the address, believed only as far as its [`person`] has signed it.
+//! 5. [`Client::inbox`] returns incoming messages, and [`Client::reply_once`] answers them.
+//!    [`Client::messenger`] has the rest: edits, files, contacts and search.
 //!
-//! 1. `telegraph send bob hello` is parsed into arguments (`cli.rs`) and then into a request
-//!    (`request.rs`), which `perform.rs` executes. If `telegraph run` holds the profile, the
-//!    request goes through its socket (`control.rs`). Otherwise this process opens the profile
-//!    itself (`profile.rs`): locked, closed to other users, with its secrets sealed
-//!    (`profile/vault.rs`).
-//! 2. The password opens the account (`client/enrol.rs` → `account.rs`): the key that signs.
-//! 3. [`client::Client::go_online`] (`client/presence.rs`) opens a listener for other clients,
-//!    signs the address and announces it to managers and contacts. Heartbeats keep the lease
-//!    (`presence.rs`).
-//! 4. [`client::Client::send`] (`client/messages.rs`) puts the message into the messenger's outbox.
-//!    From there on, peer-messaging handles it.
-//! 5. The messenger looks up bob's address (`directory.rs`). Any manager may answer (`managers.rs`,
-//!    one attempt is `managers/endpoint.rs`). The answer is believed only as far as bob signed it
-//!    (`person.rs`), and at first contact only if enough managers give the same one.
-//! 6. When a heartbeat's answer shows that bob is back online, the messenger tries again.
-//! 7. The outcome is printed (`output.rs`), with text of other users made safe for the terminal
-//!    (`escape.rs`).
+//! `docs/sdk.md` has the set-up and the limits of this example:
 //!
-//! # What this crate does not do
-//!
-//! It neither delivers nor stores messages (peer-messaging does), and contains no consensus code.
-//! It accepts no manager without the trusted authority ([`trust`]), takes no password from an
-//! argument ([`password`]), and stores no secret unencrypted. `web.rs`, `chat.rs` and `prompt.rs`
-//! are user interfaces, not interfaces for programs: those use the socket (`docs/interface.md`),
-//! `--json`, or this library.
+//! ```no_run
+#![doc = include_str!("../examples/echo.rs")]
+//! ```
 
 mod account;
 pub mod client;
@@ -51,3 +39,14 @@ pub use peer_messaging as messaging;
 pub use presence::port_mapping::PortMapping;
 /// Crate of the names and replies in this crate's functions.
 pub use telegraph_proto as proto;
+
+pub use account::password::Password;
+pub use client::Client;
+pub use client::inbox::{Inbox, Reply};
+pub use error::ClientError;
+pub use event::ClientEvent;
+pub use options::Options;
+pub use peer_messaging::content::NewMessage;
+pub use peer_messaging::message::{Message, MessageId, MessageKind};
+pub use telegraph_proto::account::Username;
+pub use trust::Trust;

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "what a test cannot go on without")]
 
 mod account;
+mod bot;
 mod diagnostics;
 mod distance;
 mod earlier_release;

@@ -27,7 +27,7 @@ async fn history(client: &Client, with: &str, least: usize) -> Vec<Message> {
     }
 }
 
-async fn reaches(client: &Client, id: MessageId, stage: DeliveryStage) {
+pub(crate) async fn reaches(client: &Client, id: MessageId, stage: DeliveryStage) {
     let reached = client.wait_for(id, stage.clone(), TIMEOUT).await.unwrap();
     assert!(reached >= stage, "wanted {stage:?}, is {reached:?}");
 }
