@@ -253,7 +253,7 @@ impl Client {
         self.inner.profile.directory()
     }
 
-    #[doc(hidden)]
+    /// Returns the options as they were given, without the settings saved in the profile.
     pub fn options(&self) -> &Options {
         &self.inner.options
     }

@@ -215,7 +215,6 @@ pub const NOT_ACCEPTED: u8 = 77;
 
 impl ClientError {
     /// Returns `true` if the profile's disk has no room.
-    #[doc(hidden)]
     pub fn is_disk_full(&self) -> bool {
         match self {
             Self::Store(it) | Self::Messenger(MessengerError::Store(it)) => {

@@ -17,7 +17,6 @@ use crate::profile::vault::Key;
 
 impl Client {
     /// Fails with [`ClientError::WrongPassword`] unless the password opens this profile.
-    #[doc(hidden)]
     pub async fn check_password(&self, password: &Password) -> Result<(), ClientError> {
         let account = self.state().await.account()?.clone();
         let vault = self.profile().vault()?.ok_or(ClientError::NoAccount)?;
