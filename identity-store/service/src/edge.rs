@@ -13,7 +13,6 @@ pub(crate) mod openapi;
 pub(crate) mod operations;
 pub mod probe;
 pub(crate) mod problem;
-mod reply_schema;
 pub(crate) mod response_body;
 pub(crate) mod rest;
 pub(crate) mod route;

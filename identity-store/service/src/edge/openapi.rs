@@ -3,24 +3,20 @@
 use serde_json::{Map, Value, json};
 
 use crate::edge::problem::ProblemKind;
-use crate::edge::reply_schema;
 use crate::edge::route::{Access, Route};
 use crate::edge::routes::routes;
-use crate::edge::schema::ValueFormat;
+use crate::edge::schema::{ValueFormat, components};
 
 /// Creates the OpenAPI 3.1 document of this interface.
 pub(crate) fn document() -> Value {
     let mut paths = Map::new();
-    let mut schemas = Map::new();
     for route in routes() {
         let path = paths.entry(route.path).or_insert_with(|| json!({}));
         path[route.method.to_ascii_lowercase()] = operation(route);
-        if let Some(schema) = route.request {
-            schemas.insert(schema.name.into(), schema.document());
-        }
     }
-    schemas.extend(reply_schema::schemas().map(|(name, schema)| (name.into(), schema)));
-    schemas.insert("Problem".into(), problem());
+    let mut schemas = components(routes().iter().filter_map(|route| route.request));
+    let kinds = ProblemKind::ALL.iter().map(|kind| format!("/problems/{}", kind.slug()));
+    schemas["Problem"]["properties"]["type"]["enum"] = kinds.collect();
     json!({
         "openapi": "3.1.0",
         "info": {
@@ -48,10 +44,9 @@ fn operation(route: &Route) -> Value {
         operation["security"] = json!([{ "session": [] }]);
     }
     if let Some(schema) = route.request {
-        let reference = format!("#/components/schemas/{}", schema.name);
         operation["requestBody"] = json!({
             "required": true,
-            "content": { "application/json": { "schema": { "$ref": reference } } },
+            "content": { "application/json": { "schema": named(schema.name) } },
         });
     }
     operation
@@ -64,15 +59,8 @@ fn parameters(route: &Route) -> Vec<Value> {
     };
     let in_path =
         route.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
-    let in_path = in_path.map(|name| {
-        let format = match name {
-            "account_id" => ValueFormat::AccountId,
-            "session_id" => ValueFormat::Id,
-            "ip" => ValueFormat::Ip,
-            _ => ValueFormat::Name,
-        };
-        parameter(name, "path", format)
-    });
+    let in_path = in_path
+        .map(|name| parameter(name, "path", ValueFormat::of(name).unwrap_or(ValueFormat::Name)));
     let in_query = route.query.iter().map(|(name, format)| parameter(name, "query", *format));
     let key = (route.path == "/login").then(|| {
         json!({
@@ -90,9 +78,9 @@ fn parameters(route: &Route) -> Vec<Value> {
 /// Returns one response per status. Problems with the same status share it, and differ in `type`.
 fn responses(route: &Route) -> Value {
     let mut responses = Map::new();
-    let mut content = reply_schema::content(route.reply);
+    let mut content = content_of(route.reply);
     if route.query.iter().any(|(name, _)| *name == "verbose") {
-        content["text/plain"] = reply_schema::content("text")["text/plain"].take();
+        content["text/plain"] = content_of("text")["text/plain"].take();
     }
     responses.insert("200".into(), json!({ "description": route.reply, "content": content }));
     // Sent before there is a request id, which a problem would contain.
@@ -107,7 +95,7 @@ fn responses(route: &Route) -> Value {
             .filter(|kind| kind.status().as_u16() == status)
             .map(|kind| kind.slug())
             .collect();
-        let problem = json!({ "schema": { "$ref": "#/components/schemas/Problem" } });
+        let problem = json!({ "schema": named("Problem") });
         responses.insert(
             status.to_string(),
             json!({
@@ -119,20 +107,24 @@ fn responses(route: &Route) -> Value {
     responses.into()
 }
 
-fn problem() -> Value {
-    let kinds: Vec<String> =
-        ProblemKind::ALL.iter().map(|kind| format!("/problems/{}", kind.slug())).collect();
-    json!({
+/// Returns the content of a successful response, by the name of its type in the table of routes.
+fn content_of(reply: &str) -> Value {
+    let message = match (reply, reply.strip_suffix("[]")) {
+        ("text", _) => return json!({ "text/plain": { "schema": { "type": "string" } } }),
+        ("document", _) => return json!({ "application/json": { "schema": { "type": "object" } } }),
+        ("sentence", _) => json!({ "type": "string" }),
+        (_, Some(element)) => json!({ "type": "array", "items": named(element) }),
+        (name, None) => named(name),
+    };
+    json!({ "application/json": { "schema": {
         "type": "object",
-        "required": ["type", "title", "status", "detail", "request_id"],
-        "properties": {
-            "type": { "type": "string", "enum": kinds },
-            "title": { "type": "string" },
-            "status": { "type": "integer" },
-            "detail": { "type": "string" },
-            "request_id": { "type": "string" },
-        },
-    })
+        "required": ["message", "status"],
+        "properties": { "message": message, "status": { "const": 200 } },
+    } } })
+}
+
+fn named(name: &str) -> Value {
+    json!({ "$ref": format!("#/components/schemas/{name}") })
 }
 
 #[cfg(test)]
@@ -148,7 +140,10 @@ mod tests {
             let secured = operation["security"].is_array();
             assert_eq!(secured, route.access == Access::Session, "{}", route.path);
             if let Some(schema) = route.request {
-                assert!(document["components"]["schemas"][schema.name].is_object());
+                let fields = &document["components"]["schemas"][schema.name]["properties"];
+                for name in fields.as_object().unwrap().keys() {
+                    assert!(ValueFormat::of(name).is_some(), "{name} has no limits");
+                }
             }
         }
         let reconnect = &document["paths"]["/users/reconnect/{ip}/{username}"]["put"];

@@ -1,8 +1,11 @@
-//! Schemas of request bodies, for programs that read `/openapi.json`. A test compares them with
-//! `telegraph_proto::rest`.
+//! Schemas of bodies, for programs that read `/openapi.json`. They are derived from
+//! `telegraph_proto::rest`, and completed with the limits of this manager.
 
 use identity_store::MAX_DEVICE_NAME;
-use serde_json::{Value, json};
+use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, SchemaGenerator};
+use serde_json::{Map, Value, json};
+use telegraph_proto::rest;
 
 use crate::api::directory::MAX_USERS;
 use crate::api::passwords::MAX_PASSWORD_BYTES;
@@ -13,17 +16,57 @@ use crate::edge::extract::MAX_BODY_BYTES;
 pub struct Schema {
     /// Name in the OpenAPI document.
     pub name: &'static str,
-    /// Fields of the object.
-    pub(super) fields: &'static [Field],
+    define: fn(&mut SchemaGenerator) -> schemars::Schema,
 }
 
-/// One field of a body.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Field {
-    pub(super) name: &'static str,
-    pub(super) format: ValueFormat,
-    pub(super) required: bool,
-    pub(super) description: &'static str,
+const fn body<T: JsonSchema>(name: &'static str) -> Schema {
+    Schema { name, define: SchemaGenerator::subschema_for::<T> }
+}
+
+pub(super) const REGISTER: Schema = body::<rest::RegisterRequest>("RegisterRequest");
+pub(super) const LOGIN: Schema = body::<rest::LoginRequest>("LoginRequest");
+pub(super) const HEARTBEAT: Schema = body::<rest::HeartbeatRequest>("HeartbeatRequest");
+pub(super) const RECONNECT: Schema = body::<rest::ReconnectRequest>("ReconnectRequest");
+pub(super) const PASSWORD_CHANGE: Schema = body::<rest::PasswordRequest>("PasswordRequest");
+pub(super) const RECOVERY_KEY: Schema = body::<rest::RecoveryKeyRequest>("RecoveryKeyRequest");
+pub(super) const RECOVERY: Schema = body::<rest::RecoveryRequest>("RecoveryRequest");
+pub(super) const DELETE: Schema = body::<rest::DeleteRequest>("DeleteRequest");
+
+/// Returns the schemas of these requests and of all replies, by the names of their types.
+pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map<String, Value> {
+    let settings = SchemaSettings::draft2020_12()
+        .with(|it| it.definitions_path = "/components/schemas".into());
+    let mut read = settings.clone().for_deserialize().into_generator();
+    for request in requests {
+        (request.define)(&mut read);
+    }
+    // A reply has all its fields, also those that a client can do without.
+    let mut written = settings.for_serialize().into_generator();
+    written.subschema_for::<(rest::Registered, rest::LoggedIn, rest::Peers, rest::Heartbeat)>();
+    written.subschema_for::<(rest::RecoveryKey, rest::Session, rest::Cluster, rest::Problem)>();
+    let mut schemas = read.take_definitions(false);
+    schemas.extend(written.take_definitions(false));
+    let objects = schemas.values_mut().filter_map(|it| it["properties"].as_object_mut());
+    objects.flatten().for_each(|(name, field)| complete(name, field));
+    // Only older managers leave it out.
+    schemas["Heartbeat"]["properties"]["address_sequence"]["type"] = "integer".into();
+    schemas
+}
+
+/// Gives a derived field its limits, in a form that does not depend on Rust's types.
+fn complete(name: &str, field: &mut Value) {
+    let description = field["description"].as_str().unwrap_or_default().replace('\n', " ");
+    if let Some(format) = ValueFormat::of(name) {
+        *field = match field["type"].is_array() {
+            true => json!({ "anyOf": [format.document(), { "type": "null" }] }),
+            false => format.document(),
+        };
+    } else if let Some(variants) = field["oneOf"].as_array() {
+        *field = json!({ "enum": Vec::from_iter(variants.iter().map(|it| &it["const"])) });
+    } else if let Some(keywords) = field.as_object_mut() {
+        keywords.retain(|keyword, _| keyword != "format" && keyword != "default");
+    }
+    field["description"] = description.into();
 }
 
 /// Format of a field, of a part of the path, or of a query parameter.
@@ -42,35 +85,9 @@ pub(super) enum ValueFormat {
     Ip,
     Port,
     Limit,
+    Token,
+    Time,
     Text,
-}
-
-impl Schema {
-    /// Returns the schema in the form of OpenAPI 3.1.
-    pub(super) fn document(&self) -> Value {
-        let required: Vec<&str> =
-            self.fields.iter().filter(|field| field.required).map(|field| field.name).collect();
-        let properties: serde_json::Map<String, Value> = self
-            .fields
-            .iter()
-            .map(|field| {
-                let mut format = field.format.document();
-                if !field.required
-                    && !matches!(field.format, ValueFormat::Names | ValueFormat::DeviceName)
-                {
-                    format = or_null(format);
-                }
-                format["description"] = field.description.into();
-                (field.name.to_owned(), format)
-            })
-            .collect();
-        json!({
-            "type": "object",
-            "additionalProperties": false,
-            "required": required,
-            "properties": properties,
-        })
-    }
 }
 
 /// Pattern of usernames. They are stored and returned in lower case.
@@ -81,6 +98,27 @@ const BASE64: &str = "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=|\
                       [A-Za-z0-9+/][AQgw]==)?$";
 
 impl ValueFormat {
+    /// Returns the format of a field or a part of a path. A name has the same one in all routes.
+    pub(super) fn of(name: &str) -> Option<Self> {
+        Some(match name {
+            "username" | "next" => Self::Name,
+            "watch" => Self::Names,
+            "account_id" => Self::AccountId,
+            "device_id" | "session_id" | "cluster_id" | "instance_id" => Self::Id,
+            "device_name" => Self::DeviceName,
+            "password" | "old_password" | "new_password" | "proof" => Self::Password,
+            "public_key" => Self::Key,
+            "sealed_by_password" | "sealed_by_recovery_code" => Self::SealedKey,
+            "statement" | "address_statement" | "register_statement" => Self::Statement,
+            "ip" => Self::Ip,
+            "port" => Self::Port,
+            "token" => Self::Token,
+            "last_seen" => Self::Time,
+            "invitation" => Self::Text,
+            _ => return None,
+        })
+    }
+
     /// Returns the JSON schema of accepted values, as far as it can be expressed. JSON schemas
     /// count lengths in characters and we count bytes, which is the same for ASCII.
     pub(super) fn document(self) -> Value {
@@ -126,189 +164,18 @@ impl ValueFormat {
             }),
             ValueFormat::Port => json!({ "type": "integer", "minimum": 1, "maximum": 65535 }),
             ValueFormat::Limit => json!({ "type": "integer", "minimum": 1, "maximum": MAX_USERS }),
+            ValueFormat::Token => text("^tg_[A-Za-z0-9_-]{43,64}$"),
+            ValueFormat::Time => json!({ "type": "string", "format": "date-time" }),
             ValueFormat::Text => json!({ "type": "string" }),
         }
     }
 }
 
-/// Returns a schema that also allows `null`.
-pub(super) fn or_null(schema: Value) -> Value {
-    json!({ "anyOf": [schema, { "type": "null" }] })
-}
-
-const fn required(name: &'static str, format: ValueFormat, description: &'static str) -> Field {
-    Field { name, format, required: true, description }
-}
-
-const fn optional(name: &'static str, format: ValueFormat, description: &'static str) -> Field {
-    Field { name, format, required: false, description }
-}
-
-const USERNAME: Field = required("username", ValueFormat::Name, "2 to 32 of a-z 0-9 . _ -");
-const PASSWORD: Field =
-    required("password", ValueFormat::Password, "What stands for the password.");
-const DEVICE: Field = required("device_id", ValueFormat::Id, "32 hexadecimal digits.");
-
-/// `POST /register`.
-pub(super) const REGISTER: Schema = Schema {
-    name: "RegisterRequest",
-    fields: &[
-        USERNAME,
-        PASSWORD,
-        required("public_key", ValueFormat::Key, "The account's Ed25519 key."),
-        required(
-            "sealed_by_password",
-            ValueFormat::SealedKey,
-            "The secret key, sealed under the password.",
-        ),
-        required(
-            "sealed_by_recovery_code",
-            ValueFormat::SealedKey,
-            "The same under the recovery code.",
-        ),
-        required(
-            "statement",
-            ValueFormat::Statement,
-            "A REGISTER statement over name, key, sealed keys' hash.",
-        ),
-        DEVICE,
-        optional("invitation", ValueFormat::Text, "Code, where registration is by invitation."),
-    ],
-};
-
-/// `POST /login`.
-pub(super) const LOGIN: Schema = Schema {
-    name: "LoginRequest",
-    fields: &[
-        USERNAME,
-        PASSWORD,
-        DEVICE,
-        optional(
-            "device_name",
-            ValueFormat::DeviceName,
-            "For the list of sessions; at most 64 bytes.",
-        ),
-        optional("ip", ValueFormat::Ip, "Where the client listens; with port and statement."),
-        optional("port", ValueFormat::Port, "Port of ip."),
-        optional(
-            "address_statement",
-            ValueFormat::Statement,
-            "An ADDRESS statement that names ip and port.",
-        ),
-    ],
-};
-
-/// `POST /heartbeat`.
-pub(super) const HEARTBEAT: Schema = Schema {
-    name: "HeartbeatRequest",
-    fields: &[
-        USERNAME,
-        optional("watch", ValueFormat::Names, "Whose presence the caller waits for."),
-    ],
-};
-
-/// `PUT /users/reconnect/{ip}/{username}`.
-pub(super) const RECONNECT: Schema = Schema {
-    name: "ReconnectRequest",
-    fields: &[
-        required("port", ValueFormat::Port, "Port of the IP in the path."),
-        required(
-            "address_statement",
-            ValueFormat::Statement,
-            "An ADDRESS statement that names ip and port.",
-        ),
-    ],
-};
-
-/// `POST /account/password`.
-pub(super) const PASSWORD_CHANGE: Schema = Schema {
-    name: "PasswordRequest",
-    fields: &[
-        required("old_password", ValueFormat::Password, "What stood for the old password."),
-        required("new_password", ValueFormat::Password, "What stands for the new one."),
-        required(
-            "sealed_by_password",
-            ValueFormat::SealedKey,
-            "The secret key, sealed under the new one.",
-        ),
-        required(
-            "sealed_by_recovery_code",
-            ValueFormat::SealedKey,
-            "The same under the recovery code.",
-        ),
-        required(
-            "statement",
-            ValueFormat::Statement,
-            "A PASSWORD statement over the sealed keys' hash.",
-        ),
-    ],
-};
-
-const PROOF: Field = required("proof", ValueFormat::Password, "What stands for the recovery code.");
-
-/// `POST /recovery/key`.
-pub(super) const RECOVERY_KEY: Schema =
-    Schema { name: "RecoveryKeyRequest", fields: &[USERNAME, PROOF] };
-
-/// `POST /recovery`.
-pub(super) const RECOVERY: Schema = Schema {
-    name: "RecoveryRequest",
-    fields: &[
-        PROOF,
-        required("new_password", ValueFormat::Password, "What stands for the new password."),
-        required("sealed_by_password", ValueFormat::SealedKey, "The secret key, sealed under it."),
-        required("sealed_by_recovery_code", ValueFormat::SealedKey, "The same under a new code."),
-        required("statement", ValueFormat::Statement, "A PASSWORD statement over their hash."),
-    ],
-};
-
-/// `DELETE /account`.
-pub(super) const DELETE: Schema = Schema {
-    name: "DeleteRequest",
-    fields: &[PASSWORD, required("statement", ValueFormat::Statement, "A DELETE statement.")],
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde::Serialize;
-    use serde::de::DeserializeOwned;
     use telegraph_proto::account::Username;
-    use telegraph_proto::rest;
 
-    /// Checks that the fields of a schema are those of the type `T`, and that exactly the required
-    /// ones must be present.
-    fn holds<T: Serialize + DeserializeOwned>(schema: &Schema) {
-        let value = |field: &Field| match field.format {
-            ValueFormat::Key | ValueFormat::SealedKey | ValueFormat::Statement => json!("YQ=="),
-            ValueFormat::Port | ValueFormat::Limit => json!(1),
-            ValueFormat::Names => json!([]),
-            _ => json!("a"),
-        };
-        let all: serde_json::Map<String, Value> =
-            schema.fields.iter().map(|field| (field.name.into(), value(field))).collect();
-        let read: T = serde_json::from_value(all.clone().into()).unwrap();
-        let mut written = serde_json::to_value(read).unwrap();
-        assert_eq!(written.as_object_mut().unwrap().len(), all.len(), "{}", schema.name);
-        for field in schema.fields {
-            let mut without = all.clone();
-            without.remove(field.name);
-            let read = serde_json::from_value::<T>(without.into());
-            assert_eq!(read.is_err(), field.required, "{} {}", schema.name, field.name);
-        }
-    }
-
-    #[test]
-    fn the_described_bodies_are_the_bodies_that_are_read() {
-        holds::<rest::RegisterRequest>(&REGISTER);
-        holds::<rest::LoginRequest>(&LOGIN);
-        holds::<rest::HeartbeatRequest>(&HEARTBEAT);
-        holds::<rest::ReconnectRequest>(&RECONNECT);
-        holds::<rest::PasswordRequest>(&PASSWORD_CHANGE);
-        holds::<rest::DeleteRequest>(&DELETE);
-        holds::<rest::RecoveryKeyRequest>(&RECOVERY_KEY);
-        holds::<rest::RecoveryRequest>(&RECOVERY);
-    }
     /// Returns all texts of up to four of these characters.
     fn texts(of: &str) -> Vec<String> {
         let (mut all, mut last) = (vec![String::new()], vec![String::new()]);
