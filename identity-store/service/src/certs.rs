@@ -12,6 +12,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use chrono::Datelike as _;
 use raft_core::Tls;
 use raft_core_disk::{Disk as _, RealDisk, text};
 use rcgen::{
@@ -30,10 +31,10 @@ pub const SERVER_NAME: &str = "telegraph-manager";
 /// Name of every authority that this program makes.
 const AUTHORITY_NAME: &str = "Telegraph cluster authority";
 /// Years until the authority expires.
-const AUTHORITY_YEARS: u64 = 20;
+const AUTHORITY_YEARS: i32 = 20;
 /// Years until a certificate expires. Long enough not to surprise operators, because there is no
 /// automatic renewal yet.
-const CERTIFICATE_YEARS: u64 = 10;
+const CERTIFICATE_YEARS: i32 = 10;
 
 /// Error of creating, reading or renewing certificates.
 #[derive(Debug, thiserror::Error)]
@@ -329,12 +330,12 @@ fn dns_name(host: &str) -> Result<SanType, CertificateError> {
 }
 
 /// Sets the validity period. It begins yesterday, so that a slow clock accepts the certificate.
-fn valid_for(params: &mut CertificateParams, years: u64) {
-    let (year, month, day) = clock::civil_date(clock::unix_ms().saturating_sub(86_400_000));
-    let year_of = |year: u64| i32::try_from(year).unwrap_or(4000);
-    params.not_before = rcgen::date_time_ymd(year_of(year), month, day);
+fn valid_for(params: &mut CertificateParams, years: i32) {
+    let yesterday = clock::utc(clock::unix_ms().saturating_sub(86_400_000));
+    let (year, month, day) = (yesterday.year(), yesterday.month() as u8, yesterday.day() as u8);
+    params.not_before = rcgen::date_time_ymd(year, month, day);
     // Every month of every year has a 28th day.
-    params.not_after = rcgen::date_time_ymd(year_of(year + years), month, day.min(28));
+    params.not_after = rcgen::date_time_ymd(year + years, month, day.min(28));
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, CertificateError> {

@@ -4,9 +4,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use chrono::{DateTime, SecondsFormat, Utc};
 use tokio::sync::Mutex;
-
-const MS_PER_DAY: u64 = 86_400_000;
 
 /// This manager's knowledge of log time.
 #[derive(Debug, Default)]
@@ -39,48 +38,13 @@ pub fn unix_ms() -> u64 {
 
 /// Formats a time as RFC 3339 in UTC with milliseconds: `2026-11-23T21:08:55.042Z`.
 pub(crate) fn rfc3339(unix_ms: u64) -> String {
-    let (year, month, day) = civil_date(unix_ms);
-    let of_day = unix_ms % MS_PER_DAY;
-    let (hour, minute) = (of_day / 3_600_000, of_day / 60_000 % 60);
-    let (second, milli) = (of_day / 1000 % 60, of_day % 1000);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{milli:03}Z")
+    utc(unix_ms).to_rfc3339_opts(SecondsFormat::Millis, true)
 }
 
-/// Returns the year, month (1 to 12) and day (1 to 31) of a time, in UTC and the proleptic
-/// Gregorian calendar.
-pub(crate) fn civil_date(unix_ms: u64) -> (u64, u8, u8) {
-    let mut days = unix_ms / MS_PER_DAY;
-    // 400 years always have 146,097 days. The remaining years are counted one by one.
-    let mut year = 1970 + days / 146_097 * 400;
-    days %= 146_097;
-    while days >= days_of_year(year) {
-        days -= days_of_year(year);
-        year += 1;
-    }
-    let mut month: u8 = 1;
-    while days >= days_of_month(year, month) {
-        days -= days_of_month(year, month);
-        month += 1;
-    }
-    let day = u8::try_from(days + 1).unwrap_or(31);
-    (year, month, day)
-}
-
-fn days_of_year(year: u64) -> u64 {
-    if is_leap(year) { 366 } else { 365 }
-}
-
-fn days_of_month(year: u64, month: u8) -> u64 {
-    match month {
-        4 | 6 | 9 | 11 => 30,
-        2 if is_leap(year) => 29,
-        2 => 28,
-        _ => 31,
-    }
-}
-
-fn is_leap(year: u64) -> bool {
-    year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))
+/// Converts a time to the calendar. One beyond its range becomes its last moment.
+pub(crate) fn utc(unix_ms: u64) -> DateTime<Utc> {
+    let time = i64::try_from(unix_ms).ok().and_then(DateTime::from_timestamp_millis);
+    time.unwrap_or(DateTime::<Utc>::MAX_UTC)
 }
 
 #[cfg(test)]

@@ -104,8 +104,7 @@ async fn make_if_due(
     }
     let current = node.wait_for_read(ReadLevel::Linearizable, READ_TIMEOUT).await;
     current.map_err(|error| error.to_string())?;
-    let now = clock::rfc3339(clock::unix_ms()).replace(['-', ':'], "");
-    let time = now.split('.').next().unwrap_or_default();
+    let time = clock::utc(clock::unix_ms()).format("%Y%m%dT%H%M%S").to_string();
     let path = schedule.directory.join(format!("{}{time}Z{}", NAME.0, NAME.1));
     let made = node.backup(&path).await.map_err(|error| error.to_string())?;
     metrics.last_backup.set(Duration::from_millis(made.time_unix_ms));
