@@ -1,41 +1,33 @@
 //! The commands of `telegraph-manager`.
 
 mod account;
-mod assembly;
 mod backup;
+mod certs;
 mod config;
-mod dev;
 mod doctor;
-mod duration;
-mod flags;
 mod maintenance;
 mod member;
-mod members;
-mod overview;
-pub(crate) mod print;
-mod query;
 mod restore;
 mod serve;
-mod setting_list;
-mod settings;
-mod settings_file;
-mod status_page;
-mod systemd;
+mod status;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::error::ContextKind;
-use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use raft_core::error::{StartError, StopReason};
 use telegraph_input::any_case;
 use telegraph_service::admin::AdminError;
-use telegraph_service::certs::rotation::RotationStep;
-use telegraph_service::certs::{self, Files};
+use telegraph_service::operator::query::{NoAnswer, NotServing};
 use telegraph_service::probe::ProbeError;
 use telegraph_service::{ManagerError, troubleshooting};
+
+use crate::print;
+use crate::settings::args::SocketArgs;
+use crate::settings::file::SettingsError;
 
 /// Exit code by which a supervisor knows that restarting the manager cannot help.
 const MUST_NOT_START: u8 = 4;
@@ -83,17 +75,17 @@ enum Command {
     Serve(Box<serve::ServeArgs>),
     /// Create and inspect certificates.
     #[command(subcommand)]
-    Certs(CertsCommand),
+    Certs(certs::CertsCommand),
     /// Exit with 0 when a manager is ready (or, with --live, alive), with 3 when it is not.
     Health {
         #[command(flatten)]
-        query: query::QueryArgs,
+        query: status::QueryArgs,
         /// Check only whether the process answers. Use this for a container's health check.
         #[arg(long)]
         live: bool,
     },
     /// Show the state of all managers of a cluster.
-    Status(query::StatusArgs),
+    Status(status::StatusArgs),
     /// Look for what often goes wrong: certificate, disk, ports, names, leader, distance, clocks
     /// and limits. Takes the settings of `serve`, and works whether the manager runs or not.
     Doctor {
@@ -126,11 +118,11 @@ enum Command {
         /// without --log.
         filter: Option<String>,
         #[command(flatten)]
-        socket: member::SocketArgs,
+        socket: SocketArgs,
     },
     /// Copy a running manager's view of the accounts into smaller files. Managers do this by
     /// themselves when it is worth it.
-    Compact(member::SocketArgs),
+    Compact(SocketArgs),
     /// Show the settings in force, or describe all of them.
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -146,69 +138,14 @@ enum Command {
     },
 }
 
-#[derive(Debug, Subcommand)]
-enum CertsCommand {
-    /// Create an authority and the managers' certificate: ca.pem, ca.key, manager.pem, manager.key.
-    Init {
-        #[command(flatten)]
-        issue: IssueArgs,
-        /// Change nothing and succeed if managers have their files already.
-        #[arg(long)]
-        if_missing: bool,
-    },
-    /// Replace the managers' certificate with a new one, signed with the authority's key. It is
-    /// valid for the names of the old one and those of --host. Running managers load it when it
-    /// replaces their files.
-    Renew(IssueArgs),
-    /// Change the authority in three steps. Each call takes the next one, and says where the files
-    /// have to go before another call.
-    Rotate(FilesArgs),
-    /// Print the SHA-256 fingerprint of an authority.
-    Fingerprint {
-        /// The authority's certificate.
-        #[arg(value_name = "FILE", required_unless_present = "ca")]
-        file: Option<PathBuf>,
-        /// The same file, given as a flag.
-        #[arg(long, value_name = "FILE", conflicts_with = "file")]
-        ca: Option<PathBuf>,
-    },
-}
-
-#[derive(Debug, Args)]
-struct FilesArgs {
-    /// Directory of the certificate files. `init` never overwrites a file.
-    #[arg(long, value_name = "DIR")]
-    dir: PathBuf,
-    /// The authority's key, if it is not `ca.key` in that directory.
-    #[arg(long, value_name = "FILE")]
-    ca_key: Option<PathBuf>,
-}
-
-impl FilesArgs {
-    fn files(self) -> Files {
-        let files = Files::of(&self.dir);
-        Files { ca_key: self.ca_key.unwrap_or(files.ca_key), ..files }
-    }
-}
-
-#[derive(Debug, Args)]
-struct IssueArgs {
-    #[command(flatten)]
-    files: FilesArgs,
-    /// Additional host name or IP address of a manager, for clients that check it. Telegraph's own
-    /// clients check for `telegraph-manager`, which is always included. Repeatable.
-    #[arg(long, value_name = "NAME")]
-    host: Vec<String>,
-}
-
 /// Runs a command.
 pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
     match program.command {
         Command::Serve(args) => serve::run(*args).await,
-        Command::Certs(command) => run_certs(command),
-        Command::Health { query, live } => query::health(&query, live).await,
-        Command::Status(args) => query::status(&args).await,
-        Command::Doctor { target, json } => doctor::run(*target, json).await,
+        Command::Certs(command) => certs::run(command),
+        Command::Health { query, live } => status::health(&query, live).await,
+        Command::Status(args) => status::status(&args).await,
+        Command::Doctor { target, json } => doctor::run(target.settings.read()?, json).await,
         Command::Member(command) => member::run(command).await,
         Command::Backup(args) => backup::run(args).await,
         Command::Restore(args) => restore::from_backup(*args).await,
@@ -247,72 +184,6 @@ fn innermost_arguments() -> ArgMatches {
     arguments
 }
 
-fn run_certs(command: CertsCommand) -> anyhow::Result<ExitCode> {
-    const MOUNTS: &str = "a container that mounts single files sees the new ones after a restart";
-    // Shows what a replaced file cannot keep.
-    let log = tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false);
-    let _log = tracing::subscriber::set_default(log.with_writer(std::io::stderr).finish());
-    match command {
-        CertsCommand::Init { issue, if_missing } => init(issue, if_missing),
-        CertsCommand::Renew(IssueArgs { files, host }) => {
-            let files = files.files();
-            files.renew(&host)?;
-            print::line(&format!("{}  for managers, new", files.cert.display()));
-            print::line(&format!("{}  for managers, new", files.key.display()));
-            print::line(MOUNTS);
-            Ok(ExitCode::SUCCESS)
-        }
-        CertsCommand::Rotate(files) => {
-            let files = files.files();
-            let step = files.rotate()?;
-            let (ca, cert, key) = (files.ca.display(), files.cert.display(), files.key.display());
-            print::line(&match step {
-                RotationStep::Announced => format!(
-                    "step 1 of 3: copy {ca} to all managers, which take it up in seconds. Clients \
-                     learn it within a minute of being online. Call this again when all were, \
-                     perhaps in some weeks: others will need the file by hand"
-                ),
-                RotationStep::Switched => {
-                    format!(
-                        "step 2 of 3: copy {cert} and {key} to all managers, then call this \
-                         again, which leaves only the new authority in {ca}"
-                    )
-                }
-                RotationStep::Completed => {
-                    format!(
-                        "step 3 of 3: copy {ca} to all managers. The old authority is gone, and \
-                         another call would begin the next rotation"
-                    )
-                }
-            });
-            print::line(MOUNTS);
-            Ok(ExitCode::SUCCESS)
-        }
-        CertsCommand::Fingerprint { file, ca } => {
-            let path = file.or(ca).unwrap_or_default();
-            let at = || path.display().to_string();
-            let pem = raft_core_disk::text::read_pem(&path).with_context(at)?;
-            print::line(&certs::fingerprint(&pem).with_context(at)?);
-            Ok(ExitCode::SUCCESS)
-        }
-    }
-}
-
-fn init(args: IssueArgs, if_missing: bool) -> anyhow::Result<ExitCode> {
-    let files = args.files.files();
-    match if_missing {
-        true => files.initialise_if_missing(&args.host)?,
-        false => files.initialise(&args.host)?,
-    }
-    let fingerprint = certs::fingerprint(&files.read()?.ca_pem)?;
-    print::line(&format!("{}  for managers and clients", files.ca.display()));
-    print::line(&format!("{}  for nobody: keep it off the managers", files.ca_key.display()));
-    print::line(&format!("{}  for managers", files.cert.display()));
-    print::line(&format!("{}  for managers", files.key.display()));
-    print::line(&format!("fingerprint {fingerprint}"));
-    Ok(ExitCode::SUCCESS)
-}
-
 /// Returns advice that the error itself does not contain, if there is any.
 pub(crate) fn advice(error: &anyhow::Error) -> Option<&'static str> {
     let error = error.downcast_ref::<ManagerError>()?;
@@ -325,14 +196,13 @@ pub(crate) fn advice(error: &anyhow::Error) -> Option<&'static str> {
 
 /// Returns the exit code for an error.
 pub(crate) fn exit_code(error: &anyhow::Error) -> ExitCode {
-    if error.is::<settings_file::SettingsError>() {
+    if error.is::<SettingsError>() {
         return ExitCode::from(2);
     }
     if error.downcast_ref::<ManagerError>().is_some_and(ManagerError::is_final) {
         return ExitCode::from(MUST_NOT_START);
     }
-    if error.is::<AdminError>() || error.is::<query::NoAnswer>() || error.is::<print::NotServing>()
-    {
+    if error.is::<AdminError>() || error.is::<NoAnswer>() || error.is::<NotServing>() {
         return ExitCode::from(UNREACHABLE);
     }
     match error.downcast_ref::<ProbeError>() {

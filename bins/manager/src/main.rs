@@ -1,6 +1,8 @@
 //! `telegraph-manager`: an identity manager, and the commands that its operator needs.
 
 mod cli;
+mod print;
+mod settings;
 
 use std::process::ExitCode;
 
@@ -16,7 +18,7 @@ async fn main() -> ExitCode {
     match cli::run(cli::Program::read()).await {
         Ok(code) => code,
         Err(error) => {
-            cli::print::error(&error, cli::advice(&error));
+            print::error(&error, cli::advice(&error));
             cli::exit_code(&error)
         }
     }

@@ -4,8 +4,6 @@
 use std::io::{self, Write};
 
 use telegraph_proto::diagnosis::with_causes;
-use telegraph_service::troubleshooting::{STARTING, WAS_REMOVED};
-use tonic::Status;
 
 /// Prints a line of data.
 pub(crate) fn line(text: &str) {
@@ -27,20 +25,6 @@ pub(crate) fn table(rows: &[Vec<String>]) {
         line(cells.collect::<Vec<_>>().join("  ").trim_end());
     }
 }
-
-/// Converts the answer of a manager that did not do what it was asked for.
-pub(crate) fn status(status: Status) -> anyhow::Error {
-    match status.message() {
-        STARTING => NotServing(STARTING).into(),
-        WAS_REMOVED => NotServing(WAS_REMOVED).into(),
-        message => anyhow::Error::msg(message.to_owned()),
-    }
-}
-
-/// Answer of a manager that takes no commands yet, or no more.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(crate) struct NotServing(&'static str);
 
 /// Prints something to note beside a result.
 pub(crate) fn warning(text: &str) {

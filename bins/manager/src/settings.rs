@@ -1,6 +1,13 @@
 //! Settings of `serve`. Flags take precedence over the environment, then the TOML file, then the
 //! defaults.
 
+pub(crate) mod args;
+pub(crate) mod assembly;
+pub(crate) mod file;
+pub(crate) mod flags;
+pub(crate) mod list;
+pub(crate) mod members;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,12 +20,11 @@ use telegraph_service::certs::Files;
 use telegraph_service::telemetry::LogFormat;
 use telegraph_service::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy};
 
-use crate::cli::assembly::{HostFlag, RAFT_PORT, ScanFlag, Sources, assembly};
-use crate::cli::duration::DurationFlag;
-use crate::cli::flags::{ClusterFlag, DiscoveryListen, OwnNetworkFlag};
-use crate::cli::members::MemberFlag;
-use crate::cli::setting_list::{nearest_to_unknown, settings_of};
-use crate::cli::settings_file::{SettingsError, read_toml};
+use crate::settings::assembly::{HostFlag, RAFT_PORT, ScanFlag, Sources, assembly};
+use crate::settings::file::{SettingsError, read_toml};
+use crate::settings::flags::{ClusterFlag, DiscoveryListen, DurationFlag, OwnNetworkFlag};
+use crate::settings::list::{nearest_to_unknown, settings_of};
+use crate::settings::members::MemberFlag;
 
 /// All settings. Each has the same name as a flag, in the environment and in the file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args, Deserialize)]
@@ -157,7 +163,7 @@ pub(crate) struct Settings {
     pub(crate) attempts_per_network: Option<u32>,
     /// Callers who can register at this manager. Give all managers the same [default: open].
     #[arg(long, env = "TELEGRAPH_REGISTRATION", value_name = "WHO")]
-    #[serde(deserialize_with = "crate::cli::flags::word")]
+    #[serde(deserialize_with = "crate::settings::flags::word")]
     pub(crate) registration: Option<RegistrationPolicy>,
     /// Directory for backups, which this manager makes by itself.
     #[arg(long, env = "TELEGRAPH_BACKUP_DIR", value_name = "DIR")]
@@ -170,7 +176,7 @@ pub(crate) struct Settings {
     pub(crate) backup_keep: Option<usize>,
     /// Format of the logs: lines for people, or JSON [default: pretty].
     #[arg(long, env = "TELEGRAPH_LOG_FORMAT", value_name = "FORMAT")]
-    #[serde(deserialize_with = "crate::cli::flags::word")]
+    #[serde(deserialize_with = "crate::settings::flags::word")]
     pub(crate) log_format: Option<LogFormat>,
     /// Filter for the logs, for example `info,telegraph_manager=debug` [default: info for
     /// Telegraph, warn for other libraries].

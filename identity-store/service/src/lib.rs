@@ -34,6 +34,8 @@ mod edge;
 #[doc(hidden)]
 pub mod fuzzing;
 mod limits;
+#[doc(hidden)]
+pub mod operator;
 mod presence;
 mod server;
 mod storage;

@@ -11,11 +11,11 @@ use telegraph_proto::admin::{
     ListAccountsRequest,
 };
 use telegraph_proto::text::printable;
-use telegraph_service::admin;
+use telegraph_service::operator::query::refusal;
 
-use crate::cli::duration::DurationFlag;
-use crate::cli::member::SocketArgs;
-use crate::cli::print;
+use crate::print;
+use crate::settings::args::SocketArgs;
+use crate::settings::flags::DurationFlag;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AccountCommand {
@@ -87,13 +87,13 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
         AccountCommand::Invite { valid_for: DurationFlag(time), reason, socket } => {
             let lifetime_ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
             let request = InviteRequest { lifetime_ms, reason: reason.unwrap_or_default() };
-            let invited = admin::connect(&socket.data_dir()?).await?.invite(request).await;
-            let code = invited.map_err(print::status)?.into_inner().code;
+            let invited = socket.connect().await?.invite(request).await;
+            let code = invited.map_err(refusal)?.into_inner().code;
             print::result(socket.json, &json!({ "code": code }), &code);
         }
         AccountCommand::RevokeInvitation { code, socket } => {
-            let mut manager = admin::connect(&socket.data_dir()?).await?;
-            manager.revoke_invitation(Invitation { code }).await.map_err(print::status)?;
+            let mut manager = socket.connect().await?;
+            manager.revoke_invitation(Invitation { code }).await.map_err(refusal)?;
             print::result(socket.json, &json!({ "done": true }), "the invitation is revoked");
         }
     }
@@ -105,8 +105,8 @@ async fn change(act: ActArgs, action: Action, done: &str) -> anyhow::Result<()> 
     let text = format!("{account} {done}");
     let request =
         ChangeAccountRequest { account, action: action.into(), reason: reason.unwrap_or_default() };
-    let mut manager = admin::connect(&socket.data_dir()?).await?;
-    manager.change_account(request).await.map_err(print::status)?;
+    let mut manager = socket.connect().await?;
+    manager.change_account(request).await.map_err(refusal)?;
     print::result(socket.json, &json!({ "done": true }), &text);
     Ok(())
 }
@@ -116,12 +116,12 @@ async fn list(socket: &SocketArgs) -> anyhow::Result<()> {
     let row = |name: &str, state: &str, created: &str, seen: &str| {
         format!("{name:32}  {state:8}  {created:25}  {seen}")
     };
-    let mut manager = admin::connect(&socket.data_dir()?).await?;
+    let mut manager = socket.connect().await?;
     let mut after = String::new();
     loop {
         let is_first = after.is_empty();
         let page = manager.list_accounts(ListAccountsRequest { after }).await;
-        let page = page.map_err(print::status)?.into_inner();
+        let page = page.map_err(refusal)?.into_inner();
         if is_first && !socket.json {
             print::line(&row("USERNAME", "STATE", "CREATED", "LAST SEEN"));
         }
@@ -142,9 +142,9 @@ async fn list(socket: &SocketArgs) -> anyhow::Result<()> {
 }
 
 async fn show(account: String, socket: &SocketArgs) -> anyhow::Result<()> {
-    let mut manager = admin::connect(&socket.data_dir()?).await?;
+    let mut manager = socket.connect().await?;
     let account = manager.describe_account(DescribeAccountRequest { account }).await;
-    let account = account.map_err(print::status)?.into_inner();
+    let account = account.map_err(refusal)?.into_inner();
     let mut lines = vec![
         format!("username   {}", account.username),
         format!("id         {}", account.account_id),

@@ -7,15 +7,12 @@ use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use raft_core::offline::backup::{BackupSummary, Tail, backup, backup_newest_snapshot};
-use raft_core::offline::identity::identity;
+use raft_core::offline::backup::BackupSummary;
 use serde_json::json;
-use telegraph_proto::admin::{TakeSnapshotReply, TakeSnapshotRequest};
-use telegraph_service::admin;
-use telegraph_service::data_dir::note_backup;
+use telegraph_service::operator::backup::back_up;
 
-use crate::cli::member::SocketArgs;
-use crate::cli::print;
+use crate::print;
+use crate::settings::args::SocketArgs;
 
 /// Time between two lines of progress.
 const PROGRESS_PAUSE: Duration = Duration::from_millis(100);
@@ -50,46 +47,18 @@ impl FromStr for BytesFlag {
 /// Backs up a manager, running or not.
 pub(crate) async fn run(args: BackupArgs) -> anyhow::Result<ExitCode> {
     let (data_dir, file) = (args.socket.data_dir()?, args.file.clone());
-    let summary = match admin::connect(&data_dir).await {
-        Ok(_) if args.whole_log => anyhow::bail!("--whole-log is for a stopped manager"),
-        Ok(mut manager) => {
-            let taken = manager.take_snapshot(TakeSnapshotRequest {}).await;
-            let TakeSnapshotReply { term, is_current, .. } =
-                taken.map_err(print::status)?.into_inner();
-            if !is_current {
-                print::warning(
-                    "no leader answers this manager: the backup may lack the latest changes",
-                );
-            }
-            let limit = args.limit.map(|BytesFlag(bytes)| bytes);
-            tokio::task::spawn_blocking(move || copy(&data_dir, term, &file, limit)).await??
-        }
-        Err(error) if !error.is_absent() && !is_stopped(&data_dir) => return Err(error.into()),
-        Err(_) => {
-            let tail = if args.whole_log { Tail::Whole } else { Tail::Committed };
-            tokio::task::spawn_blocking(move || backup(&data_dir, &file, tail)).await??
-        }
-    };
+    let limit = args.limit.map(|BytesFlag(bytes)| bytes);
+    let summary =
+        back_up(data_dir, file, args.whole_log, limit, progress_bar(), print::warning).await?;
     print_summary(&args.file, &summary, args.socket.json);
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns `true` if the lock shows that no manager runs, for a user who may only read its files.
-fn is_stopped(data_dir: &Path) -> bool {
-    identity(data_dir).is_ok_and(|found| !found.in_use)
-}
-
-/// Copies the newest snapshot of a running manager, at most `limit` bytes a second.
-fn copy(
-    data_dir: &Path,
-    term: u64,
-    file: &Path,
-    limit: Option<u64>,
-) -> anyhow::Result<BackupSummary> {
-    let began = Instant::now();
+/// Returns a function that shows the copied share of all bytes in a terminal.
+fn progress_bar() -> impl FnMut(u64, u64) {
     let (mut shown, mut is_over) = (Instant::now(), false);
     let is_watched = std::io::stderr().is_terminal();
-    let mut progress = |copied: u64, all: u64| {
+    move |copied: u64, all: u64| {
         // The end is reported more than once.
         let is_end = copied == all;
         if is_watched && !is_over && (is_end || shown.elapsed() >= PROGRESS_PAUSE) {
@@ -101,16 +70,7 @@ fn copy(
             let end = if is_end { "\n" } else { "" };
             let _ = write!(std::io::stderr(), "{line}{end}");
         }
-        let due = limit.map(|limit| Duration::from_secs_f64(copied as f64 / limit as f64));
-        if let Some(early) = due.and_then(|due| due.checked_sub(began.elapsed())) {
-            std::thread::sleep(early);
-        }
-    };
-    let summary = backup_newest_snapshot(data_dir, term, file, &mut progress)?;
-    if let Err(error) = note_backup(data_dir) {
-        print::warning(&format!("the manager's metrics do not show this backup: {error}"));
     }
-    Ok(summary)
 }
 
 fn print_summary(file: &Path, summary: &BackupSummary, as_json: bool) {

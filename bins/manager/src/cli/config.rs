@@ -1,16 +1,17 @@
 //! `config`: the settings in force with their sources, and the page that describes all of them.
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Subcommand};
 use serde_json::{Map, json};
 
-use crate::cli::setting_list::{Setting, settings_of};
-use crate::cli::settings::Settings;
-use crate::cli::settings_file::{SettingsError, read_toml};
-use crate::cli::{print, serve};
+use crate::cli::serve;
+use crate::print;
+use crate::settings::Settings;
+use crate::settings::args::SettingsArgs;
+use crate::settings::file::{SettingsError, read_toml};
+use crate::settings::list::{Setting, settings_of};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
@@ -24,10 +25,7 @@ pub(crate) enum ConfigCommand {
 #[derive(Debug, Args)]
 pub(crate) struct PrintArgs {
     #[command(flatten)]
-    settings: Settings,
-    /// TOML file with settings of the same names.
-    #[arg(long, env = "TELEGRAPH_CONFIG", value_name = "FILE")]
-    config: Option<PathBuf>,
+    settings: SettingsArgs,
     /// Print one JSON object.
     #[arg(long)]
     json: bool,
@@ -43,8 +41,9 @@ pub(crate) fn run(command: ConfigCommand, given: &ArgMatches) -> Result<ExitCode
 }
 
 fn print_settings(args: PrintArgs, given: &ArgMatches) -> Result<(), SettingsError> {
-    let settings = args.settings.with_file(args.config.as_deref())?;
-    let file: toml::Table = args.config.as_deref().map(read_toml).transpose()?.unwrap_or_default();
+    let settings = args.settings.read()?;
+    let file: toml::Table =
+        args.settings.config.as_deref().map(read_toml).transpose()?.unwrap_or_default();
     let mut rows = vec![["SETTING", "FROM", "VALUE"].map(String::from).to_vec()];
     let mut all = Map::new();
     for Setting { arg, key, flag, variable, default, .. } in settings_of::<Settings>() {
@@ -55,7 +54,7 @@ fn print_settings(args: PrintArgs, given: &ArgMatches) -> Result<(), SettingsErr
             (Some(ValueSource::CommandLine), _) => ("flag", flag, raw),
             (Some(_), _) => ("environment", variable, raw),
             (None, Some(value)) => {
-                let path = args.config.clone().unwrap_or_default();
+                let path = args.settings.config.clone().unwrap_or_default();
                 ("file", path.display().to_string(), Some(as_flag(value)))
             }
             (None, None) => ("default", String::new(), default),

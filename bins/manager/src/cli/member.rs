@@ -1,7 +1,6 @@
 //! `member` and `transfer`: changes of a cluster's managers and of their leader, made through the
 //! socket of a running manager.
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
@@ -10,12 +9,14 @@ use telegraph_proto::admin::change_request::Change;
 use telegraph_proto::admin::{
     ChangeReply, ChangeRequest, DescribeClusterRequest, Member, NewMember, Quorum, Replacement,
 };
-use telegraph_service::admin::{self, name};
+use telegraph_service::admin::name;
+use telegraph_service::operator::overview::{in_words, spare};
+use telegraph_service::operator::query::refusal;
 
-use crate::cli::duration::DurationFlag;
-use crate::cli::members::MemberFlag;
-use crate::cli::print;
-use crate::cli::settings_file::{SettingsError, data_dir_in};
+use crate::print;
+use crate::settings::args::SocketArgs;
+use crate::settings::flags::DurationFlag;
+use crate::settings::members::MemberFlag;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MemberCommand {
@@ -64,31 +65,6 @@ pub(crate) struct TransferArgs {
     manager: Option<String>,
     #[command(flatten)]
     change: ChangeArgs,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct SocketArgs {
-    /// Data directory of a running manager of the cluster. Any of them will do.
-    #[arg(
-        long,
-        env = "TELEGRAPH_DATA_DIR",
-        value_name = "DIR",
-        required_unless_present = "config"
-    )]
-    data_dir: Option<PathBuf>,
-    /// TOML file of `serve` that names the data directory, instead of --data-dir.
-    #[arg(long, env = "TELEGRAPH_CONFIG", value_name = "FILE")]
-    config: Option<PathBuf>,
-    /// Print one JSON object.
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
-impl SocketArgs {
-    pub(crate) fn data_dir(&self) -> Result<PathBuf, SettingsError> {
-        let from_file = || data_dir_in(&self.config.clone().unwrap_or_default());
-        self.data_dir.clone().map_or_else(from_file, Ok)
-    }
 }
 
 #[derive(Debug, Args)]
@@ -141,11 +117,11 @@ async fn make(change: Change, args: &ChangeArgs, done: &str) -> anyhow::Result<E
     let is_waiting = matches!(change, Change::Promote(_) | Change::Replace(_));
     let request =
         ChangeRequest { caller: None, dry_run: args.dry_run, timeout_ms, change: Some(change) };
-    let mut manager = admin::connect(&args.socket.data_dir()?).await?;
+    let mut manager = args.socket.connect().await?;
     if is_waiting && !args.dry_run && !args.socket.json {
         print::warning("waiting until it has kept up with the others for ten seconds");
     }
-    let reply = manager.change(request).await.map_err(print::status)?.into_inner();
+    let reply = manager.change(request).await.map_err(refusal)?.into_inner();
     let after = reply.after.unwrap_or_default();
     let is_refused = args.dry_run && spare(after).is_none();
     if args.socket.json {
@@ -187,9 +163,9 @@ fn print_reply(reply: &ChangeReply, is_dry_run: bool, done: &str) {
 }
 
 async fn list(args: &SocketArgs) -> anyhow::Result<ExitCode> {
-    let mut manager = admin::connect(&args.data_dir()?).await?;
+    let mut manager = args.connect().await?;
     let cluster = manager.describe_cluster(DescribeClusterRequest {}).await;
-    let cluster = cluster.map_err(print::status)?.into_inner();
+    let cluster = cluster.map_err(refusal)?.into_inner();
     if args.json {
         let members: Vec<Value> = cluster.members.iter().map(member_as_json).collect();
         print::line(&json!({ "members": members }).to_string());
@@ -204,26 +180,6 @@ async fn list(args: &SocketArgs) -> anyhow::Result<ExitCode> {
     print::table(&rows);
     print::line(&format!("voters: {}", in_words(cluster.quorum.unwrap_or_default())));
     Ok(ExitCode::SUCCESS)
-}
-
-/// Returns how many of the voters that answer may fail; `None` if there is no majority.
-pub(crate) fn spare(quorum: Quorum) -> Option<u32> {
-    quorum.answering.checked_sub(quorum.voters / 2 + 1)
-}
-
-/// Describes the voters: `3, all answer, 1 of them may fail`.
-pub(crate) fn in_words(quorum: Quorum) -> String {
-    let Quorum { voters, answering } = quorum;
-    let answers = match answering {
-        _ if answering == voters => "all answer".to_owned(),
-        _ => format!("{answering} answer"),
-    };
-    match spare(quorum) {
-        _ if voters == 0 => "none yet: no cluster was formed".to_owned(),
-        None => format!("{voters}, {answers}, too few to decide anything"),
-        Some(0) => format!("{voters}, {answers}, none of them may fail"),
-        Some(spare) => format!("{voters}, {answers}, {spare} of them may fail"),
-    }
 }
 
 pub(crate) fn quorum_as_json(quorum: Quorum) -> Value {
@@ -248,21 +204,4 @@ fn as_json(reply: &ChangeReply) -> Value {
         "after": quorum_as_json(reply.after.unwrap_or_default()),
         "cluster_id": hex::encode(&reply.cluster_id),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn voters_are_described_by_what_they_can_lose() {
-        for (voters, answering, words) in [
-            (3, 3, "3, all answer, 1 of them may fail"),
-            (3, 2, "3, 2 answer, none of them may fail"),
-            (2, 1, "2, 1 answer, too few to decide anything"),
-            (5, 5, "5, all answer, 2 of them may fail"),
-        ] {
-            assert_eq!(in_words(Quorum { voters, answering }), words);
-        }
-    }
 }

@@ -1,26 +1,25 @@
 //! `serve`: runs a manager with the given settings until it is asked to stop.
 
+mod dev;
+mod systemd;
+
 use std::convert::Infallible;
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
 use raft_core::error::StopReason;
-use raft_core::{Event, Node};
+use telegraph_service::operator::events::watch_events;
 use telegraph_service::telemetry::Exporter;
-use telegraph_service::{
-    ConfigError, Manager, ManagerConfig, ManagerError, data_dir, telemetry, troubleshooting,
-};
+use telegraph_service::{ConfigError, Manager, ManagerConfig, ManagerError, data_dir, telemetry};
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 
-use crate::cli::dev::Development;
-use crate::cli::duration::DurationFlag;
-use crate::cli::settings::{Settings, host_name};
-use crate::cli::settings_file::SettingsError;
-use crate::cli::systemd;
+use crate::cli::serve::dev::Development;
+use crate::settings::args::SettingsArgs;
+use crate::settings::file::SettingsError;
+use crate::settings::flags::DurationFlag;
+use crate::settings::{Settings, host_name};
 
 /// Time for which the others are waited for at the end, unless another one is given. A container's
 /// default grace period is 10 seconds.
@@ -32,10 +31,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(25);
 #[derive(Debug, Args)]
 pub(crate) struct ServeArgs {
     #[command(flatten)]
-    settings: Settings,
-    /// TOML file with settings of the same names.
-    #[arg(long, env = "TELEGRAPH_CONFIG", value_name = "FILE")]
-    config: Option<PathBuf>,
+    settings: SettingsArgs,
     /// Run a temporary single manager on loopback with its own certificates, and print what to type
     /// next. With --data-dir its data is kept, otherwise it is deleted at the end. It has no other
     /// members, even if some are given.
@@ -53,43 +49,6 @@ fn exit_eventually() {
     });
     if let Err(error) = watchdog {
         tracing::warn!(%error, "the manager's end has no time limit");
-    }
-}
-
-/// Logs advice for events that need an operator, and limits the time in which a failed node stops.
-/// `listed` are the managers of the configured list.
-async fn watch_events(node: &Node, listed: &[u64]) -> Infallible {
-    let mut events = node.events();
-    let (mut was_refused, mut was_blocked) = (false, false);
-    loop {
-        match events.recv().await {
-            // The refusals of the others have the same reason.
-            Ok(Event::Refused { why, .. }) if !was_refused => {
-                if let Some(advice) = troubleshooting::advice_on_refusal(&why) {
-                    tracing::error!("{advice}");
-                    was_refused = true;
-                }
-            }
-            Ok(Event::ListDiffers { .. }) => {
-                let in_force = node.status().voters.into_iter().map(|member| member.id);
-                let advice =
-                    troubleshooting::advice_on_member_list(listed.iter().copied(), in_force);
-                tracing::warn!("{advice}");
-            }
-            // Reported again and again while nothing changes.
-            Ok(Event::Blocked { why }) if !was_blocked => {
-                if let Some(advice) = troubleshooting::advice_on_block(&why) {
-                    tracing::warn!("{advice}");
-                    was_blocked = true;
-                }
-            }
-            Ok(Event::CertificateEnds { .. }) => {
-                tracing::warn!("{}", troubleshooting::RENEW_CERTIFICATE)
-            }
-            Ok(Event::Stopping { failure: Some(_) }) => exit_eventually(),
-            Err(RecvError::Closed) => return std::future::pending().await,
-            Ok(_) | Err(RecvError::Lagged(_)) => {}
-        }
     }
 }
 
@@ -163,7 +122,7 @@ fn abandon_start(config: &ManagerConfig, development: Option<Development>) -> ! 
 
 /// Runs a manager until SIGTERM, SIGINT or its own failure.
 pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
-    let settings = args.settings.with_file(args.config.as_deref())?;
+    let settings = args.settings.read()?;
     let (filter, exporter) = prepare_telemetry(&settings)?;
     telemetry::start(settings.log_format.unwrap_or_default(), filter, exporter.as_ref())?;
     // From here on, a signal requests a stop, even while the manager starts.
@@ -188,7 +147,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
             development.print_instructions(&manager);
         }
         let failed = tokio::select! {
-            never = watch_events(manager.node(), &listed) => match never {},
+            never = watch_events(manager.node(), &listed, exit_eventually) => match never {},
             never = systemd::report_readiness(&manager) => match never {},
             never = export_metrics(exporter.as_ref(), &manager) => match never {},
             reason = manager.join() => Some(reason),

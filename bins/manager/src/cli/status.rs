@@ -1,20 +1,22 @@
 //! `health` and `status`: queries to a running manager, through the socket in its data directory or
 //! over the network.
 
+mod page;
+mod table;
+
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use telegraph_proto::admin::{ClusterStatus, DescribeClusterRequest, DescribeManagerRequest};
-use telegraph_service::admin;
+use telegraph_service::operator::query::{describe_cluster, describe_manager};
 use telegraph_service::probe::Probe;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-use crate::cli::duration::DurationFlag;
-use crate::cli::settings_file::{SettingsError, data_dir_in};
-use crate::cli::{overview, print, status_page};
+use crate::print;
+use crate::settings::file::{SettingsError, data_dir_in};
+use crate::settings::flags::DurationFlag;
 
 /// Exit code when the manager is not ready.
 const NOT_READY: u8 = 3;
@@ -37,7 +39,7 @@ pub(crate) struct QueryArgs {
     /// Address of the manager to ask over the network, instead of --data-dir. With --ca alone:
     /// 127.0.0.1:8000.
     #[arg(long, env = "TELEGRAPH_MANAGER", value_name = "HOST:PORT")]
-    #[arg(value_parser = crate::cli::flags::manager)]
+    #[arg(value_parser = crate::settings::flags::manager)]
     manager: Option<String>,
     /// Certificate of the authority to trust, for --manager.
     #[arg(long, env = "TELEGRAPH_CA", value_name = "FILE")]
@@ -113,15 +115,9 @@ pub(crate) async fn health(query: &QueryArgs, live: bool) -> anyhow::Result<Exit
             readiness.is_ready
         }
         Target::Socket(data_dir) => {
-            let asking = async {
-                let mut manager = admin::connect(&data_dir).await?;
-                let request = DescribeManagerRequest { caller: None };
-                let status = manager.describe_manager(request).await.map_err(print::status)?;
-                Ok(status.into_inner())
-            };
-            let status = within(query.timeout.0, asking).await?;
+            let status = describe_manager(&data_dir, query.timeout.0).await?;
             if !live {
-                print::line(&overview::checks(&status).join("\n"));
+                print::line(&table::checks(&status).join("\n"));
             }
             live || status.checks.iter().all(|check| check.is_met)
         }
@@ -134,7 +130,7 @@ pub(crate) async fn status(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     if args.web {
         let data_dir = args.query.data_dir()?.ok_or(SettingsError::NoDirectoryForPage)?;
         let look = async || describe_cluster(&data_dir, args.query.timeout.0).await;
-        return status_page::serve(args.page_port.unwrap_or(0), !args.no_open, look)
+        return page::serve(args.page_port.unwrap_or(0), !args.no_open, look)
             .await
             .map(|()| ExitCode::SUCCESS);
     }
@@ -162,33 +158,7 @@ pub(crate) async fn status(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 /// Prints the state of all managers, as the one with this data directory sees them. Returns whether
 /// all is well.
 async fn print_cluster(data_dir: &Path, args: &StatusArgs) -> anyhow::Result<bool> {
-    Ok(overview::print(&describe_cluster(data_dir, args.query.timeout.0).await?, args.json))
-}
-
-pub(super) async fn describe_cluster(
-    data_dir: &Path,
-    limit: Duration,
-) -> anyhow::Result<ClusterStatus> {
-    let asking = async {
-        let mut manager = admin::connect(data_dir).await?;
-        let cluster = manager.describe_cluster(DescribeClusterRequest {}).await;
-        Ok(cluster.map_err(print::status)?.into_inner())
-    };
-    within(limit, asking).await
-}
-
-/// Error of a manager that runs on this machine, but is silent.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "the manager does not answer within {0:.1?}. Allow more time with --timeout, or restart it"
-)]
-pub(crate) struct NoAnswer(Duration);
-
-async fn within<T>(
-    limit: Duration,
-    asking: impl Future<Output = anyhow::Result<T>>,
-) -> anyhow::Result<T> {
-    timeout(limit, asking).await.unwrap_or_else(|_| Err(NoAnswer(limit).into()))
+    Ok(table::print(&describe_cluster(data_dir, args.query.timeout.0).await?, args.json))
 }
 
 /// Prints what a manager answers to everyone over the network. Returns whether it is ready.

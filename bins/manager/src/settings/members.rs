@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use serde::Deserialize;
 
-use crate::cli::assembly::{RAFT_PORT, REST_PORT};
+use crate::settings::assembly::{RAFT_PORT, REST_PORT};
 
 /// Member of the static list.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]

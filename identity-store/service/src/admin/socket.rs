@@ -14,7 +14,7 @@ use tonic::transport::{Channel, Endpoint, Server};
 use tower::service_fn;
 
 use crate::admin::service::AdminHandle;
-use crate::storage::data_dir::was_removed;
+use crate::storage::data_dir::{SOCKET, was_removed};
 use crate::telemetry::troubleshooting::WAS_REMOVED;
 
 const LOG: &str = "telegraph_manager::admin::socket";
@@ -57,7 +57,7 @@ impl AdminError {
 
 /// Connects to the manager that runs with a data directory.
 pub async fn connect(data_dir: &Path) -> Result<AdminServiceClient<Channel>, AdminError> {
-    let path = socket_of(data_dir);
+    let path = data_dir.join(SOCKET);
     let failed = |source| AdminError {
         directory: data_dir.into(),
         source,
@@ -77,7 +77,7 @@ pub async fn connect(data_dir: &Path) -> Result<AdminServiceClient<Channel>, Adm
 
 /// Listens in the data directory, which this process holds alone.
 pub(crate) fn listen(data_dir: &Path) -> io::Result<UnixListener> {
-    listen_local(&socket_of(data_dir))
+    listen_local(&data_dir.join(SOCKET))
 }
 
 /// Serves the owner's commands until `stop` is cancelled.
@@ -101,8 +101,4 @@ pub(crate) async fn serve(listener: UnixListener, admin: AdminHandle, stop: Canc
             tracing::warn!(target: LOG, %error, "commands for this manager are not answered any more");
         }
     }
-}
-
-fn socket_of(data_dir: &Path) -> PathBuf {
-    data_dir.join("admin.sock")
 }

@@ -1,24 +1,21 @@
 //! `doctor`: looks for what goes wrong in practice, and says what to do about it.
 
-mod finding;
+pub mod finding;
 mod network;
 mod running;
 
 use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use raft_core::offline::preflight::{certificate_expiry, disk_speed};
 use raft_core_net::descriptors;
 use rustix::fs::statfs;
-use serde_json::json;
-use telegraph_service::{ManagerConfig, troubleshooting};
 
-use crate::cli::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
-use crate::cli::doctor::running::State;
-use crate::cli::print;
-use crate::cli::restore::TargetArgs;
+use crate::config::ManagerConfig;
+use crate::operator::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
+use crate::operator::doctor::running::State;
+use crate::telemetry::troubleshooting;
 
 /// Days before the end of a certificate at which it should be renewed.
 const RENEW_DAYS: u64 = 30;
@@ -35,35 +32,20 @@ const ACCOUNT_MEMORY: u64 = 640;
 const FLEETING: [(i64, &str); 2] = [(0x0102_1994, "tmpfs"), (0x794c_7630, "overlay")];
 
 /// Checks the surroundings of a manager with these settings, running or not.
-pub(crate) async fn run(target: TargetArgs, as_json: bool) -> anyhow::Result<ExitCode> {
-    let settings = target.settings()?;
-    let needs_discovery = settings.discovery_listen.is_some();
-    let config = settings.configure()?;
+pub async fn examine(config: &ManagerConfig, needs_discovery: bool) -> Vec<(String, Finding)> {
     let state = State::of(&config.node.data_dir).await;
     let mut findings = vec![
-        ("certificate", certificate(&config)),
+        ("certificate", certificate(config)),
         ("directory", directory(&config.node.data_dir)),
-        ("disk", disk(&config)),
+        ("disk", disk(config)),
         ("files", files()),
         ("memory", memory(state.own().map_or(0, |own| own.accounts))),
     ];
     findings.extend(replaced(&config.node.data_dir).into_iter().map(|it| ("replaced", it)));
-    findings.extend(network::ports(&config, &state, needs_discovery));
-    findings.extend(network::names(&config, &state).await.into_iter().map(|it| ("others", it)));
+    findings.extend(network::ports(config, &state, needs_discovery));
+    findings.extend(network::names(config, &state).await.into_iter().map(|it| ("others", it)));
     findings.extend(state.findings());
-    let is_wrong = findings.iter().any(|(_, finding)| matches!(finding, Wrong(_)));
-    for (what, finding) in &findings {
-        let (state, detail) = match finding {
-            Fine(detail) => ("ok", detail),
-            Doubtful(detail) => ("look", detail),
-            Wrong(detail) => ("WRONG", detail),
-        };
-        print::line(&match as_json {
-            true => json!({ "check": what, "state": state, "detail": detail }).to_string(),
-            false => format!("{state:5}  {what:11}  {detail}"),
-        });
-    }
-    Ok(if is_wrong { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    findings.into_iter().map(|(check, finding)| (check.to_owned(), finding)).collect()
 }
 
 fn certificate(config: &ManagerConfig) -> Finding {

@@ -3,6 +3,7 @@
 //! | name | content |
 //! |---|---|
 //! | `view` | the view of the accounts |
+//! | `admin.sock` | the socket for an operator's commands |
 //! | `admin.removed` | empty; the manager has ended because it was removed |
 //! | `admin.backed-up` | empty; its time is that of the last `backup` of the running manager |
 
@@ -18,8 +19,9 @@ use raft_core::offline::rejoin;
 const LOG: &str = "telegraph_manager::data_dir";
 
 pub(crate) const VIEW: &str = "view";
-const REMOVED: &str = "admin.removed";
-const BACKED_UP: &str = "admin.backed-up";
+pub(crate) const SOCKET: &str = "admin.sock";
+pub(crate) const REMOVED: &str = "admin.removed";
+pub(crate) const BACKED_UP: &str = "admin.backed-up";
 
 /// Sets the data of a stopped manager aside that [was replaced](raft_core::Node::is_replaced), so
 /// that it joins its cluster again at the next start.

@@ -8,11 +8,13 @@ use std::path::{Path, PathBuf};
 use telegraph_service::certs::{self, CertificateError, Files};
 use telegraph_service::{ConfigError, Manager};
 
-use crate::cli::flags::DiscoveryListen;
-use crate::cli::members::MemberFlag;
-use crate::cli::print;
-use crate::cli::settings::Settings;
-use crate::cli::settings_file::SettingsError;
+use crate::print;
+use crate::settings::Settings;
+use crate::settings::file::SettingsError;
+use crate::settings::flags::DiscoveryListen;
+use crate::settings::members::MemberFlag;
+
+const LOG: &str = "telegraph_manager::cli::dev";
 
 /// Directory of a development manager. Deleted with this value, unless the user chose it.
 #[derive(Debug)]
@@ -111,7 +113,7 @@ impl Drop for Development {
         if self.is_temporary
             && let Err(error) = std::fs::remove_dir_all(&self.directory)
         {
-            tracing::warn!(%error, "the temporary directory is left behind");
+            tracing::warn!(target: LOG, %error, "the temporary directory is left behind");
         }
     }
 }

@@ -5,6 +5,8 @@ use std::convert::Infallible;
 use sd_notify::NotifyState;
 use telegraph_service::Manager;
 
+const LOG: &str = "telegraph_manager::cli::systemd";
+
 /// Reports that the manager is ready, once it serves clients. A restart of one manager after the
 /// other can therefore rely on `systemctl restart`.
 pub(crate) async fn report_readiness(manager: &Manager) -> Infallible {
@@ -20,6 +22,6 @@ pub(crate) fn report_stop() {
 
 fn notify(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {
-        tracing::warn!(%error, "systemd is not notified");
+        tracing::warn!(target: LOG, %error, "systemd is not notified");
     }
 }

@@ -2,7 +2,7 @@
 //! its own looks, so they begin when it starts.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use axum::Router;
@@ -11,12 +11,14 @@ use maud::{Markup, html};
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member, Timing};
 use telegraph_proto::diagnosis::with_causes;
 use telegraph_service::admin::name;
+use telegraph_service::operator::overview;
 use telegraph_service::troubleshooting::{STARTING, WAS_REMOVED};
 use telegraph_web::{Document, Server, Site};
 use tokio::sync::watch;
 use tokio_stream::wrappers::WatchStream;
 
-use crate::cli::{overview, print};
+use crate::cli::status::table;
+use crate::print;
 
 const PAUSE: Duration = Duration::from_secs(2);
 /// Number of looks in a plot, and of events in the list.
@@ -24,8 +26,8 @@ const LOOKS: usize = 90;
 const EVENTS: usize = 50;
 
 const ASSETS: &[(&str, &str)] = &[
-    ("page.js", include_str!("../../assets/page.js")),
-    ("page.css", include_str!("../../assets/page.css")),
+    ("page.js", include_str!("../../../assets/page.js")),
+    ("page.css", include_str!("../../../assets/page.css")),
 ];
 
 /// Time in microseconds, from two consecutive looks at a member.
@@ -44,7 +46,7 @@ struct History {
     /// Statements that held at the last look. One that begins to hold is an event.
     statements: BTreeSet<String>,
     members: Vec<Member>,
-    events: VecDeque<(u128, String)>,
+    events: VecDeque<(u64, String)>,
 }
 
 /// Serves until Ctrl-C. Fails if the first look does, or if the port is taken.
@@ -96,7 +98,7 @@ impl History {
             statements.extend(cluster.members.iter().flat_map(|it| describe(cluster, it)));
             self.members.clone_from(&cluster.members);
         }
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        let now = telegraph_service::unix_ms();
         statements
             .difference(&self.statements)
             .for_each(|it| self.events.push_front((now, it.clone())));
@@ -209,7 +211,7 @@ fn members(cluster: &ClusterStatus) -> Markup {
         section #members .table tabindex="0" aria-label="Members" { table {
             thead { tr { @for title in head { th { (title) } } } }
             @for member in &cluster.members {
-                tr { @for cell in overview::row(cluster, member) { td { (cell) } } }
+                tr { @for cell in table::row(cluster, member) { td { (cell) } } }
             }
         } }
     }

@@ -1,7 +1,8 @@
 //! Leaf: results of the checks of `doctor`.
 
 /// Result of a check.
-pub(super) enum Finding {
+#[derive(Debug)]
+pub enum Finding {
     Fine(String),
     /// Works, but should be looked at.
     Doubtful(String),

@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use raft_core::Config;
 use raft_core_net::listen;
-use telegraph_service::ManagerConfig;
-use telegraph_service::troubleshooting::advice_on_distance;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-use crate::cli::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
-use crate::cli::doctor::running::State;
+use crate::config::ManagerConfig;
+use crate::operator::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
+use crate::operator::doctor::running::State;
+use crate::telemetry::troubleshooting::advice_on_distance;
 
 /// Maximum time for a lookup: the system asks up to three name servers, for 5 s each.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(15);

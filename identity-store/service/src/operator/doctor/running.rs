@@ -4,11 +4,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus};
-use telegraph_service::admin::{AdminError, name};
-use telegraph_service::troubleshooting::{REMOVED, STARTING, WAS_REMOVED};
 
-use crate::cli::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
-use crate::cli::{overview, query};
+use crate::admin::{AdminError, name};
+use crate::operator::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
+use crate::operator::{overview, query};
+use crate::telemetry::troubleshooting::{REMOVED, STARTING, WAS_REMOVED};
 
 /// Maximum time for the manager's answer: more than it waits for the others.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);

@@ -1,0 +1,132 @@
+//! `certs`: the authority and the managers' certificate.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::Context as _;
+use clap::{Args, Subcommand};
+use telegraph_service::certs::rotation::RotationStep;
+use telegraph_service::certs::{self, Files};
+
+use crate::print;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum CertsCommand {
+    /// Create an authority and the managers' certificate: ca.pem, ca.key, manager.pem, manager.key.
+    Init {
+        #[command(flatten)]
+        issue: IssueArgs,
+        /// Change nothing and succeed if managers have their files already.
+        #[arg(long)]
+        if_missing: bool,
+    },
+    /// Replace the managers' certificate with a new one, signed with the authority's key. It is
+    /// valid for the names of the old one and those of --host. Running managers load it when it
+    /// replaces their files.
+    Renew(IssueArgs),
+    /// Change the authority in three steps. Each call takes the next one, and says where the files
+    /// have to go before another call.
+    Rotate(FilesArgs),
+    /// Print the SHA-256 fingerprint of an authority.
+    Fingerprint {
+        /// The authority's certificate.
+        #[arg(value_name = "FILE", required_unless_present = "ca")]
+        file: Option<PathBuf>,
+        /// The same file, given as a flag.
+        #[arg(long, value_name = "FILE", conflicts_with = "file")]
+        ca: Option<PathBuf>,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct FilesArgs {
+    /// Directory of the certificate files. `init` never overwrites a file.
+    #[arg(long, value_name = "DIR")]
+    dir: PathBuf,
+    /// The authority's key, if it is not `ca.key` in that directory.
+    #[arg(long, value_name = "FILE")]
+    ca_key: Option<PathBuf>,
+}
+
+impl FilesArgs {
+    fn files(self) -> Files {
+        let files = Files::of(&self.dir);
+        Files { ca_key: self.ca_key.unwrap_or(files.ca_key), ..files }
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct IssueArgs {
+    #[command(flatten)]
+    files: FilesArgs,
+    /// Additional host name or IP address of a manager, for clients that check it. Telegraph's own
+    /// clients check for `telegraph-manager`, which is always included. Repeatable.
+    #[arg(long, value_name = "NAME")]
+    host: Vec<String>,
+}
+
+pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
+    const MOUNTS: &str = "a container that mounts single files sees the new ones after a restart";
+    // Shows what a replaced file cannot keep.
+    let log = tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false);
+    let _log = tracing::subscriber::set_default(log.with_writer(std::io::stderr).finish());
+    match command {
+        CertsCommand::Init { issue, if_missing } => init(issue, if_missing),
+        CertsCommand::Renew(IssueArgs { files, host }) => {
+            let files = files.files();
+            files.renew(&host)?;
+            print::line(&format!("{}  for managers, new", files.cert.display()));
+            print::line(&format!("{}  for managers, new", files.key.display()));
+            print::line(MOUNTS);
+            Ok(ExitCode::SUCCESS)
+        }
+        CertsCommand::Rotate(files) => {
+            let files = files.files();
+            let step = files.rotate()?;
+            let (ca, cert, key) = (files.ca.display(), files.cert.display(), files.key.display());
+            print::line(&match step {
+                RotationStep::Announced => format!(
+                    "step 1 of 3: copy {ca} to all managers, which take it up in seconds. Clients \
+                     learn it within a minute of being online. Call this again when all were, \
+                     perhaps in some weeks: others will need the file by hand"
+                ),
+                RotationStep::Switched => {
+                    format!(
+                        "step 2 of 3: copy {cert} and {key} to all managers, then call this \
+                         again, which leaves only the new authority in {ca}"
+                    )
+                }
+                RotationStep::Completed => {
+                    format!(
+                        "step 3 of 3: copy {ca} to all managers. The old authority is gone, and \
+                         another call would begin the next rotation"
+                    )
+                }
+            });
+            print::line(MOUNTS);
+            Ok(ExitCode::SUCCESS)
+        }
+        CertsCommand::Fingerprint { file, ca } => {
+            let path = file.or(ca).unwrap_or_default();
+            let at = || path.display().to_string();
+            let pem = raft_core_disk::text::read_pem(&path).with_context(at)?;
+            print::line(&certs::fingerprint(&pem).with_context(at)?);
+            Ok(ExitCode::SUCCESS)
+        }
+    }
+}
+
+fn init(args: IssueArgs, if_missing: bool) -> anyhow::Result<ExitCode> {
+    let files = args.files.files();
+    match if_missing {
+        true => files.initialise_if_missing(&args.host)?,
+        false => files.initialise(&args.host)?,
+    }
+    let fingerprint = certs::fingerprint(&files.read()?.ca_pem)?;
+    print::line(&format!("{}  for managers and clients", files.ca.display()));
+    print::line(&format!("{}  for nobody: keep it off the managers", files.ca_key.display()));
+    print::line(&format!("{}  for managers", files.cert.display()));
+    print::line(&format!("{}  for managers", files.key.display()));
+    print::line(&format!("fingerprint {fingerprint}"));
+    Ok(ExitCode::SUCCESS)
+}

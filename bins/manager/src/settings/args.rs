@@ -1,0 +1,55 @@
+//! Arguments by which commands name a manager: all its settings, or only its socket.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use telegraph_proto::admin::admin_service_client::AdminServiceClient;
+use tonic::transport::Channel;
+
+use crate::settings::Settings;
+use crate::settings::file::{SettingsError, data_dir_in};
+
+#[derive(Debug, Args)]
+pub(crate) struct SettingsArgs {
+    #[command(flatten)]
+    settings: Settings,
+    /// TOML file with settings of the same names.
+    #[arg(long, env = "TELEGRAPH_CONFIG", value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+}
+
+impl SettingsArgs {
+    /// Returns the settings from all sources.
+    pub(crate) fn read(&self) -> Result<Settings, SettingsError> {
+        self.settings.clone().with_file(self.config.as_deref())
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SocketArgs {
+    /// Data directory of a running manager of the cluster. Any of them will do.
+    #[arg(
+        long,
+        env = "TELEGRAPH_DATA_DIR",
+        value_name = "DIR",
+        required_unless_present = "config"
+    )]
+    data_dir: Option<PathBuf>,
+    /// TOML file of `serve` that names the data directory, instead of --data-dir.
+    #[arg(long, env = "TELEGRAPH_CONFIG", value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Print one JSON object.
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+impl SocketArgs {
+    pub(crate) fn data_dir(&self) -> Result<PathBuf, SettingsError> {
+        let from_file = || data_dir_in(&self.config.clone().unwrap_or_default());
+        self.data_dir.clone().map_or_else(from_file, Ok)
+    }
+
+    pub(crate) async fn connect(&self) -> anyhow::Result<AdminServiceClient<Channel>> {
+        Ok(telegraph_service::admin::connect(&self.data_dir()?).await?)
+    }
+}
