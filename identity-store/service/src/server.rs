@@ -193,7 +193,9 @@ impl Manager {
         let forming = stop.clone().run_until_cancelled_owned(forming);
         tasks.spawn_finite("the formation", async { forming.await.unwrap_or_default() });
         let node_id = edge.api.node.status().node_id;
-        tracing::info!(target: LOG, node_id, %rest_addr, raft_addr = %edge.api.node.local_addr(), "serving");
+        tracing::info!(
+            target: LOG, node_id, %rest_addr, raft_addr = %edge.api.node.local_addr(), "serving"
+        );
         Ok(Self {
             edge,
             https,

@@ -98,7 +98,9 @@ pub(crate) async fn serve(listener: UnixListener, admin: AdminHandle, stop: Canc
     tokio::select! {
         () = accepting => {}
         ended = serving => if let Err(error) = ended {
-            tracing::warn!(target: LOG, %error, "commands for this manager are not answered any more");
+            tracing::warn!(
+                target: LOG, %error, "commands for this manager are not answered any more"
+            );
         }
     }
 }

@@ -98,7 +98,9 @@ impl Api {
     async fn update_log_time_for(&self, session: &Session) {
         let updated = self.advance_log_time(|| self.may_have_expired(session));
         if !matches!(tokio::time::timeout(self.deadline, updated).await, Ok(Ok(()))) {
-            tracing::debug!(target: LOG, "a session that may have expired is judged by an old time");
+            tracing::debug!(
+                target: LOG, "a session that may have expired is judged by an old time"
+            );
         }
     }
 }

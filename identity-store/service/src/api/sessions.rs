@@ -140,7 +140,9 @@ impl Api {
         let Reply::SessionCreated { expires_unix_ms, ended_sessions } = reply else {
             return Err(unexpected(&reply));
         };
-        tracing::debug!(target: LOG, account = account.account_id.short(), ended_sessions, "logged in");
+        tracing::debug!(
+            target: LOG, account = account.account_id.short(), ended_sessions, "logged in"
+        );
         Ok((new, expires_unix_ms))
     }
 

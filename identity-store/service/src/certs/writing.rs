@@ -22,7 +22,9 @@ pub(super) fn replace_all<'a>(files: &[(&'a Path, &[u8])]) -> Result<(), (&'a Pa
         if let Err(error) = new.commit() {
             for (path, old) in replaced {
                 if let Err(error) = replace(&RealDisk, path, &old) {
-                    tracing::warn!(target: LOG, path = %path.display(), %error, "only this file was replaced");
+                    tracing::warn!(
+                        target: LOG, path = %path.display(), %error, "only this file was replaced"
+                    );
                 }
             }
             return Err((path, error));

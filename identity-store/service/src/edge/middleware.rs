@@ -39,7 +39,9 @@ pub(super) async fn process_request(
     let _in_progress = edge.tracker.token();
     let (id, language) = (request_id(&request), Language::of(request.headers()));
     let (method, route) = route_labels(&request);
-    let span = tracing::info_span!(target: LOG, "request", request_id = %id, method, route, status = Empty);
+    let span = tracing::info_span!(
+        target: LOG, "request", request_id = %id, method, route, status = Empty
+    );
     let started = Instant::now();
     let (mut response, active_request) = match admit_request(&edge, &connection, &request) {
         Ok(active_request) => {

@@ -213,7 +213,9 @@ impl From<ApiError> for Failure {
                 ProblemKind::Overloaded
             }
             ApiError::Internal(source) => {
-                tracing::error!(target: LOG, error = source.as_ref(), "a request failed by our fault");
+                tracing::error!(
+                    target: LOG, error = source.as_ref(), "a request failed by our fault"
+                );
                 ProblemKind::Internal
             }
         };

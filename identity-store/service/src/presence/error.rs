@@ -59,7 +59,9 @@ impl FailureReporter {
         let since = *self.since.get_or_insert_with(Instant::now);
         if !self.is_reported && since.elapsed() >= self.warn_after {
             self.is_reported = true;
-            tracing::warn!(target: LOG, %error, "presence is not kept: who comes and goes here is not seen");
+            tracing::warn!(
+                target: LOG, %error, "presence is not kept: who comes and goes here is not seen"
+            );
         }
         tracing::debug!(target: LOG, %error, "a round of presence was broken off");
         Ok(())

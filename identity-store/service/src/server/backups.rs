@@ -73,7 +73,9 @@ pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metri
             Err(error) => {
                 if !std::mem::replace(&mut is_reported, true) {
                     let directory = schedule.directory.display();
-                    tracing::error!(target: LOG, %directory, error, "there is no new backup: tried each minute");
+                    tracing::error!(
+                        target: LOG, %directory, error, "there is no new backup: tried each minute"
+                    );
                 }
                 sleep(RETRY_PAUSE).await;
             }
@@ -147,7 +149,9 @@ fn backups_in(
         {
             if checked.reported.insert(path.clone()) {
                 let path = path.display();
-                tracing::warn!(target: LOG, %path, why, "a file among the backups is not counted or deleted");
+                tracing::warn!(
+                    target: LOG, %path, why, "a file among the backups is not counted or deleted"
+                );
             }
         } else {
             found.push(file);

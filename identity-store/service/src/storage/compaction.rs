@@ -76,7 +76,9 @@ impl Compactor {
             if self.reader.size().is_ok_and(is_worthwhile) {
                 pause = ATTEMPT_PAUSE;
                 if let Err(error) = self.compact().await {
-                    tracing::warn!(target: LOG, %error, "the view is not compacted: tried again in an hour");
+                    tracing::warn!(
+                        target: LOG, %error, "the view is not compacted: tried again in an hour"
+                    );
                 }
             }
         }
@@ -107,7 +109,9 @@ impl Compactor {
             metrics.view_compactions.one();
             let (before_bytes, after_bytes) = (before.disk_bytes, reader.size()?.disk_bytes);
             let seconds = began.elapsed().as_secs();
-            tracing::info!(target: LOG, before_bytes, after_bytes, seconds, "the view was compacted");
+            tracing::info!(
+                target: LOG, before_bytes, after_bytes, seconds, "the view was compacted"
+            );
             Ok((before_bytes, after_bytes))
         });
         copying.await?

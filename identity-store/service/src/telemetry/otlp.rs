@@ -93,7 +93,9 @@ impl Exporter {
             let sent = collector.export(ExportMetricsServiceRequest { resource_metrics }).await;
             match (&sent, std::mem::replace(&mut is_failing, sent.is_err())) {
                 (Err(status), false) => {
-                    tracing::warn!(target: LOG, error = status.message(), "the collector takes no metrics");
+                    tracing::warn!(
+                        target: LOG, error = status.message(), "the collector takes no metrics"
+                    );
                 }
                 (Ok(_), true) => tracing::info!(target: LOG, "the collector takes metrics again"),
                 _ => {}

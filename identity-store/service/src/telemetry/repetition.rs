@@ -56,7 +56,9 @@ impl<S: Subscriber> Layer<S> for RepetitionLimit {
         }
         SUPPRESSED.one();
         if self.warnings.take(&key.0, now).is_ok() {
-            tracing::warn!(target: LOG, line = key.1, "a line repeats: it is written once a minute");
+            tracing::warn!(
+                target: LOG, line = key.1, "a line repeats: it is written once a minute"
+            );
         }
         false
     }
