@@ -91,6 +91,7 @@ async fn wrong_requests_get_a_code_and_subscribers_leave_room_for_commands() {
         alice.register("alice");
         let _running = alice.run_with(&[]);
         let mut socket = Socket::of(&alice);
+        assert_eq!(socket.ask(r#"{"command":"link","ignored":1}"#)["ok"]["kind"], "link");
         for (request, code) in [
             ("no JSON", "error-request"),
             (r#"{"command":"send","to":"alice","txet":"x"}"#, "error-request"),
@@ -101,7 +102,6 @@ async fn wrong_requests_get_a_code_and_subscribers_leave_room_for_commands() {
         ] {
             assert_eq!(socket.ask(request)["err"]["code"], code);
         }
-        assert_eq!(socket.ask(r#"{"command":"link","ignored":1}"#)["ok"]["kind"], "link");
         let mut subscribers = Vec::new();
         for _ in 0..40 {
             let mut socket = Socket::of(&alice);
