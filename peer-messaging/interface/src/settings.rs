@@ -1,5 +1,0 @@
-//! Settings from flags, variables and the profile's file.
-
-pub mod config;
-pub mod notification;
-pub mod staying;
