@@ -1,6 +1,7 @@
 //! Command line: commands and flags, each setting with its `TELEGRAPH_*` variable.
 
 pub(crate) mod safekeeping;
+pub(crate) mod staying;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -11,12 +12,8 @@ use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand, 
 use peer_messaging::MessageId;
 use telegraph_interface::commands::Request;
 use telegraph_interface::commands::arguments::{MessageRef, TargetStage};
+use telegraph_interface::config::{self, ConfigFile, Setting};
 use telegraph_interface::response::command_error::CommandError;
-use telegraph_interface::settings::config;
-use telegraph_interface::settings::config::{ConfigFile, Setting};
-use telegraph_interface::settings::staying::{
-    OnlineSettings, PageSettings, RunSettings, ScreenSettings,
-};
 use telegraph_interface::text::help;
 use telegraph_interface::text::language::Language;
 use telegraph_interface::text::time::parse_date;
@@ -24,6 +21,7 @@ use telegraph_sdk::error::EXIT_CODES;
 use telegraph_sdk::options::Options;
 
 use crate::cli::safekeeping::Safekeeping;
+use crate::cli::staying::{OnlineSettings, PageSettings, RunSettings, ScreenSettings};
 
 /// Sends messages directly to other users, found through identity managers.
 ///

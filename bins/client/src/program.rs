@@ -1,6 +1,7 @@
 //! The `telegraph` program, from its arguments to its exit code.
 
 mod access;
+mod faces;
 mod history_printer;
 mod secrets;
 mod telemetry;
@@ -23,13 +24,12 @@ use telegraph_interface::commands::history::{HistoryPage, Read, Search};
 use telegraph_interface::commands::messages::Outgoing;
 use telegraph_interface::commands::status::Subscribe;
 use telegraph_interface::commands::storage::{Backup, Export, ExportFormat, Import};
+use telegraph_interface::config::{self, Setting};
 use telegraph_interface::opening::executor::{Executor, Warnings};
 use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
 use telegraph_interface::response::command_error::CommandError;
-use telegraph_interface::settings::config::{self, Setting};
-use telegraph_interface::settings::staying::{OnlineSettings, RunSettings};
 use telegraph_interface::socket::control;
 use telegraph_interface::text::help;
 use telegraph_interface::text::language::{Language, Phrase, phrase, t};
@@ -43,6 +43,7 @@ use telegraph_sdk::profile::Profile;
 use telegraph_sdk::trust::{Trust, TrustError};
 
 use crate::cli::safekeeping::Safekeeping;
+use crate::cli::staying::{OnlineSettings, RunSettings};
 use crate::cli::{
     Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction, Strangers,
 };
@@ -96,24 +97,14 @@ async fn dispatch() -> Result<u8, CommandError> {
             return access::restore(global, options, it).await;
         }
         Command::Web { page, online } => {
-            return Box::pin(telegraph_page::run(
-                global.password_file.as_deref(),
-                global.json,
-                staying(options, online)?,
-                page,
-                online,
-            ))
-            .await
-            .map(|()| 0);
+            return faces::page(global, staying(options, online)?, page, online).await;
         }
         _ if !Profile::has_account(&options.profile) => return Err(ClientError::NoAccount.into()),
         Command::Run(settings) => return Box::pin(stay_online(global, options, settings)).await,
         Command::Chat { screen, run } => {
-            let keys = telegraph_screen::prepare(&options.profile)?;
+            telegraph_screen::check(&options.profile)?;
             let client = unlocked(global, staying(options, run.online)?).await?;
-            return Box::pin(telegraph_screen::run(client, run, screen.theme, keys))
-                .await
-                .map(|()| 0);
+            return faces::screen(client, screen, run).await;
         }
         Command::Events { after } => return print_events(&options.profile, after).await,
         other => return execute(global, options, other).await,

@@ -112,15 +112,18 @@ impl Server {
             Admission::new(Limits { per_network: all, per_address: all, ..Limits::of(all) });
         announce(&access.link());
         let mut redirection = opens_browser.then(|| browser::open(&access.link()));
+        // Connections end with this future, also in a process that goes on.
+        let mut connections = tokio::task::JoinSet::new();
         loop {
             tokio::select! {
+                Some(_) = connections.join_next() => {}
                 Ok(()) = token.changed() => {
                     redirection.take();
                     announce(&access.link());
                 }
                 (stream, from) = accept_with(|| listener.accept()) => {
                     if let Ok(slot) = admission.admit(from.ip()) {
-                        tokio::spawn(converse(stream, slot, router.clone(), access.clone()));
+                        connections.spawn(converse(stream, slot, router.clone(), access.clone()));
                     }
                 }
             }

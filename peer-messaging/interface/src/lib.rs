@@ -1,9 +1,31 @@
 //! Commands, the local socket and texts: what the command line, the page and the screen share.
+//!
+//! [`perform`] answers a request in this process, and [`serve`] answers those of other processes,
+//! so that `telegraph` commands work beside a bot. `docs/interface.md` describes the requests.
+//!
+//! # Parts
+//!
+//! Each imports only from the rows below it, and all stand on [`telegraph_sdk`].
+//!
+//! | module | content |
+//! |---|---|
+//! | `view`, `opening` | the state that user interfaces draw; taking a profile |
+//! | `socket` | the local socket and its events |
+//! | `commands` | requests, with their execution and results |
+//! | `archive`, `config` | exports and backups; the profile's `config.toml` |
+//! | `output` | parts of results as text |
+//! | `response` | errors and parts of results as JSON |
+//! | `text` | languages, times and escaping |
+//!
+//! The modules are hidden and may change, because their Rust types grow with each command. The
+//! stable form of requests and results is their JSON.
 
 #[doc(hidden)]
 pub mod archive;
 #[doc(hidden)]
 pub mod commands;
+#[doc(hidden)]
+pub mod config;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
@@ -14,10 +36,34 @@ pub mod output;
 #[doc(hidden)]
 pub mod response;
 #[doc(hidden)]
-pub mod settings;
-#[doc(hidden)]
 pub mod socket;
 #[doc(hidden)]
 pub mod text;
 #[doc(hidden)]
 pub mod view;
+
+use serde_json::Value;
+use telegraph_sdk::client::Client;
+
+#[doc(inline)]
+pub use crate::response::command_error::CommandError;
+use crate::socket::control::{self, ControlServer};
+#[doc(inline)]
+pub use crate::text::language::Language;
+
+/// Performs a request such as `{"command":"status"}`, and returns what the socket would give as
+/// `ok` or `err`. Events follow `subscribe` only on the socket.
+pub async fn perform(client: &Client, request: Value) -> Result<Value, CommandError> {
+    let response = control::answer(client, serde_json::from_value(request)).await?;
+    serde_json::to_value(response).map_err(|error| CommandError::output(&error.into()))
+}
+
+/// Serves the socket of an unlocked client while `work` runs, and returns the result of that. Fails
+/// if the socket cannot be created. The page and the screen serve it themselves.
+pub async fn serve<T>(client: &Client, work: impl Future<Output = T>) -> std::io::Result<T> {
+    let server = ControlServer::bind(client.clone(), client.directory())?;
+    let _if_dropped = server.stop.clone().drop_guard();
+    let outcome = work.await;
+    server.shutdown().await;
+    Ok(outcome)
+}

@@ -1,4 +1,4 @@
-// Keyboard. The sheet that lists these is `src/web/view/help.rs`. Ctrl+N and Ctrl+Shift+T never
+// Keyboard. The sheet that lists these is `src/view/help.rs`. Ctrl+N and Ctrl+Shift+T never
 // reach a page, and Alt with a letter types characters on a Mac.
 
 import { perform } from './actions.js';

@@ -1,13 +1,14 @@
 //! State behind the page: closed, open, or locked. A locked page stays online, and shows nothing.
 
+use std::net::{Ipv6Addr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use telegraph_interface::settings::staying::OnlineSettings;
 use telegraph_interface::text::language::Phrase;
 use telegraph_interface::view::online::Online;
 use telegraph_sdk::client::Client;
@@ -19,14 +20,44 @@ use tokio::sync::{Mutex, watch};
 /// Interval at which the time of the lock and the end of the session are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
+/// Settings of the page. The defaults are those of `telegraph web`.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Settings {
+    /// Address at which to listen for other clients.
+    pub listen: SocketAddr,
+    /// Address to announce to them, if it differs from the one that this machine sees.
+    pub advertise: Option<SocketAddr>,
+    /// Port of the page on 127.0.0.1: 0 for a new one, `None` for that of the last time.
+    pub port: Option<u16>,
+    /// Whether the first link also goes to the user's browser.
+    pub opens_browser: bool,
+    /// Time without input after which the page asks for the password; zero for never.
+    pub lock_after: Duration,
+    /// File with the password, to go online at once. Stray spaces in it get a warning on stderr.
+    pub password_file: Option<PathBuf>,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            listen: (Ipv6Addr::UNSPECIFIED, 0).into(),
+            advertise: None,
+            port: None,
+            opens_browser: true,
+            lock_after: Duration::from_secs(15 * 60),
+            password_file: None,
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct App {
     /// Options of the next client. Held while a client is started or ended.
     pub(super) options: Mutex<Options>,
     pub(super) stage: watch::Sender<Stage>,
-    settings: OnlineSettings,
-    /// Time without input until the lock; 0 for never.
-    pub(super) lock_after_ms: u64,
+    pub(super) settings: Settings,
+    is_closing: AtomicBool,
     last_input_unix_ms: AtomicU64,
 }
 
@@ -60,12 +91,12 @@ impl Stage {
 }
 
 impl App {
-    pub(super) fn new(options: Options, settings: OnlineSettings, lock_after_seconds: u32) -> Self {
+    pub(super) fn new(options: Options, settings: Settings) -> Self {
         Self {
             options: Mutex::new(options),
             stage: watch::Sender::default(),
             settings,
-            lock_after_ms: u64::from(lock_after_seconds) * 1000,
+            is_closing: AtomicBool::new(false),
             last_input_unix_ms: AtomicU64::new(0),
         }
     }
@@ -74,7 +105,7 @@ impl App {
     pub(super) fn current(&self) -> Stage {
         let is_open = self.stage.borrow().open().is_some();
         let idle_ms = unix_ms().abs_diff(self.last_input_unix_ms.load(Ordering::Relaxed));
-        if is_open && (1..idle_ms).contains(&self.lock_after_ms) {
+        if is_open && (1..u128::from(idle_ms)).contains(&self.settings.lock_after.as_millis()) {
             self.lock();
         }
         self.stage.borrow().clone()
@@ -100,7 +131,15 @@ impl App {
     }
 
     pub(super) async fn go_online(&self, client: Client) -> Result<(), ClientError> {
-        Box::pin(Online::start(client, self.settings)).await.map(|it| self.open(it))
+        let Settings { listen, advertise, .. } = self.settings;
+        self.open(Box::pin(Online::start(client, listen, advertise)).await?);
+        if self.is_closing.load(Ordering::SeqCst) { self.leave().await } else { Ok(()) }
+    }
+
+    /// Leaves for good: a login that is under way does not stay online either.
+    pub(super) async fn close(&self) -> Result<(), ClientError> {
+        self.is_closing.store(true, Ordering::SeqCst);
+        self.leave().await
     }
 
     /// Shows a notice above the conversations.

@@ -1,4 +1,12 @@
-//! `telegraph web`: the page in the browser (`docs/web-ui.md`).
+//! Telegraph in the browser, as `telegraph web` shows it (`docs/web-ui.md`).
+//!
+//! ```no_run
+//! # async fn example() -> Result<(), telegraph_page::CommandError> {
+//! let options = telegraph_sdk::options::Options::new("profile");
+//! let ctrl_c = async { _ = tokio::signal::ctrl_c().await };
+//! telegraph_page::run(options, Default::default(), |event| println!("{event:?}"), ctrl_c).await
+//! # }
+//! ```
 //!
 //! The page posts requests of the local interface (`routes.rs`). When an event says that
 //! something has changed, it fetches what it shows again, as HTML (`view.rs`). Its scripts in
@@ -16,13 +24,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_disk::{Disk as _, RealDisk};
+pub use telegraph_interface::CommandError;
 use telegraph_interface::opening;
-use telegraph_interface::output;
-use telegraph_interface::response::command_error::CommandError;
-use telegraph_interface::settings::staying::{OnlineSettings, PageSettings};
 use telegraph_interface::socket::control;
 use telegraph_interface::text::language::{phrase, t};
-use telegraph_interface::view::online;
 use telegraph_sdk::error::{CONFLICT, ClientError};
 use telegraph_sdk::local_file::failed;
 use telegraph_sdk::options::Options;
@@ -30,10 +35,11 @@ use telegraph_sdk::profile::Profile;
 use telegraph_web::{Document, Server, Site};
 
 use crate::app::App;
+pub use crate::app::Settings;
 
 const LOG: &str = "telegraph_client::web";
 
-/// Time that a browser has to start. The command must end even if none does; the link is printed.
+/// Time that a browser has to start. The call must end even if none does; the link is reported.
 const BROWSER_TIMEOUT: Duration = Duration::from_secs(20);
 
 macro_rules! assets {
@@ -52,13 +58,27 @@ const ASSETS: &[(&str, &str)] = assets!(
     "preferences.js"
 );
 
-/// Serves the page until Ctrl-C or SIGTERM.
+/// News for the user, which the caller of [`run`] shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Event {
+    /// The port of the last time is taken. The page moves, without what the browser has kept.
+    PortTaken(u16),
+    /// The page is ready, and links follow.
+    Serving,
+    /// Another program serves this profile's page. [`run`] only passes on its link, and returns.
+    AlreadyServed,
+    /// Secret link that opens the page once. A new one follows when it is used.
+    Link(String),
+}
+
+/// Serves the page of a profile, which needs no account yet. Goes offline when `until` completes;
+/// dropping the future does not. Fails if the profile, the port or the password cannot be used.
 pub async fn run(
-    password_file: Option<&Path>,
-    json: bool,
     options: Options,
-    page: PageSettings,
-    settings: OnlineSettings,
+    settings: Settings,
+    report: impl Fn(Event),
+    until: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
     let profile = options.profile.clone();
     // The profile itself is taken only with the password.
@@ -66,47 +86,41 @@ pub async fn run(
         RealDisk.create_dir(&profile).and_then(|()| RealDisk.lock(&profile.join("page.lock")));
     let link_file = profile.join("page-link");
     let Some(_lock) = lock.map_err(failed(&profile))? else {
-        return reopen(json, &link_file, page).await;
+        return reopen(&link_file, settings.opens_browser, report).await;
     };
     let _ = std::fs::remove_file(&link_file);
     if control::is_listening(&profile).await {
         return Err(CommandError::new(CONFLICT, phrase!("error-running")));
     }
     files::remove_leftovers(&profile);
-    let server = bind(&profile, page.page_port).await?;
-    let app = Arc::new(App::new(options, settings, page.lock_after));
+    let server = bind(&profile, settings.port, &report).await?;
+    let app = Arc::new(App::new(options, settings));
+    let password_file = app.settings.password_file.as_deref();
     if password_file.is_some() && Profile::has_account(&profile) {
-        entry::unlock(&app, &opening::password(password_file)?).await?;
+        Box::pin(entry::unlock(&app, &opening::password(password_file)?)).await?;
     }
-    output::note(&t!("ui-serving"));
+    report(Event::Serving);
     let announce = |link: &str| {
         let _ = std::fs::remove_file(&link_file);
         let _ = raft_core_disk::replace_unsynced(&RealDisk, &link_file, link.as_bytes());
-        print_link(json, link);
+        report(Event::Link(link.into()));
     };
     let site = Site { document, assets: ASSETS, api: routes::router(app.clone()) };
     tokio::select! {
-        () = server.serve(site, !page.no_open, announce) => {}
+        () = server.serve(site, app.settings.opens_browser, announce) => {}
         () = app.supervise() => {}
-        ended = online::termination() => ended?,
+        () = until => {}
     }
-    Ok(app.leave().await?)
-}
-
-fn print_link(json: bool, link: &str) {
-    let event = serde_json::json!({ "event": "link", "link": link }).to_string();
-    let _ = output::print_text(if json { &event } else { link });
+    Ok(app.close().await?)
 }
 
 /// Opens the page of the program that is running already.
-async fn reopen(json: bool, file: &Path, page: PageSettings) -> Result<(), CommandError> {
+async fn reopen(file: &Path, opens: bool, report: impl Fn(Event)) -> Result<(), CommandError> {
     let read = || std::fs::read_to_string(file).ok();
     let link = read().ok_or_else(|| CommandError::new(CONFLICT, phrase!("error-running")))?;
-    output::note(&t!("ui-reopening"));
-    print_link(json, &link);
-    if !page.no_open
-        && let Ok(_redirection) = telegraph_web::browser::open(&link)
-    {
+    report(Event::AlreadyServed);
+    report(Event::Link(link.clone()));
+    if opens && let Ok(_redirection) = telegraph_web::browser::open(&link) {
         let used = async {
             while read().as_ref() == Some(&link) {
                 tokio::time::sleep(BROWSER_TIMEOUT / 100).await;
@@ -118,7 +132,11 @@ async fn reopen(json: bool, file: &Path, page: PageSettings) -> Result<(), Comma
 }
 
 /// Prefers the port of the last time, under which the browser keeps unsaved text and preferences.
-async fn bind(profile: &Path, port: Option<u16>) -> Result<Server, CommandError> {
+async fn bind(
+    profile: &Path,
+    port: Option<u16>,
+    report: impl Fn(Event),
+) -> Result<Server, CommandError> {
     let refused = |why: std::io::Error| CommandError::usage(phrase!("error-page-port", why));
     if let Some(port) = port {
         return Server::bind(port).await.map_err(refused);
@@ -130,7 +148,7 @@ async fn bind(profile: &Path, port: Option<u16>) -> Result<Server, CommandError>
         match Server::bind(port).await {
             Ok(server) => return Ok(server),
             Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
-                output::note(&t!("ui-port-taken", port));
+                report(Event::PortTaken(port));
             }
             Err(error) => {
                 tracing::warn!(target: LOG, %error, port, "the page moves to another port")

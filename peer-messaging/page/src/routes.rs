@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use telegraph_interface::commands::status::Done;
 use telegraph_interface::commands::{Request, Response};
-use telegraph_interface::settings::config;
+use telegraph_interface::config;
 use telegraph_interface::text::language::{Language, phrase, t};
 use telegraph_interface::view::online::{Arrival, Online};
 use telegraph_interface::view::timeline::attributed;

@@ -47,8 +47,8 @@ pub(super) async fn root(
         return Ok(gate::form(&stage, &*app.options.lock().await, it.way));
     };
     Ok(match online.client.kept_recovery_code().await? {
-        Some(code) => gate::recovery_code(&code, app.lock_after_ms),
-        None => frame::render(&online.client, app.lock_after_ms).await?,
+        Some(code) => gate::recovery_code(&code, app.settings.lock_after.as_millis()),
+        None => frame::render(&online.client, app.settings.lock_after.as_millis()).await?,
     })
 }
 

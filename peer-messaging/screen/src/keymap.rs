@@ -52,7 +52,7 @@ pub(super) struct Binding {
 }
 
 #[derive(Debug)]
-pub struct Keymap(pub(super) Vec<Binding>);
+pub(super) struct Keymap(pub(super) Vec<Binding>);
 
 impl Default for Keymap {
     fn default() -> Self {

@@ -1,30 +1,42 @@
-//! `telegraph chat`: conversations on the whole terminal (`docs/tui.md`).
+//! Telegraph on the whole terminal, as `telegraph chat` shows it (`docs/tui.md`).
 //!
-//! Each round takes input (`chat/input.rs`, `chat/commands.rs`) or a change, stores the draft,
-//! draws the state (`chat/state.rs`, `chat/draw.rs`), and marks what was drawn as read. So text
-//! that has appeared in the composer is on disk.
+//! ```no_run
+//! # use telegraph_screen::{CommandError, Settings, Theme};
+//! # async fn example(client: telegraph_sdk::client::Client) -> Result<(), CommandError> {
+//! let mut settings = Settings::default();
+//! settings.theme = Theme::Dark;
+//! telegraph_screen::run(client, settings, std::future::pending()).await
+//! # }
+//! ```
+//!
+//! Each round takes input (`input.rs`, `commands.rs`) or a change, stores the draft, draws the
+//! state (`state.rs`, `draw.rs`), and marks what was drawn as read. So text that has appeared in
+//! the composer is on disk.
 
 mod commands;
 mod draw;
 mod history;
 mod input;
 mod keymap;
+mod notification;
 mod overlay;
 mod palette;
 mod state;
 
 use std::io::{self, IsTerminal};
+use std::net::{Ipv6Addr, SocketAddr};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crossterm::event::{self, Event};
 use ratatui::DefaultTerminal;
+pub use telegraph_interface::CommandError;
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
-use telegraph_interface::response::command_error::CommandError;
-use telegraph_interface::settings::staying::{RunSettings, Theme};
+use telegraph_interface::text::escape::for_terminal;
 use telegraph_interface::text::language::{phrase, t};
-use telegraph_interface::view::online::{self, Online};
+use telegraph_interface::view::online::Online;
 use telegraph_interface::view::timeline::Position;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::{AUTHENTICATION, ClientError};
@@ -32,7 +44,9 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::keymap::Keymap;
+pub use crate::notification::Notify;
 use crate::palette::Palette;
+pub use crate::palette::Theme;
 use crate::state::Chat;
 
 /// Minimum time between two readings of the store after changes, and between two notifications.
@@ -42,9 +56,39 @@ const NOTIFY_INTERVAL: Duration = Duration::from_secs(2);
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of keys that wait for a round.
 const KEYS: usize = 256;
+/// Longest time for which keys are still taken after the end. The fraction keeps crossterm, which
+/// sleeps whole milliseconds, from spinning through the last one.
+const INPUT_TIMEOUT: Duration = Duration::from_micros(200_100);
 
-/// Checks the terminal and reads the keys, before the password is asked for.
-pub fn prepare(profile: &Path) -> Result<Keymap, CommandError> {
+/// Settings of the screen. The defaults are those of `telegraph chat`.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Settings {
+    /// Address at which to listen for other clients.
+    pub listen: SocketAddr,
+    /// Address to announce to them, if it differs from the one that this machine sees.
+    pub advertise: Option<SocketAddr>,
+    /// Colours.
+    pub theme: Theme,
+    /// Notification of a message that is out of sight.
+    pub notify: Notify,
+    /// Whether shown messages stay unread.
+    pub peek: bool,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        let listen = (Ipv6Addr::UNSPECIFIED, 0).into();
+        Self { listen, advertise: None, theme: Theme::Terminal, notify: Notify::Sound, peek: false }
+    }
+}
+
+/// Checks the terminal and the profile's `keys.toml` as [`run`] does, but needs no password.
+pub fn check(profile: &Path) -> Result<(), CommandError> {
+    prepare(profile).map(drop)
+}
+
+fn prepare(profile: &Path) -> Result<Keymap, CommandError> {
     let is_dumb = std::env::var_os("TERM").is_some_and(|it| it == "dumb");
     if is_dumb || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
         return Err(CommandError::usage(phrase!("error-needs-terminal")));
@@ -52,29 +96,40 @@ pub fn prepare(profile: &Path) -> Result<Keymap, CommandError> {
     Keymap::read(&profile.join("keys.toml"))
 }
 
-/// Runs until the user or a signal ends it. Fails if the session has ended by then.
+/// Brings an unlocked client online and shows it, until the user leaves or `until` completes. Fails
+/// if the session has ended by then. Adds a panic hook, and reports unsent text on stderr.
+///
+/// Await it to its end, at which it restores the terminal and goes offline.
 pub async fn run(
     client: Client,
-    settings: RunSettings,
-    theme: Theme,
-    keys: Keymap,
+    settings: Settings,
+    until: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
-    let online = Online::start(client, settings.online).await?;
+    let keys = prepare(client.directory())?;
+    let online = Box::pin(Online::start(client, settings.listen, settings.advertise)).await?;
+    let outcome = Box::pin(show(&online, settings, keys, until)).await;
+    online.stop().await?;
+    outcome
+}
+
+async fn show(
+    online: &Arc<Online>,
+    settings: Settings,
+    keys: Keymap,
+    until: impl Future<Output = ()>,
+) -> Result<(), CommandError> {
     stdout::disable_styles();
     telegraph_interface::text::time::use_local_dates();
-    let mut chat = Chat::new(online.clone(), Palette::of(theme), keys).await?;
+    let mut chat = Chat::new(online.clone(), Palette::of(settings.theme), keys).await?;
     let mut terminal = enter().map_err(ClientError::Output)?;
     let outcome = tokio::select! {
         ended = rounds(&mut chat, &mut terminal, &settings) => ended.map_err(ClientError::Output),
-        outcome = online::termination() => outcome,
+        () = until => Ok(()),
     };
     chat.save_draft().await;
     restore();
     if let Some(text) = chat.unsaved_draft() {
-        output::note(&t!(
-            "draft",
-            text = telegraph_interface::text::escape::for_terminal(&text, "")
-        ));
+        output::note(&t!("draft", text = for_terminal(&text, "")));
     }
     let limit = online.client.managers().distance().extend(DELIVERY_TIMEOUT);
     let (has_ended, deadline) = (online.ended.is_cancelled(), Instant::now() + limit);
@@ -84,7 +139,7 @@ pub async fn run(
     if let count @ 1.. = online.messenger.pending() {
         output::note(&t!("ui-waiting", count));
     }
-    online.stop().await.and(outcome)?;
+    outcome?;
     if has_ended {
         online.ending().iter().for_each(|it| output::note(it));
         Err(CommandError::new(AUTHENTICATION, phrase!("error-chat-ended")))
@@ -96,7 +151,7 @@ pub async fn run(
 async fn rounds(
     chat: &mut Chat,
     terminal: &mut DefaultTerminal,
-    settings: &RunSettings,
+    settings: &Settings,
 ) -> io::Result<()> {
     let (mut changes, mut arrivals) =
         (chat.online.changes.subscribe(), chat.online.arrivals.subscribe());
@@ -144,9 +199,12 @@ async fn rounds(
 
 fn read_input() -> mpsc::Receiver<Event> {
     let (sender, events) = mpsc::channel(KEYS);
-    std::thread::spawn(
-        move || while event::read().is_ok_and(|it| sender.blocking_send(it).is_ok()) {},
-    );
+    std::thread::spawn(move || {
+        let pass_on = || event::read().is_ok_and(|it| sender.blocking_send(it).is_ok());
+        while !sender.is_closed()
+            && event::poll(INPUT_TIMEOUT).is_ok_and(|is_ready| !is_ready || pass_on())
+        {}
+    });
     events
 }
 

@@ -4,12 +4,13 @@
 use std::io::{self, IsTerminal, Write};
 
 use clap::ValueEnum;
-
-use crate::text::language::t;
+use telegraph_interface::text::language::t;
 
 /// Kind of notification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[non_exhaustive]
 pub enum Notify {
+    #[expect(missing_docs, reason = "it would become part of the help")]
     Off,
     /// Rings the bell.
     Sound,
@@ -18,6 +19,7 @@ pub enum Notify {
 }
 
 impl Notify {
+    #[doc(hidden)]
     pub fn message_from(self, who: &dyn std::fmt::Display) {
         let sequence = match self {
             _ if !io::stderr().is_terminal() => return,

@@ -1,7 +1,18 @@
 //! Styles of each theme. No meaning depends on colour alone.
 
 use ratatui::style::{Color, Style};
-use telegraph_interface::settings::staying::Theme;
+
+/// Colours of the screen. The variable `NO_COLOR` turns them off.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[expect(missing_docs, reason = "they would become part of the help")]
+#[non_exhaustive]
+pub enum Theme {
+    Terminal,
+    Dark,
+    Light,
+    Contrast,
+    None,
+}
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Palette {

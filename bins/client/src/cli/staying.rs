@@ -3,78 +3,67 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use clap::builder::BoolishValueParser;
-use clap::{ArgAction, Args, ValueEnum};
-
-use crate::settings::notification::Notify;
-use crate::text::language::t;
-use crate::text::time::parse_duration;
+use clap::{ArgAction, Args};
+use telegraph_interface::text::language::t;
+use telegraph_interface::text::time::parse_duration;
+use telegraph_screen::{Notify, Theme};
 
 #[derive(Debug, Clone, Copy, Args)]
-pub struct OnlineSettings {
+pub(crate) struct OnlineSettings {
     /// Address at which to listen for other clients. Port 0 selects a free port; the default is
     /// every address, IPv4 and IPv6.
     #[arg(long, value_name = "IP:PORT", env = "TELEGRAPH_LISTEN", default_value = "[::]:0")]
     #[arg(value_parser = socket_address)]
-    pub listen: SocketAddr,
+    pub(crate) listen: SocketAddr,
     /// Address to announce to others, if it differs from the one that this machine sees.
     #[arg(long, value_name = "IP:PORT", env = "TELEGRAPH_ADVERTISE", value_parser = address)]
-    pub advertise: Option<SocketAddr>,
+    pub(crate) advertise: Option<SocketAddr>,
     /// Asks the router to forward a port, by PCP, NAT-PMP or UPnP. `status` shows the result.
     #[arg(long, env = "TELEGRAPH_PORT_MAPPING", value_name = "on|off")]
     #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on")]
     #[arg(action = ArgAction::Set, default_value = "off")]
-    pub port_mapping: bool,
+    pub(crate) port_mapping: bool,
     /// Accepts every registered user who writes. For bots.
     #[arg(long, env = "TELEGRAPH_ACCEPT_ALL", value_name = "on|off")]
     #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "on")]
     #[arg(action = ArgAction::Set, default_value = "off")]
-    pub accept_all: bool,
+    pub(crate) accept_all: bool,
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct RunSettings {
+pub(crate) struct RunSettings {
     #[command(flatten)]
-    pub online: OnlineSettings,
+    pub(crate) online: OnlineSettings,
     /// Has the terminal ring, or show a notification with the sender's name, when a message
     /// arrives.
     #[arg(long, value_enum, default_value = "off", env = "TELEGRAPH_NOTIFY")]
-    pub notify: Notify,
+    pub(crate) notify: Notify,
     /// Leaves the messages unread.
     #[arg(long, env = "TELEGRAPH_PEEK", value_parser = BoolishValueParser::new())]
-    pub peek: bool,
+    pub(crate) peek: bool,
 }
 
 #[derive(Debug, Clone, Copy, Args)]
-pub struct PageSettings {
+pub(crate) struct PageSettings {
     /// Port of the page on 127.0.0.1; 0 for a new one each time [default: that of the last time]
     #[arg(long, value_name = "PORT", env = "TELEGRAPH_PAGE_PORT")]
-    pub page_port: Option<u16>,
+    pub(crate) page_port: Option<u16>,
     /// Only prints the link, instead of opening the browser.
     #[arg(long, env = "TELEGRAPH_NO_OPEN", value_parser = BoolishValueParser::new())]
-    pub no_open: bool,
+    pub(crate) no_open: bool,
     /// Time without input after which the page asks for the password, such as 5m, or off.
     #[arg(long, value_name = "DURATION", env = "TELEGRAPH_LOCK_AFTER")]
     #[arg(default_value = "15m", value_parser = parse_duration)]
-    pub lock_after: u32,
+    pub(crate) lock_after: u32,
 }
 
 #[derive(Debug, Clone, Copy, Args)]
-pub struct ScreenSettings {
+pub(crate) struct ScreenSettings {
     /// Colours of the screen. The variable NO_COLOR turns them off.
     #[arg(long, value_enum, default_value = "terminal", env = "TELEGRAPH_THEME")]
-    pub theme: Theme,
-}
-
-/// Colours of `chat`.
-#[derive(Debug, Clone, Copy, PartialEq, ValueEnum)]
-pub enum Theme {
-    Terminal,
-    Dark,
-    Light,
-    Contrast,
-    None,
+    pub(crate) theme: Theme,
 }
 
 fn socket_address(text: &str) -> Result<SocketAddr, String> {

@@ -6,6 +6,7 @@ mod bot;
 mod diagnostics;
 mod distance;
 mod earlier_release;
+mod embedding;
 mod faults;
 mod harness;
 mod interface;

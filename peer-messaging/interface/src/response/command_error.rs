@@ -11,16 +11,26 @@ use telegraph_sdk::error::{ClientError, ERROR, USAGE, chain};
 use crate::text::language::{Language, Phrase, phrase};
 
 /// Failure of a request.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema, thiserror::Error)]
+#[non_exhaustive]
 pub struct CommandError {
     /// Exit code of `telegraph` for this failure.
     pub exit_code: u8,
     /// Description in English.
     pub message: String,
+    #[doc(hidden)]
     #[serde(flatten)]
     pub phrase: Phrase,
 }
 
+impl CommandError {
+    /// Returns the stable name of the failure, such as `error-unknown-message`.
+    pub fn code(&self) -> &str {
+        &self.phrase.code
+    }
+}
+
+#[doc(hidden)]
 impl CommandError {
     pub fn new(exit_code: u8, phrase: Phrase) -> Self {
         Self { exit_code, message: phrase.english(), phrase }

@@ -88,7 +88,7 @@ pub enum ControlError {
 #[derive(Debug)]
 pub struct ControlServer {
     path: PathBuf,
-    stop: CancellationToken,
+    pub(crate) stop: CancellationToken,
     tasks: TaskTracker,
 }
 
@@ -190,11 +190,7 @@ async fn serve_connection(
             let error = CommandError::usage(phrase!("error-request-too-long"));
             return write_line(&mut stream, &Reply::Err(error)).await;
         }
-        let outcome = match serde_json::from_slice(&line) {
-            Ok(request) => Box::pin(perform(client, request)).await.map_err(CommandError::from),
-            Err(error) => Err(CommandError::usage(phrase!("error-request", error))),
-        };
-        let reply = match outcome {
+        let reply = match answer(client, serde_json::from_slice(&line)).await {
             Ok(Response::Subscribed(Subscribed { cursor })) => match subscribers.try_acquire() {
                 Ok(_place) => {
                     return stop
@@ -208,6 +204,14 @@ async fn serve_connection(
         };
         write_line(&mut stream, &reply).await?;
     }
+}
+
+pub(crate) async fn answer(
+    client: &Client,
+    parsed: serde_json::Result<Request>,
+) -> Result<Response, CommandError> {
+    let request = parsed.map_err(|error| CommandError::usage(phrase!("error-request", error)))?;
+    Ok(Box::pin(perform(client, request)).await?)
 }
 
 /// Confirms a subscription, and writes its events until the caller closes its end or writes more.

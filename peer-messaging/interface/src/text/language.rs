@@ -9,11 +9,11 @@ use fluent_bundle::{FluentArgs, FluentResource, FluentValue};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Language of this process. English until it is chosen.
 static CURRENT: RwLock<Language> = RwLock::new(Language::English);
 
 /// Language of the texts for people.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[non_exhaustive]
 pub enum Language {
     #[value(name = "en")]
     English,
@@ -58,6 +58,7 @@ macro_rules! t {
 pub use {phrase, t};
 
 impl Language {
+    /// Returns the language of the process: English until another is chosen.
     pub fn current() -> Self {
         *CURRENT.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -80,6 +81,7 @@ impl Language {
     }
 
     /// Returns the text of a phrase, if the catalogue has it. The argument `count` selects plurals.
+    #[doc(hidden)]
     pub fn text(self, phrase: &Phrase) -> Option<String> {
         type Catalogue = LazyLock<FluentBundle<FluentResource>>;
         static ENGLISH: Catalogue =
@@ -135,7 +137,9 @@ mod tests {
 
     #[test]
     fn every_text_is_in_both_catalogues_and_is_given_its_arguments() {
-        let sources = sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"));
+        let folders = ["src", "../page/src", "../screen/src", "../../bins/client/src"];
+        let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+        let sources = folders.map(|it| sources(&root.join(it))).concat();
         let is_word = |character: char| character.is_alphanumeric() || character == '_';
         let mut count = 0;
         for (at, _) in sources.match_indices("!(") {

@@ -4,7 +4,7 @@
 pub mod availability;
 
 use std::collections::{BTreeMap, HashMap};
-use std::io::IsTerminal;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -15,14 +15,12 @@ use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::event::ClientEvent;
 use telegraph_sdk::session::SessionState;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, broadcast, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::commands::{Request, Response, perform};
 use crate::response::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
-use crate::settings::staying::OnlineSettings;
 use crate::socket::control::ControlServer;
 use crate::socket::subscription;
 use crate::text::escape::on_one_line;
@@ -76,10 +74,14 @@ struct State {
 
 impl Online {
     /// Brings an unlocked client online, and serves its socket. Fails like [`Client::go_online`].
-    pub async fn start(client: Client, settings: OnlineSettings) -> Result<Arc<Self>, ClientError> {
+    pub async fn start(
+        client: Client,
+        listen: SocketAddr,
+        advertise: Option<SocketAddr>,
+    ) -> Result<Arc<Self>, ClientError> {
         raft_core_net::descriptors::raise();
         let (events, mut state) = (client.events(), State::default());
-        client.go_online(settings.listen, settings.advertise).await?;
+        client.go_online(listen, advertise).await?;
         let messenger = client.messenger().await?;
         match ControlServer::bind(client.clone(), client.directory()) {
             Ok(control) => state.control = Some(control),
@@ -284,22 +286,5 @@ impl Online {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Completes at SIGINT or SIGTERM, and when the terminal in use is closed.
-pub async fn termination() -> Result<(), ClientError> {
-    // Under `nohup`, the signal has to stay ignored.
-    let closing = if std::io::stdout().is_terminal() {
-        SignalKind::hangup()
-    } else {
-        SignalKind::terminate()
-    };
-    let mut closed = signal(closing).map_err(ClientError::Output)?;
-    let mut terminate = signal(SignalKind::terminate()).map_err(ClientError::Output)?;
-    tokio::select! {
-        _ = closed.recv() => Ok(()),
-        _ = terminate.recv() => Ok(()),
-        ended = tokio::signal::ctrl_c() => ended.map_err(ClientError::Output),
     }
 }

@@ -9,7 +9,7 @@ use telegraph_sdk::error::ClientError;
 
 use crate::view::widgets::{avatar, dialog, stage, submit, tool};
 
-pub(super) async fn render(client: &Client, lock_after_ms: u64) -> Result<Markup, ClientError> {
+pub(super) async fn render(client: &Client, lock_after_ms: u128) -> Result<Markup, ClientError> {
     let (own, key) =
         (client.link().await?.username, hex::encode(*client.key_for("page-journal").await?));
     Ok(html! {

@@ -87,7 +87,7 @@ fn managers(options: &Options) -> Markup {
     }
 }
 
-pub(super) fn recovery_code(code: &str, lock_after_ms: u64) -> Markup {
+pub(super) fn recovery_code(code: &str, lock_after_ms: u128) -> Markup {
     html! { main .card data-lock-after=(lock_after_ms) {
         h1 { (t!("recovery-code")) }
         p { (t!("ui-code-note")) }

@@ -1,0 +1,69 @@
+//! `web` and `chat`: gives the page and the screen their flags, and ends them at a signal.
+
+use std::io::IsTerminal;
+use std::time::Duration;
+
+use telegraph_interface::text::language::t;
+use telegraph_interface::{CommandError, output};
+use telegraph_page::Event;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::options::Options;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::cli::Global;
+use crate::cli::staying::{OnlineSettings, PageSettings, RunSettings, ScreenSettings};
+
+pub(super) async fn page(
+    global: &Global,
+    options: Options,
+    page: PageSettings,
+    online: OnlineSettings,
+) -> Result<u8, CommandError> {
+    let (mut settings, mut ended) = (telegraph_page::Settings::default(), Ok(()));
+    (settings.listen, settings.advertise) = (online.listen, online.advertise);
+    (settings.port, settings.opens_browser) = (page.page_port, !page.no_open);
+    settings.lock_after = Duration::from_secs(page.lock_after.into());
+    settings.password_file = global.password_file.clone();
+    let report = |event| match event {
+        Event::Link(link) => {
+            let event = serde_json::json!({ "event": "link", "link": link }).to_string();
+            let _ = output::print_text(if global.json { &event } else { &link });
+        }
+        Event::Serving => output::note(&t!("ui-serving")),
+        Event::AlreadyServed => output::note(&t!("ui-reopening")),
+        Event::PortTaken(port) => output::note(&t!("ui-port-taken", port)),
+        _ => {}
+    };
+    telegraph_page::run(options, settings, report, async { ended = termination().await }).await?;
+    Ok(ended.map(|()| 0)?)
+}
+
+pub(super) async fn screen(
+    client: Client,
+    screen: ScreenSettings,
+    run: RunSettings,
+) -> Result<u8, CommandError> {
+    let (mut settings, mut ended) = (telegraph_screen::Settings::default(), Ok(()));
+    (settings.listen, settings.advertise) = (run.online.listen, run.online.advertise);
+    (settings.theme, settings.notify, settings.peek) = (screen.theme, run.notify, run.peek);
+    telegraph_screen::run(client, settings, async { ended = termination().await }).await?;
+    Ok(ended.map(|()| 0)?)
+}
+
+/// Completes at SIGINT or SIGTERM, and when the terminal in use is closed.
+async fn termination() -> Result<(), ClientError> {
+    // Under `nohup`, the signal has to stay ignored.
+    let closing = if std::io::stdout().is_terminal() {
+        SignalKind::hangup()
+    } else {
+        SignalKind::terminate()
+    };
+    let mut closed = signal(closing).map_err(ClientError::Output)?;
+    let mut terminate = signal(SignalKind::terminate()).map_err(ClientError::Output)?;
+    tokio::select! {
+        _ = closed.recv() => Ok(()),
+        _ = terminate.recv() => Ok(()),
+        ended = tokio::signal::ctrl_c() => ended.map_err(ClientError::Output),
+    }
+}
