@@ -78,11 +78,7 @@ entries!(
             message = NewMessage { spans, is_forwarded: true, ..text.into() };
         }
         if let Some(original) = &reply {
-            let Message { id, number, with, .. } = find(client, original).await?;
-            if with.username.as_ref() != Some(&to) {
-                return Err(ClientError::OtherConversation { number, with: with.to_string() });
-            }
-            message.in_reply_to = Some(id);
+            message.in_reply_to = Some(answered(find(client, original).await?, &to)?);
         }
         message.attachment = request.then_some(Attachment::ContactRequest);
         if let Some(path) = file {
@@ -93,12 +89,10 @@ entries!(
             Some((offer, content)) => client.send_file(id, &to, message, offer, content).await,
             None => client.send_once(id, &to, message).await,
         };
-        sent.map_err(|error| match error {
-            ClientError::Compose(source @ ComposeError::Store(_)) => {
-                ClientError::MaybeSent { id, source: source.into() }
-            }
-            refused => refused,
-        })?;
+        if let Err(ClientError::Compose(source @ ComposeError::Store(_))) = sent {
+            return Err(ClientError::MaybeSent { id, source: source.into() });
+        }
+        sent?;
         let stored = messenger.own_message(id).await.ok();
         let timeout = Duration::from_millis(timeout_ms.unwrap_or(WAIT_MS).min(MAX_WAIT_MS));
         let reached = messenger.wait_unless_request(id, wait.stage(), timeout).await;
@@ -200,6 +194,15 @@ entries!(
         Ok(trying(client, &with).await?.into())
     }
 );
+
+/// Returns the id of a message, if it may be answered to this user.
+fn answered(original: Message, to: &Username) -> Result<MessageId, ClientError> {
+    let Message { id, number, with, .. } = original;
+    if with.username.as_ref() != Some(to) {
+        return Err(ClientError::OtherConversation { number, with: with.to_string() });
+    }
+    Ok(id)
+}
 
 fn formatted(text: String, is_markdown: bool) -> NewMessage {
     if is_markdown { markdown::parse(&text) } else { text.into() }
