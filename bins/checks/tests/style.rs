@@ -32,8 +32,9 @@ use std::path::{Path, PathBuf};
 use source::{Source, Violation};
 
 fn root() -> PathBuf {
-    let checks = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let root = checks.ancestors().nth(2).unwrap();
+    // Read at run time too: checkouts that share a target directory share this program.
+    let checks = std::env::var("CARGO_MANIFEST_DIR").unwrap_or(env!("CARGO_MANIFEST_DIR").into());
+    let root = Path::new(&checks).ancestors().nth(2).unwrap();
     assert!(root.join("Cargo.lock").is_file(), "{} is not the workspace", root.display());
     root.to_owned()
 }
@@ -57,7 +58,7 @@ fn none(violations: Vec<Violation>) {
 }
 
 #[test]
-fn files_functions_and_lines_are_of_a_readable_size() {
+fn files_and_lines_are_of_a_readable_size() {
     none(rust_sources().iter().flat_map(size::check).collect());
 }
 
@@ -82,6 +83,11 @@ fn the_front_page_of_a_folder_states_what_it_uses() {
 }
 
 #[test]
+fn a_crate_has_about_a_dozen_parts() {
+    none(rooms::check_parts(&rust_sources()));
+}
+
+#[test]
 fn comments_are_plain() {
     none(maintained().iter().flat_map(prose::check).collect());
 }
@@ -99,11 +105,6 @@ fn links_lead_to_files_and_headings() {
 #[test]
 fn libraries_are_named_where_they_belong_and_nowhere_else() {
     none(rust_sources().iter().flat_map(words::check_named).collect());
-}
-
-#[test]
-fn nothing_unfinished_and_no_unwrap_outside_tests() {
-    none(rust_sources().iter().flat_map(words::check_unfinished).collect());
 }
 
 #[test]

@@ -10,168 +10,166 @@ use serde_json::Value;
 use crate::source::Violation;
 
 /// A crate of ours: which others of ours it may use, what it must not depend on itself, and what
-/// must not be linked into it by any way.
+/// must not be linked into it by any way. Names are separated by spaces.
 struct Rule {
     name: &'static str,
-    uses: &'static [&'static str],
-    not_itself: &'static [&'static str],
-    not_at_all: &'static [&'static str],
+    uses: &'static str,
+    not_itself: &'static str,
+    not_at_all: &'static str,
 }
 
-const RULES: [Rule; 22] = [
-    Rule { name: "telegraph-input", uses: &[], not_itself: &[], not_at_all: &["tokio"] },
-    Rule { name: "telegraph-checks", uses: &[], not_itself: &[], not_at_all: &[] },
-    Rule { name: "telegraph-compatibility", uses: &[], not_itself: &[], not_at_all: &[] },
+const RULES: &[Rule] = &[
+    Rule { name: "telegraph-input", uses: "", not_itself: "", not_at_all: "tokio" },
+    Rule { name: "telegraph-checks", uses: "", not_itself: "", not_at_all: "" },
+    Rule { name: "telegraph-compatibility", uses: "", not_itself: "", not_at_all: "" },
     Rule {
         name: "telegraph-web",
-        uses: &["raft-core-net"],
-        not_itself: &[],
-        not_at_all: &["openraft", "sled", "redb"],
+        uses: "raft-core-net",
+        not_itself: "",
+        not_at_all: "openraft sled redb",
     },
     Rule {
         name: "telegraph-proto",
-        uses: &[],
-        not_itself: &["openraft", "axum", "reqwest", "sled", "redb"],
-        not_at_all: &["openraft", "sled", "redb"],
+        uses: "",
+        not_itself: "openraft axum reqwest sled redb",
+        not_at_all: "openraft sled redb",
     },
     Rule {
         name: "raft-core-discovery",
-        uses: &["raft-core-disk", "raft-core-net"],
-        not_itself: &["tonic", "axum", "rustls"],
-        not_at_all: &["openraft", "sled", "redb", "tonic"],
+        uses: "raft-core-disk raft-core-net",
+        not_itself: "tonic axum rustls",
+        not_at_all: "openraft sled redb tonic",
     },
     Rule {
         name: "raft-core-types",
-        uses: &["raft-core-disk"],
-        not_itself: &["serde_json"],
-        not_at_all: &["openraft", "tokio", "tonic", "rustls", "sled", "redb"],
+        uses: "raft-core-disk",
+        not_itself: "serde_json",
+        not_at_all: "openraft tokio tonic rustls sled redb",
     },
     Rule {
         name: "raft-core-disk",
-        uses: &[],
-        not_itself: &[],
-        not_at_all: &["openraft", "tokio", "tonic", "prost", "rustls"],
+        uses: "",
+        not_itself: "",
+        not_at_all: "openraft tokio tonic prost rustls",
     },
     Rule {
         name: "raft-core-log",
-        uses: &["raft-core-disk", "raft-core-metrics"],
-        not_itself: &[],
-        not_at_all: &["openraft", "tokio", "tonic", "prost", "rustls"],
+        uses: "raft-core-disk raft-core-metrics",
+        not_itself: "",
+        not_at_all: "openraft tokio tonic prost rustls",
     },
     Rule {
         name: "raft-core-metrics",
-        uses: &[],
-        not_itself: &[],
-        not_at_all: &["openraft", "tokio", "tonic", "prost", "rustls"],
+        uses: "",
+        not_itself: "",
+        not_at_all: "openraft tokio tonic prost rustls",
     },
     Rule {
         name: "raft-core-net",
-        uses: &["raft-core-disk"],
-        not_itself: &["tonic", "axum", "rustls"],
-        not_at_all: &["openraft", "sled", "redb", "tonic"],
+        uses: "raft-core-disk",
+        not_itself: "tonic axum rustls",
+        not_at_all: "openraft sled redb tonic",
     },
     Rule {
         name: "raft-core-rpc",
-        uses: &["telegraph-proto", "raft-core-types"],
-        not_itself: &["axum", "reqwest", "serde_json"],
-        not_at_all: &["openraft", "sled", "redb"],
+        uses: "telegraph-proto raft-core-types",
+        not_itself: "axum reqwest serde_json",
+        not_at_all: "openraft sled redb",
     },
-    Rule { name: "base2histogram", uses: &[], not_itself: &[], not_at_all: &["openraft", "tokio"] },
+    Rule { name: "base2histogram", uses: "", not_itself: "", not_at_all: "openraft tokio" },
     Rule {
         name: "raft-core",
-        uses: &[
-            "telegraph-proto",
-            "raft-core-discovery",
-            "raft-core-disk",
-            "raft-core-log",
-            "raft-core-metrics",
-            "raft-core-net",
-            "raft-core-rpc",
-            "raft-core-types",
-        ],
-        not_itself: &["axum", "reqwest", "serde_json"],
-        not_at_all: &["sled", "redb", "bcrypt"],
+        uses: "telegraph-proto raft-core-discovery raft-core-disk raft-core-log raft-core-metrics \
+               raft-core-net raft-core-rpc raft-core-types",
+        not_itself: "axum reqwest serde_json",
+        not_at_all: "sled redb bcrypt",
     },
     Rule {
         name: "raft-core-sim",
-        uses: &["raft-core", "identity-store", "telegraph-proto"],
-        not_itself: &["openraft", "sled"],
-        not_at_all: &["redb"],
+        uses: "raft-core identity-store telegraph-proto",
+        not_itself: "openraft sled",
+        not_at_all: "redb",
     },
     Rule {
         name: "raft-core-client",
-        uses: &[
-            "telegraph-proto",
-            "raft-core-discovery",
-            "raft-core-net",
-            "raft-core-rpc",
-            "raft-core-types",
-        ],
-        not_itself: &["axum", "reqwest", "serde_json"],
-        not_at_all: &["openraft", "raft-core", "sled", "redb"],
+        uses: "telegraph-proto raft-core-discovery raft-core-net raft-core-rpc raft-core-types",
+        not_itself: "axum reqwest serde_json",
+        not_at_all: "openraft raft-core sled redb",
     },
     Rule {
         name: "identity-store",
-        uses: &["raft-core", "raft-core-disk", "telegraph-proto"],
-        not_itself: &["tonic", "axum", "tokio", "serde_json", "getrandom", "rand", "openraft"],
-        not_at_all: &["redb", "bcrypt"],
+        uses: "raft-core raft-core-disk telegraph-proto",
+        not_itself: "tonic axum tokio serde_json getrandom rand openraft",
+        not_at_all: "redb bcrypt",
     },
     Rule {
         name: "peer-messaging",
-        uses: &["raft-core-disk", "raft-core-net", "telegraph-proto"],
-        not_itself: &["axum", "reqwest", "serde_json"],
-        not_at_all: &["openraft", "raft-core", "identity-store", "sled", "reqwest"],
+        uses: "raft-core-disk raft-core-net telegraph-proto",
+        not_itself: "axum reqwest serde_json",
+        not_at_all: "openraft raft-core identity-store sled reqwest",
+    },
+    Rule {
+        name: "telegraph-service",
+        uses: "raft-core raft-core-discovery raft-core-disk raft-core-metrics raft-core-net \
+               identity-store telegraph-proto telegraph-input",
+        not_itself: "openraft sled",
+        not_at_all: "peer-messaging redb maud",
     },
     Rule {
         name: "telegraph-manager",
-        uses: &[
-            "raft-core",
-            "raft-core-discovery",
-            "raft-core-disk",
-            "raft-core-metrics",
-            "raft-core-net",
-            "identity-store",
-            "telegraph-proto",
-            "telegraph-input",
-            "telegraph-web",
-        ],
-        not_itself: &["openraft", "sled"],
-        not_at_all: &["peer-messaging", "redb"],
+        uses: "telegraph-service raft-core raft-core-discovery raft-core-disk raft-core-net \
+               telegraph-proto telegraph-input telegraph-web",
+        not_itself: "openraft sled",
+        not_at_all: "peer-messaging redb",
+    },
+    Rule {
+        name: "telegraph-sdk",
+        uses: "peer-messaging raft-core-disk telegraph-proto telegraph-input raft-core-net \
+               raft-core-discovery",
+        not_itself: "",
+        not_at_all: "openraft raft-core identity-store sled clap ratatui maud image",
+    },
+    Rule {
+        name: "telegraph-interface",
+        uses: "telegraph-sdk peer-messaging raft-core-disk telegraph-proto telegraph-input \
+               raft-core-net",
+        not_itself: "",
+        not_at_all: "openraft raft-core identity-store sled ratatui",
+    },
+    Rule {
+        name: "telegraph-page",
+        uses: "telegraph-interface telegraph-sdk peer-messaging raft-core-disk telegraph-proto \
+               telegraph-input telegraph-web",
+        not_itself: "",
+        not_at_all: "openraft raft-core identity-store sled ratatui",
+    },
+    Rule {
+        name: "telegraph-screen",
+        uses: "telegraph-interface telegraph-sdk peer-messaging raft-core-disk telegraph-proto \
+               telegraph-input",
+        not_itself: "",
+        not_at_all: "openraft raft-core identity-store sled maud",
     },
     Rule {
         name: "telegraph-client",
-        uses: &[
-            "peer-messaging",
-            "raft-core-discovery",
-            "raft-core-disk",
-            "raft-core-net",
-            "telegraph-proto",
-            "telegraph-input",
-            "telegraph-web",
-        ],
-        not_itself: &[],
-        not_at_all: &["openraft", "raft-core", "identity-store", "sled"],
+        uses: "telegraph-page telegraph-screen telegraph-interface telegraph-sdk peer-messaging \
+               raft-core-disk telegraph-proto telegraph-input raft-core-net",
+        not_itself: "",
+        not_at_all: "openraft raft-core identity-store sled",
     },
     Rule {
         name: "telegraph-demo",
-        uses: &["telegraph-manager", "telegraph-client", "raft-core", "identity-store"],
-        not_itself: &["openraft", "sled", "redb"],
-        not_at_all: &[],
+        uses: "telegraph-manager telegraph-client raft-core identity-store telegraph-service \
+               telegraph-sdk",
+        not_itself: "openraft sled redb",
+        not_at_all: "",
     },
     Rule {
         name: "telegraph-benches",
-        uses: &[
-            "raft-core",
-            "raft-core-client",
-            "raft-core-discovery",
-            "raft-core-metrics",
-            "raft-core-net",
-            "identity-store",
-            "peer-messaging",
-            "telegraph-proto",
-        ],
-        not_itself: &["openraft", "sled", "redb"],
-        not_at_all: &[],
+        uses: "raft-core raft-core-client raft-core-discovery raft-core-metrics raft-core-net \
+               identity-store peer-messaging telegraph-proto telegraph-service telegraph-sdk",
+        not_itself: "openraft sled redb",
+        not_at_all: "",
     },
 ];
 
@@ -195,6 +193,7 @@ pub(crate) fn metadata(root: &Path) -> Value {
 /// Checks every member of the workspace against its rule; a member without one is a violation.
 pub(crate) fn check(metadata: &Value) -> Vec<Violation> {
     let graph = Graph::new(metadata);
+    let has = |names: &str, name: &str| names.split(' ').any(|it| it == name);
     let mut violations = Vec::new();
     for member in &graph.members {
         let mut wrong = |what: String| {
@@ -207,15 +206,15 @@ pub(crate) fn check(metadata: &Value) -> Vec<Violation> {
         };
         for used in graph.direct(member) {
             let name = graph.name(used);
-            if graph.members.contains(used) && !rule.uses.contains(&name) {
+            if graph.members.contains(used) && !has(rule.uses, name) {
                 wrong(format!("`{}` must not use `{name}`", rule.name));
             }
-            if rule.not_itself.contains(&name) {
+            if has(rule.not_itself, name) {
                 wrong(format!("`{}` must not depend on `{name}` itself", rule.name));
             }
         }
         for linked in graph.linked(member) {
-            if rule.not_at_all.contains(&graph.name(linked)) {
+            if has(rule.not_at_all, graph.name(linked)) {
                 wrong(format!("`{}` must not link `{}`", rule.name, graph.name(linked)));
             }
         }

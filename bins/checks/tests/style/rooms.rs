@@ -1,4 +1,4 @@
-//! Front pages that say which parts of the crate a folder uses.
+//! The parts of a crate: their number, and front pages that say which others a folder uses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +12,20 @@ const CRATE: &str = "raft-core/src";
 /// a folder.
 const MAX_FOLDERS: usize = 15;
 const MAX_FILES: usize = 8;
+
+/// Maximum number of parts in the `src/` of a crate outside raft-core. `a.rs` and `a/` are one.
+const MAX_PARTS: usize = 14;
+
+pub(crate) fn check_parts(sources: &[Source]) -> Vec<Violation> {
+    let mut crates = imports::crates(sources);
+    crates.retain(|root, _| root.ends_with("/src") && !root.starts_with("raft-core/"));
+    let crowded = crates.values().filter_map(|modules| {
+        let parts = modules.keys().filter_map(|it| it.first()).collect::<BTreeSet<_>>().len();
+        let what = format!("{parts} parts beside it; at most {MAX_PARTS}");
+        (parts > MAX_PARTS).then(|| modules[&Module::new()].violation(1, what))
+    });
+    crowded.collect()
+}
 
 /// Reports folders whose front page (`a.rs` beside `a/`) does not have a line "May use `b`, `c`."
 /// with exactly the parts that their files import from, and a root with too much in it.
@@ -119,4 +133,14 @@ fn a_root_with_too_much_in_it_and_a_folder_without_a_front_page_are_found() {
     assert_eq!(check(folders(1)), ["raft-core/src/lib.rs:1 `d1/` has no front page"]);
     let found = check(folders(MAX_FOLDERS + 1));
     assert_eq!(found[0], "raft-core/src/lib.rs:1 16 folders and 1 other files beside it");
+}
+
+#[test]
+fn a_crate_with_too_many_parts_is_found() {
+    let found = |parts| {
+        let names = (0..parts).flat_map(|n| [format!("p{n}"), format!("p{n}/a"), "lib".into()]);
+        let sources = names.map(|name| Source::new(&format!("x/src/{name}.rs"), ""));
+        check_parts(&sources.collect::<Vec<_>>()).len()
+    };
+    assert_eq!([MAX_PARTS, MAX_PARTS + 1].map(found), [0, 1]);
 }

@@ -2,24 +2,26 @@
 
 use crate::source::{Source, Violation};
 
-/// A word of the code, below which folder it is looked for, and where alone it may be found.
+/// Words of the code, below which folders they are looked for, and where alone they may be found.
 struct Named {
-    word: &'static str,
-    below: &'static str,
+    words: &'static [&'static str],
+    below: &'static [&'static str],
     allowed: &'static [&'static str],
     why: &'static str,
 }
 
-const NAMED: [Named; 15] = [
+const EVERYWHERE: &[&str] = &[""];
+
+const NAMED: [Named; 7] = [
     Named {
-        word: "unsafe",
-        below: "",
+        words: &["unsafe"],
+        below: EVERYWHERE,
         allowed: &["raft-core/sim/src/system.rs"],
         why: "only simulations need it, for time and randomness",
     },
     Named {
-        word: "sled",
-        below: "",
+        words: &["sled"],
+        below: EVERYWHERE,
         allowed: &[
             "identity-store/src/database/on_disk.rs",
             "bins/demo/tests/power_loss/calibration.rs",
@@ -27,8 +29,8 @@ const NAMED: [Named; 15] = [
         why: "one file",
     },
     Named {
-        word: "redb",
-        below: "",
+        words: &["redb"],
+        below: EVERYWHERE,
         allowed: &[
             "peer-messaging/src/store",
             "raft-core/examples/kv_service",
@@ -36,47 +38,46 @@ const NAMED: [Named; 15] = [
         ],
         why: "the store, and an example of one",
     },
-    Named { word: "openraft", below: "", allowed: &["raft-core/src/consensus"], why: "consensus" },
-    pure("SystemTime"),
-    pure("Instant"),
-    pure("getrandom"),
-    pure("rand"),
-    pure("tonic"),
-    pure("axum"),
-    below_the_edge("axum"),
-    below_the_edge("serde_json"),
-    below_the_edge("http"),
-    below_the_edge("StatusCode"),
-    below_the_edge("tonic"),
+    Named {
+        words: &["openraft"],
+        below: EVERYWHERE,
+        allowed: &["raft-core/src/consensus"],
+        why: "consensus",
+    },
+    Named {
+        words: &["SystemTime", "Instant", "getrandom", "rand", "tonic", "axum"],
+        below: &["identity-store/src/"],
+        allowed: &[],
+        why: "applying is the same on every replica, and knows no transport",
+    },
+    Named {
+        words: &["axum", "serde_json", "http", "StatusCode", "tonic"],
+        below: &["identity-store/service/src/api"],
+        allowed: &[],
+        why: "nothing below the edge knows JSON, HTTP or gRPC status",
+    },
+    Named {
+        words: &["unwrap", "unwrap_err", "todo", "unimplemented", "dbg"],
+        below: &["benches/peers/", "bins/fuzz/", "raft-core/sim/"],
+        allowed: &[],
+        why: "clippy denies it in the other crates",
+    },
 ];
-
-const fn pure(word: &'static str) -> Named {
-    let why = "applying is the same on every replica, and knows no transport";
-    Named { word, below: "identity-store/src/", allowed: &[], why }
-}
-
-const fn below_the_edge(word: &'static str) -> Named {
-    let why = "nothing below the edge knows JSON, HTTP or gRPC status";
-    Named { word, below: "bins/manager/src/api", allowed: &[], why }
-}
 
 /// Libraries and clocks outside their place.
 pub(crate) fn check_named(source: &Source) -> Vec<Violation> {
-    let applies = |named: &&Named| {
-        let elsewhere = !named.allowed.iter().any(|place| source.path.starts_with(place));
-        source.path.starts_with(named.below) && elsewhere
-    };
+    let is_in = |places: &[&str]| places.iter().any(|place| source.path.starts_with(place));
     let mut violations = Vec::new();
-    for named in NAMED.iter().filter(applies) {
+    for named in NAMED.iter().filter(|named| is_in(named.below) && !is_in(named.allowed)) {
         // Where a library may not be named, neither may its tests; a clock is theirs to use.
-        let everywhere = named.below.is_empty();
+        let everywhere = named.below == EVERYWHERE;
         if source.is_test() && !everywhere {
             continue;
         }
         let code = if everywhere { &source.code } else { &source.production };
-        for line in lines_with_word(code, named.word) {
-            let what = format!("`{}` is named here: {}", named.word, named.why);
-            violations.push(source.violation(line, what));
+        for word in named.words {
+            let what = format!("`{word}` is named here: {}", named.why);
+            violations.extend(lines_with_word(code, word).map(|it| source.violation(it, &what)));
         }
     }
     if source.path == "raft-core/src/lib.rs" {
@@ -85,25 +86,6 @@ pub(crate) fn check_named(source: &Source) -> Vec<Violation> {
                 violations.push(source.violation(index + 1, "consensus is nobody else's business"));
             }
         }
-    }
-    violations
-}
-
-/// Reports unfinished work, and calls outside tests that panic.
-pub(crate) fn check_unfinished(source: &Source) -> Vec<Violation> {
-    const UNFINISHED: [&str; 3] = ["todo!", "unimplemented!", "dbg!"];
-    const PANICKING: [&str; 2] = [".unwrap()", ".unwrap_err()"];
-    let mut violations = Vec::new();
-    let mut look = |code: &str, words: &[&str], what: &str| {
-        for (index, line) in code.lines().enumerate() {
-            for word in words.iter().filter(|word| line.contains(**word)) {
-                violations.push(source.violation(index + 1, format!("`{word}` {what}")));
-            }
-        }
-    };
-    look(&source.code, &UNFINISHED, "is unfinished work");
-    if !source.is_test() {
-        look(&source.production, &PANICKING, "outside tests");
     }
     violations
 }
@@ -189,7 +171,7 @@ fn a_library_outside_its_place_is_found_and_a_comment_is_not() {
 fn a_clock_or_a_transport_in_what_must_be_pure_is_found() {
     let clock = "fn f() { std::time::SystemTime::now(); }\n";
     assert_eq!(found(check_named, "identity-store/src/apply.rs", clock).len(), 1);
-    assert_eq!(found(check_named, "bins/manager/src/a.rs", clock), Vec::<String>::new());
+    assert_eq!(found(check_named, "identity-store/service/src/a.rs", clock), Vec::<String>::new());
     let tested = format!("#[cfg(test)]\nmod tests {{ {clock} }}\n");
     assert_eq!(found(check_named, "identity-store/src/apply.rs", &tested), Vec::<String>::new());
     let text = "use axum::Json;\nuse http::StatusCode;\n";
@@ -201,18 +183,10 @@ fn a_clock_or_a_transport_in_what_must_be_pure_is_found() {
 }
 
 #[test]
-fn unwraps_and_unfinished_work_are_found() {
-    let text = "fn a() { b().unwrap(); }\n#[cfg(test)]\nfn c() { d().unwrap(); }\n";
-    assert_eq!(
-        found(check_unfinished, "a/src/a.rs", text),
-        ["a/src/a.rs:1 `.unwrap()` outside tests"]
-    );
-    assert_eq!(found(check_unfinished, "a/tests/a.rs", text), Vec::<String>::new());
-    assert_eq!(found(check_unfinished, "a/tests/a.rs", "fn a() { todo!() }\n").len(), 1);
-    assert_eq!(
-        found(check_unfinished, "a/src/a.rs", "// x.unwrap()\nf(\".unwrap()\");\n").len(),
-        0
-    );
+fn every_place_of_a_rule_exists() {
+    for place in NAMED.iter().flat_map(|named| [named.below, named.allowed].concat()) {
+        assert!(crate::root().join(place).exists(), "{place} is not there");
+    }
 }
 
 #[test]
