@@ -3,29 +3,32 @@
 //! # The life of a command
 //!
 //! 1. A manager fills a [`Command`] with everything that is random or secret, already hashed, and
-//!    encodes it: `command.rs`, `command/wire.rs`. raft-core replicates the bytes.
+//!    encodes it: `model/command.rs`, `model/command/wire.rs`. raft-core replicates the bytes.
 //! 2. Every replica passes committed entries to [`IdentityStore`], a state machine: `store.rs`.
 //! 3. The rules decode and check each entry: `apply.rs`, and one file for each kind of command in
 //!    `apply/`. The outcome depends on the state and the entry alone. Signed statements are trusted
 //!    for their signatures alone. A refused command gets a reply and changes nothing.
-//! 4. The rules read and change records and indexes through `lookup.rs` and `account_writer.rs`, on
-//!    an overlay, so that each command of a batch sees the changes of earlier ones: `overlay.rs`.
-//!    Records are defined in `account.rs` and `session.rs`, encoded by `record.rs`, and stored
-//!    under the keys of `keys.rs`.
+//! 4. The rules read and change records and indexes through `tables/lookup.rs` and
+//!    `apply/account_writer.rs`, on an overlay, so that each command of a batch sees the changes of
+//!    earlier ones: `tables/overlay.rs`. Records are defined in `model/account.rs` and
+//!    `model/session.rs`, encoded by `tables/record.rs`, and stored under the keys of
+//!    `tables/keys.rs`.
 //! 5. The changes of the batch and the engine's records are committed as one atomic batch on one
-//!    tree: `view.rs`, `tree.rs`, `database.rs`. Then the replies are returned: `reply.rs`.
+//!    tree: `view.rs`, `view/tree.rs`, `database.rs`. Then the replies are returned:
+//!    `model/reply.rs`.
 //! 6. Callers read the result through [`IdentityReader`]: `reader.rs`. Sessions in use are kept in
-//!    memory (`session_cache.rs`), and the leader follows presence (`presence_feed.rs`).
+//!    memory (`view/session_cache.rs`), and the leader follows presence (`view/presence_feed.rs`).
 //!
 //! # The view is never the source of truth
 //!
 //! The source of truth is raft-core's log and its snapshots. At start, the whole view is verified
-//! (`checksum.rs`, `audit.rs`). A view that does not open, has lost data, is inconsistent or failed
-//! before is set aside for an empty one (`data_dir.rs`), and the engine rebuilds it. `snapshot.rs`
-//! defines the contents of a snapshot. It is written from a point-in-time view of the state while
-//! commits continue (`snapshot_view.rs`, `pre_images.rs`). `digest.rs` compares replicas. A restore
-//! (`indexes.rs`) or a compaction (`compaction.rs`) fills new files, and the old ones are deleted
-//! (`generation.rs`).
+//! (`tables/checksum.rs`, `view/audit.rs`). A view that does not open, has lost data, is
+//! inconsistent or failed before is set aside for an empty one (`view/data_dir.rs`), and the engine
+//! rebuilds it. `snapshot.rs` defines the contents of a snapshot. It is written from a
+//! point-in-time view of the state while commits continue (`store/snapshot_view.rs`,
+//! `view/pre_images.rs`). `tables/digest.rs` compares replicas. A restore (`tables/indexes.rs`) or
+//! a compaction (`view/compaction.rs`) fills new files, and the old ones are deleted
+//! (`view/generation.rs`).
 //!
 //! # Limits of this crate
 //!

@@ -39,7 +39,7 @@ pub struct IdentityStore {
 
 impl IdentityStore {
     /// Opens the accounts of a cluster in `dir`. Creates the directory if necessary; it may contain
-    /// other files (`data_dir.rs` lists the names in use). `cluster_id` is the cluster id that
+    /// other files (`view/data_dir.rs` lists the names in use). `cluster_id` is the cluster id that
     /// statements are signed for: the lineage id, as far as it is known. The node supplies it again
     /// before it is needed.
     ///

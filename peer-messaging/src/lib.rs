@@ -3,19 +3,21 @@
 //! # The life of a message
 //!
 //! 1. [`Messenger::compose`] assigns a permanent id, the next sequence number for the recipient,
-//!    and the hash of the previous message (`envelope.rs`). It encrypts the message into the
+//!    and the hash of the previous message (`model/envelope.rs`). It encrypts the message into the
 //!    outbox, and returns once it is on disk: `messenger/messages.rs`, `store/outbox.rs`.
 //! 2. The delivery task of the recipient wakes up: `delivery.rs`, `delivery/worker.rs`,
 //!    `delivery/session.rs`. The recipient's address is known, or requested from the directory. The
-//!    key that was seen first stays pinned: `directory.rs`, `store/peer.rs`.
+//!    key that was seen first stays pinned: `model/directory.rs`, `store/peer.rs`.
 //! 3. The task connects to that address with TLS 1.3. The other end must prove the pinned key
-//!    before anything but a handshake leaves this machine: `tls.rs`, `connection.rs`. Both ends
-//!    exchange their newest addresses, then the message is transmitted ("sent").
+//!    before anything but a handshake leaves this machine: `transport/tls.rs`,
+//!    `transport/connection.rs`. Both ends exchange their newest addresses, then the message is
+//!    transmitted ("sent").
 //! 4. The recipient's messenger authenticates the caller (`listener.rs`), checks every field
-//!    (`peer_server.rs`, `envelope.rs`), and stores the message together with its id, so that it
-//!    is shown only once however often it arrives: `store/inbox.rs`. The receipt confirms that the
-//!    message is on disk ("delivered"). Strangers have a small quota until they are answered or
-//!    accepted, and blocked senders have none: `store/stranger.rs`, `messenger/contacts.rs`.
+//!    (`listener/peer_server.rs`, `model/envelope.rs`), and stores the message together with its
+//!    id, so that it is shown only once however often it arrives: `store/inbox.rs`. The receipt
+//!    confirms that the message is on disk ("delivered"). Strangers have a small quota until they
+//!    are answered or accepted, and blocked senders have none: `store/stranger.rs`,
+//!    `messenger/contacts.rs`.
 //! 5. The program that displays messages reads them with [`Messenger::unread`] and reports which
 //!    were shown ([`Messenger::mark_shown`]). A receipt for each is returned to the
 //!    sender as reliably as messages are delivered: `store/receipt.rs` ("read").
@@ -26,13 +28,12 @@
 //! A file is copied into the store (`store/blob.rs`), and its offer is a message. Once its user
 //! accepts (`store/file.rs`), the recipient fetches the chunks that it lacks (`transfer.rs`).
 //!
-//!
 //! If the recipient is not reached, the message stays in the outbox, across restarts. Delivery is
 //! retried when the recipient is reported online ([`Messenger::report_online`]), when the recipient
 //! connects, and by a timer with jitter (`delivery/backoff.rs`). An address where another key
 //! answers receives no part of the message.
 //!
-//! Data on disk is encrypted under a key that the user's password unlocks: `password.rs`,
+//! Data on disk is encrypted under a key that the user's password unlocks: `crypto/password.rs`,
 //! `store/sealer.rs`.
 //!
 //! # Limits of this crate

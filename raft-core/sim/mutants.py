@@ -29,8 +29,7 @@ PARTS = {
     "log": ("raft-core-log", "", "raft-core/log/src", "wal.rs wal/**", "--skip three_changes"),
     "sessions": ("raft-core", SHARED, "raft-core/src",
                  "consensus/apply/sessions.rs consensus/apply/sessions/**", "consensus::"),
-    "apply": ("identity-store", SHARED, "identity-store/src",
-              "apply.rs apply/** account_writer.rs", ""),
+    "apply": ("identity-store", SHARED, "identity-store/src", "apply.rs apply/**", ""),
     "outbox": ("peer-messaging", SHARED, "peer-messaging/src",
                "store/outbox.rs store/receipt.rs", ""),
 }

@@ -7,7 +7,7 @@
 //! pre-images, so it never misses one.
 //!
 //! The view is read once, in key order. Pre-images of keys that the reader has passed are dropped,
-//! and no new ones are saved for them. The others are kept in memory (`pre_images.rs`) up to a
+//! and no new ones are saved for them. The others are kept in memory (`view/pre_images.rs`) up to a
 //! limit, because a second write to the tree would almost double the cost of a command. Beyond that
 //! limit they are written to a tree beside the state. Memory use is therefore bounded, however slow
 //! the reader is and however much changes. The disk needs room for all values that change in the

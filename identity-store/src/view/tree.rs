@@ -4,7 +4,7 @@
 //! pointer to it. A crash before the switch leaves the old state. Reads never see a mix of both.
 //!
 //! sled can only read the current state. For a snapshot view, the pre-images of changed keys are
-//! saved in memory and in a separate tree (see `snapshot_view.rs`).
+//! saved in memory and in a separate tree (see `store/snapshot_view.rs`).
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};

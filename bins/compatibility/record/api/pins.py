@@ -11,7 +11,11 @@ from syntax import Generics, Syntax, angled
 UNPINNED_TRAITS = "Freeze StructuralPartialEq UnsafeUnpin Drop RefUnwindSafe UnwindSafe".split()
 
 # Rustdoc does not say whether a future is `Send`. All are taken to be, but for these functions.
-NOT_SEND = {"telegraph_client::program::run", "<telegraph_manager::Manager>::join"}
+NOT_SEND = {
+    "telegraph_client::program::run",
+    "<telegraph_manager::Manager>::join",
+    "<telegraph_service::Manager>::join",
+}
 
 
 class Pins:

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use prost::Message as _;
 use tar::{EntryType, Header};
-use telegraph_client::fuzzing::archive;
+use telegraph_interface::fuzzing::archive;
 
 use crate::input::{Input, seed};
 

@@ -7,7 +7,7 @@ use peer_messaging::file::safe_name;
 use peer_messaging::link::ContactLink;
 use peer_messaging::{MessageId, RecoveryCode};
 use raft_core_discovery::AddressRange;
-use telegraph_client::fuzzing as client;
+use telegraph_interface::fuzzing as client;
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 
 use crate::people::{BOB, CLUSTER};

@@ -159,7 +159,7 @@ async fn check(alice: &Messenger, quota: u64) -> usize {
         assert!(conversation.unread <= quota, "a stranger exceeds its quota");
     }
     let history = alice.history(None, usize::MAX).await.expect("the history is read");
-    history.iter().for_each(telegraph_client::fuzzing::show);
+    history.iter().for_each(telegraph_interface::fuzzing::show);
     let mut stored = 0;
     for message in files(alice).await {
         let Ok((offer, mut file)) = alice.open_file(message.number) else { continue };

@@ -41,7 +41,7 @@ pub(crate) fn store_run(bytes: &[u8]) -> bool {
                 .is_ok_and(|request| store.mark_read(&request.receipts, &BOB.public_key)),
         };
     }
-    store.messages().iter().for_each(telegraph_client::fuzzing::show);
+    store.messages().iter().for_each(telegraph_interface::fuzzing::show);
     is_stored
 }
 

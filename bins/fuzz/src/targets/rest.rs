@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use telegraph_client::fuzzing as client;
+use telegraph_interface::fuzzing as client;
 use telegraph_proto::identity::SignedStatement;
 use telegraph_proto::rest::{self, Base64};
 use tokio::runtime::{Builder, Runtime};
@@ -21,7 +21,7 @@ static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
 pub(crate) fn request_run(bytes: &[u8]) -> bool {
     let input = Input::read(bytes);
     let (head, body) = (input.part(0), input.part(1));
-    RUNTIME.block_on(telegraph_manager::fuzzing::request(input.kind % 10, &head, &body))
+    RUNTIME.block_on(telegraph_service::fuzzing::request(input.kind % 10, &head, &body))
 }
 
 pub(crate) fn request_seeds() -> Vec<Vec<u8>> {
