@@ -101,9 +101,7 @@ fn measure(
         group.bench_function(format!("{batch} at a time"), |bencher| {
             bencher.iter_custom(|rounds| {
                 let timings = apply(machine, command, &mut next, batch, rounds);
-                let elapsed = timings.elapsed();
-                all.add(timings);
-                elapsed
+                all.add(timings)
             });
         });
         summary.figure(&format!("{name}, batches of {batch}"), &all.all(), None);

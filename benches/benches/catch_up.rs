@@ -11,7 +11,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use telegraph_benches::{Bound, Cluster, Disk, Plan, Summary, is_measured, propose, start_counter};
+use telegraph_benches::{Bound, Cluster, Counter, Disk, Plan, Summary, is_measured, propose};
 
 const COMMAND_BYTES: usize = 256;
 const USERS: u64 = 1000;
@@ -41,8 +41,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let written = propose(cluster.leader(), USERS, rounds, move || command.clone()).await;
     summary.figure("taken in by three members, from 1,000 users", &written, Some(limit));
 
-    let start = async |config, services| start_counter(config, services).await;
-    let (newcomer, member) = Box::pin(cluster.newcomer(4, start)).await?;
+    let (newcomer, member) = Box::pin(cluster.newcomer(4, Counter::default())).await?;
     println!("an empty node joins");
     let last = cluster.leader().applied();
     assert!(last.index >= entries, "what was answered was applied: {last:?}");

@@ -59,9 +59,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             bencher.iter_custom(|rounds| {
                 let timings = runtime.block_on(deliver(&alice, &bob, messages, rounds));
                 alone.add(disk.append_each(&at_once, 2 * rounds).expect("the disk has room"));
-                let elapsed = timings.elapsed();
-                all.add(timings);
-                elapsed
+                all.add(timings)
             });
         });
         let all = all.all();

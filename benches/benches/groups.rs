@@ -1,9 +1,8 @@
 //! Cost of several Raft groups on the same three hosts, each with its own logs, ports and
 //! connections: idle processor time, and the writes of 1,024 users who are spread over all groups.
 //!
-//! Further setups show what shared syncs, shared sockets and rarer heartbeats could gain. Without
-//! cargo's `--bench`, there are at most two groups. An argument such as `"64 groups, slow"` selects
-//! the cases whose names contain it.
+//! Without cargo's `--bench`, there are at most two groups. An argument such as `"64 groups, as"`
+//! selects the cases whose names contain it.
 
 use std::error::Error;
 use std::io::{self, Write as _};
@@ -27,28 +26,17 @@ const TURNS: usize = 5;
 /// in memory.
 const DIRECTORY: &str = env!("CARGO_TARGET_TMPDIR");
 
-/// Factor of the timers in [`Setup::SlowTimers`].
-const SLOWER: u32 = 10;
-
-/// Disk, network and timers of the groups.
+/// Disk and network of the groups.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Setup {
-    /// Logs on disk, TLS over TCP, and the default timers.
+    /// Logs on disk, and TLS over TCP.
     Real,
-    /// The same with slower heartbeats and elections.
-    SlowTimers,
-    /// Logs that store nothing, which no shared sync can beat.
-    NoDisk,
-    /// Such logs, and connections in memory without TLS, which no shared socket can beat.
+    /// Logs that store nothing, and connections in memory without TLS.
     NoKernel,
 }
 
-const SETUPS: [(Setup, &str); 4] = [
-    (Setup::Real, "as deployed"),
-    (Setup::SlowTimers, "slow timers"),
-    (Setup::NoDisk, "no disk"),
-    (Setup::NoKernel, "no disk or socket"),
-];
+const SETUPS: [(Setup, &str); 2] =
+    [(Setup::Real, "as deployed"), (Setup::NoKernel, "no disk or socket")];
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
@@ -92,19 +80,11 @@ async fn start(count: u64, setup: Setup) -> Result<Vec<Cluster>, Box<dyn Error>>
     for _ in 0..count {
         let network = Network::new(1);
         let start = async |config, services| {
-            let mut config = Config { disk_check: false, ..config };
+            let config = Config { disk_check: false, ..config };
             let mut environment = Environment::default();
-            if matches!(setup, Setup::NoDisk | Setup::NoKernel) {
-                environment.logs = Arc::new(MemoryLogs::default());
-            }
             if setup == Setup::NoKernel {
+                environment.logs = Arc::new(MemoryLogs::default());
                 environment.transport = network.host(&config.listen.ip().to_string());
-            }
-            if setup == Setup::SlowTimers {
-                config.heartbeat_interval *= SLOWER;
-                config.election_timeout_min *= SLOWER;
-                config.election_timeout_max *= SLOWER;
-                config.quorum_loss_probe_interval *= SLOWER;
             }
             let builder = NodeBuilder::from(config).services(services).environment(environment);
             Box::pin(builder.start_on_disk(Counter::default())).await

@@ -76,9 +76,7 @@ impl Case {
                     let calling = runtime.block_on(round_trips(channel.clone(), 0, rounds));
                     calls.add(calling.expect("members answer each other"));
                 }
-                let elapsed = timings.elapsed();
-                all.add(timings);
-                elapsed
+                all.add(timings)
             });
         });
         group.finish();

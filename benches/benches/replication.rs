@@ -16,8 +16,8 @@ use bytes::Bytes;
 use criterion::{Criterion, SamplingMode, Throughput};
 use raft_core::{Node, NodeBuilder};
 use telegraph_benches::{
-    BareReplication, Bound, Cluster, Counter, Disk, Plan, SAMPLES, Samples, Summary, Timings,
-    at_once, is_measured, median, propose, round_trips, start_counter_in_memory,
+    Bound, Cluster, Counter, Disk, Plan, SAMPLES, Samples, Summary, Timings, at_once, is_measured,
+    median, propose, round_trips, start_counter_in_memory,
 };
 use tokio::runtime::Runtime;
 
@@ -73,7 +73,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     let three = bench.runtime.block_on(durable(Plan::default()))?;
     users(&mut bench, &three);
     sizes(&mut bench, &three);
-    sizes_without_consensus(&mut bench)?;
     memory(&mut bench)?;
     one_writer(&mut bench, &three, "1 user")?;
     bench.runtime.block_on(three.shutdown());
@@ -101,9 +100,7 @@ fn disk_alone(bench: &mut Bench<'_>) {
         bencher.iter_custom(|rounds| {
             let timings = disk.append_each(&[7; COMMAND_BYTES], rounds);
             let timings = timings.expect("the disk has room");
-            let elapsed = timings.elapsed();
-            all.add(timings);
-            elapsed
+            all.add(timings)
         });
     });
     group.finish();
@@ -130,34 +127,14 @@ fn sizes(bench: &mut Bench<'_>, cluster: &Cluster) {
     }
 }
 
-/// Measures the bytes of the large commands without consensus, in a few large calls.
-fn sizes_without_consensus(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
-    let Bench { summary, runtime, disk, .. } = bench;
-    let bare = runtime.block_on(BareReplication::start(Path::new(DIRECTORY)))?;
-    for (bytes, calls, rounds) in [(4 << 10, 2, 32), (64 << 10, 8, 4)] {
-        let (turns, rounds) = if is_measured() { (TURNS, rounds) } else { (1, 1) };
-        let at_once = vec![7; bytes * USERS as usize];
-        let [mut took, mut limit] = [Duration::ZERO; 2];
-        for _ in 0..turns {
-            took += runtime.block_on(bare.write(calls, at_once.len() / calls, rounds))?.elapsed();
-            limit += disk.append_each(&at_once, rounds)?.elapsed();
-        }
-        let what = format!("{} KiB without consensus, of the limit", bytes >> 10);
-        summary.ratio(&what, limit.div_duration_f64(took));
-    }
-    runtime.block_on(bare.shutdown());
-    Ok(())
-}
-
 /// Measures the cost of durability, by a comparison with logs that store nothing.
 fn memory(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
     const MANY: u64 = 1024;
     const ROUNDS: u64 = 8;
     let group = "commands that are nowhere durable";
-    let start = async |config, services| start_counter_in_memory(config, services).await;
     // Snapshots would be written to disk.
     let plan = Plan { snapshots: false, ..Plan::default() };
-    let cluster = Cluster::start_with(Path::new(DIRECTORY), plan, start);
+    let cluster = Cluster::start_with(Path::new(DIRECTORY), plan, start_counter_in_memory);
     let cluster = bench.runtime.block_on(Box::pin(cluster))?;
     measure(bench, cluster.leader(), Case { group, durable: false, ..BASE });
     let other = bench.runtime.block_on(durable(plan))?;
@@ -190,8 +167,7 @@ fn memory(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
 fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<(), Box<dyn Error>> {
     const COMMANDS: u64 = 150;
     let channel = cluster.channel().ok_or("three members have followers")?;
-    let reference = bench.runtime.block_on(BareReplication::start(Path::new(DIRECTORY)))?;
-    let (mut written, mut synced, mut called, mut bare) = Default::default();
+    let (mut written, mut synced, mut called) = Default::default();
     let add = |all: &mut Timings, timings| all.add(timings);
     for _ in 0..TURNS {
         let runtime = &bench.runtime;
@@ -200,9 +176,7 @@ fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<()
         add(&mut synced, bench.disk.append_each(&[7; COMMAND_BYTES], COMMANDS)?);
         let calling = round_trips(channel.clone(), COMMAND_BYTES, COMMANDS);
         add(&mut called, runtime.block_on(calling)?);
-        add(&mut bare, runtime.block_on(reference.write(1, COMMAND_BYTES, COMMANDS))?);
     }
-    bench.runtime.block_on(reference.shutdown());
     let least = synced.p50() + called.p50();
     let summary = &mut bench.summary;
     summary.figure(&format!("{name}: 256 B written and synced, in turns"), &synced, None);
@@ -212,7 +186,6 @@ fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<()
     let times = written.p50().as_secs_f64() / least.as_secs_f64();
     let what = format!("{name}, p50 against sync + round trip");
     bench.summary.target(&what, times, Bound::AtMost(1.4));
-    bench.summary.ratio("the same without consensus", bare.p50().div_duration_f64(least));
     Ok(())
 }
 
@@ -304,9 +277,7 @@ fn measure(bench: &mut Bench<'_>, leader: &Node, case: Case) {
             if case.durable {
                 alone.add(disk.append_each(&at_once, rounds).expect("the disk has room"));
             }
-            let elapsed = timings.elapsed();
-            all.add(timings);
-            elapsed
+            all.add(timings)
         });
     });
     group.finish();

@@ -7,16 +7,14 @@
 
 #![allow(clippy::print_stdout, reason = "its figures are what it is for")]
 
-use std::cell::RefCell;
 use std::error::Error;
-use std::future::poll_fn;
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::Poll;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt as _;
 use identity_store::IdentityStore;
 use raft_core::error::MachineError;
 use raft_core::membership::cluster_id;
@@ -119,13 +117,8 @@ async fn sending(
     people: u64,
 ) -> Result<(), Box<dyn Error>> {
     let (store, reader) = IdentityStore::open(view, [0; 16])?;
-    let store = RefCell::new(Some(store));
-    let start = async |config, services| {
-        let store = store.take().ok_or_else(|| MachineError::new("one node"))?;
-        NodeBuilder::from(config).services(services).start_on_disk(store).await
-    };
     let leader = cluster.leader();
-    let (newcomer, member) = Box::pin(cluster.newcomer(2, start)).await?;
+    let (newcomer, member) = Box::pin(cluster.newcomer(2, store)).await?;
     let (mut there, mut here) = (newcomer.events(), leader.events());
     println!("an empty node joins");
     leader.add_learner(member, DEADLINE).await?;
@@ -183,11 +176,7 @@ impl Logins {
             };
             let logging_in = propose(&self.node, USERS, ROUNDS, command);
             all.add(logging_in.await);
-            let now = poll_fn(|context| match end.as_mut().poll(context) {
-                Poll::Ready(ended) => Poll::Ready(Some(ended)),
-                Poll::Pending => Poll::Ready(None),
-            });
-            if let Some(ended) = now.await {
+            if let Some(ended) = end.as_mut().now_or_never() {
                 return (all, ended);
             }
         }

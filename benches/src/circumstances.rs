@@ -12,7 +12,7 @@ const GIB: f64 = (1 << 30) as f64;
 /// lack some of the fields.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Circumstances {
-    /// Start time, in the format of [`utc`](crate::utc).
+    /// Start time, as in `2026-01-31T08:05:00Z`.
     #[serde(default)]
     pub date: Option<String>,
     /// Commit of the code; `None` outside of a checkout. See [`commit`].

@@ -1,5 +1,10 @@
 //! Members of one cluster, all in this process.
 
+pub(crate) mod certificates;
+pub(crate) mod counter;
+pub(crate) mod echo;
+pub(crate) mod load;
+
 use std::error::Error;
 use std::net::TcpListener;
 use std::path::Path;
@@ -8,15 +13,15 @@ use std::time::Duration;
 
 use raft_core::error::StartError;
 use raft_core::membership::{Member, NodeId, cluster_id};
+use raft_core::state_machine::OnDiskStateMachine;
 use raft_core::testing::{Environment, MemoryLogs};
 use raft_core::{Config, Node, NodeBuilder, Tls};
 use tempfile::TempDir;
 use tonic::service::Routes;
 use tonic::transport::Channel;
 
-use crate::certificates::Certificates;
-use crate::counter::Counter;
-use crate::echo;
+use crate::cluster::certificates::credentials;
+use crate::cluster::counter::Counter;
 
 /// DNS name in every member's certificate.
 const SERVER_NAME: &str = "telegraph-manager";
@@ -65,8 +70,7 @@ impl Cluster {
     /// If a member does not start, which happens if another program takes its port in the meantime,
     /// or if there is no leader after half a minute.
     pub async fn start(parent: &Path, plan: Plan) -> Result<Cluster, Box<dyn Error>> {
-        let start = async |config, services| start_counter(config, services).await;
-        Box::pin(Cluster::start_with(parent, plan, start)).await
+        Box::pin(Cluster::start_with(parent, plan, start_counter)).await
     }
 
     /// The same, with `start` to start a member from its configuration and services.
@@ -80,7 +84,7 @@ impl Cluster {
         start: impl AsyncFn(Config, Routes) -> Result<Node, StartError>,
     ) -> Result<Cluster, Box<dyn Error>> {
         let directory = tempfile::tempdir_in(parent)?;
-        let (members, tls) = (members(1..=plan.members)?, credentials()?);
+        let (members, tls) = (members(1..=plan.members)?, credentials(SERVER_NAME)?);
         let mut cluster = Cluster { nodes: Vec::new(), leader: 0, plan, tls, members, directory };
         for member in &cluster.members {
             let config = cluster.config(member, &cluster.members)?;
@@ -120,13 +124,14 @@ impl Cluster {
     pub async fn newcomer(
         &self,
         id: NodeId,
-        start: impl AsyncFn(Config, Routes) -> Result<Node, StartError>,
+        machine: impl OnDiskStateMachine,
     ) -> Result<(Node, Member), Box<dyn Error>> {
         let member = members(id..=id)?.pop().ok_or("a node has an address")?;
         let known = [self.members.as_slice(), std::slice::from_ref(&member)].concat();
         let mut config = self.config(&member, &known)?;
         config.cluster_id = Some(cluster_id(&self.members));
-        Ok((start(config, echo::service()).await?, member))
+        let builder = NodeBuilder::from(config).services(echo::service());
+        Ok((builder.start_on_disk(machine).await?, member))
     }
 
     /// Stops all members.
@@ -191,13 +196,6 @@ fn members(ids: impl Iterator<Item = NodeId>) -> Result<Vec<Member>, Box<dyn Err
     Ok(members)
 }
 
-/// Creates one certificate for all members, as in production, signed by a new authority.
-fn credentials() -> Result<Tls, Box<dyn Error>> {
-    let Certificates { ca, cert, key } = Certificates::make(SERVER_NAME)?;
-    let server_name = SERVER_NAME.to_owned();
-    Ok(Tls { ca_pem: ca, cert_pem: cert, key_pem: key, server_name, files: None })
-}
-
 async fn leader(nodes: &[Node]) -> Result<usize, Box<dyn Error>> {
     let first = nodes.first().ok_or("a cluster has members")?;
     let mut status = first.watch_status();
@@ -209,7 +207,7 @@ async fn leader(nodes: &[Node]) -> Result<usize, Box<dyn Error>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::echo::round_trips;
+    use crate::cluster::echo::round_trips;
     use bytes::Bytes;
 
     const TIMEOUT: Duration = Duration::from_secs(300);
@@ -239,8 +237,7 @@ mod tests {
         let cluster = Box::pin(Cluster::start(parent.path(), plan)).await.unwrap();
         assert!(cluster.channel().is_none());
         let applied = cluster.leader().propose(Bytes::from_static(b"1"), TIMEOUT).await.unwrap();
-        let start = async |config, services| start_counter(config, services).await;
-        let (node, member) = Box::pin(cluster.newcomer(2, start)).await.unwrap();
+        let (node, member) = Box::pin(cluster.newcomer(2, Counter::default())).await.unwrap();
         cluster.leader().add_learner(member, TIMEOUT).await.unwrap();
         let mut status = node.watch_status();
         let reached = status.wait_for(|status| status.applied >= applied.position);

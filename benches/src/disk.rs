@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use anyhow::Context as _;
 
-use crate::timings::Timings;
+use crate::figures::timings::Timings;
 
 /// Size of the file, in bytes: a multiple of every write size, and fast to fill.
 const FILE_BYTES: u64 = 64 << 20;
@@ -88,12 +88,6 @@ impl Disk {
         }
         let seconds = began.elapsed().as_secs_f64();
         Ok(if bytes > 0 && seconds > 0.0 { bytes as f64 / seconds } else { 0.0 })
-    }
-
-    /// Uses a file as it is, without allocating its blocks.
-    #[cfg(test)]
-    pub(crate) fn of(file: File) -> Disk {
-        Disk { file, at: 0 }
     }
 
     /// Appends `bytes` the given number of times, one after the other.

@@ -4,16 +4,15 @@
 //!
 //! 1. A [`Cluster`] (`cluster.rs`) starts members in this process. As on separate machines, each
 //!    has its own directory, log and port, and uses mutual TLS.
-//! 2. Commands go to the leader ([`propose`], `load.rs`). A [`Counter`] (`counter.rs`), which does
-//!    almost no work, applies them, so that consensus is measured. Alternatively, they change the
-//!    accounts of a [`Population`] (`population.rs`).
-//! 3. [`Disk`] (`disk.rs`) and [`round_trips`] (`echo.rs`) measure the unavoidable cost of any
-//!    durable or replicated system, in the same run. [`BareReplication`] (`bare_replication.rs`)
-//!    combines them as three members must.
-//! 4. All durations go into the [`Histogram`] (`histogram.rs`) of a [`Timings`] (`timings.rs`),
-//!    without those of criterion's warm-up ([`Samples`], `samples.rs`).
-//! 5. A [`Summary`] (`summary.rs`) prints both side by side, with the targets. The results of
-//!    `compare` and `plot` include their [`Circumstances`] (`circumstances.rs`).
+//! 2. Commands go to the leader ([`propose`]). A [`Counter`], which does almost no work, applies
+//!    them, so that consensus is measured. Alternatively, they change the accounts of a
+//!    [`Population`] (`population.rs`).
+//! 3. [`Disk`] (`disk.rs`) and [`round_trips`] measure the unavoidable cost of any durable or
+//!    replicated system, in the same run.
+//! 4. All durations go into the [`Histogram`] of a [`Timings`] (`figures.rs`), without those of
+//!    criterion's warm-up ([`Samples`]).
+//! 5. A [`Summary`] prints both side by side, with the targets. The results of `compare` and `plot`
+//!    include their [`Circumstances`] (`circumstances.rs`).
 //!
 //! A separate program runs as a `Process`, whose resource [`Usage`] (`usage.rs`)
 //! is read from the kernel.
@@ -23,45 +22,33 @@
 //! It contains no tests. Members in one process share processors and one disk, so the figures
 //! compare versions of this code on one machine and do not predict the performance of three.
 
-mod bare_replication;
-mod certificates;
 mod circumstances;
 mod cluster;
 mod corpus;
-mod counter;
-mod date;
 mod disk;
-mod echo;
-mod histogram;
-mod load;
-mod median;
+mod figures;
 mod people;
 mod population;
-mod samples;
-mod summary;
-mod timings;
 mod usage;
 
 use mimalloc::MiMalloc;
 
-pub use bare_replication::BareReplication;
-pub use certificates::Certificates;
 pub use circumstances::{Circumstances, Machine, commit};
+pub use cluster::certificates::credentials;
+pub use cluster::counter::Counter;
+pub use cluster::echo::round_trips;
+pub use cluster::load::propose;
 pub use cluster::{Cluster, Plan, start_counter, start_counter_in_memory};
 pub use corpus::Corpus;
-pub use counter::Counter;
-pub use date::utc;
 pub use disk::{Disk, build_folder};
-pub use echo::round_trips;
-pub use histogram::Histogram;
-pub use load::propose;
-pub use median::median;
+pub use figures::histogram::Histogram;
+pub use figures::median::median;
+pub use figures::samples::{SAMPLES, Samples, is_measured};
+pub use figures::summary::{Bound, Summary};
+pub use figures::timings::{Timings, at_once};
 pub use people::{Person, Town};
 pub use population::{Population, entries};
-pub use samples::{SAMPLES, Samples, is_measured};
-pub use summary::{Bound, Summary};
 pub use telegraph_service::testing::{Process, signal};
-pub use timings::{Timings, at_once};
 pub use usage::{Usage, bytes_fetched, bytes_read, forget_peak};
 
 /// Allocator of the managers, used by all benches and programs here.

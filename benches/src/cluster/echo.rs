@@ -9,7 +9,7 @@ use telegraph_proto::identity::manager_service_server::{ManagerService, ManagerS
 use telegraph_proto::identity::{RenewReply, RenewRequest};
 use tonic::transport::Channel;
 
-use crate::timings::Timings;
+use crate::figures::timings::Timings;
 
 /// Service that replies immediately.
 struct Echo;

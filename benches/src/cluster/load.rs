@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft_core::Node;
 
-use crate::timings::{Timings, at_once};
+use crate::figures::timings::{Timings, at_once};
 
 /// Timeout of a command, much longer than any command takes. A timeout is a failure, not a figure.
 const DEADLINE: Duration = Duration::from_secs(60);

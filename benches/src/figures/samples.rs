@@ -1,8 +1,9 @@
 //! Measurements of criterion without its warm-up.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
-use crate::timings::Timings;
+use crate::figures::timings::Timings;
 
 /// Number of samples that criterion takes. They are the last calls of a bench, because the warm-up
 /// calls the same function first.
@@ -21,12 +22,12 @@ pub struct Samples {
 }
 
 impl Samples {
-    /// Adds the result of a call and removes the oldest one if necessary.
-    pub fn add(&mut self, timings: Timings) {
+    /// Adds the result of a call in place of the oldest one. Returns its duration, for criterion.
+    pub fn add(&mut self, timings: Timings) -> Duration {
         if self.last.len() == SAMPLES {
             self.last.pop_front();
         }
-        self.last.push_back(timings);
+        self.last.push_back_mut(timings).elapsed()
     }
 
     /// Returns all samples together; empty if the bench was filtered out.
@@ -41,14 +42,13 @@ impl Samples {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
 
     #[test]
     fn what_was_before_the_samples_is_forgotten() {
         let mut samples = Samples::default();
         let of = |ms| Timings::new(Duration::from_millis(ms), vec![Duration::from_millis(ms)]);
-        (0..3).for_each(|_| samples.add(of(1000)));
-        (0..SAMPLES).for_each(|_| samples.add(of(1)));
+        (0..3).for_each(|_| _ = samples.add(of(1000)));
+        (0..SAMPLES).for_each(|_| _ = samples.add(of(1)));
         let all = samples.all();
         assert_eq!(all.elapsed(), Duration::from_millis(SAMPLES as u64));
         assert_eq!(all.p50(), Duration::from_millis(1));

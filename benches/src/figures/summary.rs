@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use crate::timings::Timings;
+use crate::figures::timings::Timings;
 
 /// Target for the duration of all benches together.
 const BUDGET: Duration = Duration::from_secs(15 * 60);

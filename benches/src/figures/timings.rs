@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-use crate::histogram::Histogram;
+use crate::figures::histogram::Histogram;
 
 /// Number and durations of a repeated operation.
 #[derive(Debug, Default)]

@@ -11,7 +11,6 @@ use rustls::RootCertStore;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use telegraph_benches::Certificates;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint, Uri};
@@ -35,9 +34,7 @@ pub(crate) struct Credentials {
 impl Credentials {
     /// Creates the certificates and writes them to a directory.
     pub(crate) fn make(directory: &Path) -> anyhow::Result<Credentials> {
-        let Certificates { ca, cert, key } = Certificates::make(SERVER_NAME)?;
-        let server_name = SERVER_NAME.to_owned();
-        let tls = Tls { ca_pem: ca, cert_pem: cert, key_pem: key, server_name, files: None };
+        let tls = telegraph_benches::credentials(SERVER_NAME)?;
         let write = |name: &str, pem: &[u8]| -> io::Result<PathBuf> {
             let path = directory.join(name);
             fs::write(&path, pem)?;

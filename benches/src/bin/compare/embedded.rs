@@ -64,14 +64,8 @@ async fn start(parent: &Path, durable: bool) -> anyhow::Result<Cluster> {
     // the measurement.
     let shape = Shape { encrypted: false, snapshots: false, ..Shape::default() };
     let started = match durable {
-        true => {
-            let start = async |config, services| start_counter(config, services).await;
-            Box::pin(Cluster::start_with(parent, shape, start)).await
-        }
-        false => {
-            let start = async |config, services| start_counter_in_memory(config, services).await;
-            Box::pin(Cluster::start_with(parent, shape, start)).await
-        }
+        true => Box::pin(Cluster::start_with(parent, shape, start_counter)).await,
+        false => Box::pin(Cluster::start_with(parent, shape, start_counter_in_memory)).await,
     };
     started.map_err(|error| anyhow!("{error}")).context("three members in this process")
 }

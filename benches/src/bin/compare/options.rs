@@ -1,10 +1,11 @@
 //! Command line of the program, and the plan of measurements derived from it.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
+use chrono::{SecondsFormat, Utc};
 use clap::{Parser, ValueEnum};
-use telegraph_benches::{Circumstances, Machine, commit, utc};
+use telegraph_benches::{Circumstances, Machine, commit};
 
 use crate::keys::{KEY_BYTES, VALUE_BYTES};
 
@@ -168,7 +169,7 @@ impl Options {
     /// Returns the conditions of the measurements, with the current time as their start.
     pub(crate) fn circumstances(&self, etcd: String, plan: &Plan) -> Circumstances {
         Circumstances {
-            date: Some(utc(SystemTime::now())),
+            date: Some(Utc::now().to_rfc3339_opts(SecondsFormat::Secs, true)),
             commit: commit(Path::new(env!("CARGO_MANIFEST_DIR"))),
             etcd,
             machine: Machine::here(),

@@ -70,12 +70,7 @@ async fn log_in(node: &Node, logins: &Arc<AtomicU64>, accounts: u64, rounds: u64
 /// Lets an empty node install the snapshot and apply the entries after it.
 async fn join(cluster: &Cluster, view: &Path, accounts: u64) -> Result<Figures, Box<dyn Error>> {
     let (store, reader) = IdentityStore::open(view, [0; 16])?;
-    let store = std::cell::Cell::new(Some(store));
-    let start = async |config, services| {
-        let store = store.take().ok_or_else(|| MachineError::new("one node"))?;
-        NodeBuilder::from(config).services(services).start_on_disk(store).await
-    };
-    let (newcomer, member) = Box::pin(cluster.newcomer(2, start)).await?;
+    let (newcomer, member) = Box::pin(cluster.newcomer(2, store)).await?;
     let (mut events, last) = (newcomer.events(), cluster.leader().applied());
     let step = Step::begin()?;
     cluster.leader().add_learner(member, DEADLINE).await?;
