@@ -127,7 +127,7 @@ const RULES: &[Rule] = &[
         uses: "peer-messaging raft-core-disk telegraph-proto telegraph-input raft-core-net \
                raft-core-discovery",
         not_itself: "",
-        not_at_all: "openraft raft-core identity-store sled clap ratatui maud image",
+        not_at_all: "openraft raft-core identity-store sled ratatui maud image",
     },
     Rule {
         name: "telegraph-interface",
@@ -159,8 +159,7 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "telegraph-demo",
-        uses: "telegraph-manager telegraph-client raft-core identity-store telegraph-service \
-               telegraph-sdk",
+        uses: "telegraph-client telegraph-service telegraph-sdk raft-core identity-store",
         not_itself: "openraft sled redb",
         not_at_all: "",
     },
@@ -176,18 +175,17 @@ const RULES: &[Rule] = &[
 /// Metadata of the workspace from cargo, without network access: hence only of what is built for
 /// this machine, for the rest need never have been fetched.
 pub(crate) fn metadata(root: &Path) -> Value {
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let version = Command::new(&cargo).arg("-vV").output().unwrap();
-    let version = String::from_utf8(version.stdout).unwrap();
+    let version = cargo(root, "-vV");
     let host = version.lines().find_map(|line| line.strip_prefix("host: ")).unwrap();
-    let output = Command::new(cargo)
-        .args(["metadata", "--format-version", "1", "--offline", "--locked"])
-        .args(["--filter-platform", host])
-        .current_dir(root)
-        .output()
-        .unwrap();
+    let line = format!("metadata --format-version 1 --offline --locked --filter-platform {host}");
+    serde_json::from_str(&cargo(root, &line)).unwrap()
+}
+
+fn cargo(root: &Path, arguments: &str) -> String {
+    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
+    let output = Command::new(cargo).args(arguments.split(' ')).current_dir(root).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    serde_json::from_slice(&output.stdout).unwrap()
+    String::from_utf8(output.stdout).unwrap()
 }
 
 /// Checks every member of the workspace against its rule; a member without one is a violation.
@@ -348,6 +346,14 @@ fn a_direct_dependency_is_told_from_an_inherited_one() {
     assert_eq!(found(&names, 2, &inherited), Vec::<String>::new());
     let direct = [("identity-store", "tonic", None)];
     assert_eq!(found(&names, 2, &direct).len(), 1);
+}
+
+/// The metadata cannot show this: it has the features that any crate of the workspace enables.
+#[test]
+fn the_sdk_alone_links_no_clap() {
+    let arguments = "tree --offline --locked --edges no-dev --prefix none --package telegraph-sdk";
+    let tree = cargo(&crate::root(), arguments);
+    assert!(tree.contains("\ntelegraph-input ") && !tree.contains("\nclap"), "{tree}");
 }
 
 #[test]
