@@ -55,7 +55,10 @@ impl Drop for Files {
         if !*self.is_current.get_mut()
             && let Err(error) = self.database.delete(self.number)
         {
-            tracing::warn!(target: LOG, %error, "an unused copy of the accounts remains until the next start");
+            tracing::warn!(
+                target: LOG, %error,
+                "an unused copy of the accounts remains until the next start"
+            );
         }
     }
 }

@@ -8,8 +8,8 @@ use telegraph_proto::rest;
 use telegraph_sdk::managers::error::classify;
 use telegraph_sdk::person::Person;
 
-use crate::archive::fuzzing::archive;
-pub use crate::commands::history::Messages;
+pub use crate::archive::fuzzing::archive;
+use crate::commands::history::Messages;
 use crate::commands::markdown;
 use crate::commands::typed_line::TypedLine;
 use crate::commands::{Request, Response};

@@ -1,4 +1,4 @@
-//! What page and screen share.
+//! State that page and screen share.
 
 pub mod online;
 pub mod rich_text;

@@ -111,7 +111,10 @@ impl Client {
                 return;
             }
             if let Err(error) = kept.save_authority(pem, given.as_ref()) {
-                tracing::warn!(target: LOG, %error, "the managers' new authority is known until the end alone");
+                tracing::warn!(
+                    target: LOG, %error,
+                    "the managers' new authority is known until the end alone"
+                );
             }
         };
         let managers = ManagerClient::new(trust, find, options.timeout, keep_authority)

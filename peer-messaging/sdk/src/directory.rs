@@ -88,7 +88,10 @@ impl ManagerDirectory {
         match (found, known) {
             (Ok(person), _) => Ok(self.cache_newer(person)),
             (Err(LookupError::Managers(error)), Some(known)) if may_serve_stale(&error) => {
-                tracing::debug!(target: LOG, %error, "no manager answers: using what was learnt before");
+                tracing::debug!(
+                    target: LOG, %error,
+                    "no manager answers: using what was learnt before"
+                );
                 Ok(known)
             }
             (Err(error), _) => Err(error),

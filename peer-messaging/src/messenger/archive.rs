@@ -25,7 +25,7 @@ impl Messenger {
     /// be of this account, and in their order. Repeating one changes nothing.
     ///
     /// The messages get new numbers, and the places of their times. None is sent: an undelivered
-    /// one fails with [`crate::model::message::IMPORTED_UNSENT`]. Messages that are here take deletions
+    /// one fails with [`crate::message::IMPORTED_UNSENT`]. Messages that are here take deletions
     /// for both, and later edits, reactions and stages. Fails with [`MessengerError::NotAnExport`].
     ///
     /// The last page sends the edits, deletions and reactions that were undelivered.

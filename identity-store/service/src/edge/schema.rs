@@ -34,8 +34,8 @@ pub(super) const DELETE: Schema = body::<rest::DeleteRequest>("DeleteRequest");
 
 /// Returns the schemas of these requests and of all replies, by the names of their types.
 pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map<String, Value> {
-    let settings = SchemaSettings::draft2020_12()
-        .with(|it| it.definitions_path = "/components/schemas".into());
+    let place = "/components/schemas";
+    let settings = SchemaSettings::draft2020_12().with(|it| it.definitions_path = place.into());
     let mut read = settings.clone().for_deserialize().into_generator();
     for request in requests {
         (request.define)(&mut read);

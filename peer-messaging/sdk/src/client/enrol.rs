@@ -144,7 +144,10 @@ impl Client {
         if let Some(renewed) = renewed
             && let Err(error) = self.replace_password(&account, &derived, &renewed).await
         {
-            tracing::debug!(target: LOG, %error, "the password stays as it was typed when it was chosen");
+            tracing::debug!(
+                target: LOG, %error,
+                "the password stays as it was typed when it was chosen"
+            );
         }
         Ok(())
     }

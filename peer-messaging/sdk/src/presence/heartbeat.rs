@@ -214,7 +214,10 @@ impl HeartbeatTask {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!(target: LOG, %error, "the lease will run out"),
             Err(_) => {
-                tracing::debug!(target: LOG, "no manager heard of the end in time: the lease will run out")
+                tracing::debug!(
+                    target: LOG,
+                    "no manager heard of the end in time: the lease will run out"
+                )
             }
         }
     }
@@ -290,7 +293,10 @@ impl HeartbeatTask {
     fn retry_deliveries(&self, answer: Heartbeat) {
         for peer in answer.watched.iter().take(MAX_WATCHED) {
             if let Some(person) = self.context.directory.refresh(peer) {
-                tracing::debug!(target: LOG, username = %person.username, "is there: delivering what waits");
+                tracing::debug!(
+                    target: LOG, username = %person.username,
+                    "is there: delivering what waits"
+                );
                 self.context.messenger.report_online(&person.username);
             }
         }
