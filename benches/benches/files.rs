@@ -6,7 +6,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use peer_messaging::content::{Attachment, FileOffer, NewMessage};
 use peer_messaging::file::{FileAction, TransferState};
 use peer_messaging::{DeliveryStage, MessageId};
 use telegraph_benches::{Bound, Person, Summary, Town};
-use telegraph_service::testing::Child;
+use telegraph_service::testing::{Child, free_port};
 use tokio::time::sleep;
 
 /// Folder in the build directory, which is on a real disk.
@@ -178,8 +178,7 @@ fn percentile(times: &[Duration], rank: usize) -> Duration {
 
 impl Sshd {
     fn start(folder: &Path) -> Result<Self> {
-        let (key, port) =
-            (folder.join("key"), TcpListener::bind("127.0.0.1:0")?.local_addr()?.port());
+        let (key, port) = (folder.join("key"), free_port());
         ensure!(
             Command::new("ssh-keygen")
                 .args(["-q", "-t", "ed25519", "-N", "", "-f"])

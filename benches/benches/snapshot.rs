@@ -10,17 +10,14 @@
 use std::error::Error;
 use std::path::Path;
 use std::pin::pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use identity_store::IdentityStore;
-use raft_core::error::MachineError;
-use raft_core::membership::cluster_id;
-use raft_core::{Config, Event, Node, NodeBuilder};
+use raft_core::{Event, Node};
 use telegraph_benches::{
     Bound, Cluster, Disk, Plan, Population, Summary, Timings, is_measured, median, propose,
+    start_accounts,
 };
 use tokio::time::{sleep, timeout};
 
@@ -48,44 +45,34 @@ async fn main() -> Result<(), Box<dyn Error>> {
     // One member is sufficient, because each member writes its own snapshots. None is written
     // automatically.
     let plan = Plan { members: 1, snapshots: false, ..Plan::default() };
-    let start = async |mut config: Config, services| {
-        config.keep_entries = 0;
-        let id = cluster_id(&config.members);
-        let (mut store, _) = IdentityStore::open(&views.path().join("1"), *id.as_bytes())
-            .map_err(MachineError::new)?;
-        let settled = Population::of(*id.as_bytes()).settle(&mut store, people);
-        settled.map_err(|error| MachineError::new(error.to_string()))?;
-        NodeBuilder::from(config).services(services).start_on_disk(store).await
-    };
+    let start = async |config, _| start_accounts(config, &views.path().join("1"), people).await;
     let cluster = Box::pin(Cluster::start_with(Path::new(DIRECTORY), plan, start)).await?;
     summary.event("accounts registered, signatures verified", people, began.elapsed(), None);
 
-    let logins = Logins::of(cluster.leader(), people);
-    writing(&mut summary, &logins, people).await?;
+    writing(&mut summary, cluster.leader(), people).await?;
     sending(&mut summary, &cluster, &views.path().join("2"), people).await?;
     cluster.shutdown().await;
     Ok(summary.finish()?)
 }
 
 /// Writes snapshots while users log in, and compares this with logins alone.
-async fn writing(
-    summary: &mut Summary,
-    logins: &Logins,
-    people: u64,
-) -> Result<(), Box<dyn Error>> {
+async fn writing(summary: &mut Summary, leader: &Node, people: u64) -> Result<(), Box<dyn Error>> {
     let mut disk = Disk::new(Path::new(DIRECTORY))?;
-    let bytes = logins.population.log_in(0, 0).repeat(USERS as usize);
+    let population = Population::of(*leader.lineage_id().as_bytes());
+    let logins = population.logins(people);
+    let log_in = async || propose(leader, USERS, ROUNDS, logins.clone()).await;
+    let bytes = population.log_in(0, 0).repeat(USERS as usize);
     let (mut alone, mut beside, mut bare) =
         (Timings::default(), Timings::default(), Timings::default());
     let (mut built, mut pace) = (Duration::ZERO, Vec::new());
     // The first logins fill the caches. A snapshot also needs a first entry to contain.
-    logins.log_in_until(sleep(Duration::from_secs(2))).await;
+    repeat_until(&log_in, sleep(Duration::from_secs(2))).await;
     for _ in 0..TURNS {
         let began = Instant::now();
-        let node = logins.node.clone();
+        let node = leader.clone();
         let mut events = node.events();
         let writing = tokio::spawn(async move { node.take_snapshot().await });
-        let (timings, written) = logins.log_in_until(writing).await;
+        let (timings, written) = repeat_until(&log_in, writing).await;
         written??;
         let took = began.elapsed();
         built += took;
@@ -97,7 +84,7 @@ async fn writing(
             }
         };
         pace.push(people as f64 * disk.bytes_per_second(image)? / image as f64);
-        alone.add(logins.log_in_until(sleep(took)).await.0);
+        alone.add(repeat_until(&log_in, sleep(took)).await.0);
     }
     let limit = bare.per_second() * USERS as f64;
     let what = "accounts written to a snapshot, meanwhile";
@@ -149,36 +136,17 @@ async fn sending(
     Ok(())
 }
 
-/// Repeated logins, distributed evenly over all users.
-struct Logins {
-    node: Node,
-    people: u64,
-    population: Population,
-    next: Arc<AtomicU64>,
-}
-
-impl Logins {
-    fn of(node: &Node, people: u64) -> Logins {
-        let population = Population::of(*node.lineage_id().as_bytes());
-        Logins { node: node.clone(), people, population, next: Arc::default() }
-    }
-
-    /// Repeats logins until `end` completes.
-    async fn log_in_until<T>(&self, end: impl Future<Output = T>) -> (Timings, T) {
-        let mut end = pin!(end);
-        let mut all = Timings::default();
-        loop {
-            let (population, people) = (self.population, self.people);
-            let next = Arc::clone(&self.next);
-            let command = move || {
-                let login = next.fetch_add(1, Ordering::Relaxed);
-                population.log_in(login.wrapping_mul(7919) % people, login)
-            };
-            let logging_in = propose(&self.node, USERS, ROUNDS, command);
-            all.add(logging_in.await);
-            if let Some(ended) = end.as_mut().now_or_never() {
-                return (all, ended);
-            }
+/// Repeats a load until `end` completes.
+async fn repeat_until<T>(
+    load: &impl AsyncFn() -> Timings,
+    end: impl Future<Output = T>,
+) -> (Timings, T) {
+    let mut end = pin!(end);
+    let mut all = Timings::default();
+    loop {
+        all.add(load().await);
+        if let Some(ended) = end.as_mut().now_or_never() {
+            return (all, ended);
         }
     }
 }

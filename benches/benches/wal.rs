@@ -63,6 +63,9 @@ const NAMES: [&str; WAYS] = [
     "raft-log, 20 us",
 ];
 
+/// Notified when a batch is durable.
+type Done = SyncSender<io::Result<()>>;
+
 /// A method to make batches durable.
 trait Way {
     fn write(&mut self, batches: usize) -> io::Result<()>;
@@ -108,12 +111,7 @@ impl Way for Bare {
 /// A log with its own thread.
 trait Queue {
     /// Submits a batch of entries from index `first`, and notifies `done` when it is durable.
-    fn submit(
-        &mut self,
-        first: u64,
-        batch: u64,
-        done: SyncSender<io::Result<()>>,
-    ) -> io::Result<()>;
+    fn submit(&mut self, first: u64, batch: u64, done: Done) -> io::Result<()>;
 }
 
 /// Keeps a fixed number of batches in progress.
@@ -145,11 +143,11 @@ fn wait(done: Option<Receiver<io::Result<()>>>) -> io::Result<()> {
 }
 
 /// Group commit and nothing else: a thread that writes all waiting batches to a [`Bare`] file.
-struct BareThread(Sender<SyncSender<io::Result<()>>>);
+struct BareThread(Sender<Done>);
 
 impl BareThread {
     fn start(mut file: Bare) -> BareThread {
-        let (sender, queue) = channel::<SyncSender<io::Result<()>>>();
+        let (sender, queue) = channel::<Done>();
         std::thread::spawn(move || {
             for first in &queue {
                 let group: Vec<_> = std::iter::once(first).chain(queue.try_iter()).collect();
@@ -164,7 +162,7 @@ impl BareThread {
 }
 
 impl Queue for BareThread {
-    fn submit(&mut self, _: u64, _: u64, done: SyncSender<io::Result<()>>) -> io::Result<()> {
+    fn submit(&mut self, _: u64, _: u64, done: Done) -> io::Result<()> {
         self.0.send(done).map_err(io::Error::other)
     }
 }
@@ -211,12 +209,7 @@ impl Ours {
 }
 
 impl Queue for Ours {
-    fn submit(
-        &mut self,
-        first: u64,
-        batch: u64,
-        done: SyncSender<io::Result<()>>,
-    ) -> io::Result<()> {
+    fn submit(&mut self, first: u64, batch: u64, done: Done) -> io::Result<()> {
         let record = |index| Record { index, term: 1, payload: self.payload.clone() };
         let records = (first..first + batch).map(record).collect();
         self.log.append(records, Box::new(move |result| drop(done.send(result))));
@@ -236,7 +229,7 @@ impl Types for Theirs {
     type LogId = (u64, u64);
     type LogPayload = Vec<u8>;
     type Vote = (u64, u64);
-    type Callback = SyncSender<io::Result<()>>;
+    type Callback = Done;
     type UserData = String;
 
     fn log_index(log_id: &Self::LogId) -> u64 {
@@ -261,12 +254,7 @@ fn theirs(path: &Path, pause: Duration) -> io::Result<RaftLog<Theirs>> {
 }
 
 impl Queue for RaftLog<Theirs> {
-    fn submit(
-        &mut self,
-        first: u64,
-        batch: u64,
-        done: SyncSender<io::Result<()>>,
-    ) -> io::Result<()> {
+    fn submit(&mut self, first: u64, batch: u64, done: Done) -> io::Result<()> {
         let entry = |index| ((1, index), vec![0x5a; PAYLOAD_BYTES]);
         self.append((first..first + batch).map(entry))?;
         self.flush(true, Some(done))

@@ -1,12 +1,10 @@
 //! Members of one cluster, all in this process.
 
-pub(crate) mod certificates;
 pub(crate) mod counter;
 pub(crate) mod echo;
 pub(crate) mod load;
 
 use std::error::Error;
-use std::net::TcpListener;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,15 +14,14 @@ use raft_core::membership::{Member, NodeId, cluster_id};
 use raft_core::state_machine::OnDiskStateMachine;
 use raft_core::testing::{Environment, MemoryLogs};
 use raft_core::{Config, Node, NodeBuilder, Tls};
+use telegraph_service::certs::Files;
+use telegraph_service::testing::free_address;
 use tempfile::TempDir;
 use tonic::service::Routes;
 use tonic::transport::Channel;
 
-use crate::cluster::certificates::credentials;
 use crate::cluster::counter::Counter;
 
-/// DNS name in every member's certificate.
-const SERVER_NAME: &str = "telegraph-manager";
 /// Timeout of the first election, which normally takes half a second. A machine that exceeds it is
 /// unsuitable for measurements.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -84,7 +81,10 @@ impl Cluster {
         start: impl AsyncFn(Config, Routes) -> Result<Node, StartError>,
     ) -> Result<Cluster, Box<dyn Error>> {
         let directory = tempfile::tempdir_in(parent)?;
-        let (members, tls) = (members(1..=plan.members)?, credentials(SERVER_NAME)?);
+        let certificates = Files::of(&directory.path().join("certs"));
+        certificates.initialise(&[])?;
+        let tls = Tls { files: None, ..certificates.read()? };
+        let members = (1..=plan.members).map(new_member).collect();
         let mut cluster = Cluster { nodes: Vec::new(), leader: 0, plan, tls, members, directory };
         for member in &cluster.members {
             let config = cluster.config(member, &cluster.members)?;
@@ -126,7 +126,7 @@ impl Cluster {
         id: NodeId,
         machine: impl OnDiskStateMachine,
     ) -> Result<(Node, Member), Box<dyn Error>> {
-        let member = members(id..=id)?.pop().ok_or("a node has an address")?;
+        let member = new_member(id);
         let known = [self.members.as_slice(), std::slice::from_ref(&member)].concat();
         let mut config = self.config(&member, &known)?;
         config.cluster_id = Some(cluster_id(&self.members));
@@ -162,11 +162,7 @@ impl Cluster {
 }
 
 /// Starts a durable member with a state machine that counts commands.
-///
-/// # Errors
-///
-/// As [`Node::start`].
-pub async fn start_counter(config: Config, services: Routes) -> Result<Node, StartError> {
+async fn start_counter(config: Config, services: Routes) -> Result<Node, StartError> {
     NodeBuilder::from(config).services(services).start_on_disk(Counter::default()).await
 }
 
@@ -183,17 +179,8 @@ pub async fn start_counter_in_memory(config: Config, services: Routes) -> Result
     builder.start_on_disk(Counter::default()).await
 }
 
-/// Returns members with addresses that were free a moment ago. Every member must know all addresses
-/// before it starts.
-fn members(ids: impl Iterator<Item = NodeId>) -> Result<Vec<Member>, Box<dyn Error>> {
-    let mut held = Vec::new();
-    let mut members = Vec::new();
-    for id in ids {
-        let listener = TcpListener::bind("127.0.0.1:0")?;
-        members.push(Member::new(id, listener.local_addr()?.to_string()));
-        held.push(listener);
-    }
-    Ok(members)
+fn new_member(id: NodeId) -> Member {
+    Member::new(id, free_address().to_string())
 }
 
 async fn leader(nodes: &[Node]) -> Result<usize, Box<dyn Error>> {

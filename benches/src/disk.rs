@@ -17,16 +17,18 @@ const FILE_BYTES: u64 = 64 << 20;
 /// negligible.
 const CHUNK_BYTES: u64 = 4 << 20;
 
-/// Returns the folder `tmp` of this program's build. It is on a real disk, while the system's
-/// temporary folder may be in memory.
+/// Creates the folder for a program's data: the `given` one, or else `tmp` of its build. That is on
+/// a real disk, while the system's temporary folder may be in memory.
 ///
 /// # Errors
 ///
-/// If the program is not in `target/PROFILE`.
-pub fn build_folder() -> anyhow::Result<PathBuf> {
+/// If the folder cannot be created, or none is given and the program is not in `target/PROFILE`.
+pub fn data_folder(given: Option<PathBuf>) -> anyhow::Result<PathBuf> {
     let this = std::env::current_exe()?;
-    let target = this.ancestors().nth(2).context("this program lies in target/PROFILE")?;
-    Ok(target.join("tmp"))
+    let usual = this.ancestors().nth(2).map(|target| target.join("tmp"));
+    let folder = given.or(usual).context("this program lies in target/PROFILE")?;
+    std::fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
+    Ok(folder)
 }
 
 /// A file on the disk that the members of a [`Cluster`](crate::Cluster) use.

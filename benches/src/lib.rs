@@ -34,20 +34,19 @@ mod usage;
 use mimalloc::MiMalloc;
 
 pub use circumstances::{Circumstances, Machine, commit};
-pub use cluster::certificates::credentials;
 pub use cluster::counter::Counter;
 pub use cluster::echo::round_trips;
 pub use cluster::load::propose;
-pub use cluster::{Cluster, Plan, start_counter, start_counter_in_memory};
+pub use cluster::{Cluster, Plan, start_counter_in_memory};
 pub use corpus::Corpus;
-pub use disk::{Disk, build_folder};
+pub use disk::{Disk, data_folder};
 pub use figures::histogram::Histogram;
 pub use figures::median::median;
 pub use figures::samples::{SAMPLES, Samples, is_measured};
 pub use figures::summary::{Bound, Summary};
 pub use figures::timings::{Timings, at_once};
 pub use people::{Person, Town};
-pub use population::{Population, entries};
+pub use population::{Population, entries, registration, start_accounts};
 pub use telegraph_service::testing::{Process, signal};
 pub use usage::{Usage, bytes_fetched, bytes_read, forget_peak};
 

@@ -53,7 +53,7 @@ impl Person {
         let (device, directory) = (DeviceId::new([3; 16]), Arc::clone(town));
         let bind = Messenger::bind(config, store.clone(), key.clone(), device, directory, [7; 16]);
         let messenger = Box::pin(bind).await?;
-        town.lock().insert(0, contact(&name, key.public_key(), messenger.local_addr()));
+        town.add(contact(&name, key.public_key(), messenger.local_addr()));
         Ok(Person { name, messenger, store, key, files })
     }
 }
@@ -74,6 +74,11 @@ fn contact(name: &Username, public_key: PublicKey, address: SocketAddr) -> Conta
 pub struct Town(Mutex<Vec<Contact>>);
 
 impl Town {
+    /// Adds a user, or gives one a new address.
+    pub fn add(&self, contact: Contact) {
+        self.lock().insert(0, contact);
+    }
+
     fn lock(&self) -> MutexGuard<'_, Vec<Contact>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,7 +1,8 @@
 //! Millions of accounts, and the commands of their owners.
 
-use std::error::Error;
-use std::sync::mpsc;
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -10,8 +11,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use ed25519_dalek::SigningKey;
 use identity_store::{AdminAction, Command, IdentityStore};
-use raft_core::Position;
+use raft_core::error::{MachineError, StartError};
+use raft_core::membership::cluster_id;
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
+use raft_core::{Config, Node, NodeBuilder, Position};
 use sha2::{Digest as _, Sha256};
 use telegraph_proto::account::{AccountId, DeviceId, PublicKey};
 use telegraph_proto::identity::{
@@ -42,16 +45,8 @@ impl Population {
     /// Returns the command that registers a user, in encoded form.
     #[must_use]
     pub fn register(&self, person: u64) -> Bytes {
-        let key = key(person);
-        // As long as real sealed keys, which have 105 bytes.
-        let sealed_keys = SealedKeys { by_password: vec![1; 105], by_recovery_code: vec![2; 105] };
-        let body = RegisterBody {
-            username: format!("person-{person}"),
-            public_key: PublicKey::from(key.verifying_key()).as_bytes().to_vec(),
-            sealed_keys_hash: sealed_keys_hash(&sealed_keys).into(),
-            issued_unix_ms: 1,
-        };
-        let statement = sign(&key, self.cluster_id, StatementKind::Register, 1, &body);
+        let (statement, sealed_keys) =
+            registration(&key(person), self.cluster_id, format!("person-{person}"));
         // Has the format of a bcrypt hash, but is never compared with a password.
         let password_hash = format!("$2b$12${}", "a".repeat(53));
         let device_id = device();
@@ -85,6 +80,16 @@ impl Population {
         command.encode()
     }
 
+    /// Returns a source of new logins, spread evenly over the first `people` users. Clones share
+    /// its count.
+    pub fn logins(self, people: u64) -> impl Fn() -> Bytes + Clone + Send + 'static {
+        let next = Arc::new(AtomicU64::new(0));
+        move || {
+            let login = next.fetch_add(1, Ordering::Relaxed);
+            self.log_in(login.wrapping_mul(7919) % people, login)
+        }
+    }
+
     /// Returns a user's first statement after the registration, which names an address.
     #[must_use]
     pub fn address(&self, person: u64, address: &str) -> SignedStatement {
@@ -110,7 +115,7 @@ impl Population {
     /// # Errors
     ///
     /// If the store fails.
-    pub fn settle(&self, store: &mut IdentityStore, people: u64) -> Result<(), Box<dyn Error>> {
+    pub fn settle(&self, store: &mut IdentityStore, people: u64) -> anyhow::Result<()> {
         apply_all(store, people, 1, |person| self.register(person))
     }
 
@@ -120,11 +125,7 @@ impl Population {
     /// # Errors
     ///
     /// If the store fails.
-    pub fn settle_online(
-        &self,
-        store: &mut IdentityStore,
-        people: u64,
-    ) -> Result<(), Box<dyn Error>> {
+    pub fn settle_online(&self, store: &mut IdentityStore, people: u64) -> anyhow::Result<()> {
         self.settle(store, people)?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis().try_into()?;
         apply_all(store, people, now, |person| self.log_in(person, person))
@@ -135,10 +136,37 @@ impl Population {
     /// # Errors
     ///
     /// If the store fails.
-    pub fn delete(store: &mut IdentityStore, people: u64) -> Result<(), Box<dyn Error>> {
+    pub fn delete(store: &mut IdentityStore, people: u64) -> anyhow::Result<()> {
         let action = |person| AdminAction::Delete(Population::account_id(person));
         apply_all(store, people, 1, |person| Command::Administer(action(person)).encode())
     }
+}
+
+/// Returns the statement that registers a name, and the sealed keys that it covers.
+#[must_use]
+pub fn registration(
+    key: &SigningKey,
+    cluster_id: [u8; 16],
+    username: String,
+) -> (SignedStatement, SealedKeys) {
+    // As long as real sealed keys, which have 105 bytes.
+    let sealed_keys = SealedKeys { by_password: vec![1; 105], by_recovery_code: vec![2; 105] };
+    let body = RegisterBody {
+        username,
+        public_key: PublicKey::from(key.verifying_key()).as_bytes().to_vec(),
+        sealed_keys_hash: sealed_keys_hash(&sealed_keys).into(),
+        issued_unix_ms: 1,
+    };
+    (sign(key, cluster_id, StatementKind::Register, 1, &body), sealed_keys)
+}
+
+/// Starts a member with `people` accounts in the folder `view`. It purges its log up to each
+/// snapshot. Fails if the store or the node does.
+pub async fn start_accounts(config: Config, view: &Path, people: u64) -> Result<Node, StartError> {
+    let id = *cluster_id(&config.members).as_bytes();
+    let (mut store, _) = IdentityStore::open(view, id).map_err(MachineError::new)?;
+    Population::of(id).settle(&mut store, people).map_err(MachineError::new)?;
+    NodeBuilder::from(Config { keep_entries: 0, ..config }).start_on_disk(store).await
 }
 
 /// Applies one command for each user, at a log time.
@@ -147,7 +175,7 @@ fn apply_all(
     people: u64,
     time_unix_ms: u64,
     command: impl Fn(u64) -> Bytes + Send,
-) -> Result<(), Box<dyn Error>> {
+) -> anyhow::Result<()> {
     let (sender, batches) = mpsc::sync_channel(AHEAD);
     thread::scope(|scope| {
         // Signing takes as long as applying, so both run in parallel.

@@ -7,14 +7,15 @@ use std::sync::atomic::Ordering::Relaxed;
 use ed25519_dalek::SigningKey;
 use http::Method;
 use serde::de::IgnoredAny;
+use telegraph_benches::registration;
 use telegraph_proto::account::PublicKey;
-use telegraph_proto::identity::{AddressBody, RegisterBody, SealedKeys, StatementKind};
+use telegraph_proto::identity::{AddressBody, StatementKind};
 use telegraph_proto::rest::{
     Base64, LoggedIn, LoginRequest, ReconnectRequest, RegisterRequest, Secret,
 };
-use telegraph_proto::statement::{sealed_keys_hash, sign};
+use telegraph_proto::statement::sign;
 
-use crate::https::Connection;
+use crate::https::{Connection, json};
 
 const DEVICE: [u8; 16] = [3; 16];
 const PASSWORD: &str = "what a client makes of the right password";
@@ -55,16 +56,8 @@ impl Account {
 
     /// Returns the request that registers this account.
     pub(crate) fn registration(&self) -> RegisterRequest {
-        // As long as real sealed keys, which have 105 bytes.
-        let sealed_keys = SealedKeys { by_password: vec![1; 105], by_recovery_code: vec![2; 105] };
+        let (statement, sealed_keys) = registration(&self.key, self.cluster_id, self.name.clone());
         let public_key = PublicKey::from(self.key.verifying_key()).as_bytes().to_vec();
-        let body = RegisterBody {
-            username: self.name.clone(),
-            public_key: public_key.clone(),
-            sealed_keys_hash: sealed_keys_hash(&sealed_keys).into(),
-            issued_unix_ms: 1,
-        };
-        let statement = sign(&self.key, self.cluster_id, StatementKind::Register, 1, &body);
         RegisterRequest {
             username: self.name.clone(),
             password: Secret(PASSWORD.into()),
@@ -107,15 +100,19 @@ impl Account {
         let statement = sign(&self.key, self.cluster_id, StatementKind::Address, sequence, &body);
         let request = ReconnectRequest { port, address_statement: Base64::statement(&statement) };
         let path = format!("/users/reconnect/{ip}/{}", self.name);
-        let body = serde_json::to_vec(&request)?.into();
+        let body = json(&request);
         let (status, _) = connection.send(Method::PUT, &path, Some(&self.token), body).await?;
         anyhow::ensure!(status.is_success(), "{path}: {status}");
         Ok(())
     }
 }
 
-/// Returns a login request with any name and password.
-pub(crate) fn login(name: &str, password: &str) -> LoginRequest {
+/// Returns the body of a login with an invented name.
+pub(crate) fn wrong_login(number: u64) -> bytes::Bytes {
+    json(&login(&format!("nobody-{number}"), "a guess"))
+}
+
+fn login(name: &str, password: &str) -> LoginRequest {
     LoginRequest {
         username: name.into(),
         password: Secret(password.into()),

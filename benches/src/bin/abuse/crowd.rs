@@ -26,7 +26,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tonic::transport::{Channel, Endpoint};
 
-use crate::https::{Caller, Connection};
+use crate::https::{Caller, Connection, json};
 use crate::system::System;
 
 /// Time between two renewals of a user: a third of the lease.
@@ -53,8 +53,7 @@ pub(crate) async fn backup(directory: &Path, users: u64) -> anyhow::Result<PathB
         let id = *cluster_id(&config.members).as_bytes();
         let (mut store, _) =
             IdentityStore::in_memory(Arc::default(), id).map_err(MachineError::new)?;
-        let settled = Population::of(id).settle_online(&mut store, users);
-        settled.map_err(|error| MachineError::new(error.to_string()))?;
+        Population::of(id).settle_online(&mut store, users).map_err(MachineError::new)?;
         data_dir.replace(config.data_dir.clone());
         NodeBuilder::from(config).services(services).start_on_disk(store).await
     };
@@ -170,12 +169,8 @@ pub(crate) fn heartbeat(user: u64) -> Request {
 /// Returns a user's first announcement of an address, which a client sends when it starts.
 pub(crate) fn announcement(population: Population, user: u64) -> Request {
     let address_statement = Base64::statement(&population.address(user, "192.0.2.1:7000"));
-    let body = serde_json::to_vec(&ReconnectRequest { port: 7000, address_statement });
-    (
-        Method::PUT,
-        format!("/users/reconnect/192.0.2.1/person-{user}"),
-        body.unwrap_or_default().into(),
-    )
+    let body = json(&ReconnectRequest { port: 7000, address_statement });
+    (Method::PUT, format!("/users/reconnect/192.0.2.1/person-{user}"), body)
 }
 
 /// Sends a request for each of the first `users` users, 10,000 a second unless the answers take

@@ -13,14 +13,11 @@ use rustls::pki_types::ServerName;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use telegraph_proto::rest::Reply;
-use telegraph_service::certs::Credentials;
+use telegraph_service::certs::{Credentials, SERVER_NAME};
 use telegraph_service::testing::tls;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-
-/// DNS name in every manager's certificate.
-pub(crate) const SERVER_NAME: &str = "telegraph-manager";
 
 /// Address of honest users and of the members.
 pub(crate) const HONEST: Ipv4Addr = Ipv4Addr::LOCALHOST;
@@ -113,8 +110,7 @@ impl Connection {
         path: &str,
         body: &impl Serialize,
     ) -> anyhow::Result<T> {
-        let body = serde_json::to_vec(body)?;
-        read(self.send(Method::POST, path, None, body.into()).await?)
+        read(self.send(Method::POST, path, None, json(body)).await?)
     }
 
     /// Sends a request with a JSON body and waits for the complete reply, including error replies.
@@ -143,6 +139,11 @@ impl Connection {
     pub(crate) fn is_open(&self) -> bool {
         !self.0.is_closed()
     }
+}
+
+/// Returns the body of a request.
+pub(crate) fn json(body: &impl Serialize) -> Bytes {
+    serde_json::to_vec(body).unwrap_or_default().into()
 }
 
 fn read<T: DeserializeOwned>((status, body): (StatusCode, Bytes)) -> anyhow::Result<T> {

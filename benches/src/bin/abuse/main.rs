@@ -45,12 +45,7 @@ use crate::table::Table;
 
 fn main() -> anyhow::Result<ExitCode> {
     let options = Options::parse();
-    let directory = match &options.data {
-        Some(directory) => directory.clone(),
-        None => telegraph_benches::build_folder()?,
-    };
-    std::fs::create_dir_all(&directory).with_context(|| directory.display().to_string())?;
-    let directory = directory.canonicalize()?;
+    let directory = telegraph_benches::data_folder(options.data.clone())?.canonicalize()?;
     // Strangers need thousands of connections.
     raft_core_net::descriptors::raise();
     let runtime = tokio::runtime::Runtime::new()?;

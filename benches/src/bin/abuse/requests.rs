@@ -19,6 +19,9 @@ const MOST_WAITING: usize = 2_000;
 /// Timeout of a request.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Creates the body of the request with the given number.
+pub(crate) type Bodies = Box<dyn Fn(u64) -> Bytes + Send>;
+
 /// Slot for a connection, which is opened on demand.
 type ConnectionSlot = Arc<Mutex<Option<Connection>>>;
 
@@ -26,28 +29,11 @@ type ConnectionSlot = Arc<Mutex<Option<Connection>>>;
 /// the given number of connections. `conflicts` counts the replies that reveal that the requested
 /// name exists.
 pub(crate) async fn stream(
-    way: (Caller, SocketAddr),
-    path: &'static str,
-    shape: (usize, u32),
-    body: impl Fn(u64) -> Bytes,
-    conflicts: Arc<AtomicU64>,
-) {
-    let post = move |number| Post { path, token: None, body: body(number) };
-    stream_of(way, shape, post, conflicts).await;
-}
-
-/// A request of a stream.
-pub(crate) struct Post {
-    pub(crate) path: &'static str,
-    pub(crate) token: Option<String>,
-    pub(crate) body: Bytes,
-}
-
-/// Works like [`stream`], for requests that may have a token.
-pub(crate) async fn stream_of(
     (caller, to): (Caller, SocketAddr),
+    path: &'static str,
+    token: Option<String>,
     (connections, per_second): (usize, u32),
-    post: impl Fn(u64) -> Post,
+    body: impl Fn(u64) -> Bytes,
     conflicts: Arc<AtomicU64>,
 ) {
     let places: Vec<ConnectionSlot> = (0..connections).map(|_| ConnectionSlot::default()).collect();
@@ -61,7 +47,7 @@ pub(crate) async fn stream_of(
         }
         let (caller, place, conflicts) =
             (caller.clone(), Arc::clone(place), Arc::clone(&conflicts));
-        let Post { path, token, body } = post(number);
+        let (token, body) = (token.clone(), body(number));
         waiting.spawn(timeout(TIMEOUT, async move {
             let connection = connection(&caller, to, &place).await?;
             let (status, _) = connection.send(Method::POST, path, token.as_deref(), body).await?;

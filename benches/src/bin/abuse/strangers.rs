@@ -5,10 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, ready};
-use peer_messaging::{
-    AccountKey, Contact, Directory, DirectoryError, Messenger, MessengerConfig, Store,
-};
+use peer_messaging::{AccountKey, Contact, Messenger, MessengerConfig, Store};
+use telegraph_benches::Town;
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use tokio::io::copy_bidirectional;
 use tokio::net::TcpListener;
@@ -44,7 +42,8 @@ impl Stranger {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let relay_address = listener.local_addr()?;
         relays.spawn(relay(listener, from, to.address));
-        let directory = Only(Contact {
+        let directory = Town::default();
+        directory.add(Contact {
             account_id: AccountId::of(&to.public_key),
             username: to.name.clone(),
             public_key: to.public_key,
@@ -88,30 +87,5 @@ async fn relay(listener: TcpListener, from: Ipv4Addr, to: SocketAddr) {
             let Ok(mut far) = dial(from, to).await else { return };
             let _ = copy_bidirectional(&mut near, &mut far).await;
         });
-    }
-}
-
-/// Directory with a single contact.
-struct Only(Contact);
-
-impl Only {
-    fn find(&self, is: bool) -> BoxFuture<'_, Result<Contact, DirectoryError>> {
-        Box::pin(ready(if is { Ok(self.0.clone()) } else { Err(DirectoryError::Unknown) }))
-    }
-}
-
-impl Directory for Only {
-    fn lookup<'a>(
-        &'a self,
-        username: &'a Username,
-    ) -> BoxFuture<'a, Result<Contact, DirectoryError>> {
-        self.find(self.0.username == *username)
-    }
-
-    fn by_account<'a>(
-        &'a self,
-        account_id: &'a AccountId,
-    ) -> BoxFuture<'a, Result<Contact, DirectoryError>> {
-        self.find(self.0.account_id == *account_id)
     }
 }

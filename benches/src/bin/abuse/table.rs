@@ -16,6 +16,17 @@ pub(crate) struct Row {
 }
 
 impl Row {
+    /// Creates a row with the figures from before, during and after the attack.
+    pub(crate) fn new(
+        attack: &'static str,
+        what: &str,
+        figures: [impl ToString; 3],
+        aim: Option<Aim>,
+    ) -> Row {
+        let [before, during, after] = figures.map(|figure| figure.to_string());
+        Row { attack, what: what.into(), before, during, after, aim }
+    }
+
     /// Creates a row with one figure, that of the attack itself.
     pub(crate) fn figure(
         attack: &'static str,
@@ -23,8 +34,7 @@ impl Row {
         figure: impl ToString,
         aim: Option<Aim>,
     ) -> Row {
-        let (before, after) = (String::new(), String::new());
-        Row { attack, what: what.into(), before, during: figure.to_string(), after, aim }
+        Row::new(attack, what, ["", &figure.to_string(), ""], aim)
     }
 }
 
@@ -97,14 +107,7 @@ mod tests {
 
     #[test]
     fn a_missed_aim_is_named() {
-        let row = |aim| Row {
-            attack: "peer-port",
-            what: "a message".into(),
-            before: "0.1 s".into(),
-            during: "9 s".into(),
-            after: "0.1 s".into(),
-            aim,
-        };
+        let row = |aim| Row::new("peer-port", "a message", ["0.1 s", "9 s", "0.1 s"], aim);
         let rows = vec![row(None), row(Aim::new("1 s", true)), row(Aim::new("2 s", false))];
         let table = Table { rows };
         assert_eq!(table.missed(), ["peer-port, a message: 2 s"]);

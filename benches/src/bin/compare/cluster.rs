@@ -12,8 +12,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::client::Client;
 use crate::credentials::Credentials;
-use crate::system::Program;
-use crate::ways::{MEMBERS, Status, Ways};
+use crate::keys::Keys;
+use crate::options::Plan;
+use crate::system::{Program, Status};
+use crate::ways::{MEMBERS, Ways};
 
 /// Maximum time until all members are up and have applied the same entries.
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
@@ -22,7 +24,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two status requests.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Locations of programs and data.
+/// Programs, data and plan of all measurements.
 #[derive(Debug)]
 pub(crate) struct Setup {
     pub(crate) etcd: PathBuf,
@@ -32,6 +34,8 @@ pub(crate) struct Setup {
     pub(crate) credentials: Credentials,
     /// Number of connections shared by the callers of a load client.
     pub(crate) connections: usize,
+    pub(crate) plan: Plan,
+    pub(crate) keys: Keys,
 }
 
 /// Leader and term. Every election ends with a new term, even if the same member wins.
@@ -63,7 +67,7 @@ impl Cluster {
         let prefix = format!("{program}-");
         let directory = tempfile::Builder::new().prefix(&prefix).tempdir_in(&setup.directory)?;
         let credentials = tls.then(|| setup.credentials.clone());
-        let ways = Ways::new(program, credentials, setup.connections)?;
+        let ways = Ways::new(program, credentials, setup.connections);
         let path = match program {
             Program::Etcd => &setup.etcd,
             Program::KvService => &setup.kv_service,
@@ -161,9 +165,9 @@ fn agreed(said: &[Status]) -> anyhow::Result<(usize, Lead)> {
     if leaders.len() != 1 || applied.len() != 1 {
         bail!("the members do not agree: {said:?}");
     }
-    let index = said.iter().position(|status| status.leads).context("nobody leads")?;
-    let Status { leader, term, .. } = said[index];
-    Ok((index, Lead { term, leader: leader.context("nobody leads")? }))
+    let leads = |status: &Status| status.leader == Some(status.id);
+    let index = said.iter().position(leads).context("nobody leads")?;
+    Ok((index, Lead { term: said[index].term, leader: said[index].id }))
 }
 
 #[cfg(test)]
@@ -172,15 +176,15 @@ mod tests {
 
     #[test]
     fn a_leader_is_one_that_all_name() {
-        let said = |leads, leader, applied| Status { leads, leader, term: 3, applied };
-        let good = [said(false, Some(7), 5), said(true, Some(7), 5), said(false, Some(7), 5)];
+        let said = |id, leader, applied| Status { id, leader, term: 3, applied };
+        let good = [said(6, Some(7), 5), said(7, Some(7), 5), said(8, Some(7), 5)];
         assert_eq!(agreed(&good).unwrap(), (1, Lead { term: 3, leader: 7 }));
-        for (index, other) in [said(false, None, 5), said(false, Some(7), 4)].iter().enumerate() {
+        for (index, other) in [said(6, None, 5), said(8, Some(7), 4)].iter().enumerate() {
             let mut spoilt = good;
             spoilt[index * 2] = *other;
             assert!(agreed(&spoilt).is_err(), "{other:?}");
         }
-        assert!(agreed(&[said(false, None, 5); 3]).is_err());
+        assert!(agreed(&[said(6, None, 5); 3]).is_err());
         let mut ahead = good;
         ahead[2].term = 4;
         assert!(agreed(&ahead).is_err(), "one stands for election");

@@ -2,21 +2,15 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::{fs, io};
 
-use anyhow::Context as _;
 use hyper_util::rt::TokioIo;
 use raft_core_client::Tls;
-use rustls::RootCertStore;
-use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::ServerName;
+use telegraph_service::certs::{self, Files, SERVER_NAME};
+use telegraph_service::testing::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint, Uri};
-
-/// DNS name in the certificate.
-pub(crate) const SERVER_NAME: &str = "kv";
 
 /// ALPN protocol id of gRPC.
 const ALPN: &[u8] = b"h2";
@@ -34,23 +28,15 @@ pub(crate) struct Credentials {
 impl Credentials {
     /// Creates the certificates and writes them to a directory.
     pub(crate) fn make(directory: &Path) -> anyhow::Result<Credentials> {
-        let tls = telegraph_benches::credentials(SERVER_NAME)?;
-        let write = |name: &str, pem: &[u8]| -> io::Result<PathBuf> {
-            let path = directory.join(name);
-            fs::write(&path, pem)?;
-            Ok(path)
-        };
-        Ok(Credentials {
-            ca: write("ca.pem", &tls.ca_pem)?,
-            cert: write("cert.pem", &tls.cert_pem)?,
-            key: write("key.pem", &tls.key_pem)?,
-            tls,
-        })
+        let files = Files::of(&directory.join("certs"));
+        files.initialise(&[])?;
+        let tls = Tls { files: None, ..files.read()? };
+        Ok(Credentials { ca: files.ca, cert: files.cert, key: files.key, tls })
     }
 
     /// Creates a channel that connects to `address` on first use, over mutual TLS.
     pub(crate) fn channel(&self, address: &str) -> anyhow::Result<Channel> {
-        let connector = self.connector()?;
+        let connector = self.connector();
         let name = ServerName::try_from(SERVER_NAME)?;
         let address: Arc<str> = address.into();
         let dial = tower::service_fn(move |_: Uri| {
@@ -65,18 +51,11 @@ impl Credentials {
         Ok(Endpoint::from_static("http://member").connect_with_connector_lazy(dial))
     }
 
-    fn connector(&self) -> anyhow::Result<TlsConnector> {
-        let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_slice(&self.tls.ca_pem)?)?;
-        let chain = vec![CertificateDer::from_pem_slice(&self.tls.cert_pem)?];
-        let key = PrivateKeyDer::from_pem_slice(&self.tls.key_pem)?;
-        let provider = Arc::new(aws_lc_rs::default_provider());
-        let mut config = rustls::ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[&rustls::version::TLS13])?
-            .with_root_certificates(roots)
-            .with_client_auth_cert(chain, key)
-            .context("the client's certificate")?;
+    fn connector(&self) -> TlsConnector {
+        let Tls { ca_pem, cert_pem, key_pem, .. } = self.tls.clone();
+        let own = certs::Credentials { ca_pem, cert_pem, key_pem };
+        let mut config = tls(&own.ca_pem, Some(&own));
         config.alpn_protocols = vec![ALPN.to_vec()];
-        Ok(TlsConnector::from(Arc::new(config)))
+        TlsConnector::from(Arc::new(config))
     }
 }

@@ -5,27 +5,24 @@
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
-use telegraph_benches::{Cluster, Plan as Shape, start_counter, start_counter_in_memory};
+use telegraph_benches::{Cluster, Plan as Shape, start_counter_in_memory};
 use tokio::runtime::Runtime;
 
 use crate::client::Client;
 use crate::cluster::Setup;
 use crate::figures::Row;
-use crate::keys::Keys;
 use crate::load::{self, Load, Mix};
-use crate::options::Plan;
 use crate::report::{Report, progress};
 use crate::system::System;
 
 /// Measures the writes of a new cluster, on disk or with a log that stores nothing.
 pub(crate) async fn run(
     setup: &Setup,
-    plan: &Plan,
-    keys: &Keys,
     durable: bool,
     round: u32,
     report: &mut Report,
 ) -> anyhow::Result<()> {
+    let Setup { plan, keys, .. } = setup;
     let system = if durable { System::Embedded } else { System::EmbeddedMemory };
     // Writes of earlier members must not slow down the new ones.
     rustix::fs::sync();
@@ -64,7 +61,7 @@ async fn start(parent: &Path, durable: bool) -> anyhow::Result<Cluster> {
     // the measurement.
     let shape = Shape { encrypted: false, snapshots: false, ..Shape::default() };
     let started = match durable {
-        true => Box::pin(Cluster::start_with(parent, shape, start_counter)).await,
+        true => Box::pin(Cluster::start(parent, shape)).await,
         false => Box::pin(Cluster::start_with(parent, shape, start_counter_in_memory)).await,
     };
     started.map_err(|error| anyhow!("{error}")).context("three members in this process")

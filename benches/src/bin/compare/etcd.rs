@@ -13,6 +13,7 @@ use bytes::Bytes;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::credentials::Credentials;
+use crate::system::{Address, Status};
 
 /// Code generated from `proto/etcd.proto`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, unused_qualifications, unreachable_pub)]
@@ -45,13 +46,6 @@ pub(crate) fn version(program: &Path) -> anyhow::Result<String> {
         Some(line) if found.status.success() => Ok(line.to_owned()),
         _ => bail!("{} --version says nothing", program.display()),
     }
-}
-
-/// Addresses of a member.
-#[derive(Clone, Debug)]
-pub(crate) struct Address {
-    pub(crate) client: String,
-    pub(crate) peer: String,
 }
 
 /// Returns the arguments of member `index` with its data in `directory`.
@@ -98,25 +92,13 @@ pub(crate) fn arguments(
     arguments
 }
 
-/// Status of a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Status {
-    /// Id of the member.
-    pub(crate) id: u64,
-    /// Id of the leader; 0 if there is none.
-    pub(crate) leader: u64,
-    pub(crate) term: u64,
-    /// Index of the last applied entry.
-    pub(crate) applied: u64,
-}
-
 /// Requests the status of a member.
 pub(crate) async fn status(channel: &Channel) -> anyhow::Result<Status> {
     let mut service = MaintenanceClient::new(channel.clone());
     let said = service.status(StatusRequest {}).await?.into_inner();
     let id = said.header.context("no header")?.member_id;
-    let (leader, term, applied) = (said.leader, said.raft_term, said.raft_applied_index);
-    Ok(Status { id, leader, term, applied })
+    let leader = (said.leader != 0).then_some(said.leader);
+    Ok(Status { id, leader, term: said.raft_term, applied: said.raft_applied_index })
 }
 
 /// Creates a channel to a member that connects on first use.
@@ -134,16 +116,6 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// Creates a load client with a few connections to the leader, each shared by the same number
-    /// of callers.
-    pub(crate) fn to_leader(
-        address: &str,
-        connections: usize,
-        credentials: Option<&Credentials>,
-    ) -> anyhow::Result<Client> {
-        Client::to_each(&vec![address; connections], credentials)
-    }
-
     /// Opens a connection to each of `addresses`.
     pub(crate) fn to_each(
         addresses: &[&str],

@@ -17,10 +17,12 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use raft_core_client::ClientConfig;
 use raft_core_discovery::Discovery;
 use serde::Deserialize;
+use telegraph_service::certs::SERVER_NAME;
 use tokio::net::TcpStream;
 
 use crate::command::{KvCommand, Outcome};
-use crate::credentials::{Credentials, SERVER_NAME};
+use crate::credentials::Credentials;
+use crate::system::{Address, Status};
 
 /// Timeout of a call, longer than any relevant duration.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -63,13 +65,6 @@ fn executable(line: &str) -> Option<PathBuf> {
     (artifact.target.name == "kv_service").then_some(artifact.executable)
 }
 
-/// Addresses of a member.
-#[derive(Clone, Debug)]
-pub(crate) struct Address {
-    pub(crate) http: String,
-    pub(crate) raft: String,
-}
-
 /// Returns the arguments of member `index` with its data in `directory`. Except for addresses, all
 /// settings are defaults.
 pub(crate) fn arguments(
@@ -81,7 +76,7 @@ pub(crate) fn arguments(
     let members: Vec<String> = all
         .iter()
         .enumerate()
-        .map(|(index, address)| format!("{}={}", index + 1, address.raft))
+        .map(|(index, address)| format!("{}={}", index + 1, address.peer))
         .collect();
     let mut arguments: Vec<OsString> = vec![
         "--id".into(),
@@ -89,7 +84,7 @@ pub(crate) fn arguments(
         "--data".into(),
         directory.into(),
         "--http".into(),
-        all[index].http.clone().into(),
+        all[index].client.clone().into(),
         "--members".into(),
         members.join(",").into(),
     ];
@@ -103,18 +98,6 @@ pub(crate) fn arguments(
         }
     }
     arguments
-}
-
-/// Status of a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-pub(crate) struct Status {
-    /// Id of the member.
-    pub(crate) id: u64,
-    /// Id of the leader.
-    pub(crate) leader: Option<u64>,
-    pub(crate) term: u64,
-    /// Index of the last applied entry.
-    pub(crate) applied: u64,
 }
 
 /// Requests the status of a member.
@@ -142,7 +125,7 @@ impl Client {
     ) -> anyhow::Result<Client> {
         let mut client = Client::to_all(all, credentials).await?;
         for _ in 0..connections {
-            client.reads.push(connect(&all[leader].http).await?);
+            client.reads.push(connect(&all[leader].client).await?);
         }
         Ok(client)
     }
@@ -153,7 +136,7 @@ impl Client {
         credentials: Option<&Credentials>,
     ) -> anyhow::Result<Client> {
         let config = ClientConfig {
-            discovery: Discovery::fixed(all.iter().map(|address| address.raft.clone())),
+            discovery: Discovery::fixed(all.iter().map(|address| address.peer.clone())),
             tls: credentials.map(|credentials| credentials.tls.clone()),
             allow_plaintext: credentials.is_none(),
             ..ClientConfig::default()

@@ -36,17 +36,15 @@ mod trace;
 mod ways;
 
 use std::io;
-use std::path::PathBuf;
 use std::time::Instant;
 
-use anyhow::Context as _;
 use clap::Parser as _;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cluster::Setup;
 use crate::credentials::Credentials;
 use crate::keys::Keys;
-use crate::options::{Options, Part, Plan};
+use crate::options::{Options, Part};
 use crate::report::Report;
 use crate::system::Program;
 
@@ -58,17 +56,20 @@ fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     let etcd = etcd::version(&options.etcd)?;
     let kv_service = options.kv_service.clone().map_or_else(kv_service::build, Ok)?;
-    let directory = tempfile::Builder::new().prefix("compare-").tempdir_in(data(&options)?)?;
+    let data = telegraph_benches::data_folder(options.data.clone())?;
+    let directory = tempfile::Builder::new().prefix("compare-").tempdir_in(data)?;
     let credentials = Credentials::make(directory.path())?;
+    let plan = options.plan();
+    let about = options.circumstances(etcd, &plan);
     let setup = Setup {
         etcd: options.etcd.clone(),
         kv_service,
         directory: directory.path().to_owned(),
         credentials,
         connections: options.connections as usize,
+        keys: Keys::new(plan.keys, plan.seed),
+        plan,
     };
-    let plan = options.plan();
-    let about = options.circumstances(etcd, &plan);
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let runtime = builder.worker_threads(WORKERS).enable_all().build()?;
     let mut report = Report::default();
@@ -81,7 +82,7 @@ fn main() -> anyhow::Result<()> {
         // An early end drops the current measurement and thereby kills its processes.
         let mut terminated = signal(SignalKind::terminate())?;
         tokio::select! {
-            measured = measure(&setup, &plan, &mut report) => measured,
+            measured = measure(&setup, &mut report) => measured,
             _ = tokio::signal::ctrl_c() => anyhow::bail!("interrupted"),
             _ = terminated.recv() => anyhow::bail!("terminated"),
         }
@@ -93,47 +94,36 @@ fn main() -> anyhow::Result<()> {
     measured
 }
 
-async fn measure(setup: &Setup, plan: &Plan, report: &mut Report) -> anyhow::Result<()> {
-    let keys = Keys::new(plan.keys, plan.seed);
+async fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
+    let plan = &setup.plan;
     let plain = [Part::Write, Part::Read, Part::Mixed, Part::Idle];
     let plain = plain.into_iter().any(|part| plan.has(part));
     for round in (1..=plan.rounds).filter(|_| plain) {
         for program in Program::BOTH {
-            round::plain(setup, plan, &keys, program, round, report).await?;
+            round::plain(setup, program, round, report).await?;
         }
     }
     for round in (1..=plan.rounds).filter(|_| plan.has(Part::Tls)) {
         for program in Program::BOTH {
-            round::over_tls(setup, plan, &keys, program, round, report).await?;
+            round::over_tls(setup, program, round, report).await?;
         }
     }
     for round in (1..=plan.rounds).filter(|_| plan.has(Part::Embedded)) {
-        round::beside_embedded(setup, plan, &keys, round, report).await?;
+        round::beside_embedded(setup, round, report).await?;
         for durable in [true, false] {
-            embedded::run(setup, plan, &keys, durable, round, report).await?;
+            embedded::run(setup, durable, round, report).await?;
         }
     }
     for round in (1..=plan.steady_rounds).filter(|_| plan.has(Part::Steady)) {
         for program in Program::BOTH {
-            round::steady(setup, plan, &keys, program, round, report).await?;
+            round::steady(setup, program, round, report).await?;
         }
     }
     for part in [Part::Failover, Part::Freeze].into_iter().filter(|part| plan.has(*part)) {
-        torn::kills(setup, plan, &keys, part, report).await?;
+        torn::kills(setup, part, report).await?;
     }
     if plan.has(Part::Restart) {
-        torn::restarts(setup, plan, &keys, report).await?;
+        torn::restarts(setup, report).await?;
     }
     Ok(())
-}
-
-/// Returns the directory for data. It is on a real disk, while the system's temporary folder may be
-/// in memory.
-fn data(options: &Options) -> anyhow::Result<PathBuf> {
-    let directory = match &options.data {
-        Some(directory) => directory.clone(),
-        None => telegraph_benches::build_folder()?,
-    };
-    std::fs::create_dir_all(&directory).with_context(|| directory.display().to_string())?;
-    Ok(directory)
 }

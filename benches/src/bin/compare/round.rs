@@ -1,16 +1,13 @@
 //! One turn of one system, with and without load.
 
-use std::path::Path;
-
 use telegraph_benches::Usage;
 use tokio::time::sleep;
 
 use crate::client::Client;
 use crate::cluster::{Cluster, Setup};
 use crate::figures::Row;
-use crate::keys::Keys;
 use crate::load::{self, Load, Mix};
-use crate::options::{Part, Plan};
+use crate::options::Part;
 use crate::report::{Report, progress};
 use crate::system::{Program, System};
 use crate::trace::{Trace, Tracer};
@@ -22,13 +19,12 @@ const TRACED_CLIENTS: u32 = 64;
 /// Measures a new cluster without TLS.
 pub(crate) async fn plain(
     setup: &Setup,
-    plan: &Plan,
-    keys: &Keys,
     program: Program,
     round: u32,
     report: &mut Report,
 ) -> anyhow::Result<()> {
     let mut cluster = Cluster::start(setup, program, false).await?;
+    let plan = &setup.plan;
     if plan.has(Part::Idle) {
         sleep(plan.idle).await;
         let usage = Usage::of(&cluster.processes())?;
@@ -43,45 +39,41 @@ pub(crate) async fn plain(
     if !workloads.iter().any(|(part, ..)| plan.has(*part)) {
         return Ok(());
     }
-    let mut turn = Turn::begin(&mut cluster, plan, keys, program, false, round).await?;
+    let mut turn = Turn::begin(&mut cluster, setup, program, false, round).await?;
     for (_, mix, name, clients) in workloads.into_iter().filter(|(part, ..)| plan.has(*part)) {
         for clients in clients {
             turn.measure(mix, name, *clients, report).await?;
         }
     }
-    turn.trace(&setup.directory, report).await
+    turn.trace(report).await
 }
 
 /// Measures the writes of a new cluster with TLS.
 pub(crate) async fn over_tls(
     setup: &Setup,
-    plan: &Plan,
-    keys: &Keys,
     program: Program,
     round: u32,
     report: &mut Report,
 ) -> anyhow::Result<()> {
     let mut cluster = Cluster::start(setup, program, true).await?;
-    let mut turn = Turn::begin(&mut cluster, plan, keys, program, true, round).await?;
-    for clients in &plan.tls_clients {
+    let mut turn = Turn::begin(&mut cluster, setup, program, true, round).await?;
+    for clients in &setup.plan.tls_clients {
         turn.measure(Mix::Writes, "write", *clients, report).await?;
     }
-    turn.trace(&setup.directory, report).await
+    turn.trace(report).await
 }
 
 /// Measures the reference for three members in one process: the writes of a new cluster without
 /// TLS.
 pub(crate) async fn beside_embedded(
     setup: &Setup,
-    plan: &Plan,
-    keys: &Keys,
     round: u32,
     report: &mut Report,
 ) -> anyhow::Result<()> {
     let program = Program::Etcd;
     let mut cluster = Cluster::start(setup, program, false).await?;
-    let mut turn = Turn::begin(&mut cluster, plan, keys, program, false, round).await?;
-    for clients in &plan.embedded_clients {
+    let mut turn = Turn::begin(&mut cluster, setup, program, false, round).await?;
+    for clients in &setup.plan.embedded_clients {
         turn.measure(Mix::Writes, "embedded", *clients, report).await?;
     }
     Ok(())
@@ -91,17 +83,15 @@ pub(crate) async fn beside_embedded(
 /// changes.
 pub(crate) async fn steady(
     setup: &Setup,
-    plan: &Plan,
-    keys: &Keys,
     program: Program,
     round: u32,
     report: &mut Report,
 ) -> anyhow::Result<()> {
     let mut cluster = Cluster::start(setup, program, false).await?;
-    let mut turn = Turn::begin(&mut cluster, plan, keys, program, false, round).await?;
-    for clients in &plan.steady_clients {
+    let mut turn = Turn::begin(&mut cluster, setup, program, false, round).await?;
+    for clients in &setup.plan.steady_clients {
         let lead_before = Some(cluster.lead().await?);
-        let load = Load { window: plan.steady, ..turn.load(Mix::Writes, *clients) };
+        let load = Load { window: setup.plan.steady, ..turn.load(Mix::Writes, *clients) };
         let row = turn.run("steady", &load).await?;
         let lead_after = Some(cluster.lead().await?);
         report.rows.push(Row { lead_before, lead_after, ..row });
@@ -113,8 +103,7 @@ pub(crate) async fn steady(
 struct Turn<'a> {
     client: Client,
     processes: Vec<u32>,
-    plan: &'a Plan,
-    keys: &'a Keys,
+    setup: &'a Setup,
     program: Program,
     tls: bool,
     round: u32,
@@ -125,24 +114,23 @@ struct Turn<'a> {
 impl<'a> Turn<'a> {
     async fn begin(
         cluster: &mut Cluster,
-        plan: &'a Plan,
-        keys: &'a Keys,
+        setup: &'a Setup,
         program: Program,
         tls: bool,
         round: u32,
     ) -> anyhow::Result<Turn<'a>> {
         let client = cluster.client().await?;
-        load::fill(&client, keys, keys.count()).await?;
+        load::fill(&client, &setup.keys, setup.keys.count()).await?;
         // The leader may have changed while the cluster was filled.
         let client = cluster.client().await?;
         let processes = cluster.processes();
         let number = u64::from(round) << 16;
-        Ok(Turn { client, processes, plan, keys, program, tls, round, number })
+        Ok(Turn { client, processes, setup, program, tls, round, number })
     }
 
     fn load(&mut self, mix: Mix, clients: u32) -> Load {
         self.number += 1;
-        let (warming, window) = (self.plan.warming, self.plan.window);
+        let (warming, window) = (self.setup.plan.warming, self.setup.plan.window);
         Load { mix, clients, warming, window, number: self.number }
     }
 
@@ -161,7 +149,7 @@ impl<'a> Turn<'a> {
 
     async fn run(&self, workload: &'static str, load: &Load) -> anyhow::Result<Row> {
         let clients = load.clients;
-        let measured = load::run(&self.client, self.keys, load, &self.processes).await?;
+        let measured = load::run(&self.client, &self.setup.keys, load, &self.processes).await?;
         progress(&format!(
             "round {}, {:10} {workload:5} x {clients:<4} {:>9.0}/s{}",
             self.round,
@@ -175,10 +163,10 @@ impl<'a> Turn<'a> {
 
     /// Counts syncs in a separate measurement. Tracing slows it down, so its other results are not
     /// reported.
-    async fn trace(&mut self, directory: &Path, report: &mut Report) -> anyhow::Result<()> {
+    async fn trace(&mut self, report: &mut Report) -> anyhow::Result<()> {
         let load = self.load(Mix::Writes, TRACED_CLIENTS);
-        let tracer = Tracer::attach(&self.processes, directory);
-        let measured = load::run(&self.client, self.keys, &load, &self.processes).await?;
+        let tracer = Tracer::attach(&self.processes, &self.setup.directory);
+        let measured = load::run(&self.client, &self.setup.keys, &load, &self.processes).await?;
         let counted = match tracer {
             Ok(tracer) => tracer.count().await,
             Err(why) => Err(why),

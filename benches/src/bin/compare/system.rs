@@ -1,6 +1,8 @@
-//! The compared systems.
+//! The compared systems, and what their members have in common.
 
 use std::fmt;
+
+use serde::Deserialize;
 
 /// A system that runs as three processes. The first one is the reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +22,25 @@ pub(crate) enum System {
     Embedded,
     /// The same with a log that stores nothing.
     EmbeddedMemory,
+}
+
+/// Addresses of a member.
+#[derive(Clone, Debug)]
+pub(crate) struct Address {
+    pub(crate) client: String,
+    pub(crate) peer: String,
+}
+
+/// Status of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+pub(crate) struct Status {
+    /// Id of the member.
+    pub(crate) id: u64,
+    /// Id of the leader.
+    pub(crate) leader: Option<u64>,
+    pub(crate) term: u64,
+    /// Index of the last applied entry.
+    pub(crate) applied: u64,
 }
 
 impl Program {

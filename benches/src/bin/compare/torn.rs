@@ -9,7 +9,7 @@ use crate::client::{Client, found};
 use crate::cluster::{Cluster, Setup};
 use crate::figures::Row;
 use crate::keys::{Draw, Keys, key};
-use crate::options::{Part, Plan};
+use crate::options::Part;
 use crate::report::{Report, progress};
 use crate::system::Program;
 use crate::{load, probe};
@@ -21,21 +21,16 @@ const SETTLING: Duration = Duration::from_millis(300);
 
 /// Kills or freezes leaders: in each round, several of a new cluster of one system, then as many of
 /// the other.
-pub(crate) async fn kills(
-    setup: &Setup,
-    plan: &Plan,
-    keys: &Keys,
-    part: Part,
-    report: &mut Report,
-) -> anyhow::Result<()> {
+pub(crate) async fn kills(setup: &Setup, part: Part, report: &mut Report) -> anyhow::Result<()> {
     let workload = if part == Part::Freeze { "freeze" } else { "failover" };
     let mut before = 0;
-    for (round, kills) in (1..).zip(plan.kills_of_rounds()) {
+    for (round, kills) in (1..).zip(setup.plan.kills_of_rounds()) {
         for program in Program::BOTH {
             let mut cluster = Cluster::start(setup, program, false).await?;
             let client = cluster.ways().roaming_client().await?;
             for kill in before + 1..=before + kills {
-                let taken = fail_over(&mut cluster, &client, keys, part, u64::from(kill)).await?;
+                let taken =
+                    fail_over(&mut cluster, &client, &setup.keys, part, kill.into()).await?;
                 progress(&format!("{workload} {kill:2}, {program:10} {taken:>9.1?}"));
                 report.rows.push(timed(program, workload, round, taken));
             }
@@ -46,24 +41,19 @@ pub(crate) async fn kills(
 }
 
 /// Fills a cluster of each system and stops it, then restarts them in turn.
-pub(crate) async fn restarts(
-    setup: &Setup,
-    plan: &Plan,
-    keys: &Keys,
-    report: &mut Report,
-) -> anyhow::Result<()> {
+pub(crate) async fn restarts(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let mut filled = Vec::new();
     for program in Program::BOTH {
-        filled.push((program, fill(setup, plan, keys, program).await?));
+        filled.push((program, fill(setup, program).await?));
     }
-    for round in 1..=plan.restarts {
+    for round in 1..=setup.plan.restarts {
         for (program, cluster) in &mut filled {
             let program = *program;
             // The first restart is not measured. It reads the files into the cache, from which the
             // other system's turn may have displaced them.
             cluster.start_all()?;
             cluster.ready().await?;
-            let (read, write) = come_back(cluster, keys, u64::from(round)).await?;
+            let (read, write) = come_back(cluster, &setup.keys, u64::from(round)).await?;
             cluster.stop_all().await?;
             progress(&format!("restart {round}, {program:10} read {read:.1?} write {write:.1?}"));
             report.rows.push(timed(program, "restart, read", round, read));
@@ -79,19 +69,14 @@ fn timed(program: Program, workload: &'static str, round: u32, taken: Duration) 
 }
 
 /// Creates a cluster with all entries, and stops it.
-async fn fill(
-    setup: &Setup,
-    plan: &Plan,
-    keys: &Keys,
-    program: Program,
-) -> anyhow::Result<Cluster> {
+async fn fill(setup: &Setup, program: Program) -> anyhow::Result<Cluster> {
     let mut cluster = Cluster::start(setup, program, false).await?;
     let started = Instant::now();
     let client = cluster.client().await?;
-    load::fill(&client, keys, plan.entries).await?;
+    load::fill(&client, &setup.keys, setup.plan.entries).await?;
     drop(client);
     cluster.ready().await?;
-    let entries = plan.entries;
+    let entries = setup.plan.entries;
     progress(&format!("filled  {program:10} {entries} in {:.1?}", started.elapsed()));
     cluster.stop_all().await?;
     Ok(cluster)

@@ -3,15 +3,11 @@
 use std::error::Error;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use identity_store::IdentityStore;
-use raft_core::error::MachineError;
-use raft_core::membership::cluster_id;
-use raft_core::{Config, Event, Node, NodeBuilder};
-use telegraph_benches::{Cluster, Plan, Population, propose};
+use raft_core::{Config, Event};
+use telegraph_benches::{Cluster, Plan, Population, propose, start_accounts};
 use tokio::time::timeout;
 
 use crate::growth::{Figures, Step};
@@ -28,21 +24,17 @@ pub(crate) async fn measure(parent: &Path, accounts: u64) -> Result<Figures, Box
     let directory = tempfile::tempdir_in(parent)?;
     let (view, data_dir) = (directory.path().join("view"), directory.path().join("raft"));
     let plan = Plan { members: 1, encrypted: false, snapshots: false };
-    let start = async |config: Config, services| {
-        let id = *cluster_id(&config.members).as_bytes();
-        let (mut store, _) = IdentityStore::open(&view, id).map_err(MachineError::new)?;
-        let settled = Population::of(id).settle(&mut store, accounts);
-        settled.map_err(|error| MachineError::new(error.to_string()))?;
-        let config = Config { keep_entries: 0, data_dir: data_dir.clone(), ..config };
-        NodeBuilder::from(config).services(services).start_on_disk(store).await
+    let start = async |config, _| {
+        start_accounts(Config { data_dir: data_dir.clone(), ..config }, &view, accounts).await
     };
     let cluster = Box::pin(Cluster::start_with(parent, plan, start)).await?;
-    let (leader, logins) = (cluster.leader().clone(), Arc::default());
-    log_in(&leader, &logins, accounts, 1).await;
+    let leader = cluster.leader().clone();
+    let logins = Population::of(*leader.lineage_id().as_bytes()).logins(accounts);
+    propose(&leader, USERS, 1, logins.clone()).await;
     let step = Step::begin()?;
     leader.take_snapshot().await?;
     let mut figures = step.end("snapshot written")?;
-    log_in(&leader, &logins, accounts, accounts.div_ceil(10 * USERS)).await;
+    propose(&leader, USERS, accounts.div_ceil(10 * USERS), logins).await;
     // Before the purge, the node would receive only the log.
     while leader.metrics().lines().any(|line| line == "raft_purged_index 0") {
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -56,15 +48,6 @@ pub(crate) async fn measure(parent: &Path, accounts: u64) -> Result<Figures, Box
     let output = restart.args(["--restart", &stopped]).stderr(Stdio::inherit()).output()?;
     figures.extend(serde_json::from_slice::<Figures>(&output.stdout)?);
     Ok(figures)
-}
-
-async fn log_in(node: &Node, logins: &Arc<AtomicU64>, accounts: u64, rounds: u64) {
-    let (population, logins) = (Population::of(*node.lineage_id().as_bytes()), Arc::clone(logins));
-    let command = move || {
-        let login = logins.fetch_add(1, Ordering::Relaxed);
-        population.log_in(login.wrapping_mul(7919) % accounts, login)
-    };
-    propose(node, USERS, rounds, command).await;
 }
 
 /// Lets an empty node install the snapshot and apply the entries after it.

@@ -68,8 +68,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if let Some(task) = options.typed_member {
         return Ok(typed::member(&serde_json::from_str(&task)?).await?);
     }
-    let parent = telegraph_benches::build_folder()?;
-    std::fs::create_dir_all(&parent)?;
+    let parent = telegraph_benches::data_folder(None)?;
     if !options.typed.is_empty() {
         return Ok(typed::measure(&parent, &options.typed, options.rounds, options.in_turn).await?);
     }

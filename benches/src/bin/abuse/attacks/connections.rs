@@ -6,7 +6,7 @@ use http::Method;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use crate::https::{Caller, stranger};
+use crate::https::{Caller, json, stranger};
 use crate::seen::Seen;
 use crate::silence;
 use crate::system::{Setup, System};
@@ -36,7 +36,7 @@ pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> 
     let account = system.enrol("carol").await?;
     let to = system.addresses[0].rest;
     let (honest, taker) = (system.caller.clone(), system.caller.at(stranger(0)));
-    let login: bytes::Bytes = serde_json::to_vec(&account.login())?.into();
+    let login = json(&account.login());
     let log_in = async |caller: &Caller| {
         let connection = caller.connect(to).await?;
         let (status, _) = connection.send(Method::POST, "/login", None, login.clone()).await?;
@@ -72,14 +72,7 @@ pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> 
 
     let after = look(Duration::ZERO).await;
     let mut row = |what: &str, seen: fn(&Views) -> &Seen, aim| {
-        table.add(Row {
-            attack: "connections",
-            what: what.into(),
-            before: seen(&before).to_string(),
-            during: seen(&during).to_string(),
-            after: seen(&after).to_string(),
-            aim,
-        });
+        table.add(Row::new("connections", what, [&before, &during, &after].map(seen), aim));
     };
     row(
         "`/livez` from another address",

@@ -48,21 +48,10 @@ pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> 
     sleep(PAUSE).await;
 
     let after = Seen::times(TIMES, TIMEOUT, &mut write).await;
-    table.add(Row {
-        attack: "descriptors",
-        what: format!("managers that end, of {MANAGERS}, with {DESCRIPTORS} descriptors each"),
-        before: "0".into(),
-        during: ended.to_string(),
-        after: system.ended().to_string(),
-        aim: Aim::new("0", ended == 0),
-    });
-    table.add(Row {
-        attack: "descriptors",
-        what: "a write over a connection there was before".into(),
-        before: before.to_string(),
-        during: during.to_string(),
-        after: after.to_string(),
-        aim: None,
-    });
+    let what = format!("managers that end, of {MANAGERS}, with {DESCRIPTORS} descriptors each");
+    let aim = Aim::new("0", ended == 0);
+    table.add(Row::new("descriptors", &what, [0, ended, system.ended()], aim));
+    let what = "a write over a connection there was before";
+    table.add(Row::new("descriptors", what, [before, during, after], None));
     Ok(())
 }

@@ -11,13 +11,12 @@ use telegraph_benches::Population;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use crate::account::{Account, login};
-use crate::https::stranger;
-use crate::requests::{self, Post};
+use crate::account::{Account, wrong_login};
+use crate::https::{json, stranger};
 use crate::seen::Seen;
 use crate::system::{Setup, System};
 use crate::table::{Aim, Row, Table, megabytes};
-use crate::{silence, unread};
+use crate::{requests, silence, unread};
 
 /// Number of managers.
 pub(super) const FIVE: usize = 5;
@@ -66,14 +65,9 @@ pub(super) async fn replay(
 
     let limit = WRITE_AIM.max(2 * before.quantile(0.99).unwrap_or_default());
     let is_met = during.all_within(TIMEOUT) && during.quantile(0.99) <= Some(limit);
-    table.add(Row {
-        attack,
-        what: "a write through a follower, under all floods".into(),
-        before: before.percentiles(),
-        during: during.percentiles(),
-        after: after.percentiles(),
-        aim: Aim::new("p99 at most 20 ms, or twice as before", is_met),
-    });
+    let what = "a write through a follower, under all floods";
+    let aim = Aim::new("p99 at most 20 ms, or twice as before", is_met);
+    table.add(Row::new(attack, what, [&before, &during, &after].map(Seen::percentiles), aim));
     let aim = Aim::new("none fails", logins.all_within(LOGIN_TIMEOUT));
     table.add(Row::figure(attack, "a right login from another address", logins, aim));
     let row = Row::figure(attack, "memory of the leader", megabytes(memory), None);
@@ -92,28 +86,23 @@ async fn flood(
     load: &mut JoinSet<()>,
 ) -> anyhow::Result<()> {
     let (to, cluster_id) = (system.addresses[index].rest, system.cluster_id().await?);
-    let post = |path, token: Option<&str>, body: Box<dyn Fn(u64) -> Bytes + Send>| {
-        let token = token.map(str::to_owned);
-        move |number| Post { path, token: token.clone(), body: body(number) }
-    };
     let (right, heartbeat) = (json(&logs_in.login()), beats.heartbeat());
-    let wrong = |number| json(&login(&format!("nobody-{number}"), "a guess"));
     let new = move |number| {
         json(&Account::new(format!("new-{index}-{number}"), cluster_id).registration())
     };
     let invented = Population::token(u64::MAX);
-    let floods = [
-        (40, post("/login", None, Box::new(wrong))),
-        (20, post("/login", None, Box::new(move |_| right.clone()))),
-        (20, post("/register", None, Box::new(new))),
-        (200, post("/logout", Some(&invented), Box::new(|_| Bytes::new()))),
-        (200, post("/heartbeat", Some(beats.token()), Box::new(move |_| heartbeat.clone()))),
+    let floods: [(_, _, _, requests::Bodies); 5] = [
+        (40, "/login", None, Box::new(wrong_login)),
+        (20, "/login", None, Box::new(move |_| right.clone())),
+        (20, "/register", None, Box::new(new)),
+        (200, "/logout", Some(invented), Box::new(|_| Bytes::new())),
+        (200, "/heartbeat", Some(beats.token().to_owned()), Box::new(move |_| heartbeat.clone())),
     ];
-    for (number, (per_second, post)) in (0..).zip(floods) {
+    for (number, (per_second, path, token, body)) in (0..).zip(floods) {
         let from = (system.caller.at(stranger(number)), to);
         // Strangers do not share a clock: the streams begin at different times.
         let start = sleep(Duration::from_millis(10 * index as u64 + 2 * number));
-        let stream = requests::stream_of(from, (8, per_second), post, Arc::default());
+        let stream = requests::stream(from, path, token, (8, per_second), body, Arc::default());
         load.spawn(start.then(|()| stream));
     }
     load.spawn(silence::stream(to, 50));
@@ -135,8 +124,4 @@ async fn answers(system: &System, index: usize) -> anyhow::Result<String> {
         write!(text, "{} {held}. ", system.metric(index, &format!("telegraph_{held}")).await?)?;
     }
     Ok(text)
-}
-
-fn json(body: &impl serde::Serialize) -> Bytes {
-    serde_json::to_vec(body).unwrap_or_default().into()
 }

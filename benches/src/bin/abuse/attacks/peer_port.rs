@@ -40,14 +40,9 @@ pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> 
         load.shutdown().await;
 
         let after = Seen::times(TIMES, TIMEOUT, write).await;
-        table.add(Row {
-            attack: "peer-port",
-            what: format!("{per_second} connections a second: a friend's message is delivered"),
-            before: before.to_string(),
-            during: during.to_string(),
-            after: after.to_string(),
-            aim: during.aim(AIM, &before),
-        });
+        let what = format!("{per_second} connections a second: a friend's message is delivered");
+        let aim = during.aim(AIM, &before);
+        table.add(Row::new("peer-port", &what, [before, during, after], aim));
     }
     Ok(())
 }

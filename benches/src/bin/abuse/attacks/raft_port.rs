@@ -72,14 +72,9 @@ async fn against(setup: &Setup, per_second: u32, table: &mut Table) -> anyhow::R
         after.add(&mut system, &account).await?;
     }
     let mut row = |what: &str, seen: fn(&Kills) -> &Seen| {
-        table.add(Row {
-            attack: "raft-port",
-            what: format!("{per_second} connections a second: {what}"),
-            before: seen(&before).to_string(),
-            during: seen(&during).to_string(),
-            after: seen(&after).to_string(),
-            aim: seen(&during).aim(AIM, seen(&before)),
-        });
+        let what = format!("{per_second} connections a second: {what}");
+        let aim = seen(&during).aim(AIM, seen(&before));
+        table.add(Row::new("raft-port", &what, [&before, &during, &after].map(seen), aim));
     };
     row("a follower, killed and started, serves a write after", |kills| &kills.follower);
     row("the leader killed, a write is served after", |kills| &kills.leader);

@@ -63,24 +63,14 @@ pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> 
     let friend_after = Seen::times(TIMES, TIMEOUT, write).await;
     sleep(PAUSE).await;
     let after = Usage::by(&alice)?;
-    table.add(Row {
-        attack: "stranger-flood",
-        what: "a friend's message is delivered".into(),
-        before: friend_before.to_string(),
-        during: friend.to_string(),
-        after: friend_after.to_string(),
-        aim: friend.aim(FRIEND_AIM, &friend_before),
-    });
+    let what = "a friend's message is delivered";
+    let aim = friend.aim(FRIEND_AIM, &friend_before);
+    table.add(Row::new("stranger-flood", what, [friend_before, friend, friend_after], aim));
     let mut row = |what: &str, bytes: fn(&Usage) -> u64, most: u64| {
         let is_met = bytes(&during).saturating_sub(bytes(&before)) <= most;
-        table.add(Row {
-            attack: "stranger-flood",
-            what: what.into(),
-            before: megabytes(bytes(&before)),
-            during: megabytes(bytes(&during)),
-            after: megabytes(bytes(&after)),
-            aim: Aim::new(format!("at most {} more", megabytes(most)), is_met),
-        });
+        let figures = [&before, &during, &after].map(bytes).map(megabytes);
+        let aim = Aim::new(format!("at most {} more", megabytes(most)), is_met);
+        table.add(Row::new("stranger-flood", what, figures, aim));
     };
     row("the person's profile on disk", |taken| taken.disk, ROOM_AIM);
     row("memory of the person's program", |taken| taken.memory, ROOM_AIM);

@@ -13,6 +13,7 @@ use crate::system::{Setup, System};
 use crate::table::{Aim, Row, Table, megabytes};
 use crate::unread;
 
+const NAME: &str = "unread-answers";
 const CONNECTIONS: u64 = 200;
 /// Number of requests on each connection.
 const ANSWERS: u32 = 64;
@@ -47,29 +48,12 @@ pub(crate) async fn run(setup: &Setup, table: &mut Table) -> anyhow::Result<()> 
     let (memory_after, _) = system.memory(leader)?;
     let elections = system.term().await? - term;
     let is_kept = most <= memory_before + MEMORY_AIM;
-    table.add(Row {
-        attack: "unread-answers",
-        what: "memory of the leader".into(),
-        before: megabytes(memory_before),
-        during: megabytes(most),
-        after: megabytes(memory_after),
-        aim: Aim::new(format!("at most {} more", megabytes(MEMORY_AIM)), is_kept),
-    });
-    table.add(Row {
-        attack: "unread-answers",
-        what: "terms that began".into(),
-        before: String::new(),
-        during: elections.to_string(),
-        after: String::new(),
-        aim: Aim::new("0", elections == 0),
-    });
-    table.add(Row {
-        attack: "unread-answers",
-        what: "`/livez` of the leader from another address".into(),
-        before: probes_before.to_string(),
-        during: probes.to_string(),
-        after: probes_after.to_string(),
-        aim: probes.aim(PROBE_AIM, &probes_before),
-    });
+    let memory = [memory_before, most, memory_after].map(megabytes);
+    let aim = Aim::new(format!("at most {} more", megabytes(MEMORY_AIM)), is_kept);
+    table.add(Row::new(NAME, "memory of the leader", memory, aim));
+    table.add(Row::figure(NAME, "terms that began", elections, Aim::new("0", elections == 0)));
+    let what = "`/livez` of the leader from another address";
+    let aim = probes.aim(PROBE_AIM, &probes_before);
+    table.add(Row::new(NAME, what, [probes_before, probes, probes_after], aim));
     Ok(())
 }
