@@ -18,8 +18,7 @@ async fn account_id(client: &Client) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_machine_restores_the_account_and_the_old_one_is_told() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let old = site.online("alice").await;
     let mut told = old.events();
     let new = site.client("alice-elsewhere");
@@ -40,8 +39,7 @@ async fn a_new_machine_restores_the_account_and_the_old_one_is_told() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn who_starts_an_older_device_again_with_the_password_is_there_again() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     drop(site.person("alice").await);
     let elsewhere = site.client("alice-elsewhere");
     elsewhere.login(Some(&name("alice")), &password(PASSWORD)).await.unwrap();
@@ -61,8 +59,7 @@ async fn who_starts_an_older_device_again_with_the_password_is_there_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_password_opens_nothing_here_or_there() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     drop(site.person("alice").await);
     let again = site.client("alice");
     let wrong = again.unlock(&password(OTHER)).await;
@@ -80,8 +77,7 @@ async fn a_wrong_password_opens_nothing_here_or_there() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_taken_name_leaves_the_profile_free_for_another() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let _alice = site.person("alice").await;
     let second = site.client("second");
     let taken = second.register(&name("alice"), &password(OTHER)).await;
@@ -120,8 +116,7 @@ async fn a_short_password_is_refused_before_anything_is_written() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_registration_without_managers_is_finished_later_with_the_same_key() {
-    let site = Site::new();
-    let manager = site.manager().await;
+    let (site, manager) = Site::running().await;
     // This client knows the cluster, and then finds no manager.
     let client = site.client("alice");
     client.managers().cluster().await.unwrap();
@@ -143,8 +138,7 @@ async fn a_registration_without_managers_is_finished_later_with_the_same_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_password_replaces_the_old_one_here_and_on_other_machines() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let first = site.online("alice").await;
     let bob = site.online("bob").await;
     first.send(&name("bob"), "before").await.unwrap();
@@ -171,8 +165,7 @@ async fn a_new_password_replaces_the_old_one_here_and_on_other_machines() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_client_signs_for_all_to_see_only_names_the_sealed_keys() {
-    let site = Site::new();
-    let manager = site.manager().await;
+    let (site, manager) = Site::running().await;
     let alice = site.person("alice").await;
     let registered = manager.reader().account_by_name(&name("alice")).unwrap().unwrap();
     let first = registered.sealed_keys;
@@ -194,8 +187,7 @@ async fn what_a_client_signs_for_all_to_see_only_names_the_sealed_keys() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sessions_are_listed_and_ended() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let alice = site.person("alice").await;
     let sessions = alice.sessions().await.unwrap();
     let own = sessions.iter().find(|session| session.current).unwrap().session_id.clone();
@@ -213,8 +205,7 @@ async fn sessions_are_listed_and_ended() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_account_leaves_its_name_taken_and_nothing_in_the_profile() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let alice = site.online("alice").await;
     let wrong = alice.delete_account(&password(OTHER)).await;
     assert!(matches!(wrong, Err(ClientError::WrongPassword)), "{wrong:?}");

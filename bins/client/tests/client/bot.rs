@@ -53,8 +53,7 @@ async fn reply(bot: &Client, message: &Message) -> Reply {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_answers_each_message_once_however_often_it_is_killed() {
-    let site = Site::new();
-    let manager = site.manager().await;
+    let (site, manager) = Site::running().await;
     let alice = site.online("alice").await;
     let (mut inbox, mut bot) = (alice.inbox().await.unwrap(), start(&site));
     // The vault is written before the registration is sent.
@@ -83,8 +82,7 @@ async fn the_example_answers_each_message_once_however_often_it_is_killed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_between_reply_and_mark_repeats_no_reply_even_after_an_edit() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (alice, bot) = (site.online("alice").await, site.online("echo").await);
     let (mut answers, id) = (alice.inbox().await.unwrap(), ask(&alice, "first").await);
     let message = next(&mut bot.inbox().await.unwrap()).await;
@@ -106,8 +104,7 @@ async fn a_crash_between_reply_and_mark_repeats_no_reply_even_after_an_edit() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reused_id_a_refusal_or_a_deletion_concerns_only_its_own_message() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (alice, bob) = (site.online("alice").await, site.online("bob").await);
     let bot = site.online("echo").await;
     let (mut inbox, messenger) = (bot.inbox().await.unwrap(), bot.messenger().await.unwrap());
@@ -136,8 +133,7 @@ async fn a_reused_id_a_refusal_or_a_deletion_concerns_only_its_own_message() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_inbox_survives_cancellation_and_ends_with_presence_or_session() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (alice, bot) = (site.online("alice").await, site.online("echo").await);
     let mut inbox = bot.inbox().await.unwrap();
     for text in ["one", "two", "three"] {

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::process::{Command, Output, Stdio};
 
 use crate::harness::Site;
-use crate::program::{code, json, person};
+use crate::program::{code, json, person, registered};
 
 fn said(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
@@ -12,55 +12,49 @@ fn said(output: &Output) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_port_is_called_by_its_name() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let (alice, bob) = (person(&site, "alice"), person(&site, "bob"));
-        alice.register("alice");
-        let _running = alice.run();
-        let of_alice = json(&alice.does(&["whoami", "--json"]))["address"].clone();
-        let ca = bob.ca.to_str().unwrap();
-        for (address, what) in [
-            (site.raft_address(), "is the managers' own (Raft) port"),
-            (of_alice.as_str().unwrap(), "answers as the port of a person does"),
-        ] {
-            let login = ["login", "bob", "--timeout", "3600", "--manager", address, "--ca", ca];
-            let told = bob.does(&login);
-            assert_eq!(code(&told), 6, "{told:?}");
-            let told = said(&told);
-            assert!(told.contains(&format!("{address} {what}")), "{told}");
-            assert_eq!((told.lines().count(), told.contains("https://")), (1, false), "{told}");
-        }
-    });
+    let (site, _manager) = Site::running().await;
+    let (alice, bob) = (person(&site, "alice"), person(&site, "bob"));
+    alice.register("alice");
+    let _running = alice.run();
+    let of_alice = json(&alice.does(&["whoami", "--json"]))["address"].clone();
+    let ca = bob.ca.to_str().unwrap();
+    for (address, what) in [
+        (site.raft_address(), "is the managers' own (Raft) port"),
+        (of_alice.as_str().unwrap(), "answers as the port of a person does"),
+    ] {
+        let login = ["login", "bob", "--timeout", "3600", "--manager", address, "--ca", ca];
+        let told = bob.does(&login);
+        assert_eq!(code(&told), 6, "{told:?}");
+        let told = said(&told);
+        assert!(told.contains(&format!("{address} {what}")), "{told}");
+        assert_eq!((told.lines().count(), told.contains("https://")), (1, false), "{told}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_same_state_has_the_same_code_whatever_is_asked() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let alice = person(&site, "alice");
-        for asked in [&["whoami"][..], &["read"], &["run"], &["peers"], &["send", "bob", "x"]] {
-            let nobody = alice.does(asked);
-            assert_eq!(code(&nobody), 4, "{asked:?}: {nobody:?}");
-            assert!(said(&nobody).contains("no account here"), "{asked:?}: {nobody:?}");
-        }
-        assert!(!alice.profile.exists(), "asking makes nothing");
-        alice.register("alice");
-        let check = || {
-            let malformed = alice.does(&["sessions", "revoke", "abc"]);
-            assert_eq!(code(&malformed), 2, "{malformed:?}");
-            let unknown = alice.does(&["sessions", "revoke", &"ab".repeat(16)]);
-            assert_eq!(code(&unknown), 4, "{unknown:?}");
-            assert_eq!(code(&alice.does(&["read", "nobodyhere"])), 4);
-            let nothing = alice.does(&["read", "alice"]);
-            assert_eq!(code(&nothing), 0, "somebody who has not written: {nothing:?}");
-        };
-        check();
-        // The results are the same through the running program that holds the profile.
-        let _running = alice.run();
-        check();
-    });
+    let (site, _manager) = Site::running().await;
+    let alice = person(&site, "alice");
+    for asked in [&["whoami"][..], &["read"], &["run"], &["peers"], &["send", "bob", "x"]] {
+        let nobody = alice.does(asked);
+        assert_eq!(code(&nobody), 4, "{asked:?}: {nobody:?}");
+        assert!(said(&nobody).contains("no account here"), "{asked:?}: {nobody:?}");
+    }
+    assert!(!alice.profile.exists(), "asking makes nothing");
+    alice.register("alice");
+    let check = || {
+        let malformed = alice.does(&["sessions", "revoke", "abc"]);
+        assert_eq!(code(&malformed), 2, "{malformed:?}");
+        let unknown = alice.does(&["sessions", "revoke", &"ab".repeat(16)]);
+        assert_eq!(code(&unknown), 4, "{unknown:?}");
+        assert_eq!(code(&alice.does(&["read", "nobodyhere"])), 4);
+        let nothing = alice.does(&["read", "alice"]);
+        assert_eq!(code(&nothing), 0, "somebody who has not written: {nothing:?}");
+    };
+    check();
+    // The results are the same through the running program that holds the profile.
+    let _running = alice.run();
+    check();
 }
 
 #[test]
@@ -86,17 +80,13 @@ fn switches_and_help_are_read_as_people_write_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_may_come_by_stdin() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let alice = person(&site, "alice");
-        alice.register("alice");
-        person(&site, "bob").register("bob");
-        let mut command = alice.command(&["send", "bob", "-", "--wait", "pending"]);
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
-        child.stdin.take().unwrap().write_all(b"two\nlines\n").unwrap();
-        assert!(child.wait().unwrap().success());
-        let kept = json(&alice.does(&["read", "bob", "--json"]));
-        assert_eq!(kept["messages"][0]["text"], "two\nlines");
-    });
+    let (site, _manager) = Site::running().await;
+    let alice = registered(&site, "alice");
+    person(&site, "bob").register("bob");
+    let mut command = alice.command(&["send", "bob", "-", "--wait", "pending"]);
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+    child.stdin.take().unwrap().write_all(b"two\nlines\n").unwrap();
+    assert!(child.wait().unwrap().success());
+    let kept = json(&alice.does(&["read", "bob", "--json"]));
+    assert_eq!(kept["messages"][0]["text"], "two\nlines");
 }

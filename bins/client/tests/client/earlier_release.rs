@@ -27,8 +27,7 @@ pub(crate) async fn alice_without_timer(site: &Site) -> Client {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn former_methods_ask_managers() {
-    let site = Site::new();
-    let manager = site.manager().await;
+    let (site, manager) = Site::running().await;
     let alice = site.online("alice").await;
     let ca = std::fs::read(site.ca_file()).unwrap();
     let probe = Probe::new(site.rest_address(), &ca, TIMEOUT).await.unwrap();
@@ -48,8 +47,7 @@ async fn former_methods_ask_managers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn former_methods_deliver_page_and_mark_messages() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (alice, bob) = (alice_without_timer(&site).await, site.person("bob").await);
     let (sender, to) = (alice.messenger().await.unwrap(), name("bob"));
     assert!(!sender.knows(&to));
@@ -86,22 +84,19 @@ async fn former_methods_deliver_page_and_mark_messages() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn send_has_a_reason_and_read_with_peek_returns_the_newest() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let (alice, bob) = two(&site);
-        let _running = bob.run_with(&["--peek"]);
-        for text in ["older", "newer"] {
-            let sent = program::json(&alice.does(&["send", "bob", text, "--json"]));
-            assert_eq!(sent.get("reason"), Some(&Value::Null), "{sent}");
-        }
-        let mut socket = Socket::of(&bob);
-        for (peek, text, unread) in
-            [(None, "older", 2), (Some(true), "newer", 2), (Some(false), "newer", 1)]
-        {
-            let read = json!({ "command": "read", "with": null, "limit": 1, "peek": peek });
-            assert_eq!(socket.ask(read)["ok"]["messages"][0]["text"], text);
-            assert_eq!(socket.ask(json!({ "command": "status" }))["ok"]["unread"], unread);
-        }
-    });
+    let (site, _manager) = Site::running().await;
+    let (alice, bob) = two(&site);
+    let _running = bob.run_with(&["--peek"]);
+    for text in ["older", "newer"] {
+        let sent = program::json(&alice.does(&["send", "bob", text, "--json"]));
+        assert_eq!(sent.get("reason"), Some(&Value::Null), "{sent}");
+    }
+    let mut socket = Socket::of(&bob);
+    for (peek, text, unread) in
+        [(None, "older", 2), (Some(true), "newer", 2), (Some(false), "newer", 1)]
+    {
+        let read = json!({ "command": "read", "with": null, "limit": 1, "peek": peek });
+        assert_eq!(socket.ask(read)["ok"]["messages"][0]["text"], text);
+        assert_eq!(socket.ask(json!({ "command": "status" }))["ok"]["unread"], unread);
+    }
 }

@@ -10,8 +10,7 @@ use crate::program::{self, person};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_work_in_and_beside_a_program_that_holds_the_profile() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let bot = site.online("bot").await;
     let sent = perform(&bot, json!({ "command": "send", "to": "bot", "text": "milk" })).await;
     assert_eq!(sent.unwrap()["kind"], "sent");

@@ -85,8 +85,7 @@ fn round(site: &Site, [from, to]: [&Person; 2], name: &str, original: &[u8]) -> 
 #[tokio::test(flavor = "multi_thread")]
 #[expect(clippy::print_stdout, reason = "the figures are for the ledger")]
 async fn kills_of_either_side_lose_no_message_show_none_twice_as_new_and_corrupt_no_file() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (people, original, is_over) =
         (contacts(&site), random_file(&site, 12 << 20), AtomicBool::new(false));
     let ([alice, bob], kills) =
@@ -143,8 +142,7 @@ async fn kills_of_either_side_lose_no_message_show_none_twice_as_new_and_corrupt
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "mounts file systems: run it under `unshare --mount`"]
 async fn a_full_disk_on_either_side_pauses_says_so_and_goes_on() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let disks = ["alice", "bob"].map(|name| site.profile(name));
     for disk in &disks {
         fs::create_dir(disk).unwrap();
@@ -230,8 +228,7 @@ fn kill_ever_later(person: &Person, line: &str, is_done: impl Fn(&[u8]) -> bool)
 #[ignore = "takes minutes: every attempt derives a key from the passphrase"]
 #[expect(clippy::print_stdout, reason = "the figures are for the ledger")]
 async fn killed_backups_restores_recoveries_exports_and_imports_can_be_repeated() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let ([alice, _], original) = (contacts(&site), random_file(&site, 16 << 20));
     let (restored, imported) = (person(&site, "restored"), person(&site, "imported"));
     alice.ok("files send alice original");

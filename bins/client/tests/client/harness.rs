@@ -36,6 +36,14 @@ impl Site {
         Self::at(Ipv4Addr::LOCALHOST, Duration::from_secs(3))
     }
 
+    /// Creates a site and starts its manager. On a runtime with several threads, the manager goes
+    /// on while the body of the test blocks.
+    pub(crate) async fn running() -> (Self, Manager) {
+        let site = Self::new();
+        let manager = site.manager().await;
+        (site, manager)
+    }
+
     /// Creates a site with a manager at `ip`. It considers a client offline after `lease` without a
     /// heartbeat.
     pub(crate) fn at(ip: Ipv4Addr, lease: Duration) -> Self {

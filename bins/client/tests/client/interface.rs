@@ -6,7 +6,7 @@ use std::os::unix::net::UnixStream;
 use serde_json::{Value, json};
 
 use crate::harness::{Site, TIMEOUT};
-use crate::program::{self, Person, code, person};
+use crate::program::{self, Person, code, registered};
 
 pub(crate) struct Socket(BufReader<UnixStream>);
 
@@ -33,9 +33,7 @@ impl Socket {
 
 /// Returns alice and bob. Bob has added the link of alice.
 pub(crate) fn two(site: &Site) -> (Person, Person) {
-    let (alice, bob) = (person(site, "alice"), person(site, "bob"));
-    alice.register("alice");
-    bob.register("bob");
+    let (alice, bob) = (registered(site, "alice"), registered(site, "bob"));
     let shown = String::from_utf8(alice.does(&["link"]).stdout).unwrap();
     assert!(shown.contains("█▀▀▀▀▀█"), "{shown}");
     assert_eq!(code(&bob.does(&["add", shown.lines().last().unwrap()])), 0);
@@ -44,89 +42,79 @@ pub(crate) fn two(site: &Site) -> (Person, Person) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_that_stalls_and_vanishes_resumes_at_its_cursor_and_nothing_counts_as_read() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let (alice, bob) = two(&site);
-        let (_alice, running) = (alice.run_with(&[]), bob.run_with(&["--peek"]));
-        let (mut sender, mut reader) = (Socket::of(&alice), Socket::of(&bob));
-        reader.ask(json!({ "command": "subscribe" }));
-        // More than the socket holds, while the reader takes nothing.
-        let texts: Vec<String> = (0..40).map(|number| format!("{number:>10000}")).collect();
-        for text in &texts {
-            let mut send = json!({ "command": "send", "to": "bob", "text": text });
-            (send["wait"], send["timeout_ms"]) = ("delivered".into(), 300_000.into());
-            assert_eq!(sender.ask(send)["ok"]["stage"], "delivered");
-        }
-        let cursor = reader.until("added")["cursor"].clone();
-        drop((reader, running));
+    let (site, _manager) = Site::running().await;
+    let (alice, bob) = two(&site);
+    let (_alice, running) = (alice.run_with(&[]), bob.run_with(&["--peek"]));
+    let (mut sender, mut reader) = (Socket::of(&alice), Socket::of(&bob));
+    reader.ask(json!({ "command": "subscribe" }));
+    // More than the socket holds, while the reader takes nothing.
+    let texts: Vec<String> = (0..40).map(|number| format!("{number:>10000}")).collect();
+    for text in &texts {
+        let mut send = json!({ "command": "send", "to": "bob", "text": text });
+        (send["wait"], send["timeout_ms"]) = ("delivered".into(), 300_000.into());
+        assert_eq!(sender.ask(send)["ok"]["stage"], "delivered");
+    }
+    let cursor = reader.until("added")["cursor"].clone();
+    drop((reader, running));
 
-        let _running = bob.run_with(&["--peek"]);
-        let (mut reader, mut commands) = (Socket::of(&bob), Socket::of(&bob));
-        assert_eq!(
-            reader.ask(json!({ "command": "subscribe", "after": cursor }))["ok"]["cursor"],
-            cursor
-        );
-        for text in &texts[1..] {
-            assert_eq!(reader.until("added")["message"]["text"], *text);
-        }
-        assert_eq!(commands.ask(json!({ "command": "status" }))["ok"]["unread"], 40);
+    let _running = bob.run_with(&["--peek"]);
+    let (mut reader, mut commands) = (Socket::of(&bob), Socket::of(&bob));
+    assert_eq!(
+        reader.ask(json!({ "command": "subscribe", "after": cursor }))["ok"]["cursor"],
+        cursor
+    );
+    for text in &texts[1..] {
+        assert_eq!(reader.until("added")["message"]["text"], *text);
+    }
+    assert_eq!(commands.ask(json!({ "command": "status" }))["ok"]["unread"], 40);
 
-        let mut receipts = Socket::of(&alice);
-        receipts.ask(json!({ "command": "subscribe" }));
-        commands.ask(json!({ "command": "shown", "numbers": [7] }));
-        assert_eq!(receipts.until("stage")["number"], 7);
-        assert_eq!(program::json(&alice.does(&["status", "6", "--json"]))["stage"], "delivered");
-        sender.ask(json!({ "command": "typing", "to": "bob" }));
-        assert_eq!(reader.until("typing"), json!({ "event": "typing", "with": "alice" }));
-    });
+    let mut receipts = Socket::of(&alice);
+    receipts.ask(json!({ "command": "subscribe" }));
+    commands.ask(json!({ "command": "shown", "numbers": [7] }));
+    assert_eq!(receipts.until("stage")["number"], 7);
+    assert_eq!(program::json(&alice.does(&["status", "6", "--json"]))["stage"], "delivered");
+    sender.ask(json!({ "command": "typing", "to": "bob" }));
+    assert_eq!(reader.until("typing"), json!({ "event": "typing", "with": "alice" }));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_requests_get_a_code_and_subscribers_leave_room_for_commands() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let alice = person(&site, "alice");
-        alice.register("alice");
-        let _running = alice.run_with(&[]);
+    let (site, _manager) = Site::running().await;
+    let alice = registered(&site, "alice");
+    let _running = alice.run_with(&[]);
+    let mut socket = Socket::of(&alice);
+    assert_eq!(socket.ask(r#"{"command":"link","ignored":1}"#)["ok"]["kind"], "link");
+    for (request, code) in [
+        ("no JSON", "error-request"),
+        (r#"{"command":"send","to":"alice","txet":"x"}"#, "error-request"),
+        (r#"{"command":"send","to":"alice"}"#, "error-empty"),
+        (r#"{"command":"cancel","message":9}"#, "error-unknown-message"),
+        (r#"{"command":"subscribe","after":99}"#, "error-cursor-ahead"),
+        (&"x".repeat((256 << 10) - 1), "error-request-too-long"),
+    ] {
+        assert_eq!(socket.ask(request)["err"]["code"], code);
+    }
+    let mut subscribers = Vec::new();
+    for _ in 0..40 {
         let mut socket = Socket::of(&alice);
-        assert_eq!(socket.ask(r#"{"command":"link","ignored":1}"#)["ok"]["kind"], "link");
-        for (request, code) in [
-            ("no JSON", "error-request"),
-            (r#"{"command":"send","to":"alice","txet":"x"}"#, "error-request"),
-            (r#"{"command":"send","to":"alice"}"#, "error-empty"),
-            (r#"{"command":"cancel","message":9}"#, "error-unknown-message"),
-            (r#"{"command":"subscribe","after":99}"#, "error-cursor-ahead"),
-            (&"x".repeat((256 << 10) - 1), "error-request-too-long"),
-        ] {
-            assert_eq!(socket.ask(request)["err"]["code"], code);
-        }
-        let mut subscribers = Vec::new();
-        for _ in 0..40 {
-            let mut socket = Socket::of(&alice);
-            subscribers.push((socket.ask(json!({ "command": "subscribe" })), socket));
-        }
-        assert_eq!(subscribers[39].0["err"]["code"], "error-subscribers");
-        assert_eq!(code(&alice.does(&["status"])), 0);
-        assert_eq!(code(&alice.does(&["read", "--receipts", "off"])), 5, "`run` would send them");
-    });
+        subscribers.push((socket.ask(json!({ "command": "subscribe" })), socket));
+    }
+    assert_eq!(subscribers[39].0["err"]["code"], "error-subscribers");
+    assert_eq!(code(&alice.does(&["status"])), 0);
+    assert_eq!(code(&alice.does(&["read", "--receipts", "off"])), 5, "`run` would send them");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_examples_of_the_document_are_answered() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let (alice, _) = two(&site);
-        let _running = alice.run_with(&[]);
-        let mut socket = Socket::of(&alice);
-        let lines = include_str!("../../../../docs/interface.md").lines();
-        let replies: Vec<_> =
-            lines.filter_map(|it| it.strip_prefix("→ ")).map(|it| socket.ask(it)).collect();
-        assert!(replies.len() > 3 && replies.iter().all(|it| it["ok"].is_object()), "{replies:?}");
-        let is_current =
-            alice.does(&["schema"]).stdout == include_bytes!("../../../../docs/schema.json");
-        assert!(is_current, "run `telegraph schema > docs/schema.json`");
-    });
+    let (site, _manager) = Site::running().await;
+    let (alice, _) = two(&site);
+    let _running = alice.run_with(&[]);
+    let mut socket = Socket::of(&alice);
+    let lines = include_str!("../../../../docs/interface.md").lines();
+    let replies: Vec<_> =
+        lines.filter_map(|it| it.strip_prefix("→ ")).map(|it| socket.ask(it)).collect();
+    assert!(replies.len() > 3 && replies.iter().all(|it| it["ok"].is_object()), "{replies:?}");
+    let is_current =
+        alice.does(&["schema"]).stdout == include_bytes!("../../../../docs/schema.json");
+    assert!(is_current, "run `telegraph schema > docs/schema.json`");
 }

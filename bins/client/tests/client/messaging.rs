@@ -34,8 +34,7 @@ pub(crate) async fn reaches(client: &Client, id: MessageId, stage: DeliveryStage
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_is_delivered_read_and_kept_on_both_sides_and_nowhere_in_the_clear() {
-    let site = Site::new();
-    let manager = site.manager().await;
+    let (site, manager) = Site::running().await;
     let (alice, bob) = (site.online("alice").await, site.online("bob").await);
     let id = alice.send(&name("bob"), CANARY).await.unwrap();
     reaches(&alice, id, DeliveryStage::Delivered).await;
@@ -55,8 +54,7 @@ async fn a_message_is_delivered_read_and_kept_on_both_sides_and_nowhere_in_the_c
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_waits_for_somebody_who_comes_back_elsewhere_and_arrives_once() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (alice, bob) = (site.online("alice").await, site.online("bob").await);
     let first = bob.address().await.unwrap();
     reaches(&alice, alice.send(&name("bob"), "one").await.unwrap(), DeliveryStage::Delivered).await;
@@ -72,8 +70,7 @@ async fn a_message_waits_for_somebody_who_comes_back_elsewhere_and_arrives_once(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_go_on_without_any_manager() {
-    let site = Site::new();
-    let manager = site.manager().await;
+    let (site, manager) = Site::running().await;
     let (alice, bob) = (site.online("alice").await, site.online("bob").await);
     reaches(&alice, alice.send(&name("bob"), "one").await.unwrap(), DeliveryStage::Delivered).await;
     history(&bob, "alice", 1).await;
@@ -90,8 +87,7 @@ async fn messages_go_on_without_any_manager() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn somebody_who_starts_anew_elsewhere_without_managers_is_found_by_their_knock() {
-    let site = Site::new();
-    let manager = site.manager().await;
+    let (site, manager) = Site::running().await;
     let (alice, bob) = (site.online("alice").await, site.online("bob").await);
     reaches(&alice, alice.send(&name("bob"), "one").await.unwrap(), DeliveryStage::Delivered).await;
     reaches(&bob, bob.send(&name("alice"), "two").await.unwrap(), DeliveryStage::Delivered).await;
@@ -117,8 +113,7 @@ async fn somebody_who_starts_anew_elsewhere_without_managers_is_found_by_their_k
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_go_to_the_device_of_the_newest_login_and_the_older_one_goes_offline() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (alice, old) = (site.online("alice").await, site.online("bob").await);
     reaches(&alice, alice.send(&name("bob"), "one").await.unwrap(), DeliveryStage::Delivered).await;
     let mut told = old.events();
@@ -141,8 +136,7 @@ async fn messages_go_to_the_device_of_the_newest_login_and_the_older_one_goes_of
 
 #[tokio::test(flavor = "multi_thread")]
 async fn too_few_managers_to_compare_at_first_contact_are_told_and_remembered() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let _bob = site.person("bob").await;
     let real = site.options("alice");
     let gone = TcpListener::bind(anywhere()).unwrap().local_addr().unwrap().to_string();
@@ -168,8 +162,7 @@ async fn too_few_managers_to_compare_at_first_contact_are_told_and_remembered() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_not_delivered_survives_the_end_of_the_program() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let bob = site.person("bob").await;
     let alice = site.online("alice").await;
     let id = alice.send(&name("bob"), "kept").await.unwrap();
@@ -185,8 +178,7 @@ async fn what_was_not_delivered_survives_the_end_of_the_program() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_of_that_name_is_told_at_once() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let alice = site.online("alice").await;
     let error = alice.send(&name("nobody"), "hello").await.unwrap_err();
     assert!(matches!(error, ClientError::Compose(_)), "{error:?}");
@@ -195,8 +187,7 @@ async fn nobody_of_that_name_is_told_at_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn who_is_online_is_listed() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (alice, bob) = (site.online("alice").await, site.online("bob").await);
     let address = bob.address().await.unwrap();
     let peers = site.peers(&alice, &["alice", "bob"]).await;

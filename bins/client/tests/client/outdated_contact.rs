@@ -17,8 +17,7 @@ const NOTICE: &str = "bob must update telegraph";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sender_learns_why_messages_wait_and_they_arrive_after_the_update() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (alice, bob) = (person(&site, "alice"), site.person("bob").await);
     bob.go_online(anywhere(), Some(old_program::listen(&bob).await)).await.unwrap();
     let (page, link) = block_in_place(|| {
@@ -77,8 +76,7 @@ async fn open_page(link: &str) -> impl AsyncFn() -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_recipient_is_notified_once_and_only_of_a_contact() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (alice, bob) = (alice_without_timer(&site).await, site.person("bob").await);
     let (address, messenger) = (alice.address().await.unwrap(), alice.messenger().await.unwrap());
     let mut events = messenger.events();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use telegraph_service::testing::{Child, wait_until};
 
 use crate::harness::{Site, TIMEOUT};
-use crate::program::{Person, code, json, person};
+use crate::program::{Person, code, json, registered};
 
 /// Outside address of the router. It exists only in the namespace of the test; miniupnpd refuses
 /// the ranges for private use and documentation.
@@ -62,48 +62,44 @@ async fn a_router_forwards_a_port_only_when_asked_and_until_the_program_ends() {
     shell(NETWORK);
     let site = Site::at(OUTSIDE, Duration::from_secs(3));
     let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let (alice, bob) = (person(&site, "alice"), person(&site, "bob"));
-        alice.register("alice");
-        bob.register("bob");
-        let mapping = || json(&bob.does(&["status", "--json"]))["port_mapping"].clone();
-        let run = |flag| Person::start(within("lan", &bob.command(&["run", "--json", flag])));
-        let send = |seconds| {
-            code(
-                &within("wan", &alice.command(&["send", "bob", "hi", "--timeout", seconds]))
-                    .output()
-                    .unwrap(),
-            )
-        };
-        let is_forwarded = || shell("nft list ruleset").contains("dnat");
-        assert_eq!(code(&bob.does(&["accept", "alice"])), 0);
+    let (alice, bob) = (registered(&site, "alice"), registered(&site, "bob"));
+    let mapping = || json(&bob.does(&["status", "--json"]))["port_mapping"].clone();
+    let run = |flag| Person::start(within("lan", &bob.command(&["run", "--json", flag])));
+    let send = |seconds| {
+        code(
+            &within("wan", &alice.command(&["send", "bob", "hi", "--timeout", seconds]))
+                .output()
+                .unwrap(),
+        )
+    };
+    let is_forwarded = || shell("nft list ruleset").contains("dnat");
+    assert_eq!(code(&bob.does(&["accept", "alice"])), 0);
 
-        let without_router = run("--port-mapping");
-        wait_until("failed", TIMEOUT, || mapping()["state"] == "failed");
-        drop(without_router);
-        for (protocol, has_pcp) in [("PCP", "yes"), ("UPnP", "no"), ("NAT-PMP", "yes")] {
-            if protocol == "NAT-PMP" {
-                shell(WITHOUT_PCP);
-            }
-            let config = format!("ext_ifname=wan\nlistening_ip=lan\nenable_natpmp={has_pcp}\n");
-            let mut router = Command::new(std::env::var_os("MINIUPNPD").unwrap());
-            router.arg("-f").arg(site.file("router", config.as_bytes())).arg("-d");
-            let _router = Child(router.spawn().unwrap());
-            let unasked = run("--peek");
-            assert_eq!(
-                (send("3"), mapping()["state"].as_str(), is_forwarded()),
-                (75, Some("off"), false)
-            );
-            drop(unasked);
-
-            let mut asked = run("--port-mapping");
-            wait_until("mapped", TIMEOUT, || mapping()["state"] == "mapped");
-            assert_eq!(
-                (mapping()["protocol"].as_str(), send("300"), is_forwarded()),
-                (Some(protocol), 0, true)
-            );
-            asked.types("/quit");
-            assert_eq!((asked.ends(), is_forwarded()), (Some(0), false));
+    let without_router = run("--port-mapping");
+    wait_until("failed", TIMEOUT, || mapping()["state"] == "failed");
+    drop(without_router);
+    for (protocol, has_pcp) in [("PCP", "yes"), ("UPnP", "no"), ("NAT-PMP", "yes")] {
+        if protocol == "NAT-PMP" {
+            shell(WITHOUT_PCP);
         }
-    });
+        let config = format!("ext_ifname=wan\nlistening_ip=lan\nenable_natpmp={has_pcp}\n");
+        let mut router = Command::new(std::env::var_os("MINIUPNPD").unwrap());
+        router.arg("-f").arg(site.file("router", config.as_bytes())).arg("-d");
+        let _router = Child(router.spawn().unwrap());
+        let unasked = run("--peek");
+        assert_eq!(
+            (send("3"), mapping()["state"].as_str(), is_forwarded()),
+            (75, Some("off"), false)
+        );
+        drop(unasked);
+
+        let mut asked = run("--port-mapping");
+        wait_until("mapped", TIMEOUT, || mapping()["state"] == "mapped");
+        assert_eq!(
+            (mapping()["protocol"].as_str(), send("300"), is_forwarded()),
+            (Some(protocol), 0, true)
+        );
+        asked.types("/quit");
+        assert_eq!((asked.ends(), is_forwarded()), (Some(0), false));
+    }
 }

@@ -49,8 +49,7 @@ fn on_record(manager: &Manager) -> (Vec<SocketAddr>, u64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_programs_with_one_profile_are_told_and_the_address_is_that_of_one_that_runs() {
-    let site = Site::new();
-    let manager = site.manager().await;
+    let (site, manager) = Site::running().await;
     drop(site.person("bob").await);
     let profiles = [site.profile("bob"), site.profile("copy")];
     assert!(Command::new("cp").arg("-a").args(profiles).status().unwrap().success());
@@ -103,8 +102,7 @@ async fn who_ends_or_only_logs_in_is_not_listed_as_online() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn whoami_says_what_the_managers_say_of_the_session() {
-    let site = Site::new();
-    let manager = site.manager().await;
+    let (site, manager) = Site::running().await;
     let alice = site.person("alice").await;
     let state = async |of: &Client| of.whoami_confirmed().await.unwrap().session;
     let SessionState::Live { until_unix_ms } = state(&alice).await else { panic!("not live") };

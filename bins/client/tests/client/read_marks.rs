@@ -12,7 +12,8 @@ use telegraph_client::messaging::{DeliveryStage, Direction, MessageId};
 use telegraph_service::testing::Child;
 
 use crate::harness::{Site, TIMEOUT, anywhere, name};
-use crate::program::{Person, code, json, person};
+use crate::messaging::reaches;
+use crate::program::{Person, code, json, person, registered};
 
 /// Number of messages for each way of reading.
 const MANY: usize = 2500;
@@ -61,6 +62,12 @@ impl Stream {
     }
 }
 
+fn bob_who_knows_alice(site: &Site) -> Person {
+    let bob = registered(site, "bob");
+    assert_eq!(code(&bob.does(&["send", "alice", "write to me"])), 0);
+    bob
+}
+
 /// Sends [`MANY`] messages that begin with `what`, and waits until they are delivered.
 async fn send(alice: &Client, what: &str) -> (BTreeSet<String>, Vec<MessageId>) {
     let texts: Vec<String> = (0..MANY).map(|n| format!("{what} {n}")).collect();
@@ -71,8 +78,7 @@ async fn send(alice: &Client, what: &str) -> (BTreeSet<String>, Vec<MessageId>) 
         ids.extend(sent.into_iter().map(Result::unwrap));
     }
     for id in &ids {
-        let stage = alice.wait_for(*id, DeliveryStage::Delivered, TIMEOUT).await.unwrap();
-        assert!(stage >= DeliveryStage::Delivered, "{stage:?}");
+        reaches(alice, *id, DeliveryStage::Delivered).await;
     }
     (texts.into_iter().collect(), ids)
 }
@@ -99,14 +105,9 @@ fn set(texts: &[String]) -> BTreeSet<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_ten_thousand_messages_each_is_shown_once_or_still_unread() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let alice = site.online("alice").await;
-    let bob = person(&site, "bob");
-    tokio::task::block_in_place(|| {
-        bob.register("bob");
-        assert_eq!(code(&bob.does(&["send", "alice", "write to me"])), 0);
-    });
+    let bob = bob_who_knows_alice(&site);
 
     // The reader pauses.
     let mut stream = Stream::of(&bob);
@@ -166,88 +167,74 @@ fn nothing() -> ChildStdout {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reading_marks_what_it_printed_and_reaches_back_to_the_first_message() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let alice = site.online("alice").await;
-    let bob = person(&site, "bob");
-    tokio::task::block_in_place(|| {
-        bob.register("bob");
-        assert_eq!(code(&bob.does(&["send", "alice", "write to me"])), 0);
-    });
+    let bob = bob_who_knows_alice(&site);
     for n in 1..=30 {
         alice.send(&name("bob"), &format!("m{n}")).await.unwrap();
     }
-    tokio::task::block_in_place(|| {
-        let mut running = Stream::with(&bob, &["--peek"]);
-        assert_eq!(running.messages(30).last().unwrap(), "m30");
-        drop(running);
-        let page = |arguments: &[&str]| {
-            let page = json(&bob.does(&[&["read", "alice", "--json"], arguments].concat()));
-            let messages = page["messages"].as_array().unwrap().clone();
-            let texts = messages.iter().map(|m| m["text"].as_str().unwrap().to_owned());
-            let first = messages[0]["number"].to_string();
-            (texts.collect::<Vec<String>>(), first, page["more_unread"].as_u64().unwrap())
-        };
-        let named = |numbers: std::ops::RangeInclusive<usize>| {
-            numbers.map(|n| format!("m{n}")).collect::<Vec<String>>()
-        };
-        let (texts, first, more) = page(&["--limit", "10"]);
-        assert_eq!((texts, more), (named(1..=10), 20), "the first that were not seen");
-        // Messages that could not be printed stay unread.
-        let full = std::fs::File::create("/dev/full").unwrap();
-        let failed = bob.command(&["read", "alice"]).stdout(full).output().unwrap();
-        assert_eq!(code(&failed), 1, "{failed:?}");
-        let printed = bob.does(&["read", "alice", "--limit", "10"]);
-        let lines = String::from_utf8(printed.stdout).unwrap();
-        assert!(lines.lines().next().unwrap().contains(": m11"), "{lines}");
-        assert!(String::from_utf8(printed.stderr).unwrap().contains("10 more are new"));
-        assert_eq!(page(&["--peek", "--limit", "10"]).0, named(21..=30));
-        assert_eq!(page(&["--limit", "5"]).0, named(21..=25));
-        assert_eq!(page(&["--limit", "5"]).2, 0);
-        // All messages are read, so this shows the newest. `--before` leads back to the first
-        // message.
-        assert_eq!(page(&["--limit", "5"]).0, named(26..=30));
-        assert_eq!(page(&["--before", &first]).0, ["write to me"]);
-        let all = bob.does(&["read", "alice", "--all", "--limit", "7"]);
-        assert_eq!(String::from_utf8(all.stdout).unwrap().lines().count(), 31);
-    });
+    let mut running = Stream::with(&bob, &["--peek"]);
+    assert_eq!(running.messages(30).last().unwrap(), "m30");
+    drop(running);
+    let page = |arguments: &[&str]| {
+        let page = json(&bob.does(&[&["read", "alice", "--json"], arguments].concat()));
+        let messages = page["messages"].as_array().unwrap().clone();
+        let texts = messages.iter().map(|m| m["text"].as_str().unwrap().to_owned());
+        let first = messages[0]["number"].to_string();
+        (texts.collect::<Vec<String>>(), first, page["more_unread"].as_u64().unwrap())
+    };
+    let named = |numbers: std::ops::RangeInclusive<usize>| {
+        numbers.map(|n| format!("m{n}")).collect::<Vec<String>>()
+    };
+    let (texts, first, more) = page(&["--limit", "10"]);
+    assert_eq!((texts, more), (named(1..=10), 20), "the first that were not seen");
+    // Messages that could not be printed stay unread.
+    let full = std::fs::File::create("/dev/full").unwrap();
+    let failed = bob.command(&["read", "alice"]).stdout(full).output().unwrap();
+    assert_eq!(code(&failed), 1, "{failed:?}");
+    let printed = bob.does(&["read", "alice", "--limit", "10"]);
+    let lines = String::from_utf8(printed.stdout).unwrap();
+    assert!(lines.lines().next().unwrap().contains(": m11"), "{lines}");
+    assert!(String::from_utf8(printed.stderr).unwrap().contains("10 more are new"));
+    assert_eq!(page(&["--peek", "--limit", "10"]).0, named(21..=30));
+    assert_eq!(page(&["--limit", "5"]).0, named(21..=25));
+    assert_eq!(page(&["--limit", "5"]).2, 0);
+    // All messages are read, so this shows the newest. `--before` leads back to the first
+    // message.
+    assert_eq!(page(&["--limit", "5"]).0, named(26..=30));
+    assert_eq!(page(&["--before", &first]).0, ["write to me"]);
+    let all = bob.does(&["read", "alice", "--all", "--limit", "7"]);
+    assert_eq!(String::from_utf8(all.stdout).unwrap().lines().count(), 31);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_is_sent_again_under_its_id_is_sent_once() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let bob = site.online("bob").await;
     let alice = person(&site, "alice");
     let id = MessageId::generate().to_string();
-    tokio::task::block_in_place(|| {
-        alice.register("alice");
-        let send = || alice.does(&["send", "bob", "pay 10", "--id", &id, "--json"]);
-        for _ in 0..2 {
-            let sent = send();
-            assert_eq!((code(&sent), &json(&sent)["message_id"]), (0, &id.as_str().into()));
-        }
-        assert_eq!(code(&send()), 0);
-        let status = alice.does(&["status", &id]);
-        assert!(String::from_utf8(status.stdout).unwrap().contains("pay 10  [delivered]"));
-        let other = alice.does(&["send", "bob", "pay 20", "--id", &id]);
-        assert_eq!(code(&other), 1, "{other:?}");
-        assert_eq!(code(&alice.does(&["status", &MessageId::generate().to_string()])), 4);
-    });
+    alice.register("alice");
+    let send = || alice.does(&["send", "bob", "pay 10", "--id", &id, "--json"]);
+    for _ in 0..2 {
+        let sent = send();
+        assert_eq!((code(&sent), &json(&sent)["message_id"]), (0, &id.as_str().into()));
+    }
+    assert_eq!(code(&send()), 0);
+    let status = alice.does(&["status", &id]);
+    assert!(String::from_utf8(status.stdout).unwrap().contains("pay 10  [delivered]"));
+    let other = alice.does(&["send", "bob", "pay 20", "--id", &id]);
+    assert_eq!(code(&other), 1, "{other:?}");
+    assert_eq!(code(&alice.does(&["status", &MessageId::generate().to_string()])), 4);
     let received = bob.history(Some(&name("alice")), 100).await.unwrap();
     assert_eq!(received.len(), 1, "{received:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_is_sent_once_when_the_process_that_was_asked_is_killed() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let bob = site.online("bob").await;
-    let alice = person(&site, "alice");
-    tokio::task::block_in_place(|| {
-        alice.register("alice");
-        assert_eq!(code(&alice.does(&["send", "bob", "hello"])), 0);
-    });
+    let alice = registered(&site, "alice");
+    assert_eq!(code(&alice.does(&["send", "bob", "hello"])), 0);
     bob.go_offline().await.unwrap();
     let sent = tokio::task::block_in_place(|| {
         let running = Stream::of(&alice);
@@ -267,44 +254,33 @@ async fn a_message_is_sent_once_when_the_process_that_was_asked_is_killed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_reader_has_not_looked_at_when_it_ends_is_unread() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let alice = site.online("alice").await;
-    let bob = person(&site, "bob");
-    tokio::task::block_in_place(|| {
-        bob.register("bob");
-        assert_eq!(code(&bob.does(&["send", "alice", "write to me"])), 0);
-        let stream = Stream::with(&bob, &["--peek"]);
-        let runtime = tokio::runtime::Handle::current();
-        let send = async {
-            let mut last = None;
-            for n in 0..60 {
-                last = Some(alice.send(&name("bob"), &format!("m{n}")).await.unwrap());
-            }
-            alice.wait_for(last.unwrap(), DeliveryStage::Delivered, TIMEOUT).await.unwrap()
-        };
-        assert!(runtime.block_on(send) >= DeliveryStage::Delivered);
-        drop(stream);
-        let unread = || {
-            let page = json(&bob.does(&["read", "alice", "--peek", "--json"]));
-            let rows = page["messages"].as_array().unwrap().clone();
-            rows.iter().filter(|row| row["stage"] == "unread").count()
-        };
-        let into_head = |arguments: &[&str], lines: &str| {
-            let mut command = bob.command(arguments);
-            let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-            // This process closes its end of the pipe at the end of this statement.
-            let head = Command::new("head")
-                .args(["-n", lines])
-                .stdin(child.stdout.take().unwrap())
-                .output();
-            let printed = head.unwrap().stdout;
-            (printed.split(|byte| *byte == b'\n').count() - 1, child.wait().unwrap().code())
-        };
-        assert_eq!(unread(), 60);
-        assert_eq!(into_head(&["read", "alice", "--limit", "40"], "3"), (3, Some(0)));
-        assert_eq!(unread(), 57);
-        assert_eq!(into_head(&["run", "--listen", "127.0.0.1:0"], "5"), (5, Some(1)));
-        assert_eq!(unread(), 52);
-    });
+    let bob = bob_who_knows_alice(&site);
+    let stream = Stream::with(&bob, &["--peek"]);
+    let mut last = None;
+    for n in 0..60 {
+        last = Some(alice.send(&name("bob"), &format!("m{n}")).await.unwrap());
+    }
+    reaches(&alice, last.unwrap(), DeliveryStage::Delivered).await;
+    drop(stream);
+    let unread = || {
+        let page = json(&bob.does(&["read", "alice", "--peek", "--json"]));
+        let rows = page["messages"].as_array().unwrap().clone();
+        rows.iter().filter(|row| row["stage"] == "unread").count()
+    };
+    let into_head = |arguments: &[&str], lines: &str| {
+        let mut command = bob.command(arguments);
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        // This process closes its end of the pipe at the end of this statement.
+        let head =
+            Command::new("head").args(["-n", lines]).stdin(child.stdout.take().unwrap()).output();
+        let printed = head.unwrap().stdout;
+        (printed.split(|byte| *byte == b'\n').count() - 1, child.wait().unwrap().code())
+    };
+    assert_eq!(unread(), 60);
+    assert_eq!(into_head(&["read", "alice", "--limit", "40"], "3"), (3, Some(0)));
+    assert_eq!(unread(), 57);
+    assert_eq!(into_head(&["run", "--listen", "127.0.0.1:0"], "5"), (5, Some(1)));
+    assert_eq!(unread(), 52);
 }

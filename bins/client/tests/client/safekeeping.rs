@@ -6,7 +6,7 @@ use serde_json::Value;
 use telegraph_service::testing::poll;
 
 use crate::harness::{Site, TIMEOUT, contains, name, password};
-use crate::program::{Person, code, json, person};
+use crate::program::{Person, code, json, person, registered};
 
 impl Person {
     /// Returns a command that runs in the site's folder. `line` is split at spaces.
@@ -55,8 +55,7 @@ pub(crate) fn wait_until(mut holds: impl FnMut() -> bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn files_and_trust_move_to_another_machine_by_export_and_by_backup() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let [alice, bob] = contacts(&site);
     let (_at_alice, mut at_bob) = (alice.run(), bob.run());
     site.file(".canary$.txt", b"canary content");
@@ -114,8 +113,7 @@ async fn files_and_trust_move_to_another_machine_by_export_and_by_backup() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_recovery_code_replaces_the_password_once_and_ends_other_sessions() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let ([alice, _], new) = (contacts(&site), person(&site, "new"));
     alice.ok("send alice remembered");
     let mut running = alice.run();
@@ -143,10 +141,8 @@ async fn the_recovery_code_replaces_the_password_once_and_ends_other_sessions() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_linked_store_is_compacted_in_its_place_and_a_device_is_not_called_a_folder() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    let alice = person(&site, "alice");
-    alice.register("alice");
+    let (site, _manager) = Site::running().await;
+    let alice = registered(&site, "alice");
     alice.ok("status");
     let (store, elsewhere) = (alice.profile.join("messages.redb"), site.file("elsewhere", b""));
     fs::rename(&store, &elsewhere).unwrap();
@@ -161,8 +157,7 @@ async fn a_linked_store_is_compacted_in_its_place_and_a_device_is_not_called_a_f
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_imported_history_is_read_in_its_order_and_in_the_zone_of_the_reader() {
-    let site = Site::new();
-    let _manager = site.manager().await;
+    let (site, _manager) = Site::running().await;
     let (old, new) = (person(&site, "old"), person(&site, "new"));
     old.register("alice");
     old.ok("send alice first");

@@ -3,7 +3,7 @@
 use std::process::Output;
 
 use crate::harness::Site;
-use crate::program::{code, json, person};
+use crate::program::{code, json, person, registered};
 
 fn text(output: &Output) -> String {
     String::from_utf8([&*output.stdout, &output.stderr].concat()).unwrap()
@@ -56,62 +56,54 @@ fn completions_and_the_manual_name_the_flags_of_commands() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn people_read_their_language_whatever_the_running_program_has_and_programs_read_english() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let ana = person(&site, "ana");
-        ana.register("ana");
-        let _in_english = ana.run_with(&[]);
-        let in_spain = |arguments: &[&str]| {
-            ana.command(arguments).env("LC_ALL", "es_ES.UTF-8").output().unwrap()
-        };
-        for (arguments, part) in [
-            (&["send", "ana", "hola"][..], "leído por ana"),
-            (&["delete", "1"], "#1 eliminado"),
-            (&["delete", "1"], "no existe ese mensaje"),
-            (&["send", "--help"], "Responde al mensaje"),
-            (&["block", "ana"], "tu propia cuenta"),
-            (&["send", "ana", "--hidden", "off", "hola"], "escribe --hidden=off"),
-            (&["timer", "ana", "5"], "no es una duración"),
-            (&["sned"], "no existe el comando sned"),
-            (&["requests", "--language", "en"], "no requests"),
-        ] {
-            let output = text(&in_spain(arguments));
-            assert!(output.contains(part), "{output}");
-        }
-        assert!(text(&ana.does(&["requests", "--language=es"])).contains("no hay solicitudes"));
-        let error = json(&in_spain(&["delete", "1", "--json"]));
-        assert!(error["message"].as_str().unwrap().starts_with("there is no such"), "{error}");
-    });
+    let (site, _manager) = Site::running().await;
+    let ana = registered(&site, "ana");
+    let _in_english = ana.run_with(&[]);
+    let in_spain =
+        |arguments: &[&str]| ana.command(arguments).env("LC_ALL", "es_ES.UTF-8").output().unwrap();
+    for (arguments, part) in [
+        (&["send", "ana", "hola"][..], "leído por ana"),
+        (&["delete", "1"], "#1 eliminado"),
+        (&["delete", "1"], "no existe ese mensaje"),
+        (&["send", "--help"], "Responde al mensaje"),
+        (&["block", "ana"], "tu propia cuenta"),
+        (&["send", "ana", "--hidden", "off", "hola"], "escribe --hidden=off"),
+        (&["timer", "ana", "5"], "no es una duración"),
+        (&["sned"], "no existe el comando sned"),
+        (&["requests", "--language", "en"], "no requests"),
+    ] {
+        let output = text(&in_spain(arguments));
+        assert!(output.contains(part), "{output}");
+    }
+    assert!(text(&ana.does(&["requests", "--language=es"])).contains("no hay solicitudes"));
+    let error = json(&in_spain(&["delete", "1", "--json"]));
+    assert!(error["message"].as_str().unwrap().starts_with("there is no such"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn names_addresses_times_and_words_are_taken_as_people_type_them() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let ana = person(&site, "ana");
-        let manager = format!("--manager=http://{}/", site.rest_address());
-        let fingerprint = format!("--ca-fingerprint=fingerprint {}", site.fingerprint());
-        let registered = ana.does(&["register", " @Ana ", &manager, &fingerprint]);
-        assert_eq!(code(&registered), 0, "{registered:?}");
-        let file = "strangers = 'Refuse'\ntimeout = '5 min'\nlock-after = 'OFF'";
-        std::fs::write(ana.profile.join("config.toml"), file).unwrap();
-        let _running = ana.run_with(&[]);
-        for (arguments, exit, part) in [
-            (&["send", "@ana ", "hola", "--wait", "READ", "--timeout", "300s"][..], 0, "ana"),
-            (&["read", "@ana"], 0, "hola"),
-            (&["search", "hola", "--with", "@ana"], 0, "hola"),
-            (&["seen", "@ana"], 0, "ana"),
-            (&["retention", "--messages", "1 Year"], 0, "1y"),
-            (&["requests", "--language", "ES"], 0, "no hay solicitudes"),
-            (&["timer", "ana", "500ms"], 2, "not a duration"),
-            (&["timer", "ana", "6M"], 2, "6months"),
-            (&["peers", "--timeout", "2h"], 2, "to 1 hour"),
-            (&["send", "ana", "--hidden", "OFF", "hola"], 2, "--hidden=off"),
-        ] {
-            let output = ana.does(arguments);
-            assert!(code(&output) == exit && text(&output).contains(part), "{output:?}");
-        }
-    });
+    let (site, _manager) = Site::running().await;
+    let ana = person(&site, "ana");
+    let manager = format!("--manager=http://{}/", site.rest_address());
+    let fingerprint = format!("--ca-fingerprint=fingerprint {}", site.fingerprint());
+    let registered = ana.does(&["register", " @Ana ", &manager, &fingerprint]);
+    assert_eq!(code(&registered), 0, "{registered:?}");
+    let file = "strangers = 'Refuse'\ntimeout = '5 min'\nlock-after = 'OFF'";
+    std::fs::write(ana.profile.join("config.toml"), file).unwrap();
+    let _running = ana.run_with(&[]);
+    for (arguments, exit, part) in [
+        (&["send", "@ana ", "hola", "--wait", "READ", "--timeout", "300s"][..], 0, "ana"),
+        (&["read", "@ana"], 0, "hola"),
+        (&["search", "hola", "--with", "@ana"], 0, "hola"),
+        (&["seen", "@ana"], 0, "ana"),
+        (&["retention", "--messages", "1 Year"], 0, "1y"),
+        (&["requests", "--language", "ES"], 0, "no hay solicitudes"),
+        (&["timer", "ana", "500ms"], 2, "not a duration"),
+        (&["timer", "ana", "6M"], 2, "6months"),
+        (&["peers", "--timeout", "2h"], 2, "to 1 hour"),
+        (&["send", "ana", "--hidden", "OFF", "hola"], 2, "--hidden=off"),
+    ] {
+        let output = ana.does(arguments);
+        assert!(code(&output) == exit && text(&output).contains(part), "{output:?}");
+    }
 }

@@ -10,7 +10,7 @@ use std::time::Instant;
 use telegraph_service::testing::Child;
 
 use crate::harness::{Site, TIMEOUT};
-use crate::program::{Person, code, json, person};
+use crate::program::{Person, code, json, registered};
 
 /// Number of messages of a stranger: more than a request keeps.
 const MANY: usize = 12;
@@ -85,53 +85,47 @@ fn texts(lines: &[String]) -> Vec<&str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stranger_has_one_line_without_text_until_accepted() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let (alice, bob) = (person(&site, "alice"), person(&site, "bob"));
-        alice.register("alice");
-        bob.register("bob");
-        let (mut at_alice, mut at_bob) = (Terminal::of(&alice), Terminal::of(&bob));
-        at_alice.types("/to bob");
-        let all: Vec<String> = (1..=MANY).map(|number| format!("number {number}")).collect();
-        for text in &all {
-            at_alice.types(text);
-        }
-        let shown = at_bob.until("is new to you");
-        assert!(!shown.concat().contains("number"), "{shown:?}");
-        let who = shown.last().unwrap().trim()[1..].split(' ').next().unwrap();
-        at_bob.types(&format!("/read {who}"));
-        at_bob.until("→: number 1");
-        let contacts = json(&bob.does(&["contacts", "--json"]));
-        assert_eq!(contacts["contacts"][0]["standing"], "stranger", "{contacts}");
-        assert_eq!(code(&bob.does(&["accept", "alice"])), 0);
-        let shown = at_bob.until(&format!("number {MANY}"));
-        assert_eq!(texts(&shown), all);
+    let (site, _manager) = Site::running().await;
+    let (alice, bob) = (registered(&site, "alice"), registered(&site, "bob"));
+    let (mut at_alice, mut at_bob) = (Terminal::of(&alice), Terminal::of(&bob));
+    at_alice.types("/to bob");
+    let all: Vec<String> = (1..=MANY).map(|number| format!("number {number}")).collect();
+    for text in &all {
+        at_alice.types(text);
+    }
+    let shown = at_bob.until("is new to you");
+    assert!(!shown.concat().contains("number"), "{shown:?}");
+    let who = shown.last().unwrap().trim()[1..].split(' ').next().unwrap();
+    at_bob.types(&format!("/read {who}"));
+    at_bob.until("→: number 1");
+    let contacts = json(&bob.does(&["contacts", "--json"]));
+    assert_eq!(contacts["contacts"][0]["standing"], "stranger", "{contacts}");
+    assert_eq!(code(&bob.does(&["accept", "alice"])), 0);
+    let shown = at_bob.until(&format!("number {MANY}"));
+    assert_eq!(texts(&shown), all);
 
-        at_bob.types("/to alice");
-        at_bob.types("/reply 2 which one?");
-        at_alice.until("#13 bob (reply to #2): which one?");
-        at_alice.types("/edit 2 the second");
-        at_bob.until("#2 alice (edited): the second");
+    at_bob.types("/to alice");
+    at_bob.types("/reply 2 which one?");
+    at_alice.until("#13 bob (reply to #2): which one?");
+    at_alice.types("/edit 2 the second");
+    at_bob.until("#2 alice (edited): the second");
 
-        at_bob.types("/block alice");
-        at_bob.until("alice is blocked");
-        let sent = alice.does(&["send", "bob", "still there?", "--timeout", "1"]);
-        assert_eq!(code(&sent), 75, "{sent:?}");
-        assert_eq!(code(&bob.does(&["unblock", "alice"])), 0);
-        at_bob.until("still there?");
-        assert_eq!(code(&bob.does(&["block", "nobody"])), 4);
+    at_bob.types("/block alice");
+    at_bob.until("alice is blocked");
+    let sent = alice.does(&["send", "bob", "still there?", "--timeout", "1"]);
+    assert_eq!(code(&sent), 75, "{sent:?}");
+    assert_eq!(code(&bob.does(&["unblock", "alice"])), 0);
+    at_bob.until("still there?");
+    assert_eq!(code(&bob.does(&["block", "nobody"])), 4);
 
-        drop(at_bob);
-        let at_bob = Terminal::with(&bob, &["--strangers", "refuse"]);
-        let carol = person(&site, "carol");
-        carol.register("carol");
-        let refused = carol.does(&["send", "bob", "do you know me?"]);
-        assert_eq!(code(&refused), 77, "{refused:?}");
-        assert_eq!(code(&alice.does(&["send", "bob", "but me"])), 0);
-        let shown = at_bob.until("but me");
-        assert!(!shown.iter().any(|line| line.contains("do you know me")), "{shown:?}");
-    });
+    drop(at_bob);
+    let at_bob = Terminal::with(&bob, &["--strangers", "refuse"]);
+    let carol = registered(&site, "carol");
+    let refused = carol.does(&["send", "bob", "do you know me?"]);
+    assert_eq!(code(&refused), 77, "{refused:?}");
+    assert_eq!(code(&alice.does(&["send", "bob", "but me"])), 0);
+    let shown = at_bob.until("but me");
+    assert!(!shown.iter().any(|line| line.contains("do you know me")), "{shown:?}");
 }
 
 /// Returns the same command with a low limit on open files.
@@ -147,21 +141,16 @@ fn with_few_descriptors(command: &Command) -> Command {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn callers_who_say_nothing_do_not_part_the_program_from_its_own_commands() {
-    let site = Site::new();
-    let _manager = site.manager().await;
-    tokio::task::block_in_place(|| {
-        let alice = person(&site, "alice");
-        alice.register("alice");
-        let run = alice.command(&["run", "--listen", "127.0.0.1:0"]);
-        let running = Terminal::start(with_few_descriptors(&run));
-        let socket = alice.profile.join("control.sock");
-        // Each of the two gets more connections than there may be open files.
-        let at_door: Vec<_> =
-            (0..100).map(|_| TcpStream::connect(&running.door).unwrap()).collect();
-        let at_socket: Vec<_> = (0..100).map(|_| UnixStream::connect(&socket).unwrap()).collect();
-        let who = alice.does(&["whoami", "--json"]);
-        assert_eq!(json(&who)["username"], "alice", "{who:?}");
-        drop((at_door, at_socket));
-        assert_eq!(code(&alice.does(&["whoami"])), 0);
-    });
+    let (site, _manager) = Site::running().await;
+    let alice = registered(&site, "alice");
+    let run = alice.command(&["run", "--listen", "127.0.0.1:0"]);
+    let running = Terminal::start(with_few_descriptors(&run));
+    let socket = alice.profile.join("control.sock");
+    // Each of the two gets more connections than there may be open files.
+    let at_door: Vec<_> = (0..100).map(|_| TcpStream::connect(&running.door).unwrap()).collect();
+    let at_socket: Vec<_> = (0..100).map(|_| UnixStream::connect(&socket).unwrap()).collect();
+    let who = alice.does(&["whoami", "--json"]);
+    assert_eq!(json(&who)["username"], "alice", "{who:?}");
+    drop((at_door, at_socket));
+    assert_eq!(code(&alice.does(&["whoami"])), 0);
 }
