@@ -1,19 +1,15 @@
 //! Accounts and invitations through the owner's socket, and the audit log.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
-use telegraph_manager::{ManagerConfig, RegistrationPolicy, admin};
+use telegraph_manager::{RegistrationPolicy, admin};
 use telegraph_proto::admin::change_account_request::Action;
 use telegraph_proto::admin::{
     ChangeAccountRequest, DescribeAccountRequest, Invitation, InviteRequest, ListAccountsRequest,
 };
 use telegraph_service::testing::files_below;
 
-use crate::harness::{TestEnvironment, leader, wait_until};
+use crate::harness::{LONG, TestEnvironment, alone, alone_with, leader, wait_until};
 use crate::user::TestUser;
-
-const LONG: Duration = Duration::from_secs(3600);
 
 fn change(account: &str, action: Action) -> ChangeAccountRequest {
     ChangeAccountRequest { account: account.into(), action: action.into(), reason: "a\nb".into() }
@@ -65,8 +61,7 @@ async fn an_account_is_disabled_enabled_and_deleted_at_a_follower_and_each_act_i
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_act_that_cannot_be_recorded_is_not_done() {
-    let environment = TestEnvironment::new(1, LONG);
-    let server = environment.start_all().await.remove(0);
+    let (environment, server) = alone().await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     alice.register(&server).await;
     std::fs::create_dir(environment.data_dir(1).join("audit.log")).unwrap();
@@ -78,11 +73,8 @@ async fn an_act_that_cannot_be_recorded_is_not_done() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invitation_admits_one_person_and_rests_in_no_file() {
-    let environment = TestEnvironment::new(1, LONG);
-    let config =
-        ManagerConfig { registration: RegistrationPolicy::Invite, ..environment.config(1) };
-    let server = environment.start_with(config).await;
-    server.wait_until_ready().await;
+    let (environment, server) =
+        alone_with(|config| config.registration = RegistrationPolicy::Invite).await;
     let mut operator = admin::connect(&environment.data_dir(1)).await.unwrap();
     let mut codes = Vec::new();
     for _ in 0..3 {

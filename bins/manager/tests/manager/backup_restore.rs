@@ -1,17 +1,14 @@
 //! Managers restored from a backup: existing accounts still work.
 
 use std::path::Path;
-use std::time::Duration;
 
 use raft_core::membership::ClusterId;
 use raft_core::offline::backup::{Tail, backup};
 use raft_core::offline::restore::{Restore, restore};
 use serde_json::Value;
 
-use crate::harness::{TestEnvironment, TestManager};
+use crate::harness::{TestEnvironment, TestManager, alone};
 use crate::user::TestUser;
-
-const LONG: Duration = Duration::from_secs(3600);
 
 /// Deletes the manager's data, and restores another manager from the backup in its place.
 async fn restore_manager(environment: &TestEnvironment, saved: &Path) -> TestManager {
@@ -43,9 +40,7 @@ async fn check(server: &TestManager, lineage: ClusterId, alice: &TestUser, token
 
 #[tokio::test(flavor = "multi_thread")]
 async fn accounts_and_sessions_outlive_a_restore_from_a_snapshot_and_one_of_that() {
-    let environment = TestEnvironment::new(1, LONG);
-    let server = environment.start(1).await;
-    server.wait_until_ready().await;
+    let (environment, server) = alone().await;
     let lineage = server.manager.node().cluster_id();
     assert_eq!(server.manager.node().lineage_id(), lineage);
     let alice = TestUser::new("alice", lineage);
@@ -72,9 +67,7 @@ async fn accounts_and_sessions_outlive_a_restore_from_a_snapshot_and_one_of_that
 
 #[tokio::test(flavor = "multi_thread")]
 async fn accounts_and_sessions_outlive_a_restore_from_the_log_alone() {
-    let environment = TestEnvironment::new(1, LONG);
-    let server = environment.start(1).await;
-    server.wait_until_ready().await;
+    let (environment, server) = alone().await;
     let lineage = server.manager.node().cluster_id();
     let alice = TestUser::new("alice", lineage);
     let token = alice.register_and_connect(&server).await;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use telegraph_service::testing::Cluster;
 
-use crate::harness::{TestEnvironment, TestManager, leader, wait_until};
+use crate::harness::{TestEnvironment, TestManager, leader, shut_down, wait_until};
 use crate::user::TestUser;
 
 /// Waits until all managers have applied the same entries and hold the same state.
@@ -21,12 +21,6 @@ async fn until_digests_agree(all: &[TestManager]) {
         states.windows(2).all(|pair| pair[0] == pair[1])
     })
     .await;
-}
-
-async fn shut_down(all: Vec<TestManager>) {
-    for server in all {
-        server.manager.shutdown().await.unwrap();
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

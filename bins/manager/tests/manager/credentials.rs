@@ -7,11 +7,8 @@ use serde_json::json;
 use telegraph_manager::{Access, ManagerConfig, Route, routes, unix_ms};
 
 use crate::cases::{TestUsers, good_body, path_of};
-use crate::harness::{TestEnvironment, TestManager, leader, wait_until};
+use crate::harness::{LONG, TestEnvironment, TestManager, alone, leader, wait_until};
 use crate::user::TestUser;
-
-/// Lease that outlasts a test, so that presence does not change by itself.
-const LONG: Duration = Duration::from_secs(3600);
 
 /// Name of the credential that any command may delete, which makes it an unknown one.
 const EXPIRED: &str = "expired";
@@ -81,8 +78,7 @@ fn with_another_users_token(route: &Route) -> &'static str {
 }
 
 async fn try_all_credentials(route: &Route) {
-    let environment = TestEnvironment::new(1, LONG);
-    let server = environment.start_all().await.remove(0);
+    let (_environment, server) = alone().await;
     let users = TestUsers::create(&server).await;
     let invalid = invalid_credentials(&server, &users).await;
     let path = path_of(route, &users).replace(&"0".repeat(32), &users.alice_session);

@@ -11,10 +11,10 @@ use telegraph_manager::{Manager, ManagerConfig, ManagerError};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::harness::{STEP_TIMEOUT, TestEnvironment, TestResponse, leader, wait_until};
+use crate::harness::{
+    LONG, STEP_TIMEOUT, TestEnvironment, TestResponse, alone, alone_with, leader, wait_until,
+};
 use crate::user::TestUser;
-
-const LONG: Duration = Duration::from_secs(3600);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_leader_people_are_found_and_changes_are_refused_as_not_done() {
@@ -202,10 +202,11 @@ async fn a_manager_that_cannot_start_gives_everything_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_beyond_the_limit_are_shed_but_health_is_answered() {
-    let environment = TestEnvironment::new(1, LONG);
-    let config = ManagerConfig { max_requests: 1, bcrypt_cost: 10, ..environment.config(1) };
-    let server = environment.start_with(config).await;
-    server.wait_until_ready().await;
+    let (_environment, server) = alone_with(|config| {
+        config.max_requests = 1;
+        config.bcrypt_cost = 10;
+    })
+    .await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     alice.register(&server).await;
     wait_until("a request beside a slow one is shed", async || {
@@ -250,9 +251,7 @@ async fn discovery_is_answered_while_the_manager_runs() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_manager_whose_node_has_ended_sends_its_clients_elsewhere() {
-    let environment = TestEnvironment::new(1, LONG);
-    let server = environment.start(1).await;
-    server.wait_until_ready().await;
+    let (_environment, server) = alone().await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     let token = alice.register_and_connect(&server).await;
     server.manager.node().halt().await;

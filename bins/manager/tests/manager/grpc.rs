@@ -11,7 +11,7 @@ use telegraph_proto::admin::{Caller, ChangeRequest, DescribeManagerRequest};
 use telegraph_proto::identity::{RenewReply, RenewRequest, Renewal};
 use telegraph_service::testing::tls;
 
-use crate::harness::{TestEnvironment, TestManager, client, leader};
+use crate::harness::{TestEnvironment, TestManager, client, leader, shut_down};
 
 /// gRPC status codes that these tests expect.
 const OK: u16 = 0;
@@ -208,9 +208,7 @@ async fn each_method_refuses_strangers_and_bad_messages_and_changes_nothing() {
         call(&member, &base, "/telegraph.identity.v1.ManagerService/Other", vec![]).await.unwrap();
     assert_eq!(status, UNIMPLEMENTED);
     assert_eq!(before, server.manager.reader().digest().unwrap());
-    for server in all {
-        server.manager.shutdown().await.unwrap();
-    }
+    shut_down(all).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -230,7 +228,5 @@ async fn a_follower_says_who_leads_and_keeps_nothing() {
     assert_eq!(status, OK);
     let reply = RenewReply::decode(&body[5..]).unwrap();
     assert_eq!((reply.accepted, reply.leader_node_id), (false, all[leads].node_id()));
-    for server in all {
-        server.manager.shutdown().await.unwrap();
-    }
+    shut_down(all).await;
 }

@@ -15,6 +15,9 @@ use telegraph_service::testing::{Plan, tls};
 /// Time limit for any step, even on a very busy machine.
 pub(crate) const STEP_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// Time that outlasts a test. With such a lease, presence does not change by itself.
+pub(crate) const LONG: Duration = Duration::from_secs(3600);
+
 /// Environment for several managers, with ports and directories that are known before they start.
 pub(crate) struct TestEnvironment(Plan);
 
@@ -85,6 +88,29 @@ impl TestEnvironment {
             server.wait_until_ready().await;
         }
         all
+    }
+}
+
+/// Starts a single manager with a [`LONG`] lease, and waits until it is ready.
+pub(crate) async fn alone() -> (TestEnvironment, TestManager) {
+    alone_with(|_| {}).await
+}
+
+/// The same, with other settings.
+pub(crate) async fn alone_with(
+    change: impl FnOnce(&mut ManagerConfig),
+) -> (TestEnvironment, TestManager) {
+    let environment = TestEnvironment::new(1, LONG);
+    let mut config = environment.config(1);
+    change(&mut config);
+    let server = Box::pin(environment.start_with(config)).await;
+    server.wait_until_ready().await;
+    (environment, server)
+}
+
+pub(crate) async fn shut_down(all: Vec<TestManager>) {
+    for server in all {
+        server.manager.shutdown().await.unwrap();
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::Value;
 use telegraph_manager::certs::SERVER_NAME;
@@ -10,10 +9,8 @@ use telegraph_manager::{BackupSchedule, LoginLimit, ManagerConfig, routes, unix_
 use telegraph_service::testing::tls;
 
 use crate::cases::{TestUsers, good_body, path_of};
-use crate::harness::{TestEnvironment, client, read_response, wait_until};
+use crate::harness::{LONG, TestEnvironment, alone, alone_with, client, read_response, wait_until};
 use crate::user::TestUser;
-
-const LONG: Duration = Duration::from_secs(3600);
 
 /// Returns the rows of the table in the documentation for a page of metrics.
 fn rows_of(page: &str) -> impl Iterator<Item = String> {
@@ -59,11 +56,9 @@ async fn the_documented_metrics_are_those_of_the_page() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn operators_with_a_port_of_their_own_alone_see_metrics_and_version() {
-    let environment = TestEnvironment::new(1, LONG);
     let operations_listen = Some("127.0.0.1:0".parse().unwrap());
-    let config = ManagerConfig { operations_listen, ..environment.config(1) };
-    let server = environment.start_with(config).await;
-    server.wait_until_ready().await;
+    let (environment, server) =
+        alone_with(|config| config.operations_listen = operations_listen).await;
     let address = server.manager.operations_addr().unwrap();
     let operator = client(tls(environment.authority.ca_pem(), None), address);
     let get = async |path: &str| {
@@ -85,8 +80,7 @@ async fn operators_with_a_port_of_their_own_alone_see_metrics_and_version() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sentences_are_in_the_language_that_the_caller_prefers() {
-    let environment = TestEnvironment::new(1, LONG);
-    let server = environment.start_all().await.remove(0);
+    let (_environment, server) = alone().await;
     let TestUsers { alice, alice_token, .. } = TestUsers::create(&server).await;
     for (language, expected) in [
         (
@@ -134,8 +128,7 @@ fn assert_fields(value: &Value, schema: &Value, document: &Value) {
 /// The fuzzer cannot sign or guess a password, and never sees some of these replies.
 #[tokio::test(flavor = "multi_thread")]
 async fn replies_have_the_documented_fields() {
-    let environment = TestEnvironment::new(1, LONG);
-    let server = environment.start_all().await.remove(0);
+    let (_environment, server) = alone().await;
     let users = TestUsers::create(&server).await;
     let document = server.send_request("GET", "/openapi.json", None, None).await.body;
     for route in routes().iter().filter(|route| route.reply.starts_with(char::is_uppercase)) {

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use telegraph_manager::ManagerConfig;
 
-use crate::harness::{TestEnvironment, TestManager, leader, wait_until};
+use crate::harness::{
+    LONG, TestEnvironment, TestManager, alone_with, leader, shut_down, wait_until,
+};
 use crate::user::TestUser;
-
-/// Lease that outlasts a test, so that users do not go offline by themselves.
-const LONG: Duration = Duration::from_secs(3600);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn who_leaves_is_offline_at_once_everywhere_and_comes_back_with_a_heartbeat() {
@@ -27,9 +26,7 @@ async fn who_leaves_is_offline_at_once_everywhere_and_comes_back_with_a_heartbea
     let beat = follower.send_request("POST", "/heartbeat", Some(&token), beat).await;
     assert_eq!(beat.status, 200, "her session lives on: {beat:?}");
     wait_until("she is back everywhere", async || is(true)).await;
-    for server in all {
-        server.manager.shutdown().await.unwrap();
-    }
+    shut_down(all).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -146,9 +143,5 @@ async fn pages_neither_skip_nor_repeat_those_who_stay_while_others_come_and_go()
 }
 
 async fn alone(session_lifetime: Duration) -> (TestEnvironment, TestManager) {
-    let environment = TestEnvironment::new(1, LONG);
-    let server =
-        environment.start_with(ManagerConfig { session_lifetime, ..environment.config(1) }).await;
-    server.wait_until_ready().await;
-    (environment, server)
+    alone_with(|config| config.session_lifetime = session_lifetime).await
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::harness::{TestEnvironment, TestManager, TestResponse, read_response};
+use crate::harness::{TestEnvironment, TestManager, TestResponse, read_response, shut_down};
 use crate::user::TestUser;
 
 /// Sends a request, with a key or a token if it needs one.
@@ -68,7 +68,5 @@ async fn what_is_asked_again_is_done_once() {
         let answer = send(server, delete, token, None, &body).await;
         assert_eq!(answer.status, 200, "{answer:?}");
     }
-    for server in all {
-        server.manager.shutdown().await.unwrap();
-    }
+    shut_down(all).await;
 }

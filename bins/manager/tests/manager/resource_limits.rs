@@ -24,11 +24,10 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use crate::harness::{
-    STEP_TIMEOUT, TestEnvironment, TestManager, TestResponse, client, read_response, wait_until,
+    LONG, STEP_TIMEOUT, TestEnvironment, TestManager, TestResponse, alone_with, client,
+    read_response, wait_until,
 };
 use crate::user::TestUser;
-
-const LONG: Duration = Duration::from_secs(3600);
 
 /// Connects from the given loopback address.
 async fn connect(server: &TestManager, from: &str) -> TcpStream {
@@ -64,10 +63,7 @@ async fn status_for_new_client(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn whoever_takes_all_connections_only_throws_out_himself() {
-    let environment = TestEnvironment::new(1, LONG);
-    let config = ManagerConfig { connections: Limits::of(16), ..environment.config(1) };
-    let server = environment.start_with(config).await;
-    server.wait_until_ready().await;
+    let (environment, server) = alone_with(|config| config.connections = Limits::of(16)).await;
     let mut connections = Vec::new();
     for _ in 0..40 {
         connections.push(connect(&server, "127.0.0.9").await);
@@ -84,12 +80,11 @@ async fn whoever_takes_all_connections_only_throws_out_himself() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn health_is_answered_when_every_place_is_taken_by_work() {
-    let environment = TestEnvironment::new(1, LONG);
-    let connections = Limits::of(1);
-    let server = environment
-        .start_with(ManagerConfig { connections, bcrypt_cost: 13, ..environment.config(1) })
-        .await;
-    server.wait_until_ready().await;
+    let (environment, server) = alone_with(|config| {
+        config.connections = Limits::of(1);
+        config.bcrypt_cost = 13;
+    })
+    .await;
     let login = TestUser::new("nobody", server.manager.node().cluster_id()).login_body();
     wait_until("others are refused, and health is not", async || {
         let slow =
@@ -164,10 +159,7 @@ async fn whoever_does_not_take_an_answer_gives_way_to_others_when_there_is_no_pl
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flood_of_logins_keeps_nobody_elses_waiting() {
-    let environment = TestEnvironment::new(1, LONG);
-    let server =
-        environment.start_with(ManagerConfig { bcrypt_cost: 8, ..environment.config(1) }).await;
-    server.wait_until_ready().await;
+    let (environment, server) = alone_with(|config| config.bcrypt_cost = 8).await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     alice.register(&server).await;
     let stranger = stranger(&environment, &server);
@@ -198,12 +190,9 @@ async fn a_flood_of_logins_keeps_nobody_elses_waiting() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn neither_names_nor_passwords_are_tried_at_speed_and_others_do_not_notice() {
-    let environment = TestEnvironment::new(1, LONG);
     // One address gets half of it.
     let network_limit = LoginLimit { burst: 8, refill: LONG };
-    let server =
-        environment.start_with(ManagerConfig { network_limit, ..environment.config(1) }).await;
-    server.wait_until_ready().await;
+    let (environment, server) = alone_with(|config| config.network_limit = network_limit).await;
     let cluster = server.manager.node().cluster_id();
     let alice = TestUser::new("alice", cluster);
     alice.register(&server).await;
@@ -228,14 +217,9 @@ async fn neither_names_nor_passwords_are_tried_at_speed_and_others_do_not_notice
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_registers_where_registration_is_closed() {
-    let environment = TestEnvironment::new(1, LONG);
-    let server = environment
-        .start_with(ManagerConfig {
-            registration: telegraph_manager::RegistrationPolicy::Closed,
-            ..environment.config(1)
-        })
-        .await;
-    server.wait_until_ready().await;
+    let (_environment, server) =
+        alone_with(|config| config.registration = telegraph_manager::RegistrationPolicy::Closed)
+            .await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     let refused = server.send_request("POST", "/register", None, Some(alice.register_body())).await;
     assert_eq!((refused.status, refused.kind()), (403, "forbidden"), "{refused:?}");

@@ -1,23 +1,11 @@
 //! Every route with every kind of invalid input, and valid requests to a single manager.
 
-use std::time::Duration;
-
 use serde_json::json;
 use telegraph_manager::{Access, ProblemKind, Route, routes};
 
 use crate::cases::{Case, TestUsers, good_body, path_of, specific_cases};
-use crate::harness::{TestEnvironment, TestManager, TestResponse, read_response};
+use crate::harness::{TestManager, TestResponse, alone, read_response};
 use crate::user::TestUser;
-
-/// Lease that outlasts a test, so that presence does not change by itself.
-const LONG: Duration = Duration::from_secs(3600);
-
-async fn alone() -> (TestEnvironment, TestManager) {
-    let environment = TestEnvironment::new(1, LONG);
-    let server = environment.start(1).await;
-    server.wait_until_ready().await;
-    (environment, server)
-}
 
 /// Invalid request as it is sent, and the expected kind of failure.
 struct Bad {

@@ -1,14 +1,12 @@
 //! Sealed keys are only returned to their owner.
 
-use std::time::Duration;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use telegraph_proto::identity::SealedKeys;
 use telegraph_proto::statement::sealed_keys_hash;
 
-use crate::harness::{TestEnvironment, TestManager, wait_until};
+use crate::harness::{TestManager, alone, wait_until};
 use crate::user::TestUser;
 
 /// Collects all texts of a response: as they are, and decoded from Base64 and hexadecimal.
@@ -49,9 +47,7 @@ async fn answers_about(user: &TestUser, server: &TestManager, token: &str) -> Ve
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_is_told_the_sealed_keys_of_somebody_else() {
-    let environment = TestEnvironment::new(1, Duration::from_secs(3600));
-    let server = environment.start(1).await;
-    server.wait_until_ready().await;
+    let (_environment, server) = alone().await;
     let cluster = server.manager.node().cluster_id();
     let (alice, bob) = (TestUser::new("alice", cluster), TestUser::new("bob", cluster));
     let (alices, bobs) =
@@ -94,9 +90,7 @@ async fn check(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_recovery_replaces_the_code_and_it_can_be_repeated() {
-    let environment = TestEnvironment::new(1, Duration::from_secs(3600));
-    let server = environment.start(1).await;
-    server.wait_until_ready().await;
+    let (_environment, server) = alone().await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     let token = alice.register_and_connect(&server).await;
     let post = async |path, body| server.send_request("POST", path, Some(&token), Some(body)).await;
