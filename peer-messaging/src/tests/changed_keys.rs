@@ -8,8 +8,7 @@ async fn a_new_key_holds_what_waits_until_it_is_accepted() {
     let directory = TestDirectory::new();
     let alice = Person::online(&directory, "alice").await;
     let mut bob = Person::online(&directory, "bob").await;
-    let id = alice.send(&bob, "to the bob i know").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    alice.deliver(&bob, "to the bob i know").await;
     bob.stop().await;
     // The directory returns another key for bob: a malicious manager, or a new account.
     let mut other = Person::new(&directory, "bob");
@@ -52,8 +51,7 @@ async fn what_is_held_goes_to_the_old_key_when_the_directory_comes_to_its_senses
     let directory = TestDirectory::new();
     let alice = Person::online(&directory, "alice").await;
     let mut bob = Person::online(&directory, "bob").await;
-    let id = alice.send(&bob, "one").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    alice.deliver(&bob, "one").await;
     bob.stop().await;
     let real = bob.key.clone();
     bob.key = AccountKey::generate().unwrap();

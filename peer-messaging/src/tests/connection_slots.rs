@@ -7,8 +7,7 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 
-use crate::DeliveryStage;
-use crate::tests::harness::{Person, TIMEOUT, TestDirectory};
+use crate::tests::harness::{Person, TIMEOUT, TestDirectory, only_alice_online};
 
 /// Number of connections that each stranger opens before alice sends a message. Together they
 /// exceed the places for callers without a proven key.
@@ -37,14 +36,11 @@ async fn hold_connections(from: [u8; 4], at: SocketAddr, mut held: VecDeque<TcpS
 
 #[tokio::test]
 async fn a_message_of_somebody_known_arrives_while_strangers_crowd_at_the_door() {
-    let directory = TestDirectory::new();
-    let alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::new(&directory, "bob");
+    let (alice, mut bob) = only_alice_online().await;
     // The silent connections must not end because of the timeout.
     bob.config.handshake_timeout = 100 * TIMEOUT;
     bob.start().await;
-    let id = bob.send(&alice, "we know each other").await;
-    bob.reaches(id, DeliveryStage::Delivered).await;
+    bob.deliver(&alice, "we know each other").await;
     let address = bob.messenger().local_addr();
     let mut strangers = JoinSet::new();
     for last in 2..4 {
@@ -55,8 +51,7 @@ async fn a_message_of_somebody_known_arrives_while_strangers_crowd_at_the_door()
         }
         strangers.spawn(hold_connections(from, address, held));
     }
-    let id = alice.send(&bob, "through the crowd").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    alice.deliver(&bob, "through the crowd").await;
     assert!(strangers.try_join_next().is_none(), "they are still there");
 }
 
@@ -72,10 +67,8 @@ async fn a_stranger_at_an_address_where_nobody_answers_delays_no_message_to_othe
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     mallory.start_quietly().await;
     mallory.publish_address(silent.local_addr().unwrap());
-    let id = mallory.send(&bob, "read this").await;
-    mallory.reaches(id, DeliveryStage::Delivered).await;
+    mallory.deliver(&bob, "read this").await;
     // Bob now tries to notify mallory, who is accepted without asking.
     let _held = silent.accept().await.unwrap();
-    let id = bob.send(&alice, "hello").await;
-    bob.reaches(id, DeliveryStage::Delivered).await;
+    bob.deliver(&alice, "hello").await;
 }

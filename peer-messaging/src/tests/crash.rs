@@ -8,7 +8,7 @@ use std::time::Duration;
 use raft_core_disk::sim::{Crash, Fault, Flaw, SimDisk};
 
 use crate::model::conversation::Page;
-use crate::tests::harness::{Person, TestDirectory, draw, eventually, seed};
+use crate::tests::harness::{Person, TestDirectory, both_online, draw, eventually, seed};
 use crate::{AccountKey, Messenger, Store, StoreError};
 
 /// Number of power losses in a test.
@@ -17,9 +17,7 @@ const POWER_LOSSES: u64 = 60;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_lost_or_doubled_when_either_side_dies_at_any_time() {
     let mut seed = seed();
-    let directory = TestDirectory::new();
-    let mut alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::online(&directory, "bob").await;
+    let (mut alice, mut bob) = both_online().await;
     let mut accepted = Vec::new();
     for round in 0..25 {
         // Both are online when one of them is halted at a random time.
@@ -188,7 +186,7 @@ fn nothing_accepted_is_lost_when_the_process_is_killed() {
     }
 }
 
-fn texts_in(path: &std::path::Path) -> Result<Vec<String>, StoreError> {
+pub(super) fn texts_in(path: &std::path::Path) -> Result<Vec<String>, StoreError> {
     let store = Store::open(path, super::harness::STORE_KEY)?;
     let history = store.read_now(|view| {
         view.history(&view.peers_with_history()?, Page::Before(u64::MAX), 10_000)

@@ -6,7 +6,9 @@ use telegraph_proto::account::Username;
 
 use crate::model::content::ContentError;
 use crate::model::conversation::{Page, Scope};
-use crate::tests::harness::{Person, TIMEOUT, TestDirectory, eventually, next, numbers};
+use crate::tests::harness::{
+    Person, TestDirectory, both_online, eventually, next, numbers, only_alice_online, without_timer,
+};
 use crate::tests::proxy::Proxy;
 use crate::{
     ComposeError, DeliveryStage, Event, MAX_TEXT_BYTES, Messenger, MessengerError, StoreError,
@@ -14,9 +16,7 @@ use crate::{
 
 #[tokio::test]
 async fn a_message_is_delivered_and_its_reading_is_told() {
-    let directory = TestDirectory::new();
-    let (alice, bob) =
-        (Person::online(&directory, "alice").await, Person::online(&directory, "bob").await);
+    let (alice, bob) = both_online().await;
     let mut events = bob.messenger().events();
     let id = alice.send(&bob, "hello").await;
     next(&mut events, |event| (event == Event::Received).then_some(())).await;
@@ -51,11 +51,8 @@ async fn a_message_is_delivered_and_its_reading_is_told() {
 
 #[tokio::test]
 async fn what_waits_arrives_once_when_somebody_returns_on_another_port() {
-    let directory = TestDirectory::new();
-    let alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::online(&directory, "bob").await;
-    let id = alice.send(&bob, "first").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    let (alice, mut bob) = both_online().await;
+    alice.deliver(&bob, "first").await;
     let before = bob.messenger().local_addr();
     bob.stop().await;
     let id = alice.send(&bob, "second").await;
@@ -73,13 +70,11 @@ async fn who_returns_knocks_and_no_directory_is_needed() {
     let directory = TestDirectory::new();
     let mut alice = Person::new(&directory, "alice");
     // The timer is disabled. Only the announcement of bob can trigger the delivery.
-    alice.config.first_retry = 100 * TIMEOUT;
-    alice.config.max_retry = 100 * TIMEOUT;
+    without_timer(&mut alice.config);
     alice.start().await;
     let mut bob = Person::online(&directory, "bob").await;
     for (from, to) in [(&alice, &bob), (&bob, &alice)] {
-        let id = from.send(to, "we know each other").await;
-        from.reaches(id, DeliveryStage::Delivered).await;
+        from.deliver(to, "we know each other").await;
     }
     bob.stop().await;
     let asked = directory.lookups.load(Ordering::Relaxed);
@@ -97,15 +92,12 @@ async fn who_returns_knocks_and_no_directory_is_needed() {
 
 #[tokio::test]
 async fn a_message_whose_receipt_was_lost_is_shown_once() {
-    let directory = TestDirectory::new();
-    let alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::new(&directory, "bob");
+    let (alice, mut bob) = only_alice_online().await;
     let behind = bob.start_quietly().await;
     let proxy = Proxy::to(behind).await;
     bob.publish_address(proxy.address);
     let mut events = bob.messenger().events();
-    let id = alice.send(&bob, "first").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    alice.deliver(&bob, "first").await;
     next(&mut events, |event| (event == Event::Received).then_some(())).await;
     // The connection exists. From now on the answers of bob are lost.
     proxy.drop_answers(true);
@@ -122,9 +114,7 @@ async fn a_message_whose_receipt_was_lost_is_shown_once() {
 
 #[tokio::test]
 async fn a_restart_forgets_nothing_and_keeps_the_order() {
-    let directory = TestDirectory::new();
-    let mut alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::new(&directory, "bob");
+    let (mut alice, mut bob) = only_alice_online().await;
     let texts: Vec<String> = (0..70).map(|n| format!("message {n}")).collect();
     let id = alice.send(&bob, &texts[0]).await;
     for text in &texts[1..40] {
@@ -146,9 +136,7 @@ async fn a_restart_forgets_nothing_and_keeps_the_order() {
 
 #[tokio::test]
 async fn a_thousand_messages_flow_when_somebody_returns() {
-    let directory = TestDirectory::new();
-    let alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::new(&directory, "bob");
+    let (alice, mut bob) = only_alice_online().await;
     let texts: Vec<String> = (0..1000).map(|n| n.to_string()).collect();
     alice.send_all(&bob, texts.iter().cloned()).await;
     assert_eq!(alice.messenger().pending(), 1000);
@@ -173,9 +161,7 @@ async fn a_thousand_messages_flow_when_somebody_returns() {
 
 #[tokio::test]
 async fn reading_is_told_even_when_both_were_away_in_between() {
-    let directory = TestDirectory::new();
-    let mut alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::online(&directory, "bob").await;
+    let (mut alice, mut bob) = both_online().await;
     let ids = [alice.send(&bob, "one").await, alice.send(&bob, "two").await];
     alice.reaches(ids[1], DeliveryStage::Delivered).await;
     bob.receives(2).await;
@@ -194,11 +180,9 @@ async fn somebody_known_is_written_to_without_a_directory() {
     let directory = TestDirectory::new();
     let (alice, bob) =
         (Person::online(&directory, "alice").await, Person::online(&directory, "bob").await);
-    let id = alice.send(&bob, "while there are managers").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    alice.deliver(&bob, "while there are managers").await;
     directory.is_closed.store(true, Ordering::Relaxed);
-    let id = alice.send(&bob, "while there is none").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    alice.deliver(&bob, "while there is none").await;
     let stranger = Username::parse("carol").unwrap();
     let refused = alice.messenger().compose(&stranger, "x".into()).await;
     assert!(matches!(refused, Err(ComposeError::DirectoryUnavailable(_))));
@@ -216,8 +200,7 @@ async fn who_writes_first_is_named_as_soon_as_the_directory_answers() {
     let address = bob.start_quietly().await;
     directory.set_address(&bob.name, address);
     let mut events = bob.messenger().events();
-    let id = carol.send(&bob, "from a stranger").await;
-    carol.reaches(id, DeliveryStage::Delivered).await;
+    carol.deliver(&bob, "from a stranger").await;
     let account = carol.key.account_id();
     let nameless = bob.history(None).await.remove(0);
     assert_eq!(nameless.with.username, None);
@@ -285,9 +268,7 @@ async fn what_cannot_be_sent_is_refused_and_not_kept() {
 
 #[tokio::test]
 async fn waiting_for_a_stage_ends_with_the_deadline() {
-    let directory = TestDirectory::new();
-    let alice = Person::online(&directory, "alice").await;
-    let bob = Person::new(&directory, "bob");
+    let (alice, bob) = only_alice_online().await;
     let id = alice.send(&bob, "x").await;
     let short = std::time::Duration::from_millis(30);
     let reached = alice.messenger().wait_for(id, DeliveryStage::Delivered, short).await.unwrap();
@@ -296,9 +277,7 @@ async fn waiting_for_a_stage_ends_with_the_deadline() {
 
 #[tokio::test]
 async fn messages_of_the_largest_size_fill_several_calls() {
-    let directory = TestDirectory::new();
-    let alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::new(&directory, "bob");
+    let (alice, mut bob) = only_alice_online().await;
     let texts: Vec<String> =
         (0..80).map(|n| format!("{n:>width$}", width = MAX_TEXT_BYTES)).collect();
     alice.send_all(&bob, texts.iter().cloned()).await;

@@ -1,14 +1,16 @@
 //! Tests for a full disk, and for recovery when there is space again. A limit on the length of
 //! files takes the place of a full disk.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::timeout;
 
-use crate::model::conversation::Page;
-use crate::tests::harness::{Person, STORE_KEY, TIMEOUT, TestDirectory, eventually};
+use crate::tests::crash::texts_in;
+use crate::tests::harness::{
+    Person, STORE_KEY, TIMEOUT, TestDirectory, eventually, only_alice_online, without_timer,
+};
 use crate::{ComposeError, DeliveryStage, Store, StoreError, StoreHealth};
 
 /// Environment variable that is set in a child process. Only the files of the child have a limit.
@@ -46,9 +48,7 @@ async fn a_child_without_room() {
     if std::env::var_os(CHILD).is_none() {
         return;
     }
-    let directory = TestDirectory::new();
-    let mut alice = Person::online(&directory, "alice").await;
-    let bob = Person::new(&directory, "bob");
+    let (mut alice, bob) = only_alice_online().await;
     let path = store_of(&alice);
     let mut health = alice.messenger().store_health();
     limit(Some(length_of(&alice)));
@@ -74,7 +74,7 @@ async fn a_child_without_room() {
     alice.send(&bob, "there is room").await;
     accepted.push("there is room".into());
     alice.stop().await;
-    assert_eq!(texts_in(&path), accepted);
+    assert_eq!(texts_in(&path).unwrap(), accepted);
 }
 
 #[test]
@@ -92,13 +92,11 @@ async fn a_child_that_receives_without_room() {
     let mut alice = Person::new(&directory, "alice");
     // The timer is disabled. Only the announcement of bob, who can write again, triggers the next
     // attempt.
-    alice.config.first_retry = 100 * TIMEOUT;
-    alice.config.max_retry = 100 * TIMEOUT;
+    without_timer(&mut alice.config);
     alice.start().await;
     let (bob, carol) = (Person::online(&directory, "bob").await, Person::new(&directory, "carol"));
     for (from, to) in [(&alice, &bob), (&bob, &alice)] {
-        let id = from.send(to, "we know each other").await;
-        from.reaches(id, DeliveryStage::Delivered).await;
+        from.deliver(to, "we know each other").await;
     }
     // The file of bob is longer than that of alice, so the limit affects only bob.
     fill(&bob, &carol, Some(100)).await;
@@ -125,9 +123,7 @@ async fn a_child_with_a_damaged_store() {
     if std::env::var_os(CHILD).is_none() {
         return;
     }
-    let directory = TestDirectory::new();
-    let mut alice = Person::online(&directory, "alice").await;
-    let bob = Person::new(&directory, "bob");
+    let (mut alice, bob) = only_alice_online().await;
     alice.send(&bob, "while it was well").await;
     let file = std::fs::OpenOptions::new().write(true).open(store_of(&alice)).unwrap();
     std::os::unix::fs::FileExt::write_all_at(&file, &[7; 8192], 0).unwrap();
@@ -173,12 +169,4 @@ async fn wait_for_health(
     what: impl FnMut(&StoreHealth) -> bool,
 ) {
     timeout(TIMEOUT, health.wait_for(what)).await.expect("it is told").unwrap();
-}
-
-fn texts_in(path: &Path) -> Vec<String> {
-    let store = Store::open(path, STORE_KEY).unwrap();
-    let history = store
-        .read_now(|view| view.history(&view.peers_with_history()?, Page::Before(u64::MAX), 10_000))
-        .unwrap();
-    history.into_iter().map(|message| message.text).collect()
 }

@@ -300,6 +300,18 @@ impl Person {
     }
 }
 
+/// Returns alice, who is online, and bob, who is only registered.
+pub(crate) async fn only_alice_online() -> (Person, Person) {
+    let directory = TestDirectory::new();
+    (Person::online(&directory, "alice").await, Person::new(&directory, "bob"))
+}
+
+/// Returns alice and bob, who are online and accept all senders.
+pub(crate) async fn both_online() -> (Person, Person) {
+    let directory = TestDirectory::new();
+    (Person::online(&directory, "alice").await, Person::online(&directory, "bob").await)
+}
+
 /// Returns alice and bob, who are online and have accepted each other.
 pub(crate) async fn contacts() -> (Person, Person) {
     let directory = TestDirectory::new();

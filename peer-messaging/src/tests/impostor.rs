@@ -1,7 +1,7 @@
 //! Tests that a messenger without the pinned key receives not a single byte of a message.
 
 use crate::DeliveryStage;
-use crate::tests::harness::{Person, TestDirectory, eventually};
+use crate::tests::harness::{Person, TestDirectory, eventually, only_alice_online};
 use crate::tests::proxy::Proxy;
 
 /// Returns the type and the length of each TLS record (RFC 8446 section 5.1) that a caller sent.
@@ -39,8 +39,7 @@ async fn two_people_who_exchange_ports_get_their_own_messages_only() {
     bob.publish_address(first.address);
     carol.publish_address(second.address);
     for person in [&bob, &carol] {
-        let id = alice.send(person, "hello").await;
-        alice.reaches(id, DeliveryStage::Delivered).await;
+        alice.deliver(person, "hello").await;
     }
     // Both go offline and return at the address of the other one. The directory does not know this
     // yet.
@@ -86,13 +85,10 @@ async fn two_people_who_exchange_ports_get_their_own_messages_only() {
 
 #[tokio::test]
 async fn the_tap_would_have_noticed_a_message() {
-    let directory = TestDirectory::new();
-    let alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::new(&directory, "bob");
+    let (alice, mut bob) = only_alice_online().await;
     let proxy = Proxy::to(bob.start_quietly().await).await;
     bob.publish_address(proxy.address);
-    let id = alice.send(&bob, "hello").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    alice.deliver(&bob, "hello").await;
     let sent = proxy.recorded().concat();
     assert!(records(&sent).iter().any(|(kind, length)| *kind == 23 && *length > 19));
 }

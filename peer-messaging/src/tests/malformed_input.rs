@@ -20,7 +20,7 @@ use tonic::Code;
 
 use crate::model::envelope::{self, MAX_ENVELOPES, PROTOCOL_VERSION, Sender};
 use crate::model::message::MessageId;
-use crate::tests::harness::{CLUSTER, Person, TIMEOUT, TestDirectory, text};
+use crate::tests::harness::{CLUSTER, Person, TIMEOUT, TestDirectory, both_online, text};
 use crate::transport::connection::{self, PeerClient};
 use crate::transport::tls::Identity;
 use crate::{AccountKey, DeliveryStage};
@@ -206,11 +206,8 @@ async fn a_receipt_counts_only_from_the_recipient() {
 
 #[tokio::test]
 async fn a_knock_moves_nobody_but_the_caller() {
-    let directory = TestDirectory::new();
-    let (alice, bob) =
-        (Person::online(&directory, "alice").await, Person::online(&directory, "bob").await);
-    let id = alice.send(&bob, "hello").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    let (alice, bob) = both_online().await;
+    alice.deliver(&bob, "hello").await;
     let mut mallory = caller(&alice).await;
     let elsewhere: SocketAddr = "127.0.0.1:9".parse().unwrap();
     let stolen = bob.address_statement(elsewhere, 99);
@@ -226,8 +223,7 @@ async fn a_knock_moves_nobody_but_the_caller() {
         let status = mallory.client.knock(request).await.unwrap_err();
         assert_eq!(status.code(), Code::InvalidArgument);
     }
-    let id = alice.send(&bob, "still there?").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    alice.deliver(&bob, "still there?").await;
 }
 
 /// TLS alert "protocol_version" (RFC 8446 section 6.2).
@@ -397,8 +393,7 @@ async fn random_bytes_and_half_handshakes_hurt_nobody() {
     let _ = timeout(TIMEOUT, stream.read_to_end(&mut rest)).await.unwrap();
     drop(silent);
     let alice = Person::online(&directory, "alice").await;
-    let id = alice.send(&bob, "still there?").await;
-    alice.reaches(id, DeliveryStage::Delivered).await;
+    alice.deliver(&bob, "still there?").await;
 }
 
 /// Verifier that accepts any server. A test must fail because the server refuses the caller, and

@@ -1,16 +1,13 @@
 //! Tests that read receipts cover only messages that were shown.
 
-use crate::tests::harness::{Person, TestDirectory, eventually, numbers};
+use crate::tests::harness::{Person, both_online, eventually, numbers};
 use crate::{ComposeError, Cursor, DeliveryStage, MessageId};
 
 /// Returns alice, bob, and the ids of `count` messages from alice that bob has not seen. Bob knows
 /// alice.
 async fn waiting(count: usize) -> (Person, Person, Vec<MessageId>) {
-    let directory = TestDirectory::new();
-    let (alice, bob) =
-        (Person::online(&directory, "alice").await, Person::online(&directory, "bob").await);
-    let id = bob.send(&alice, "write to me").await;
-    bob.reaches(id, DeliveryStage::Delivered).await;
+    let (alice, bob) = both_online().await;
+    bob.deliver(&alice, "write to me").await;
     let mut ids = Vec::new();
     for n in 0..count {
         ids.push(alice.send(&bob, &n.to_string()).await);

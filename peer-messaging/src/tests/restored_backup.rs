@@ -1,6 +1,6 @@
 //! Tests for profiles restored from a backup, and for two copies of one profile in use.
 
-use crate::tests::harness::{Person, TestDirectory, eventually, numbers};
+use crate::tests::harness::{Person, TestDirectory, both_online, eventually, numbers};
 use crate::{DeliveryStage, Event, EventStream, Message};
 
 /// Returns the contents of the message store of a person.
@@ -26,9 +26,7 @@ async fn is_read(of: &Person, id: crate::MessageId, by: &Person) {
 
 #[tokio::test]
 async fn a_sender_from_a_backup_is_told_so_once_and_gets_every_receipt() {
-    let directory = TestDirectory::new();
-    let mut alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::online(&directory, "bob").await;
+    let (mut alice, mut bob) = both_online().await;
     let id = alice.send(&bob, "1").await;
     is_read(&alice, id, &bob).await;
     // In the backup this message is pending. Bob has read it by the time the backup is restored.
@@ -75,9 +73,7 @@ async fn a_sender_from_a_backup_is_told_so_once_and_gets_every_receipt() {
 
 #[tokio::test]
 async fn what_is_missing_at_a_receiver_from_a_backup_is_marked() {
-    let directory = TestDirectory::new();
-    let alice = Person::online(&directory, "alice").await;
-    let mut bob = Person::online(&directory, "bob").await;
+    let (alice, mut bob) = both_online().await;
     let id = alice.send(&bob, "1").await;
     alice.reaches(id, DeliveryStage::Delivered).await;
     bob.stop().await;
@@ -90,8 +86,7 @@ async fn what_is_missing_at_a_receiver_from_a_backup_is_marked() {
     bob.start().await;
     alice.messenger().report_online(&bob.name);
     for text in ["4", "5"] {
-        let id = alice.send(&bob, text).await;
-        alice.reaches(id, DeliveryStage::Delivered).await;
+        alice.deliver(&bob, text).await;
     }
     let marked = |m: &Message| (m.text.clone(), m.has_gap);
     let history: Vec<(String, bool)> = bob.history(None).await.iter().map(marked).collect();
@@ -127,8 +122,7 @@ async fn two_copies_of_a_store_lose_nothing_and_use_no_number_twice() {
     for round in 0..5 {
         for (name, copy) in [("one", &one), ("two", &two)] {
             let text = format!("{round} of {name}");
-            let id = copy.send(&bob, &text).await;
-            copy.reaches(id, DeliveryStage::Delivered).await;
+            copy.deliver(&bob, &text).await;
             sent.push(text);
         }
     }

@@ -224,8 +224,7 @@ async fn nothing_comes_from_somebody_blocked_nor_goes_to_them() {
     let mut alice = Person::online(&directory, "alice").await;
     let bob = Person::online(&directory, "bob").await;
     for (from, to) in [(&alice, &bob), (&bob, &alice)] {
-        let id = from.send(to, "we know each other").await;
-        from.reaches(id, DeliveryStage::Delivered).await;
+        from.deliver(to, "we know each other").await;
     }
     let bobs = bob.messenger();
     let short = alice.key.account_id().short();
