@@ -9,6 +9,7 @@ use tokio::time::{sleep, timeout};
 use super::ledger::Ledgers;
 use super::partitions::propose;
 use super::witness::{Pace, Witness};
+use crate::cluster::harness::metric;
 
 /// Otherwise, such a leader would stay leader for as long as the followers receive its heartbeats.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -57,11 +58,7 @@ async fn the_leader_purges_behind_a_member_that_always_lags() {
     let slow = leader % 3 + 1;
     // Seven entries a second, of twenty.
     cluster.set_write_time(slow, Some(Duration::from_millis(280)));
-    let purged = || -> u64 {
-        let metrics = cluster.node(leader).metrics();
-        let purged = metrics.lines().find_map(|line| line.strip_prefix("raft_purged_index "));
-        purged.unwrap().parse().unwrap()
-    };
+    let purged = || metric(&cluster.node(leader), "raft_purged_index");
     // Ends with the first purge after 400 commands, so that the result depends on no phase.
     for number in 0..1200 {
         let before = purged();

@@ -8,6 +8,7 @@ use raft_core::testing::Cluster;
 use tokio::time::{Instant, sleep};
 
 use super::distance::prepared;
+use crate::cluster::harness::metric;
 
 const MEGABIT: u64 = 1_000_000;
 
@@ -83,9 +84,7 @@ async fn a_chunk_that_takes_longer_than_the_stall_timeout_is_sent_once() {
     cluster.start(away).await;
     sleep(Duration::from_secs(60)).await;
     cluster.wait("the snapshot", || cluster.node(away).status().snapshot.is_some()).await;
-    let metrics = cluster.node(leader).metrics();
-    let sent = metrics.lines().find_map(|it| it.strip_prefix("raft_snapshot_sent_bytes_total "));
-    let sent: u64 = sent.unwrap().parse().unwrap();
+    let sent = metric(&cluster.node(leader), "raft_snapshot_sent_bytes_total");
     assert!((200_000..240_000).contains(&sent), "{sent} bytes");
 }
 

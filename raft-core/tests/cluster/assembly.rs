@@ -43,8 +43,7 @@ async fn five_nodes_started_at_once_in_any_order_form_one_cluster() {
         assert_eq!(clusters.len(), 1, "seed {seed}");
         assert!(!clusters.contains(&NONE.into()));
         assert!((0..5).all(|place| fleet.status(place).cluster_id == *clusters.first().unwrap()));
-        let command = fleet.insist(0, "first").await;
-        fleet.hold(&[&command]).await;
+        fleet.replicate(0, "first").await;
         fleet.halt_all().await;
         if begun.elapsed() > Duration::from_secs(40) {
             // A slow machine runs fewer rounds.
@@ -56,9 +55,7 @@ async fn five_nodes_started_at_once_in_any_order_form_one_cluster() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn four_of_five_wait_and_say_so_until_the_fifth_arrives() {
     let fleet = Fleet::prepare(5, 5).await;
-    for place in 0..4 {
-        fleet.start(place).await;
-    }
+    fleet.start_each(0..4).await;
     let four = "4/5 nodes seen: node-0, node-1, node-2, node-3";
     for place in 0..4 {
         fleet
@@ -116,9 +113,7 @@ async fn nodes_find_each_other_over_mutual_tls_and_no_other_authoritys_node() {
         config.tls = Some(if place == 3 { other.sign(NAME) } else { authority.sign(NAME) });
     });
     fleet.start(3).await;
-    for place in 0..2 {
-        fleet.start(place).await;
-    }
+    fleet.start_each(0..2).await;
     let two = "2/3 nodes seen: node-0, node-1";
     for place in 0..2 {
         let says =

@@ -167,9 +167,7 @@ async fn a_copy_learns_what_it_is_from_members_that_were_started_often() {
     for by in [1, 2] {
         has_met(&cluster, by, original, 2).await;
     }
-    for id in 1..=3 {
-        cluster.halt(id).await;
-    }
+    cluster.halt_each(1..=3).await;
     for id in [1, 2] {
         start_often(&cluster, id);
         cluster.start(id).await;
@@ -212,9 +210,7 @@ async fn a_member_that_is_to_give_up_what_it_has_applied_ends_instead() {
     let backups: Vec<Backup> = others.iter().map(|id| Backup::take(&cluster, *id)).collect();
     let late = cluster.propose_many(knows, "after the copies", 5).await;
     cluster.agree_on(&late).await;
-    for id in 1..=3 {
-        cluster.halt(id).await;
-    }
+    cluster.halt_each(1..=3).await;
     for backup in &backups {
         backup.put_back(&cluster);
         cluster.start(backup.of).await;
@@ -283,9 +279,7 @@ async fn two_members_whose_logs_were_cut_elect_nobody_but_the_third_that_has_eve
     for id in [1, 2] {
         has_noted_all(&cluster, id).await;
     }
-    for id in 1..=3 {
-        cluster.halt(id).await;
-    }
+    cluster.halt_each(1..=3).await;
     for id in [1, 2] {
         cut_log(&cluster, id);
         cluster.start(id).await;
@@ -355,9 +349,7 @@ async fn sound_members_form_a_majority_beside_a_wiped_one_that_starts_with_them(
     .await;
     let wiped = cluster.follower().await;
     for round in 0..5 {
-        for id in 1..=3 {
-            cluster.halt(id).await;
-        }
+        cluster.halt_each(1..=3).await;
         let _ = fs::remove_dir_all(cluster.data_dir(wiped));
         cluster.kept(wiped).with(|held| *held = StoredState::default());
         cluster.start_all().await;

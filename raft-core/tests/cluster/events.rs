@@ -83,9 +83,7 @@ async fn a_wiped_member_is_told_of_on_both_sides() {
     let leader = cluster.leader().await;
     let mut events = cluster.node(leader).events();
     told_until(&mut events, |event| *event == Event::MemberConnected { member: wiped }).await;
-    cluster.halt(wiped).await;
-    fs::remove_dir_all(cluster.data_dir(wiped)).unwrap();
-    cluster.kept(wiped).with(|held| *held = StoredState::default());
+    cluster.halt_and_wipe(wiped).await;
     cluster.start(wiped).await;
     let told =
         told_until(&mut events, |event| matches!(event, Event::Refused { by, .. } if *by == wiped))

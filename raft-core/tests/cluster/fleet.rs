@@ -14,7 +14,7 @@ use raft_core::testing::{Cluster, Tcp};
 use raft_core::{Config, Event, Node, Status};
 use tokio::time::timeout;
 
-use super::harness::{NEWCOMERS, SOON, TIMEOUT, insist, log_to_test, miss_after, wait};
+use super::harness::{NEWCOMERS, SOON, TIMEOUT, insist, log_to_test, miss_after, wait, wait_for};
 use super::journal::{Journal, Kept};
 use super::proxy::Proxy;
 
@@ -126,7 +126,11 @@ impl Fleet {
     }
 
     pub(crate) async fn start_all(&self) {
-        for place in 0..self.places.len() {
+        self.start_each(0..self.places.len()).await;
+    }
+
+    pub(crate) async fn start_each(&self, places: impl IntoIterator<Item = usize>) {
+        for place in places {
             self.start(place).await;
         }
     }
@@ -176,14 +180,8 @@ impl Fleet {
 
     /// Waits until a node leads. Returns its index.
     pub(crate) async fn leading(&self) -> usize {
-        let mut found = None;
-        wait("a leader", || {
-            let leads = |place: &usize| self.status(*place).role == Role::Leader;
-            found = self.running().into_iter().find(leads);
-            found.is_some()
-        })
-        .await;
-        found.unwrap()
+        let leads = |place: &usize| self.status(*place).role == Role::Leader;
+        wait_for("a leader", || self.running().into_iter().find(leads)).await
     }
 
     /// Waits until all running nodes follow the same leader. Returns the leader's index.
@@ -208,6 +206,13 @@ impl Fleet {
     /// Proposes a command through a node and retries until it is acknowledged.
     pub(crate) async fn insist(&self, place: usize, name: &str) -> String {
         insist(&self.node(place), name).await
+    }
+
+    /// The same, and waits until all running nodes hold the command.
+    pub(crate) async fn replicate(&self, place: usize, name: &str) -> String {
+        let command = self.insist(place, name).await;
+        self.hold(&[&command]).await;
+        command
     }
 
     /// Waits until all running nodes hold these commands.

@@ -229,14 +229,8 @@ impl Cluster {
     /// Waits until one of the running nodes is leader, whether or not the others follow it. Returns
     /// its id.
     pub(crate) async fn leading(&self) -> NodeId {
-        let mut found = None;
-        wait("a leader", || {
-            let leads = |id: &NodeId| self.node(*id).status().role == Role::Leader;
-            found = self.running().into_iter().find(leads);
-            found.is_some()
-        })
-        .await;
-        found.unwrap()
+        let leads = |id: &NodeId| self.node(*id).status().role == Role::Leader;
+        wait_for("a leader", || self.running().into_iter().find(leads)).await
     }
 
     pub(crate) fn kept(&self, id: NodeId) -> &Kept {
@@ -255,6 +249,19 @@ impl Cluster {
         timeout(TIMEOUT, self.cluster.crash(id)).await.unwrap();
     }
 
+    pub(crate) async fn halt_each(&self, ids: impl IntoIterator<Item = NodeId>) {
+        for id in ids {
+            self.halt(id).await;
+        }
+    }
+
+    /// Halts a node and deletes all its data.
+    pub(crate) async fn halt_and_wipe(&self, id: NodeId) {
+        self.halt(id).await;
+        std::fs::remove_dir_all(self.data_dir(id)).unwrap();
+        self.kept(id).with(|held| *held = Default::default());
+    }
+
     /// Lets a node form the cluster in a separate task.
     pub(crate) fn bootstrapping(&self, id: NodeId) -> JoinHandle<Result<(), BootstrapError>> {
         let node = self.node(id).clone();
@@ -263,13 +270,8 @@ impl Cluster {
 
     /// Waits until a node has asked all others at least `rounds` times whether to form the cluster.
     pub(crate) async fn asked(&self, id: NodeId, rounds: u64) {
-        wait("rounds of questions", || {
-            let metrics = self.node(id).metrics();
-            let found =
-                metrics.lines().find_map(|l| l.strip_prefix("raft_bootstrap_rounds_total "));
-            found.unwrap().parse::<u64>().unwrap() >= rounds
-        })
-        .await;
+        let asked = || metric(&self.node(id), "raft_bootstrap_rounds_total");
+        wait("rounds of questions", || asked() >= rounds).await;
     }
 
     /// Waits for a follower that knows it is a voter. A node that stops before it knows the members
@@ -277,13 +279,7 @@ impl Cluster {
     pub(crate) async fn follower(&self) -> NodeId {
         self.leader().await;
         let follows = |id: &NodeId| self.node(*id).status().role == Role::Follower;
-        let mut found = None;
-        wait("a follower", || {
-            found = self.running().into_iter().find(follows);
-            found.is_some()
-        })
-        .await;
-        found.unwrap()
+        wait_for("a follower", || self.running().into_iter().find(follows)).await
     }
 
     /// Proposes exactly this command. The leader must not change meanwhile; otherwise the outcome
@@ -312,6 +308,15 @@ impl Cluster {
     pub(crate) async fn propose_many(&self, id: NodeId, name: &str, count: usize) -> Vec<String> {
         let names: Vec<String> = (0..count).map(|number| format!("{name}-{number}")).collect();
         join_all(names.iter().map(|name| self.insist(id, name))).await
+    }
+
+    /// The same in rounds of 50 commands, so that snapshots fall due in between.
+    pub(crate) async fn propose_rounds(&self, id: NodeId, rounds: usize) -> Vec<String> {
+        let mut commands = Vec::new();
+        for round in 0..rounds {
+            commands.extend(self.propose_many(id, &format!("round-{round}"), 50).await);
+        }
+        commands
     }
 
     /// Waits until all running members hold the same commands, including `commands`, each exactly
@@ -455,9 +460,24 @@ pub(crate) async fn stays(what: &str, time: Duration, mut holds: impl FnMut() ->
 
 /// Waits until a condition holds.
 pub(crate) async fn wait(what: &str, mut holds: impl FnMut() -> bool) {
+    wait_for(what, || holds().then_some(())).await;
+}
+
+/// Waits until `find` has a result.
+pub(crate) async fn wait_for<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + TIMEOUT;
-    while !holds() {
+    loop {
+        if let Some(found) = find() {
+            return found;
+        }
         assert!(Instant::now() < deadline, "waited in vain for {what}");
         sleep(Duration::from_millis(5)).await;
     }
+}
+
+/// Returns a metric that the node must have.
+pub(crate) fn metric(node: &Node, name: &str) -> u64 {
+    let metrics = node.metrics();
+    let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    value.unwrap_or_else(|| panic!("no metric {name}")).parse().unwrap()
 }

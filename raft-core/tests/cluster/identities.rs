@@ -1,6 +1,5 @@
 //! Node identities, and the handling of nodes that claim a wrong one.
 
-use std::fs;
 use std::time::Duration;
 
 use raft_core::error::StopReason;
@@ -86,9 +85,7 @@ async fn a_cluster_of_which_a_majority_moved_at_once_comes_together_again() {
     cluster.agree_on(&commands).await;
     let leader = cluster.leader().await;
     let follower = cluster.follower().await;
-    for id in [leader, follower] {
-        cluster.halt(id).await;
-    }
+    cluster.halt_each([leader, follower]).await;
     for id in [leader, follower] {
         cluster.start_elsewhere(id).await;
     }
@@ -113,9 +110,7 @@ async fn a_wiped_node_is_refused_and_replaced_by_a_new_one_in_one_change() {
     let wiped = cluster.follower().await;
     let mut commands = cluster.propose_many(wiped, "before", 5).await;
     cluster.agree_on(&commands).await;
-    cluster.halt(wiped).await;
-    fs::remove_dir_all(cluster.data_dir(wiped)).unwrap();
-    cluster.kept(wiped).with(|held| *held = Default::default());
+    cluster.halt_and_wipe(wiped).await;
     let leader = cluster.leader().await;
     let mut events = cluster.node(leader).events();
     cluster.start(wiped).await;
@@ -136,9 +131,7 @@ async fn a_wiped_node_is_refused_and_replaced_by_a_new_one_in_one_change() {
 async fn a_node_of_another_cluster_is_told_so() {
     let mut cluster = Cluster::formed_on_tcp(steady).await;
     let foreign = cluster.follower().await;
-    cluster.halt(foreign).await;
-    fs::remove_dir_all(cluster.data_dir(foreign)).unwrap();
-    cluster.kept(foreign).with(|held| *held = Default::default());
+    cluster.halt_and_wipe(foreign).await;
     // With this member list, the node would form another cluster.
     let one_more = Member { id: 9, address: "127.0.0.1:1".into(), ..Member::default() };
     cluster.members.push(one_more);
@@ -229,9 +222,7 @@ async fn a_cluster_that_is_formed_again_at_every_start_stays_one() {
         let leader = cluster.leader().await;
         commands.extend(cluster.propose_many(leader, &format!("round-{round}"), 3).await);
         cluster.agree_on(&commands).await;
-        for id in 1..=3 {
-            cluster.halt(id).await;
-        }
+        cluster.halt_each(1..=3).await;
     }
 }
 

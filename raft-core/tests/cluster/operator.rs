@@ -79,10 +79,7 @@ async fn stopped(size: u64) -> (Cluster, Vec<String>) {
     cluster.start_all().await;
     cluster.node(1).bootstrap().await.unwrap();
     cluster.leader().await;
-    let mut commands = Vec::new();
-    for round in 0..3 {
-        commands.extend(cluster.propose_many(1, &format!("round-{round}"), 50).await);
-    }
+    let mut commands = cluster.propose_rounds(1, 3).await;
     cluster.agree_on(&commands).await;
     for id in cluster.running() {
         cluster.node(id).take_snapshot().await.unwrap();
@@ -225,9 +222,7 @@ async fn a_node_without_snapshots_is_backed_up_by_its_log_alone() {
     cluster.agree_on(&commands).await;
     let fresh = tempfile::tempdir().unwrap();
     let leader = cluster.leader().await;
-    for id in cluster.running() {
-        cluster.halt(id).await;
-    }
+    cluster.halt_each(cluster.running()).await;
     let backup = fresh.path().join("saved");
     // A killed node may not know the last committed position, but its log has the entries.
     let said = sound(&["backup", "--whole-log", text(&cluster.data_dir(leader)), text(&backup)]);

@@ -139,8 +139,7 @@ async fn when_the_initiator_dies_after_the_promises_the_others_form_its_cluster_
         voters.contains(&new) && !voters.contains(&1) && voters.len() == 3
     })
     .await;
-    let command = fleet.insist(0, "all three").await;
-    fleet.hold(&[&command]).await;
+    fleet.replicate(0, "all three").await;
     assert!(!fleet.node(1).release_promise().await.unwrap());
 }
 

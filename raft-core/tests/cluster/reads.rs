@@ -6,7 +6,7 @@ use raft_core::membership::NodeId;
 use raft_core::{Position, ReadLevel};
 use tokio::time::{Instant, timeout};
 
-use super::harness::{Cluster, TIMEOUT, steady, wait};
+use super::harness::{Cluster, TIMEOUT, metric, steady, wait};
 use super::proxy::Mode;
 
 /// A maximum age that no test reaches.
@@ -16,9 +16,7 @@ const ANY_AGE: ReadLevel = ReadLevel::Stale { max_age: Duration::from_secs(3600)
 const A_WHILE: Duration = Duration::from_millis(300);
 
 fn rounds(cluster: &Cluster, id: NodeId) -> u64 {
-    let metrics = cluster.node(id).metrics();
-    let line = metrics.lines().find_map(|line| line.strip_prefix("raft_read_rounds_total "));
-    line.unwrap().parse().unwrap()
+    metric(&cluster.node(id), "raft_read_rounds_total")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

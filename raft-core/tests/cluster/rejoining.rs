@@ -24,8 +24,7 @@ const NONE: [u8; 16] = [0; 16];
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_whose_nodes_all_come_back_at_new_addresses_has_a_leader_again() {
     let mut fleet = Fleet::formed(3, 3).await;
-    let command = fleet.insist(0, "before").await;
-    fleet.hold(&[&command]).await;
+    let command = fleet.replicate(0, "before").await;
     let cluster = fleet.cluster_ids();
     fleet.halt_all().await;
     for place in 0..3 {
@@ -48,8 +47,7 @@ async fn a_cluster_whose_nodes_all_come_back_at_new_addresses_has_a_leader_again
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_whose_volume_was_wiped_takes_its_former_place_under_another_number() {
     let fleet = Fleet::formed(3, 3).await;
-    let before = fleet.insist(0, "before").await;
-    fleet.hold(&[&before]).await;
+    let before = fleet.replicate(0, "before").await;
     let (victim, cluster) = (fleet.follower().await, fleet.cluster_ids());
     let old = fleet.status(victim).node_id;
     fleet.halt(victim).await;
@@ -112,17 +110,14 @@ async fn a_leader_that_dies_amid_a_replacement_strands_it_not() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_majority_of_wiped_nodes_forms_no_cluster_beside_those_that_remember() {
     let fleet = Fleet::formed(5, 5).await;
-    let command = fleet.insist(0, "before").await;
-    fleet.hold(&[&command]).await;
+    let command = fleet.replicate(0, "before").await;
     let cluster = *fleet.cluster_ids().first().unwrap();
     fleet.halt_all().await;
     for place in 0..3 {
         fleet.wipe(place);
     }
     // Start the wiped nodes alone first, then add those that still have their data.
-    for place in 0..3 {
-        fleet.start(place).await;
-    }
+    fleet.start_each(0..3).await;
     for place in 0..3 {
         fleet
             .tells(place, "three of five", |event| {
@@ -134,9 +129,7 @@ async fn a_majority_of_wiped_nodes_forms_no_cluster_beside_those_that_remember()
             })
             .await;
     }
-    for place in 3..5 {
-        fleet.start(place).await;
-    }
+    fleet.start_each(3..5).await;
     for place in 0..3 {
         fleet
             .tells(place, "a cluster without a quorum", |event| {
@@ -158,12 +151,9 @@ async fn a_majority_of_wiped_nodes_forms_no_cluster_beside_those_that_remember()
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn as_many_fresh_nodes_as_are_expected_wait_for_a_cluster_they_saw_once() {
     let fleet = Fleet::prepare(5, 3).await;
-    for place in 0..3 {
-        fleet.start(place).await;
-    }
+    fleet.start_each(0..3).await;
     fleet.leader().await;
-    let command = fleet.insist(0, "before").await;
-    fleet.hold(&[&command]).await;
+    let command = fleet.replicate(0, "before").await;
     let cluster = *fleet.cluster_ids().first().unwrap();
     fleet.halt_all().await;
     // Two of three disks are missing and a spare node is added: there are three fresh nodes and one
@@ -171,9 +161,7 @@ async fn as_many_fresh_nodes_as_are_expected_wait_for_a_cluster_they_saw_once() 
     let (away, found) = (fleet.data_dir(1), fleet.data_dir(1).with_file_name("found"));
     fs::rename(&away, &found).unwrap();
     fleet.wipe(0);
-    for place in [2, 0, 1, 3] {
-        fleet.start(place).await;
-    }
+    fleet.start_each([2, 0, 1, 3]).await;
     let waits = |words: &'static str| {
         move |event: &Event| match event {
             Event::Waiting { why } => why.to_string().contains(words),
@@ -256,9 +244,7 @@ async fn a_standby_gets_the_vote_of_a_member_that_is_away_for_long_and_that_beco
     fleet.adjust = Box::new(|_, config| {
         config.assembly.as_mut().unwrap().dead_after = Duration::from_secs(2);
     });
-    for place in 0..3 {
-        fleet.start(place).await;
-    }
+    fleet.start_each(0..3).await;
     fleet.leader().await;
     fleet.start(3).await;
     fleet.tells(3, "the standby to be taken in", |e| matches!(e, Event::Joined { .. })).await;
@@ -288,9 +274,7 @@ async fn two_living_nodes_of_one_name_are_told_apart() {
             assembly.name = Fleet::name(0);
         }
     });
-    for place in 0..3 {
-        fleet.start(place).await;
-    }
+    fleet.start_each(0..3).await;
     fleet.leader().await;
     let first = fleet.status(0).node_id;
     fleet.start(3).await;
@@ -310,8 +294,7 @@ async fn two_living_nodes_of_one_name_are_told_apart() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_that_lost_the_name_service_find_each_other_by_what_they_kept() {
     let mut fleet = Fleet::formed(3, 3).await;
-    let command = fleet.insist(0, "before").await;
-    fleet.hold(&[&command]).await;
+    let command = fleet.replicate(0, "before").await;
     let leader = fleet.leader().await;
     wait("the addresses to be kept", || {
         (0..3).all(|place| fleet.data_dir(place).join("addresses").exists())
@@ -330,8 +313,7 @@ async fn members_that_lost_the_name_service_find_each_other_by_what_they_kept() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_whose_addresses_were_swapped_refuse_each_other_and_are_found_again() {
     let mut fleet = Fleet::formed(3, 3).await;
-    let command = fleet.insist(0, "before").await;
-    fleet.hold(&[&command]).await;
+    let command = fleet.replicate(0, "before").await;
     fleet.halt(0).await;
     fleet.halt(1).await;
     let (one, other) = (fleet.places[0].proxy.clone(), fleet.places[1].proxy.clone());
@@ -374,8 +356,7 @@ async fn a_wiped_node_without_a_name_service_finds_its_cluster_by_asking_a_range
     });
     fleet.start_all().await;
     fleet.leader().await;
-    let command = fleet.insist(0, "before").await;
-    fleet.hold(&[&command]).await;
+    let command = fleet.replicate(0, "before").await;
     let victim = fleet.follower().await;
     let old = fleet.status(victim).node_id;
     fleet.halt(victim).await;
@@ -393,8 +374,7 @@ async fn a_wiped_node_without_a_name_service_finds_its_cluster_by_asking_a_range
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_that_lost_its_majority_goes_on_from_one_member_that_others_join_without_data() {
     let fleet = Fleet::formed(3, 3).await;
-    let command = fleet.insist(0, "before").await;
-    fleet.hold(&[&command]).await;
+    let command = fleet.replicate(0, "before").await;
     let (old, lineage) = (fleet.node(0).cluster_id(), fleet.node(0).lineage_id());
     let address = fleet.places[0].proxy.address.to_string();
     let member = Member { name: Fleet::name(0), ..Member::new(7, address) };

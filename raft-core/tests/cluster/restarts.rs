@@ -11,9 +11,7 @@ async fn a_whole_cluster_that_was_halted_comes_back_with_everything_acknowledged
     let leader = cluster.leader().await;
     let term = cluster.node(leader).status().term;
     let mut commands = cluster.propose_many(leader, "before", 100).await;
-    for id in 1..=3 {
-        cluster.halt(id).await;
-    }
+    cluster.halt_each(1..=3).await;
     cluster.start_all().await;
     let leader = cluster.leader().await;
     assert!(cluster.node(leader).status().term > term);

@@ -128,9 +128,7 @@ async fn a_session_outlives_a_restart_of_its_client_and_of_all_members() {
     assert_eq!(session.next_sequence(), 4);
     let id = session.id();
     drop(session);
-    for id in 1..=3 {
-        cluster.halt(id).await;
-    }
+    cluster.halt_each(1..=3).await;
     cluster.start_all().await;
 
     // The client has stored only the first two replies.
@@ -173,9 +171,7 @@ async fn sessions_come_along_with_a_snapshot() {
     let key = [7; 16];
     let once = cluster.node(leader).propose_once(key, "once", TIMEOUT).await.unwrap();
     let mut commands = vec!["once".to_owned()];
-    for round in 0..6 {
-        commands.extend(cluster.propose_many(leader, &format!("round-{round}"), 50).await);
-    }
+    commands.extend(cluster.propose_rounds(leader, 6).await);
     wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 50).await;
     cluster.start(away).await;
     cluster.agree_on(&commands).await;
@@ -226,9 +222,7 @@ async fn a_refusal_in_a_session_says_whether_it_is_certain() {
     assert!(!large.may_have_happened());
     // The sequence number of the refused command is released and does not block later ones.
     session.propose(Bytes::from_static(b"fits"), TIMEOUT).await.unwrap();
-    for id in [2, 3] {
-        cluster.halt(id).await;
-    }
+    cluster.halt_each([2, 3]).await;
     let lost = session.propose("lost", Duration::from_secs(2)).await.unwrap_err();
     assert!(
         matches!(lost, ProposeError::Timeout { .. } | ProposeError::NoLeader { .. }),

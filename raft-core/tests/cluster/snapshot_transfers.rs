@@ -5,15 +5,9 @@ use std::time::Duration;
 use raft_core::Config;
 use raft_core::membership::NodeId;
 
-use super::harness::{Cluster, TIMEOUT, wait};
+use super::harness::{Cluster, TIMEOUT, metric, wait};
 use super::proxy::Mode;
 use super::snapshots::{eager_and_steady, purged, snapshot_files};
-
-fn metric(cluster: &Cluster, id: NodeId, name: &str) -> u64 {
-    let metrics = cluster.node(id).metrics();
-    let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    value.unwrap_or_else(|| panic!("no metric {name}")).parse().unwrap()
-}
 
 async fn write_large(cluster: &Cluster, leader: NodeId, megabytes: u8) {
     for number in 0..megabytes {
@@ -99,7 +93,7 @@ async fn a_transfer_that_broke_off_goes_on_although_newer_snapshots_were_written
         newer = cluster.node(leader).take_snapshot().await.unwrap();
     }
     assert!(newer.index > offered.index + 150);
-    let sent_before = metric(&cluster, leader, "raft_snapshot_sent_bytes_total");
+    let sent_before = metric(&cluster.node(leader), "raft_snapshot_sent_bytes_total");
     assert_eq!(cluster.kept(away).with(|held| held.restores), 0);
 
     cluster.proxy(away).set(Mode::Pass);
@@ -114,7 +108,7 @@ async fn a_transfer_that_broke_off_goes_on_although_newer_snapshots_were_written
     let commands = cluster.propose_many(leader, "after", 5).await;
     cluster.agree_on(&commands).await;
     assert_eq!(cluster.kept(away).with(|held| held.restores), 1, "the log went on behind it");
-    let sent = metric(&cluster, leader, "raft_snapshot_sent_bytes_total") - sent_before;
+    let sent = metric(&cluster.node(leader), "raft_snapshot_sent_bytes_total") - sent_before;
     let whole = 81 << 20;
     assert!(sent <= whole - broken_off + (4 << 20), "{sent} more after {broken_off}");
     // Afterwards, the old snapshot and the log after it are no longer kept.
@@ -173,7 +167,7 @@ async fn a_snapshot_that_travels_slowly_arrives_by_one_transfer() {
     cluster.start(away).await;
     wait("the whole snapshot", || cluster.kept(away).with(|held| held.restores) == 1).await;
     assert!(began.elapsed() > stall * 2, "it was not slow");
-    let sent = metric(&cluster, leader, "raft_snapshot_sent_bytes_total");
+    let sent = metric(&cluster.node(leader), "raft_snapshot_sent_bytes_total");
     assert!(sent < (u64::from(MEGABYTES) + 4) << 20, "{sent} bytes");
     let commands = cluster.propose_many(leader, "after", 5).await;
     cluster.agree_on(&commands).await;

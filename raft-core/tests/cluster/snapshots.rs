@@ -5,7 +5,7 @@ use raft_core::error::OperatorError;
 use raft_core::membership::NodeId;
 use raft_core::{Config, ReadLevel};
 
-use super::harness::{Cluster, TIMEOUT, steady, wait};
+use super::harness::{Cluster, TIMEOUT, metric, steady, wait};
 use super::journal::StoredState;
 
 pub(super) fn eager(config: &mut Config) {
@@ -30,9 +30,7 @@ pub(super) fn snapshot_files(cluster: &Cluster, id: NodeId, extension: &str) -> 
 
 /// Returns the index of the last purged entry of a node's log.
 pub(super) fn purged(cluster: &Cluster, id: NodeId) -> u64 {
-    let metrics = cluster.node(id).metrics();
-    let line = metrics.lines().find(|line| line.starts_with("raft_purged_index ")).unwrap();
-    line.rsplit(' ').next().unwrap().parse().unwrap()
+    metric(&cluster.node(id), "raft_purged_index")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -46,10 +44,7 @@ async fn a_node_behind_the_log_catches_up_through_a_snapshot() {
     let away = cluster.follower().await;
     cluster.halt(away).await;
     let leader = cluster.leader().await;
-    let mut commands = Vec::new();
-    for round in 0..6 {
-        commands.extend(cluster.propose_many(leader, &format!("round-{round}"), 50).await);
-    }
+    let mut commands = cluster.propose_rounds(leader, 6).await;
     wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 50).await;
     cluster.start(away).await;
     commands.extend(cluster.propose_many(away, "after", 5).await);
@@ -125,10 +120,7 @@ async fn a_snapshot_is_written_on_request() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lost_state_machine_is_rebuilt_from_snapshot_and_log() {
     let cluster = Cluster::formed(eager_and_steady).await;
-    let mut commands = Vec::new();
-    for round in 0..4 {
-        commands.extend(cluster.propose_many(1, &format!("round-{round}"), 50).await);
-    }
+    let mut commands = cluster.propose_rounds(1, 4).await;
     cluster.agree_on(&commands).await;
     let victim = cluster.follower().await;
     wait("a snapshot", || cluster.node(victim).status().snapshot.is_some()).await;
@@ -144,10 +136,7 @@ async fn a_lost_state_machine_is_rebuilt_from_snapshot_and_log() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_snapshot_is_set_aside_and_replaced() {
     let cluster = Cluster::formed(eager_and_steady).await;
-    let mut commands = Vec::new();
-    for round in 0..4 {
-        commands.extend(cluster.propose_many(1, &format!("round-{round}"), 50).await);
-    }
+    let mut commands = cluster.propose_rounds(1, 4).await;
     cluster.agree_on(&commands).await;
     let victim = cluster.follower().await;
     wait("a snapshot", || cluster.node(victim).status().snapshot.is_some()).await;

@@ -1,5 +1,3 @@
-use std::fs;
-
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
 use raft_core::membership::cluster_id;
@@ -208,9 +206,7 @@ async fn a_node_whose_data_was_wiped_is_refused_under_its_old_number() {
     let victim = cluster.follower().await;
     let commands = cluster.propose_many(victim, "before", 5).await;
     cluster.agree_on(&commands).await;
-    cluster.halt(victim).await;
-    fs::remove_dir_all(cluster.data_dir(victim)).unwrap();
-    cluster.kept(victim).with(|held| *held = Default::default());
+    cluster.halt_and_wipe(victim).await;
     cluster.start(victim).await;
     let mut events = cluster.node(victim).events();
     let survivors: Vec<u64> = cluster.running().into_iter().filter(|id| *id != victim).collect();
@@ -234,9 +230,7 @@ async fn a_majority_of_wiped_nodes_forms_no_new_cluster_beside_the_one_that_reme
     let commands = cluster.propose_many(1, "before", 5).await;
     cluster.agree_on(&commands).await;
     for id in [2, 3] {
-        cluster.halt(id).await;
-        fs::remove_dir_all(cluster.data_dir(id)).unwrap();
-        cluster.kept(id).with(|held| *held = Default::default());
+        cluster.halt_and_wipe(id).await;
     }
     for id in [2, 3] {
         cluster.start(id).await;
@@ -263,9 +257,7 @@ async fn a_majority_of_wiped_nodes_forms_no_new_cluster_while_the_one_that_remem
     cluster.agree_on(&commands).await;
     cluster.halt(1).await;
     for id in [2, 3] {
-        cluster.halt(id).await;
-        fs::remove_dir_all(cluster.data_dir(id)).unwrap();
-        cluster.kept(id).with(|held| *held = Default::default());
+        cluster.halt_and_wipe(id).await;
     }
     for id in [2, 3] {
         cluster.start(id).await;

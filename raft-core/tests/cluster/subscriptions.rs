@@ -1,11 +1,11 @@
 use futures_util::StreamExt as _;
+use raft_core::Position;
 use raft_core::command::{AppliedCommand, Subscription};
 use raft_core::error::{ProposeError, SubscriptionError};
 use raft_core::membership::NodeId;
-use raft_core::{Node, Position};
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT, steady, wait};
+use super::harness::{Cluster, TIMEOUT, metric, steady, wait};
 use super::proxy::Mode;
 use super::snapshots::eager_and_steady;
 
@@ -29,12 +29,6 @@ async fn following(subscription: &mut Subscription, count: usize) -> Vec<String>
 fn applied(cluster: &Cluster, id: NodeId) -> Vec<String> {
     let commands = cluster.kept(id).commands();
     commands.iter().map(|command| String::from_utf8(command.to_vec()).unwrap()).collect()
-}
-
-fn metric(node: &Node, name: &str) -> u64 {
-    let metrics = node.metrics();
-    let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    value.unwrap().parse().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -142,9 +136,7 @@ async fn a_command_that_a_session_repeats_or_refuses_is_not_told() {
         assert_eq!(following(&mut all, 2).await, ["applied", "last"]);
     }
     drop(node);
-    for id in 1..=3 {
-        cluster.halt(id).await;
-    }
+    cluster.halt_each(1..=3).await;
     cluster.start_all().await;
     cluster.propose_once(1, "later").await;
     for id in 1..=3 {
@@ -158,9 +150,7 @@ async fn a_subscriber_learns_what_the_log_has_let_go_of() {
     let cluster = Cluster::formed(eager_and_steady).await;
     let leader = cluster.leader().await;
     let mut behind = cluster.node(leader).subscribe(Some(Position::default()));
-    for round in 0..6 {
-        cluster.propose_many(leader, &format!("round-{round}"), 50).await;
-    }
+    cluster.propose_rounds(leader, 6).await;
     wait("a purge", || metric(&cluster.node(leader), "raft_purged_index") > 50).await;
     let oldest = |refused: SubscriptionError| match refused {
         SubscriptionError::Purged { resume_from } => resume_from,
@@ -219,9 +209,7 @@ async fn a_subscriber_of_a_member_that_gets_a_snapshot_does_not_leap_silently() 
     let start = subscription.position();
     let leader = cluster.leader().await;
     cluster.proxy(behind).set(Mode::Cut);
-    for round in 0..6 {
-        cluster.propose_many(leader, &format!("round-{round}"), 50).await;
-    }
+    cluster.propose_rounds(leader, 6).await;
     wait("a purge", || metric(&cluster.node(leader), "raft_purged_index") > start.index + 20).await;
     cluster.proxy(behind).set(Mode::Pass);
     wait("a snapshot", || cluster.kept(behind).with(|held| held.restores) > 0).await;

@@ -33,6 +33,13 @@ async fn client(members: &[&Member]) -> Client {
     Client::connect(config(&addresses), TIMEOUT).await.unwrap()
 }
 
+/// Starts a single member, and connects a client to it.
+async fn alone(reply: Reply) -> (Member, Client) {
+    let member = Member::start(1, reply).await;
+    let client = client(&[&member]).await;
+    (member, client)
+}
+
 fn applied(index: u64) -> Applied {
     Applied::new(Position { term: 3, index }, COMMAND, false)
 }
@@ -182,8 +189,7 @@ async fn a_member_that_has_stopped_is_left_for_the_next_one() {
 
 #[tokio::test]
 async fn what_the_leader_refuses_is_told_with_its_reason_and_did_not_happen() {
-    let leader = Member::start(1, Reply::Refused(Reason::TooLarge)).await;
-    let client = client(&[&leader]).await;
+    let (leader, client) = alone(Reply::Refused(Reason::TooLarge)).await;
     let error = client.propose(COMMAND, TIMEOUT).await.unwrap_err();
     assert!(matches!(error, ProposeError::TooLarge { .. }) && !error.may_have_happened());
     leader.now(Reply::Refused(Reason::Overloaded));
@@ -204,8 +210,7 @@ async fn what_the_leader_refuses_is_told_with_its_reason_and_did_not_happen() {
 
 #[tokio::test]
 async fn a_leader_that_never_answers_costs_the_deadline_and_the_outcome_is_unknown() {
-    let silent = Member::start(1, Reply::Never).await;
-    let client = client(&[&silent]).await;
+    let (_silent, client) = alone(Reply::Never).await;
     let error = client.propose(COMMAND, SOON).await.unwrap_err();
     assert!(error.may_have_happened(), "{error}");
     let error = client.read_index(SOON).await.unwrap_err();
@@ -216,8 +221,7 @@ async fn a_leader_that_never_answers_costs_the_deadline_and_the_outcome_is_unkno
 /// outcome that the member knows.
 #[tokio::test]
 async fn a_member_is_given_less_time_than_its_caller_has() {
-    let leader = Member::start(1, Reply::Applied).await;
-    let client = client(&[&leader]).await;
+    let (leader, client) = alone(Reply::Applied).await;
     let told = (TIMEOUT - Duration::from_secs(1)).as_millis() as u64;
     client.propose(COMMAND, TIMEOUT).await.unwrap();
     assert!(leader.told_ms() <= told, "{} ms", leader.told_ms());
@@ -293,8 +297,7 @@ async fn the_addresses_that_worked_are_kept_for_the_next_start() {
 
 #[tokio::test]
 async fn a_hundred_calls_at_once_share_one_connection() {
-    let leader = Member::start(1, Reply::Applied).await;
-    let client = client(&[&leader]).await;
+    let (leader, client) = alone(Reply::Applied).await;
     let mut calls = tokio::task::JoinSet::new();
     for _ in 0..100 {
         let client = client.clone();
@@ -307,8 +310,7 @@ async fn a_hundred_calls_at_once_share_one_connection() {
 
 #[tokio::test]
 async fn replies_find_their_commands_whatever_their_order() {
-    let leader = Member::start(1, Reply::Applied).await;
-    let client = client(&[&leader]).await;
+    let (leader, client) = alone(Reply::Applied).await;
     let commands: Vec<Bytes> = (0..1000).map(|n| Bytes::from(format!("command {n}"))).collect();
     let outcomes = client.propose_batch(commands.clone(), TIMEOUT).await;
     let replies: Vec<Bytes> = outcomes.into_iter().map(|outcome| outcome.unwrap().reply).collect();
@@ -318,8 +320,7 @@ async fn replies_find_their_commands_whatever_their_order() {
 
 #[tokio::test]
 async fn a_stream_of_commands_is_taken_no_faster_than_it_is_answered() {
-    let silent = Member::start(1, Reply::Never).await;
-    let client = client(&[&silent]).await;
+    let (_silent, client) = alone(Reply::Never).await;
     let taken = AtomicUsize::new(0);
     let commands = stream::repeat_with(|| {
         taken.fetch_add(1, Ordering::SeqCst);
@@ -333,8 +334,7 @@ async fn a_stream_of_commands_is_taken_no_faster_than_it_is_answered() {
 
 #[tokio::test]
 async fn a_command_of_a_session_is_sent_again_under_its_number_until_it_is_answered() {
-    let lossy = Member::start(1, Reply::Applied).await;
-    let client = client(&[&lossy]).await;
+    let (lossy, client) = alone(Reply::Applied).await;
     let session = client.open_session(TIMEOUT).await.unwrap();
     lossy.now(Reply::Status(Code::Unavailable));
     let proposing = tokio::spawn({
@@ -359,8 +359,7 @@ async fn a_command_of_a_session_is_sent_again_under_its_number_until_it_is_answe
 
 #[tokio::test]
 async fn a_session_goes_on_where_its_owner_ended() {
-    let leader = Member::start(1, Reply::Applied).await;
-    let client = client(&[&leader]).await;
+    let (leader, client) = alone(Reply::Applied).await;
     let session = client.open_session_as([5; 16], TIMEOUT).await.unwrap();
     session.propose(COMMAND, TIMEOUT).await.unwrap();
     let next = session.next_sequence();
@@ -372,8 +371,7 @@ async fn a_session_goes_on_where_its_owner_ended() {
 
 #[tokio::test]
 async fn a_session_that_expired_is_told_and_that_of_somebody_before_may_have_had_the_command() {
-    let leader = Member::start(1, Reply::Applied).await;
-    let client = client(&[&leader]).await;
+    let (leader, client) = alone(Reply::Applied).await;
     let named = client.open_session_as("a name", TIMEOUT).await.unwrap();
     leader.now(Reply::Refused(Reason::SessionExpired));
     for (session, proposed) in [(&named, false), (&client.resume_session([5; 16].into(), 7), true)]
@@ -386,8 +384,7 @@ async fn a_session_that_expired_is_told_and_that_of_somebody_before_may_have_had
 
 #[tokio::test]
 async fn a_session_that_the_cluster_forgot_is_opened_anew_once_for_all_its_commands() {
-    let leader = Member::start(1, Reply::Applied).await;
-    let client = client(&[&leader]).await;
+    let (leader, client) = alone(Reply::Applied).await;
     let session = client.open_session(TIMEOUT).await.unwrap();
     let (old, commands) = (session.id(), 20);
     session.propose(COMMAND, TIMEOUT).await.unwrap();
@@ -410,8 +407,7 @@ async fn a_session_that_the_cluster_forgot_is_opened_anew_once_for_all_its_comma
 
 #[tokio::test]
 async fn what_may_have_happened_in_a_forgotten_session_is_not_proposed_in_the_next() {
-    let leader = Member::start(1, Reply::Applied).await;
-    let client = client(&[&leader]).await;
+    let (leader, client) = alone(Reply::Applied).await;
     let session = client.open_session(TIMEOUT).await.unwrap();
     leader.now(Reply::Status(Code::Unavailable));
     let proposing = tokio::spawn({
@@ -430,8 +426,7 @@ async fn what_may_have_happened_in_a_forgotten_session_is_not_proposed_in_the_ne
 #[tokio::test]
 async fn a_refusal_does_not_deny_that_an_earlier_attempt_may_have_succeeded() {
     for refusal in [Reason::VersionNotReadable, Reason::TooLarge] {
-        let leader = Member::start(1, Reply::Applied).await;
-        let client = client(&[&leader]).await;
+        let (leader, client) = alone(Reply::Applied).await;
         let session = client.open_session(TIMEOUT).await.unwrap();
         leader.now(Reply::Status(Code::Unavailable));
         let proposing = tokio::spawn({
@@ -450,8 +445,7 @@ async fn a_refusal_does_not_deny_that_an_earlier_attempt_may_have_succeeded() {
 
 #[tokio::test]
 async fn a_session_whose_leader_never_answers_costs_the_deadline() {
-    let silent = Member::start(1, Reply::Never).await;
-    let client = client(&[&silent]).await;
+    let (_silent, client) = alone(Reply::Never).await;
     let session = client.resume_session([5; 16].into(), 1);
     let error = session.propose(COMMAND, SOON).await.unwrap_err();
     assert!(error.may_have_happened(), "{error}");

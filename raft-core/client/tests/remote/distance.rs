@@ -13,7 +13,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-use crate::real_member::{TIMEOUT, credentials, single_node};
+use crate::real_member::{TIMEOUT, single_node};
+use crate::tls::credentials;
 
 #[derive(Default)]
 struct Link {

@@ -10,7 +10,8 @@ use raft_core::membership::Assembly;
 use raft_core_client::{Client, ClientConfig};
 use raft_core_discovery::{Discovery, DnsAlias};
 
-use crate::real_member::{Echo, credentials};
+use crate::real_member::Echo;
+use crate::tls::credentials;
 
 /// Variable that is set within the namespaces.
 const INSIDE: &str = "TEST_HAS_OWN_NAME_SERVERS";

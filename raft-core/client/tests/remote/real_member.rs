@@ -13,11 +13,11 @@ use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records
 use raft_core::{Config, Node, Tls};
 use raft_core_client::{Client, ClientConfig, ConnectError, ProposeError};
 use raft_core_discovery::Discovery;
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use tokio::time::timeout;
 
+use crate::tls::credentials;
+
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
-const NAME: &str = "telegraph-manager";
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
@@ -60,24 +60,6 @@ impl OnDiskStateMachine for Echo {
     fn reset(&mut self) -> Result<(), MachineError> {
         *self = Echo::default();
         Ok(())
-    }
-}
-
-pub(crate) fn credentials() -> Tls {
-    let mut authority = CertificateParams::new(Vec::new()).unwrap();
-    authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let authority_key = KeyPair::generate().unwrap();
-    let ca = authority.self_signed(&authority_key).unwrap();
-    let issuer = Issuer::new(authority, authority_key);
-    let key = KeyPair::generate().unwrap();
-    let params = CertificateParams::new(vec![NAME.to_owned()]).unwrap();
-    let certificate = params.signed_by(&key, &issuer).unwrap();
-    Tls {
-        ca_pem: ca.pem().into_bytes(),
-        cert_pem: certificate.pem().into_bytes(),
-        key_pem: key.serialize_pem().into_bytes(),
-        server_name: NAME.to_owned(),
-        files: None,
     }
 }
 

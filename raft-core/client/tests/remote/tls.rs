@@ -48,6 +48,11 @@ impl Authority {
     }
 }
 
+/// Returns the credentials of a member, from an authority of its own.
+pub(crate) fn credentials() -> Tls {
+    Authority::new().issue(NAME)
+}
+
 /// Runs a TLS server that reports the first decrypted bytes of each connection.
 async fn listen(
     authority: &Authority,
