@@ -2,7 +2,7 @@
 
 pub mod backup;
 mod container;
-pub mod export;
+pub(crate) mod export;
 #[cfg(feature = "fuzzing")]
-pub mod fuzzing;
+pub(crate) mod fuzzing;
 mod html;

@@ -3,12 +3,12 @@
 
 pub mod account;
 pub mod arguments;
-pub mod contacts;
+pub(crate) mod contacts;
 pub mod conversations;
 pub mod entry;
 pub mod files;
 pub mod history;
-pub mod markdown;
+pub(crate) mod markdown;
 pub mod messages;
 pub mod status;
 pub mod storage;

@@ -17,7 +17,7 @@ use crate::socket::control;
 use crate::text::language::t;
 
 /// Delay between two attempts to open a profile that another command holds.
-pub const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Opens the profile. Waits while another command holds it, but not for `telegraph run`, which
 /// stays.

@@ -292,8 +292,7 @@ impl Profile {
         read_file(&path).map_err(|source| ProfileError::Io { doing: "read", path, source })
     }
 
-    #[doc(hidden)]
-    pub fn remove(&self, name: &str) -> Result<(), ProfileError> {
+    pub(crate) fn remove(&self, name: &str) -> Result<(), ProfileError> {
         let path = self.directory.join(name);
         remove_unsynced(&RealDisk, &path).map_err(|source| ProfileError::Io {
             doing: "remove",

@@ -59,8 +59,7 @@ impl Trust {
     }
 
     /// Returns the fingerprints of the trusted authorities, as managers print them.
-    #[doc(hidden)]
-    pub fn fingerprints(&self) -> Vec<String> {
+    pub(crate) fn fingerprints(&self) -> Vec<String> {
         match self {
             Self::Authority(pem) => {
                 CertificateDer::pem_slice_iter(&text::pem(pem).unwrap_or_default())

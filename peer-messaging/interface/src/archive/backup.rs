@@ -25,7 +25,7 @@ const FILES: [&str; 5] = ["profile.toml", "vault.json", "config.toml", AUTHORITY
 /// Settings that name something of the old machine.
 const LOCAL_SETTINGS: [&str; 4] = ["ca", "password-file", "listen", "advertise"];
 
-pub fn write(
+pub(crate) fn write(
     profile: &Profile,
     messenger: &Messenger,
     owner: &ContactLink,

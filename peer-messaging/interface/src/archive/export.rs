@@ -55,7 +55,7 @@ pub struct Imported {
 }
 
 /// Writes contacts, messages and files, encrypted.
-pub fn encrypted(
+pub(crate) fn encrypted(
     messenger: &Messenger,
     owner: &ContactLink,
     path: &Path,
@@ -96,7 +96,7 @@ pub fn encrypted(
 }
 
 /// Writes one message on each line.
-pub fn json_lines(messenger: &Messenger, path: &Path) -> Result<Exported, ClientError> {
+pub(crate) fn json_lines(messenger: &Messenger, path: &Path) -> Result<Exported, ClientError> {
     local_file::create(path, 0, |file| {
         for_each_page(messenger, path, |_, page, _| {
             file.write_all(lines(&page.messages).as_bytes()).map_err(failed(path))
@@ -105,7 +105,7 @@ pub fn json_lines(messenger: &Messenger, path: &Path) -> Result<Exported, Client
 }
 
 /// Writes a page with all conversations.
-pub fn html(
+pub(crate) fn html(
     messenger: &Messenger,
     owner: &ContactLink,
     path: &Path,
@@ -121,7 +121,7 @@ pub fn html(
 }
 
 /// Adds what is missing. After an interruption, another call adds the rest.
-pub fn import(
+pub(crate) fn import(
     messenger: &Messenger,
     own: &ContactLink,
     path: &Path,

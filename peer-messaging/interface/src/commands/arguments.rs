@@ -47,7 +47,7 @@ impl FromStr for MessageRef {
 }
 
 impl TargetStage {
-    pub fn stage(self) -> DeliveryStage {
+    pub(crate) fn stage(self) -> DeliveryStage {
         match self {
             Self::Pending => DeliveryStage::Pending,
             Self::Sent => DeliveryStage::Sent,

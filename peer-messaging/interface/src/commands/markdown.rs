@@ -5,7 +5,7 @@ use pulldown_cmark::{Event, Options, Parser, Tag};
 
 /// Converts `**bold**`, `*italic*`, `~~strikethrough~~` and code in backticks (CommonMark). All
 /// other characters stay as they were typed.
-pub fn parse(typed: &str) -> NewMessage {
+pub(crate) fn parse(typed: &str) -> NewMessage {
     let (mut is_mark, mut found) = (vec![false; typed.len()], Vec::new());
     for (event, range) in Parser::new_ext(typed, Options::ENABLE_STRIKETHROUGH).into_offset_iter() {
         let run = |mark| typed[range.clone()].bytes().take_while(|byte| *byte == mark).count();

@@ -204,7 +204,7 @@ impl SendStatus {
     }
 
     /// Returns the exit code. A message that did not reach the requested stage is not a success.
-    pub fn exit_code(&self) -> u8 {
+    pub(crate) fn exit_code(&self) -> u8 {
         match &self.progress.cause {
             _ if self.done => 0,
             Some(cause) if cause.code == "not-accepted" => error::NOT_ACCEPTED,

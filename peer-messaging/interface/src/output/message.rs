@@ -36,12 +36,12 @@ pub fn progress(progress: &Progress) -> String {
 }
 
 /// Returns a username with its nickname. The username stays, because commands take only that.
-pub fn name(username: &str, nickname: Option<&str>) -> String {
+pub(crate) fn name(username: &str, nickname: Option<&str>) -> String {
     nickname.map_or(username.to_owned(), |nickname| format!("{nickname} ({username})"))
 }
 
 /// Returns what there is to say about a message besides its text, after a space; or nothing.
-pub fn notes(row: &MessageRow) -> String {
+pub(crate) fn notes(row: &MessageRow) -> String {
     let notes = [
         match &row.content {
             ContentRow::Text => None,

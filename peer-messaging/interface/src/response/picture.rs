@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Maximum size of a picture in bytes: as a file, and decoded.
-pub const MAX_FILE_BYTES: u64 = 64 << 20;
+pub(crate) const MAX_FILE_BYTES: u64 = 64 << 20;
 const MAX_DECODED_BYTES: u64 = 256 << 20;
 /// Maximum size of a thumbnail in pixels. A character shows two, one above the other.
 const THUMBNAIL: (u32, u32) = (72, 48);
@@ -21,7 +21,7 @@ pub struct Thumbnail {
 }
 
 /// Returns media type, width and height, if the file is a picture.
-pub fn describe(file: impl BufRead + Seek) -> Option<(&'static str, (u32, u32))> {
+pub(crate) fn describe(file: impl BufRead + Seek) -> Option<(&'static str, (u32, u32))> {
     let reader = reader(file)?;
     Some((reader.format()?.to_mime_type(), reader.into_dimensions().ok()?))
 }
@@ -37,7 +37,7 @@ fn reader<R: BufRead + Seek>(file: R) -> Option<ImageReader<R>> {
 
 impl Thumbnail {
     /// Decodes a picture, or the first frame of an animation. Blocks.
-    pub fn of(file: impl Read) -> Option<Self> {
+    pub(crate) fn of(file: impl Read) -> Option<Self> {
         let mut bytes = Vec::new();
         file.take(MAX_FILE_BYTES + 1)
             .read_to_end(&mut bytes)
@@ -66,7 +66,7 @@ impl Thumbnail {
     }
 
     /// Draws with half blocks in direct colour (ITU-T T.416), or with shades.
-    pub fn draw(&self, in_colour: bool) -> String {
+    pub(crate) fn draw(&self, in_colour: bool) -> String {
         let cell = |(top, bottom): (&[u8; 3], &[u8; 3])| {
             let colour = |[red, green, blue]: [u8; 3]| format!("2;{red};{green};{blue}");
             let light: usize = top.iter().chain(bottom).copied().map(usize::from).sum();

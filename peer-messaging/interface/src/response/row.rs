@@ -9,7 +9,7 @@ use peer_messaging::{Correspondent, DeliveryStage, Direction, Message, Messenger
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use crate::response::row::account::{DeviceRow, PeerRow, SessionRow};
+pub(crate) use crate::response::row::account::{DeviceRow, PeerRow, SessionRow};
 use crate::text::language::{Phrase, phrase};
 
 /// One message of the history.
@@ -296,7 +296,7 @@ pub fn is_request(conversation: &Conversation) -> bool {
 
 impl MessageRow {
     /// Describes a message, with what only the running messenger knows about its delay.
-    pub fn explained(messenger: &Messenger, message: &Message) -> Self {
+    pub(crate) fn explained(messenger: &Messenger, message: &Message) -> Self {
         let row = Self::from(message);
         Self { progress: row.progress.explained(messenger, &message.with), ..row }
     }
@@ -373,7 +373,7 @@ impl Progress {
     }
 
     /// Adds the reason of a message that is pending because `who` is outdated or gone.
-    pub fn explained(self, messenger: &Messenger, who: &Correspondent) -> Self {
+    pub(crate) fn explained(self, messenger: &Messenger, who: &Correspondent) -> Self {
         let cause = match &who.account_id {
             _ if self.stage != "pending" => return self,
             it if messenger.is_gone(it) => phrase!("contact-gone", who),

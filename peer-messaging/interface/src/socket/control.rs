@@ -111,7 +111,7 @@ impl ControlServer {
         self.shutdown().await;
     }
 
-    /// Stops listening. Running commands get [`SHUTDOWN_TIMEOUT`] to be answered: one of them may
+    /// Stops listening. Running commands get `SHUTDOWN_TIMEOUT` to be answered: one of them may
     /// be waiting until the recipient reads a message.
     pub async fn shutdown(self) {
         self.stop.cancel();

@@ -66,7 +66,7 @@ pub fn updates(messenger: Messenger, after: u64) -> BoxStream<'static, Update> {
 }
 
 /// Returns the events without a cursor, from now on.
-pub fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'static, EventRow> {
+pub(crate) fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'static, EventRow> {
     let live = stream::unfold(
         (messenger.events(), messenger.clone()),
         |(mut events, messenger)| async move {

@@ -42,7 +42,7 @@ pub fn preview(text: &str) -> String {
 
 /// Returns the first characters of a text on one line. An emoji, or a letter with its marks, counts
 /// as one and stays whole.
-pub fn beginning(text: &str, characters: usize) -> String {
+pub(crate) fn beginning(text: &str, characters: usize) -> String {
     let end = text.grapheme_indices(true).nth(characters).map_or(text.len(), |(at, _)| at);
     let end = text.floor_char_boundary(end.min(characters * CHARACTER_BYTES));
     on_one_line(&join_lines(&text[..end], " ")) + if end < text.len() { "…" } else { "" }
@@ -54,7 +54,7 @@ pub fn join_lines(text: &str, separator: &str) -> String {
 }
 
 /// Returns a text in quotation marks that it cannot end itself.
-pub fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 

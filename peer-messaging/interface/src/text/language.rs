@@ -69,7 +69,7 @@ impl Language {
     }
 
     /// Returns the language of the locale (POSIX.1, section 8.2).
-    pub fn of_locale() -> Self {
+    pub(crate) fn of_locale() -> Self {
         let set = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         let locale =
             ["LC_ALL", "LC_MESSAGES", "LANG"].into_iter().find_map(set).unwrap_or_default();
@@ -100,7 +100,7 @@ impl Language {
 }
 
 impl Phrase {
-    pub fn english(&self) -> String {
+    pub(crate) fn english(&self) -> String {
         Language::English.text(self).unwrap_or_else(|| self.code.clone())
     }
 }

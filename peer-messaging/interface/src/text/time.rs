@@ -28,17 +28,17 @@ pub fn local(unix_ms: u64, format: &str) -> String {
 }
 
 /// Returns date and time, such as `2026-11-23 21:08`.
-pub fn date_and_clock(unix_ms: u64) -> String {
+pub(crate) fn date_and_clock(unix_ms: u64) -> String {
     local(unix_ms, "%F %R")
 }
 
 /// Returns only the time, such as `21:08`, for today, and date and time for any other day.
-pub fn clock(unix_ms: u64) -> String {
+pub(crate) fn clock(unix_ms: u64) -> String {
     local(unix_ms, if local(unix_ms, "%F") == local(now(), "%F") { "%R" } else { "%F %R" })
 }
 
 /// Returns date and time with seconds and offset, such as `2026-11-23 21:08:05 +09:00`.
-pub fn precise(unix_ms: u64) -> String {
+pub(crate) fn precise(unix_ms: u64) -> String {
     local(unix_ms, "%F %T %:z")
 }
 
@@ -48,7 +48,7 @@ pub fn in_utc(unix_ms: u64) -> String {
 }
 
 /// Converts the time in a reply, from [`in_utc`] or in RFC 3339.
-pub fn localized(text: &str) -> Option<String> {
+pub(crate) fn localized(text: &str) -> Option<String> {
     let time = DateTime::parse_from_rfc3339(text).map(|it| it.naive_utc());
     let time = time.or_else(|_| NaiveDateTime::parse_from_str(text, "%F %T UTC")).ok()?;
     Some(date_and_clock(time.and_utc().timestamp_millis().try_into().ok()?))

@@ -108,6 +108,7 @@ impl Password {
 
     /// Does the same with any labels and any kind of prompt. A password that is too short is
     /// rejected before the second prompt.
+    #[doc(hidden)]
     pub fn prompt_new_with(
         label: &str,
         second_label: &str,

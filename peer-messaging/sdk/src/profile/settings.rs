@@ -110,8 +110,7 @@ impl Settings {
         })
     }
 
-    #[doc(hidden)]
-    pub fn to_toml(&self) -> Result<String, SettingsError> {
+    pub(crate) fn to_toml(&self) -> Result<String, SettingsError> {
         let file = File {
             version: VERSION,
             device_id: self.device_id.to_string(),

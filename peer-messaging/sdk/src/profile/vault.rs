@@ -12,8 +12,7 @@ const VERSION: u32 = 1;
 const NONCE_BYTES: usize = 24;
 
 /// Key of 32 bytes, wiped when dropped.
-#[doc(hidden)]
-pub type Key = Zeroizing<[u8; 32]>;
+pub(crate) type Key = Zeroizing<[u8; 32]>;
 
 /// Error of the vault.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -200,8 +199,7 @@ pub(crate) fn seal(key: &[u8; 32], purpose: &str, plain: &[u8]) -> Result<Base64
     Ok(Base64([nonce.as_slice(), &sealed].concat()))
 }
 
-#[doc(hidden)]
-pub fn open(
+pub(crate) fn open(
     key: &[u8; 32],
     purpose: &str,
     sealed: &Base64,

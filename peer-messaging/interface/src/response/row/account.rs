@@ -41,7 +41,7 @@ pub struct SessionRow {
 
 impl PeerRow {
     /// Converts an entry from the managers' list. `own` is the id of the requesting account.
-    pub fn from_peer(own: Option<&str>, peer: rest::Peer) -> Self {
+    pub(crate) fn from_peer(own: Option<&str>, peer: rest::Peer) -> Self {
         let address = peer.ip.zip(peer.port).map(|(ip, port)| {
             if ip.contains(':') { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") }
         });
