@@ -102,8 +102,7 @@ impl Password {
     /// Prompts for a new password, with `what` as its name ("Password") and with the minimum
     /// length. Prompts twice, and fails when the two entries differ.
     pub fn prompt_new(what: &str) -> Result<Self, PasswordError> {
-        let rule = format!("at least {0} bytes, such as {0} letters", MIN_PASSWORD_BYTES);
-        Self::prompt_new_with(&format!("{what} ({rule}): "), "The same again: ", Self::prompt)
+        Self::prompt_new_with(&with_rule(what), "The same again: ", Self::prompt)
     }
 
     /// Does the same with any labels and any kind of prompt. A password that is too short is
@@ -206,6 +205,10 @@ impl fmt::Debug for Password {
     }
 }
 
+fn with_rule(what: &str) -> String {
+    format!("{what} (at least {MIN_PASSWORD_BYTES} bytes, such as {MIN_PASSWORD_BYTES} letters): ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -220,7 +223,7 @@ mod tests {
     #[test]
     fn a_new_password_s_rule_comes_with_the_first_question_and_before_the_second() {
         let mut asked = Vec::new();
-        let short = Password::prompt_new_with("Password", "Again", |label| {
+        let short = Password::prompt_new_with(&with_rule("Password"), "Again", |label| {
             asked.push(label.to_owned());
             Password::new("short")
         });
