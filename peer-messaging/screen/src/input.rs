@@ -1,5 +1,6 @@
 //! Effects of keys, of the mouse and of pasted text.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use crossterm::clipboard::CopyToClipboard;
@@ -7,7 +8,7 @@ use crossterm::event::{
     Event, KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind,
 };
 use peer_messaging::MAX_TEXT_BYTES;
-use ratatui_textarea::TextArea;
+use ratatui_textarea::{CursorMove, TextArea};
 use telegraph_interface::commands::Request;
 use telegraph_interface::commands::arguments::{MessageRef, TargetStage};
 use telegraph_interface::commands::conversations::Connect;
@@ -18,6 +19,7 @@ use telegraph_interface::text::language::t;
 use telegraph_interface::view::timeline::Position;
 use telegraph_sdk::error::ClientError;
 use tokio::time::Instant;
+use unicode_segmentation::UnicodeSegmentation;
 
 use crate::keymap::Action;
 use crate::overlay::{Overlay, Target};
@@ -71,7 +73,7 @@ impl Chat {
             }
             _ if control('u') => self.change(TextArea::delete_line_by_head),
             _ if control('z') => self.change(TextArea::undo),
-            _ => self.change(|editor| editor.input(key)),
+            _ => self.change(|editor| pass_key(editor, key)),
         }
         Ok(())
     }
@@ -224,5 +226,67 @@ impl Chat {
             Target::MoreHits(search) => self.start(Request::Search(search)),
         }
         Ok(())
+    }
+}
+
+/// Passes a key to the editor, which by itself steps and erases by code point and so splits emoji.
+fn pass_key(editor: &mut TextArea<'_>, key: KeyEvent) -> bool {
+    let jump = |editor: &mut TextArea<'_>, column: usize| {
+        editor.move_cursor(CursorMove::Jump(editor.cursor().0 as u16, column as u16));
+    };
+    let from = editor.cursor();
+    let erased_to = match (key.code, key.modifiers - KeyModifiers::SHIFT) {
+        _ if editor.selection_range().is_some_and(|(start, end)| start != end) => None,
+        (KeyCode::Backspace, KeyModifiers::NONE) | (KeyCode::Char('h'), KeyModifiers::CONTROL) => {
+            cluster_around(editor, from.1.saturating_sub(1)).map(|it| it.start)
+        }
+        (KeyCode::Delete, KeyModifiers::NONE) | (KeyCode::Char('d'), KeyModifiers::CONTROL) => {
+            cluster_around(editor, from.1 + 1).map(|it| it.end)
+        }
+        _ => None,
+    };
+    if let Some(column) = erased_to {
+        editor.start_selection();
+        jump(editor, column);
+    }
+    let (is_changed, to) = (editor.input(key), editor.cursor());
+    if !is_changed && let Some(cluster) = cluster_around(editor, to.1) {
+        jump(editor, if to < from { cluster.start } else { cluster.end });
+    }
+    is_changed
+}
+
+/// Returns the grapheme cluster that a column of the cursor's line would split, in code points.
+fn cluster_around(editor: &TextArea<'_>, column: usize) -> Option<Range<usize>> {
+    let mut cluster = 0..0;
+    editor.lines()[editor.cursor().0].graphemes(true).find_map(|it| {
+        cluster = cluster.end..cluster.end + it.chars().count();
+        (cluster.start < column && column < cluster.end).then(|| cluster.clone())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use KeyCode::{Backspace, Char, Delete, Home, Left, Right};
+
+    use super::*;
+
+    #[test]
+    fn keys_pass_and_erase_an_emoji_as_a_whole() {
+        for emoji in ["👍🏽", "🇪🇸", "❤\u{fe0f}", "👩\u{200d}💻", "e\u{301}", "x"] {
+            for (keys, expected) in [
+                (&[Backspace][..], "a\n*|"),
+                (&[Left, Delete], "a\n*|"),
+                (&[Left], "a\n*|*"),
+                (&[Home, Right, Right], "a\n**|"),
+                (&[Home, Backspace], "a|**"),
+            ] {
+                let mut editor = editor(&format!("a\n{emoji}{emoji}"));
+                for key in keys.iter().chain(&[Char('|')]) {
+                    pass_key(&mut editor, (*key).into());
+                }
+                assert_eq!(text_of(&editor), expected.replace('*', emoji), "{keys:?}");
+            }
+        }
     }
 }
