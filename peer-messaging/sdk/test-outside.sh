@@ -9,6 +9,7 @@ mkdir "$project/src"
 cp peer-messaging/sdk/examples/echo.rs "$project/src/main.rs"
 {
   printf '[package]\nname = "outside-bot"\nedition = "2024"\n'
+  # shellcheck disable=SC2016 # The backticks are Markdown's.
   sed -n '/^```toml/,/^```/p' docs/sdk.md | sed "1d; \$d; s|/path/to/telegraph|$PWD|"
 } >"$project/Cargo.toml"
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")

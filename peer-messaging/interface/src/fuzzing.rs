@@ -4,9 +4,7 @@
 use peer_messaging::Message;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use telegraph_proto::rest;
-use telegraph_sdk::managers::error::classify;
-use telegraph_sdk::person::Person;
+pub use telegraph_sdk::fuzzing::{person, problem};
 
 pub use crate::archive::fuzzing::archive;
 use crate::commands::history::Messages;
@@ -53,16 +51,6 @@ pub fn show(message: &Message) {
     let runs = rich_text::runs(&row, "a");
     assert_eq!(runs.iter().map(|run| run.text).collect::<String>(), row.text);
     check_harmless(&Response::Messages(Messages { messages: vec![row], more_unread: 0 }).text());
-}
-
-/// Verifies a manager's answer about a person.
-pub fn person(peer: &rest::Peer, cluster_id: &[u8; 16]) -> bool {
-    Person::verify(peer, cluster_id).is_ok()
-}
-
-/// Interprets a manager's refusal.
-pub fn problem(problem: rest::Problem) {
-    classify(problem, None).into_inner().may_be_renewed();
 }
 
 fn check_harmless(shown: &str) {

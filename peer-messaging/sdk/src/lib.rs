@@ -22,6 +22,9 @@ mod deprecated;
 mod directory;
 pub mod error;
 pub mod event;
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub mod fuzzing;
 #[doc(hidden)]
 pub mod local_file;
 pub mod options;
