@@ -111,7 +111,7 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
         let (state, shared) = (self.state.capture()?, self.state.clone());
-        Ok(Box::new(move |to| image::write(state, to, || shared.wait_for_copy())))
+        Ok(Box::new(move |to| image::write(state, &mut shared.giving_way(to))))
     }
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {

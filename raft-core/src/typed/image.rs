@@ -25,19 +25,14 @@ const ADVICE: &str = "`decode_state` must read exactly what `Serialize` writes, 
                       have `skip_serializing_if`, `skip_serializing` or `skip_deserializing`";
 
 /// Writes an image. Fails with an [`UnreadableImage`] if it would not restore the state.
-///
-/// `give_way` blocks while commands wait for a copy of the state. Reading back would slow that
-/// copy, and if this let go of the state first, the commands would also wait until it is freed.
 pub(super) fn write<M: StateMachine>(
     state: Arc<M>,
     to: &mut dyn Write,
-    give_way: impl FnOnce(),
 ) -> Result<(), MachineError> {
     let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
     to.write_all(&[FORMAT])?;
     to.write_all(&M::VERSION.to_be_bytes())?;
     let written = codec::encode_outlined(&*state, to).map_err(unreadable::<M>)?;
-    give_way();
     if M::READS_SNAPSHOTS_BACK { read_back(state, written) } else { Ok(()) }
 }
 

@@ -1,5 +1,6 @@
 //! The typed state, which the adapter changes and readers look at.
 
+use std::io::{self, Write};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, TryLockError};
 
 use raft_core_types::answer::Answer;
@@ -96,13 +97,30 @@ impl<M> Shared<M> {
         Ok(Arc::clone(&self.inner.held.read().map_err(|_| panicked())?.state))
     }
 
-    /// Blocks while the state is being copied.
-    pub(super) fn wait_for_copy(&self) {
-        drop(self.inner.copying.lock());
+    /// Makes a snapshot's output pause while the state is copied. Commands wait for that copy, and
+    /// the snapshot would compete with it for processors and fresh pages.
+    pub(super) fn giving_way(&self, to: impl Write) -> impl Write {
+        GivingWay { copying: &self.inner.copying, to }
     }
 
     pub(super) fn writer(&self) -> Writer<'_, M> {
         Writer(self)
+    }
+}
+
+struct GivingWay<'a, W> {
+    copying: &'a std::sync::Mutex<()>,
+    to: W,
+}
+
+impl<W: Write> Write for GivingWay<'_, W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        drop(self.copying.lock());
+        self.to.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.to.flush()
     }
 }
 
@@ -163,4 +181,31 @@ impl<M> Drop for Writer<'_, M> {
 
 fn panicked() -> MachineError {
     MachineError::new("it panicked while it applied a command")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Barrier;
+
+    use super::*;
+
+    #[test]
+    fn a_snapshot_writes_nothing_until_a_copy_that_has_begun_is_in_place() {
+        static BEGUN: Barrier = Barrier::new(2);
+        struct Large(Vec<u8>);
+        impl Clone for Large {
+            fn clone(&self) -> Large {
+                BEGUN.wait();
+                Large(self.0.clone())
+            }
+        }
+        let shared = Shared::new(Large(vec![1; 32 << 20]));
+        let captured = shared.capture().unwrap();
+        std::thread::scope(|scope| {
+            scope.spawn(|| shared.writer().unshare().unwrap());
+            BEGUN.wait();
+            shared.giving_way(io::sink()).write_all(b"image").unwrap();
+            assert_eq!(Arc::strong_count(&captured), 1);
+        });
+    }
 }
