@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use telegraph_client::client::Client;
-use telegraph_client::messaging::{DeliveryStage, Direction, MessageId};
-use telegraph_client::options::Options;
-use telegraph_client::password::Password;
-use telegraph_client::proto::account::Username;
-use telegraph_client::proto::rest::Status;
-use telegraph_client::trust::Trust;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::messaging::{DeliveryStage, Direction, MessageId};
+use telegraph_sdk::options::Options;
+use telegraph_sdk::password::Password;
+use telegraph_sdk::proto::account::Username;
+use telegraph_sdk::proto::rest::Status;
+use telegraph_sdk::trust::Trust;
 use telegraph_service::testing::Cluster;
 
 use crate::cluster::TIMEOUT;
@@ -119,7 +119,7 @@ impl Person {
     /// Returns how many copies of `text` from `sender` this user was shown. A message is stored
     /// before its sender's name is looked up, so this waits for the first copy.
     pub(crate) async fn copies(&self, sender: &Username, text: &str) -> Result<usize> {
-        let shown = |message: &&telegraph_client::messaging::Message| {
+        let shown = |message: &&telegraph_sdk::messaging::Message| {
             message.direction == Direction::Incoming && message.text == text
         };
         let deadline = Instant::now() + TIMEOUT;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use telegraph_client::messaging::DeliveryStage;
+use telegraph_sdk::messaging::DeliveryStage;
 use telegraph_service::testing::Cluster;
 
 use crate::cluster::{self, LEASE};

@@ -159,7 +159,7 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "telegraph-demo",
-        uses: "telegraph-client telegraph-service telegraph-sdk raft-core identity-store",
+        uses: "telegraph-service telegraph-sdk raft-core identity-store",
         not_itself: "openraft sled redb",
         not_at_all: "",
     },

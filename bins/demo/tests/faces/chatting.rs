@@ -3,8 +3,8 @@
 use std::fs;
 
 use serde_json::json;
-use telegraph_client::messaging::AccountKey;
-use telegraph_client::messaging::link::ContactLink;
+use telegraph_sdk::messaging::AccountKey;
+use telegraph_sdk::messaging::link::ContactLink;
 use telegraph_service::testing::text;
 
 use super::browser::Browser;

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::Value;
-use telegraph_client::client::Client;
-use telegraph_client::messaging::DeliveryStage;
-use telegraph_client::options::Options;
-use telegraph_client::password::Password;
-use telegraph_client::trust::Trust;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::messaging::DeliveryStage;
+use telegraph_sdk::options::Options;
+use telegraph_sdk::password::Password;
+use telegraph_sdk::trust::Trust;
 use telegraph_service::testing::{CANARY_PASSWORD, Process, System, poll, shown, text};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;

@@ -1,9 +1,9 @@
 //! Accounts that cost no key derivation.
 
 use ed25519_dalek::SigningKey;
-use telegraph_client::proto::identity::{RegisterBody, SealedKeys, StatementKind};
-use telegraph_client::proto::rest::{Base64, RegisterRequest, Secret};
-use telegraph_client::proto::statement::{sealed_keys_hash, sign};
+use telegraph_sdk::proto::identity::{RegisterBody, SealedKeys, StatementKind};
+use telegraph_sdk::proto::rest::{Base64, RegisterRequest, Secret};
+use telegraph_sdk::proto::statement::{sealed_keys_hash, sign};
 
 pub(crate) fn key_of(name: &str) -> SigningKey {
     SigningKey::try_from(format!("{name:32}").as_bytes()).unwrap()

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use identity_store::{IdentityReader, IdentityStore};
-use telegraph_client::proto::account::Username;
+use telegraph_sdk::proto::account::Username;
 use telegraph_service::testing::{Process, RECOVERY, System};
 
 /// Stops the managers. Checks that they have the same state and that every account exists.

@@ -12,9 +12,9 @@ use raft_core_disk::sim::Random;
 use reqwest::{Method, RequestBuilder};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use telegraph_client::proto::identity::{AddressBody, StatementKind};
-use telegraph_client::proto::rest::{Base64, Cluster, LoggedIn, OwnAccount, ReconnectRequest};
-use telegraph_client::proto::statement::sign;
+use telegraph_sdk::proto::identity::{AddressBody, StatementKind};
+use telegraph_sdk::proto::rest::{Base64, Cluster, LoggedIn, OwnAccount, ReconnectRequest};
+use telegraph_sdk::proto::statement::sign;
 use tokio::time::sleep;
 
 use super::history::{History, Outcome};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use reqwest::{Client, Method, RequestBuilder};
 use serde::de::DeserializeOwned;
-use telegraph_client::proto::rest::{Problem, Reply};
+use telegraph_sdk::proto::rest::{Problem, Reply};
 use telegraph_service::certs::SERVER_NAME;
 use telegraph_service::testing::http_client;
 

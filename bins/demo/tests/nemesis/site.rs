@@ -9,7 +9,7 @@ use std::{env, fs, mem, thread};
 use raft_core_disk::sim::Random;
 use reqwest::Method;
 use serde_json::json;
-use telegraph_client::proto::rest::Cluster;
+use telegraph_sdk::proto::rest::Cluster;
 use telegraph_service::testing::{Process, built};
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use raft_core::membership::discovery::Discovery;
-use telegraph_client::managers::ManagerClient;
-use telegraph_client::trust::Trust;
+use telegraph_sdk::managers::ManagerClient;
+use telegraph_sdk::trust::Trust;
 use telegraph_service::testing::{RECOVERY, System};
 
 use crate::registration::registration;
