@@ -10,9 +10,6 @@ mod prompt;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub use telegraph_interface::fuzzing;
-#[cfg(feature = "fuzzing")]
-#[doc(hidden)]
-pub use telegraph_interface::fuzzing;
 pub use telegraph_sdk::{
     client, error, event, managers, messaging, options, password, person, profile, proto, session,
     trust,
