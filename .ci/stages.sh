@@ -134,16 +134,12 @@ stage_rustdoc() {
   RUSTDOCFLAGS="-D warnings" cargo doc --locked --workspace --no-deps --document-private-items
 }
 
-# What a program outside of this workspace gets: the public crates as packages, built from these. They
-# use the crate that the workspace replaces (`[patch.crates-io]`).
+# What a program outside of this workspace gets: the SDK by git, and the public crates as packages.
 stage_packages() {
   need_compiler
   git rev-parse || missing "a git clone"
   peer-messaging/sdk/test-outside.sh
-  unset RUSTC_WORKSPACE_WRAPPER
-  local public=(telegraph-proto raft-core{,-client,-discovery,-disk,-log,-metrics,-net,-rpc,-types})
-  cargo package --quiet "${public[@]/#/--package=}"
-  rm -r "${CARGO_TARGET_DIR:-target}/package"
+  raft-core/test-outside.sh
 }
 
 # Prints the files that match, but for those that are older than their lint.
