@@ -3,7 +3,7 @@
 //! | page | content |
 //! |---|---|
 //! | [`guarantees`] | guarantees of the library, and their limits |
-//! | [`recipes`] | following the log, and locks with leases |
+//! | [`recipes`] | following the log, locks with leases, and exporting metrics |
 //! | [`evolution`] | changing commands, replies and state |
 //! | [`operations`] | running a cluster, monitoring and recovery |
 //! | [`features`] | available and missing features, each with its tests |

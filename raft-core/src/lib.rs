@@ -362,6 +362,11 @@ pub use typed::state_machine::{Context, StateMachine};
 pub use types::read_level::ReadLevel;
 pub use types::status::Status;
 
+/// Metrics as values, as [`Node::metric_families`] returns them.
+pub mod metric {
+    pub use raft_core_metrics::{Family, Kind, Series};
+}
+
 /// The gRPC library of [`NodeBuilder::services`] and [`Node::channel`], in the version they take.
 #[doc(no_inline)]
 pub use tonic;

@@ -46,6 +46,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use raft_core_metrics::Family;
 use raft_core_types::member::{ClusterId, Member, NodeId};
 use raft_core_types::position::Position;
 use raft_core_types::stop_reason::StopReason;
@@ -296,6 +297,13 @@ impl Node {
             ],
             connections: running.connection_limits.counts(),
         })
+    }
+
+    /// The content of [`Node::metrics`] as values, for
+    /// [your own exporter](crate::guide::recipes#metrics-in-your-own-exporter).
+    #[must_use]
+    pub fn metric_families(&self) -> Vec<Family> {
+        raft_core_metrics::families(&self.metrics())
     }
 
     /// Stops the node at once, like a killed process: no leadership transfer, no flush. The data

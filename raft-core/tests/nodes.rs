@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
 
+#[allow(unreachable_pub, reason = "the example is a library")]
+#[path = "../examples/metrics_crate.rs"]
+mod bridge;
 #[path = "../examples/kv_service/command.rs"]
 mod command;
 #[path = "shared/mounted.rs"]
@@ -81,6 +84,7 @@ mod chaos {
 mod examples {
     mod counter;
     mod kv_service;
+    mod metrics_crate;
     mod program;
     mod redb_store;
     mod upgrade;

@@ -4,6 +4,7 @@
 //! - [`Counter`], [`CounterFamily`], [`Gauge`], [`SecondsGauge`] and [`Histogram`] are shared by
 //!   reference. An update costs one or two relaxed atomic additions, and no allocation.
 //! - [`Page`] writes them, or values that are counted elsewhere, as text.
+//! - [`Family`] is a metric of such a page as values, for other exporters.
 //!
 //! ```
 //! use std::time::Duration;
@@ -28,9 +29,13 @@
 //! advance. The available libraries register, name and lock them at run time.
 
 mod counter;
+mod family;
 pub mod histogram;
 mod page;
 
 pub use counter::{Counter, CounterFamily, Gauge, SecondsGauge};
+#[doc(hidden)]
+pub use family::families;
+pub use family::{Family, Kind, Series};
 pub use histogram::Histogram;
 pub use page::{Metric, Page};

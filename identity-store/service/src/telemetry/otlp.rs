@@ -3,7 +3,6 @@
 //! A collector that is slow or away costs no request anything: spans that do not fit into a queue
 //! of 2,048 are dropped. The metrics are those of the page for Prometheus, under the same names.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -21,6 +20,7 @@ use opentelemetry_proto::tonic::metrics::v1::{
 };
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_sdk::trace::SdkTracerProvider;
+use raft_core_metrics::{Family, Kind, Series};
 use tonic::transport::{Channel, Endpoint};
 use tracing::Subscriber;
 use tracing_subscriber::Layer;
@@ -109,87 +109,58 @@ impl Exporter {
     }
 }
 
-/// Converts a page of `raft_core_metrics`, whose labels contain neither commas nor quotes. `times`
-/// are the start of the counts and the present, in nanoseconds since 1970.
+/// Converts a page of `raft_core_metrics`. `times` are the start of the counts and the present, in
+/// nanoseconds since 1970.
 fn convert(page: &str, times: (u64, u64)) -> Vec<Metric> {
     let aggregation_temporality = AggregationTemporality::Cumulative.into();
-    let family = |text: &str| {
-        let mut lines = text.lines();
-        let (name, help) = lines.next()?.split_once(' ')?;
-        let kind = lines.next()?.rsplit(' ').next()?;
-        let samples = lines.filter_map(|line| Sample::parse(line.strip_prefix(name)?));
+    let metric = |Family { name, help, kind, series, .. }| {
+        let numbers = series.iter().map(|series| number(series, times));
         let data = match kind {
-            "histogram" => Data::Histogram(Histogram {
-                data_points: distributions(samples, times),
+            Kind::Histogram => Data::Histogram(Histogram {
+                data_points: series.iter().map(|series| distribution(series, times)).collect(),
                 aggregation_temporality,
             }),
-            "counter" => Data::Sum(Sum {
-                data_points: samples.map(|sample| sample.number(times)).collect(),
+            Kind::Counter => Data::Sum(Sum {
+                data_points: numbers.collect(),
                 aggregation_temporality,
                 is_monotonic: true,
             }),
-            _ => Data::Gauge(Gauge { data_points: samples.map(|it| it.number(times)).collect() }),
+            _ => Data::Gauge(Gauge { data_points: numbers.collect() }),
         };
-        let (name, description) = (name.into(), help.into());
-        Some(Metric { name, description, data: Some(data), ..Metric::default() })
+        Metric { name, description: help, data: Some(data), ..Metric::default() }
     };
-    page.split("# HELP ").filter_map(family).collect()
+    raft_core_metrics::families(page).into_iter().map(metric).collect()
 }
 
-/// Line of the page after the name of its metric.
-struct Sample<'a> {
-    suffix: &'a str,
-    labels: BTreeMap<&'a str, &'a str>,
-    value: f64,
-}
-
-impl<'a> Sample<'a> {
-    fn parse(line: &'a str) -> Option<Self> {
-        let (series, value) = line.rsplit_once(' ')?;
-        let (suffix, labels) = series.split_once('{').unwrap_or((series, ""));
-        let labels = labels.strip_suffix("\"}").unwrap_or_default().split("\",");
-        let labels = labels.filter_map(|label| label.split_once("=\"")).collect();
-        Some(Self { suffix, labels, value: value.parse().ok()? })
-    }
-
-    fn attributes(&self) -> Vec<KeyValue> {
-        self.labels.iter().map(|(key, value)| attribute(key, value)).collect()
-    }
-
-    fn number(&self, (start_time_unix_nano, time_unix_nano): (u64, u64)) -> NumberDataPoint {
-        NumberDataPoint {
-            attributes: self.attributes(),
-            start_time_unix_nano,
-            time_unix_nano,
-            value: Some(Value::AsDouble(self.value)),
-            ..NumberDataPoint::default()
-        }
+fn number(series: &Series, times: (u64, u64)) -> NumberDataPoint {
+    NumberDataPoint {
+        attributes: labels(series),
+        start_time_unix_nano: times.0,
+        time_unix_nano: times.1,
+        value: Some(Value::AsDouble(series.value)),
+        ..NumberDataPoint::default()
     }
 }
 
-/// Converts cumulative buckets, which end with `_sum` and `_count`, to counts for each bucket.
-fn distributions<'a>(
-    samples: impl Iterator<Item = Sample<'a>>,
-    times: (u64, u64),
-) -> Vec<HistogramDataPoint> {
-    let (mut all, mut point) = (Vec::new(), HistogramDataPoint::default());
-    for sample in samples {
-        match sample.suffix {
-            "_bucket" => {
-                let bound = sample.labels.get("le").and_then(|text| text.parse::<f64>().ok());
-                point.explicit_bounds.extend(bound.filter(|bound| bound.is_finite()));
-                point.bucket_counts.push((sample.value as u64).saturating_sub(point.count));
-                point.count = sample.value as u64;
-            }
-            "_sum" => point.sum = Some(sample.value),
-            _ => {
-                (point.start_time_unix_nano, point.time_unix_nano) = times;
-                point.attributes = sample.attributes();
-                all.push(std::mem::take(&mut point));
-            }
-        }
+/// Converts cumulative buckets to counts for each bucket.
+fn distribution(series: &Series, times: (u64, u64)) -> HistogramDataPoint {
+    let mut point = HistogramDataPoint {
+        attributes: labels(series),
+        start_time_unix_nano: times.0,
+        time_unix_nano: times.1,
+        sum: Some(series.value),
+        ..HistogramDataPoint::default()
+    };
+    for &(bound, count) in &series.buckets {
+        point.explicit_bounds.extend(bound.is_finite().then_some(bound));
+        point.bucket_counts.push(count.saturating_sub(point.count));
+        point.count = count;
     }
-    all
+    point
+}
+
+fn labels(series: &Series) -> Vec<KeyValue> {
+    series.labels.iter().map(|(key, value)| attribute(key, value)).collect()
 }
 
 fn attribute(key: &str, value: &str) -> KeyValue {
