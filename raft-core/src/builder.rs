@@ -18,6 +18,8 @@ use crate::state_machine::OnDiskStateMachine;
 use crate::transport::bound_listener::BoundListener;
 use crate::typed::TypedNode;
 use crate::typed::adapter::Adapter;
+use crate::typed::queries::Queries;
+use crate::typed::shared::Shared;
 use crate::typed::state_machine::StateMachine;
 use crate::types::assembly::Assembly;
 
@@ -34,6 +36,7 @@ pub struct NodeBuilder {
     listener: Option<TcpListener>,
     services: Routes,
     environment: Environment,
+    leader_priority: u8,
 }
 
 impl Node {
@@ -56,6 +59,7 @@ impl From<Config> for NodeBuilder {
             listener: None,
             services: Routes::default(),
             environment: Environment::default(),
+            leader_priority: 0,
         }
     }
 }
@@ -138,6 +142,13 @@ impl NodeBuilder {
         self
     }
 
+    /// Makes this member the [preferred leader](crate::guide::operations#preferred-leader) among
+    /// voters of a lower priority. The default is 0. Elections ignore it: their winner hands over.
+    pub fn leader_priority(mut self, priority: u8) -> NodeBuilder {
+        self.leader_priority = priority;
+        self
+    }
+
     /// Changes any setting that has no method of its own.
     pub fn configure(mut self, change: impl FnOnce(&mut Config)) -> NodeBuilder {
         change(&mut self.config);
@@ -165,9 +176,23 @@ impl NodeBuilder {
     ///
     /// Must be called within a tokio runtime that has time and network enabled. If it returns a
     /// [`StartError`], no part of the node is left running.
-    pub async fn start<M: StateMachine>(mut self) -> Result<TypedNode<M>, StartError> {
-        self.config.readable_version = M::VERSION;
+    pub async fn start<M: StateMachine>(self) -> Result<TypedNode<M>, StartError> {
         let (adapter, state) = Adapter::<M>::new();
+        Box::pin(self.start_typed(adapter, state)).await
+    }
+
+    /// Works like [`start`](NodeBuilder::start), and answers the queries of remote clients.
+    pub async fn start_with_queries<M: Queries>(self) -> Result<TypedNode<M>, StartError> {
+        let (adapter, state) = Adapter::<M>::new();
+        Box::pin(self.start_typed(adapter.with_queries(), state)).await
+    }
+
+    async fn start_typed<M: StateMachine>(
+        mut self,
+        adapter: Adapter<M>,
+        state: Shared<M>,
+    ) -> Result<TypedNode<M>, StartError> {
+        self.config.readable_version = M::VERSION;
         let node = self.start_on_disk(adapter).await?;
         let node = TypedNode::new(node, state);
         node.try_empty_image().await;
@@ -177,13 +202,15 @@ impl NodeBuilder {
     /// Starts the node with a state machine that stores its own state; otherwise like
     /// [`start`](NodeBuilder::start).
     pub async fn start_on_disk(self, machine: impl OnDiskStateMachine) -> Result<Node, StartError> {
-        let NodeBuilder { mut config, listener, services, mut environment } = self;
+        let NodeBuilder { mut config, listener, services, mut environment, leader_priority } = self;
         if let Some(listener) = listener {
             let listening = BoundListener::new(listener)
                 .map_err(|source| StartError::Bind { address: config.listen, source })?;
             config.listen = listening.address();
             environment.transport = Arc::new(listening);
         }
-        Node::start_with(config, machine, services, environment).await
+        let node = Node::start_with(config, machine, services, environment).await?;
+        node.set_leader_priority(leader_priority);
+        Ok(node)
     }
 }

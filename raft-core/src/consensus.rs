@@ -69,8 +69,9 @@ use crate::config::Config;
 use crate::consensus::apply::follow::LogFollower;
 use crate::consensus::apply::history::History;
 use crate::consensus::apply::machine::Machine;
+use crate::consensus::apply::progress::Progress;
 use crate::consensus::apply::recovery::not_started;
-use crate::consensus::apply::{Applier, Progress, Raft, recovery};
+use crate::consensus::apply::{Applier, Raft, recovery};
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log::Log;
 use crate::consensus::log_filter::LogScope;
@@ -175,7 +176,7 @@ impl Engine {
             Log::new(parts.log, config.max_append_bytes, config.node_id, &parts.observer.metrics)
                 .guarded(recovered.engine_state.records.applied, parts.retirement);
         let offers = SnapshotOffers::new(newest);
-        let config = &progress.volume.pace(config, recovered.is_volatile, &offers);
+        let config = &progress.volume.pace(config, recovered.is_paced, &offers);
         let applier = Applier::new(
             parts.machine,
             Some(log.clone()),
@@ -264,6 +265,11 @@ impl Engine {
     /// first.
     pub(crate) fn applied(&self) -> watch::Receiver<Option<Position>> {
         self.progress.applied.subscribe()
+    }
+
+    /// Returns the position of the state that a job of the machine sees, unless it is in doubt.
+    pub(crate) fn in_machine(&self) -> Option<Position> {
+        *self.progress.in_machine()
     }
 
     /// Returns a reader of the applied commands in the log.

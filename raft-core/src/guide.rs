@@ -3,7 +3,8 @@
 //! | page | content |
 //! |---|---|
 //! | [`guarantees`] | guarantees of the library, and their limits |
-//! | [`recipes`] | following the log, locks with leases, and exporting metrics |
+//! | [`recipes`] | following the log, leader tasks, timers, and exporting metrics |
+//! | [`queries`] | reads by remote clients |
 //! | [`evolution`] | changing commands, replies and state |
 //! | [`operations`] | running a cluster, monitoring and recovery |
 //! | [`features`] | available and missing features, each with its tests |
@@ -23,6 +24,9 @@ pub mod operations {}
 
 #[doc = include_str!("../docs/paper.md")]
 pub mod paper {}
+
+#[doc = include_str!("../docs/queries.md")]
+pub mod queries {}
 
 #[doc = include_str!("../docs/recipes.md")]
 pub mod recipes {}

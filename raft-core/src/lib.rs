@@ -186,10 +186,11 @@
 //! | state | implement | start with |
 //! |---|---|---|
 //! | in memory, rebuilt at every start | [`StateMachine`] | [`NodeBuilder::start`] |
+//! | on disk, in typed tables | `RedbMachine` of the crate `raft-core-redb` | its `Store::start` |
 //! | on disk, with the engine's records | [`OnDiskStateMachine`] | [`NodeBuilder::start_on_disk`] |
 //!
 //! [`TypedNode`] is the typed handle of the first tier, and [`TypedNode::node`] the [`Node`]
-//! below it. The second tier has only the [`Node`]. A [`Config`] contains all settings of the
+//! below it. The last tier has only the [`Node`]. A [`Config`] contains all settings of the
 //! builder, with the reason for each default.
 //!
 //! # How it works inside
@@ -230,6 +231,7 @@
 //! [`ReadLevel`] demands. For a linearizable read, it asks the leader for a read index, which a
 //! majority confirms after the call (`reads/shared_round.rs`), and waits until this node has
 //! applied the log up to there. Then the application reads its own state, on any member.
+//! A remote client's [`query`] waits in the same way (`server/queries.rs`, `reads/queries.rs`).
 //!
 //! Subscribers follow the log: [`Node::subscribe`] (`reads/subscription.rs`) returns each command
 //! after this node has applied it, and [`TypedNode::subscribe`] does so with types and replies.
@@ -255,8 +257,9 @@
 //!
 //! Leadership is transferred on request and at shutdown ([`Node::transfer_leadership`],
 //! `consensus/transfer.rs`), before a leader is removed (`node/membership.rs`), when its disk hangs
-//! (`node/monitor/stalled_disk.rs`), and when other members cannot reach it
-//! (`node/monitor/reachability.rs`).
+//! (`node/monitor/stalled_disk.rs`), when other members cannot reach it
+//! (`node/monitor/reachability.rs`), and to a preferred member (`node/monitor/preference.rs`).
+//! While a node leads, it runs the application's [tasks and timers](leader) (`node/leading.rs`).
 //!
 //! # The life of a node
 //!
@@ -362,9 +365,24 @@ pub use typed::state_machine::{Context, StateMachine};
 pub use types::read_level::ReadLevel;
 pub use types::status::Status;
 
+/// Tasks on the leader ([`Node::while_leading`]), and timers ([`StateMachine::next_wake_up`]).
+pub mod leader {
+    pub use crate::node::leading::lead::Lead;
+    pub use crate::node::leading::task::LeaderTask;
+    pub use crate::typed::lead::TypedLead;
+    pub use crate::types::timers::{Timers, WakeUp};
+}
+
 /// Metrics as values, as [`Node::metric_families`] returns them.
 pub mod metric {
     pub use raft_core_metrics::{Family, Kind, Series};
+}
+
+/// Reads by remote clients; see the [guide](guide::queries).
+pub mod query {
+    pub use raft_core_types::schema::QueryTypes;
+
+    pub use crate::typed::queries::Queries;
 }
 
 /// The gRPC library of [`NodeBuilder::services`] and [`Node::channel`], in the version they take.

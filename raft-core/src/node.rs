@@ -5,8 +5,9 @@
 //! - `schema.rs`: checks the types of a typed service against the stored data.
 //! - `bootstrap.rs`, `formation.rs`: the first start of a cluster.
 //! - `proposals.rs`, `reads.rs`, `session.rs`, `membership.rs`, `operations.rs`, `backup.rs`,
-//!   `key_limits.rs`, `stop.rs`: methods of [`Node`] by topic.
+//!   `key_limits.rs`, `leadership.rs`, `stop.rs`: methods of [`Node`] by topic.
 //! - `monitor.rs`: tasks that run as long as the node: membership, addresses, disk, certificate.
+//! - `leading.rs`: the application's tasks and timers on the leader.
 //! - `shutdown.rs`: shutdown, halt, and the end after a fatal error.
 //! - `environment.rs`: external dependencies, which tests replace.
 //!
@@ -19,6 +20,8 @@ mod disk_at_start;
 pub(crate) mod environment;
 mod formation;
 mod key_limits;
+mod leadership;
+pub(crate) mod leading;
 mod lost_entries;
 mod membership;
 mod monitor;

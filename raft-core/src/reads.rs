@@ -7,11 +7,13 @@
 //! fails because a heartbeat was missed or the leader was lost, another one follows until the
 //! reader's own deadline (openraft#1851). Then the reader waits until this node has applied the log
 //! up to there (`apply_waiters.rs`). Subscribers follow what is applied (`subscription.rs`).
+//! Remote clients read with queries (`queries.rs`).
 //!
-//! May use `config`, `consensus`, `error`, `membership`, `proposals`, `runtime`, `telemetry`,
-//! `types`.
+//! May use `config`, `consensus`, `error`, `membership`, `proposals`, `runtime`, `state_machine`,
+//! `telemetry`, `types`.
 
 mod apply_waiters;
+pub(crate) mod queries;
 mod shared_round;
 pub(crate) mod subscription;
 
@@ -134,9 +136,9 @@ impl Reads {
         deadline: Instant,
     ) -> Result<Position, ReadError> {
         match level {
-            ReadLevel::Linearizable => self.linearizable(deadline).await,
             ReadLevel::AtLeast(position) => self.wait_applied(position, deadline).await,
             ReadLevel::Stale { max_age } => self.stale(max_age, deadline).await,
+            _ => self.linearizable(deadline).await,
         }
     }
 

@@ -16,6 +16,7 @@
 //! - `formation.rs`: hello calls and cluster formation.
 //! - `membership.rs`: announcements of members; `copies.rs`: detection of copied members.
 //! - `proposals.rs`, `reads.rs`: calls that only a leader can serve.
+//! - `queries.rs`: a second service, for the reads of clients.
 //!
 //! May use `consensus`, `error`, `formation`, `identity`, `membership`, `proposals`, `reads`,
 //! `runtime`, `telemetry`, `transport`, `types`.
@@ -24,6 +25,7 @@ mod copies;
 mod formation;
 mod membership;
 mod proposals;
+mod queries;
 mod reads;
 
 use std::net::SocketAddr;
@@ -56,6 +58,8 @@ use crate::membership::registry::access::allowed_callers;
 use crate::membership::registry::admitted::AdmittedCaller;
 use crate::proposals::proposer::Proposer;
 use crate::reads::Reads;
+use crate::reads::queries::QueryRunner;
+use crate::runtime::tasks::TaskSet;
 use crate::telemetry::event::Event;
 use crate::telemetry::metrics::Rpc;
 use crate::telemetry::throttle::Throttle;
@@ -85,6 +89,10 @@ pub(crate) struct Service {
     pub(crate) proposer: Arc<Proposer>,
     /// Confirms read indexes.
     pub(crate) reads: Reads,
+    /// Answers queries; `None` if the state machine has none.
+    pub(crate) queries: Option<Arc<QueryRunner>>,
+    /// Tasks of the node.
+    pub(crate) tasks: TaskSet,
     /// Limits the reports about rejected callers, by reason.
     pub(crate) rejections: Arc<Throttle<RejectionReason>>,
     /// Cluster formation; `None` if the members are configured.

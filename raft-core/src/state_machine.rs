@@ -8,7 +8,9 @@ use bytes::Bytes;
 use raft_core_types::codec::Undecodable;
 use raft_core_types::member::ClusterId;
 use raft_core_types::position::Position;
-use raft_core_types::schema::{SchemaChange, Subject, Types};
+use raft_core_types::schema::{QueryTypes, SchemaChange, Subject, Types};
+
+use crate::types::timers::WakeUp;
 
 /// Key and value of a record.
 type KeyValue = (Vec<u8>, Vec<u8>);
@@ -97,10 +99,39 @@ pub trait OnDiskStateMachine: Send + 'static {
         None
     }
 
+    /// Returns the command that the leader is to propose next, and when; as
+    /// [`StateMachine::next_wake_up`](crate::StateMachine::next_wake_up). It is asked after each
+    /// `apply`, on the same thread. By default, there is none.
+    fn next_wake_up(&self) -> Result<Option<WakeUp>, MachineError> {
+        Ok(None)
+    }
+
+    /// Declares that the machine answers [queries](crate::guide::queries), and their types. Called
+    /// once, before the start. By default, clients receive "unsupported".
+    fn query_types(&self) -> Option<QueryTypes> {
+        None
+    }
+
+    /// Answers a remote client from the present state, which it must not change. The engine has
+    /// waited for the level, and adds the position. May be called before `belongs_to`.
+    ///
+    /// Unlike in other methods, an error or a panic fails only this query. The client receives its
+    /// text.
+    fn query(&self, _query: &[u8]) -> Result<Bytes, MachineError> {
+        Err(MachineError::new("the state machine has `query_types`; implement `query` too"))
+    }
+
     /// Returns whether the state is lost when the process ends. A rebuild at every start is then
     /// expected, and neither logged as a warning nor counted. The default is false.
     fn is_volatile(&self) -> bool {
         false
+    }
+
+    /// Returns whether a snapshot also waits for commands of half the size of the last one, while
+    /// the thresholds have their defaults. A large state is then written less often, and the log
+    /// grows longer. By default, only a volatile state does.
+    fn paces_snapshots(&self) -> bool {
+        self.is_volatile()
     }
 
     /// Returns whether the next call of `apply` may run on a task of the tokio runtime, which saves

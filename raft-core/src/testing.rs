@@ -51,7 +51,7 @@ pub use crate::testing::history::anomaly::{Anomaly, Shown};
 pub use crate::testing::history::{Call, Done, History, Model, Summary};
 pub use crate::testing::memory_logs::MemoryLogs;
 pub use crate::testing::network::Network;
-pub use crate::testing::schema::assert_schema;
+pub use crate::testing::schema::{assert_schema, assert_types};
 pub use crate::testing::seeded::{SeededRandom, ShiftedClock};
 pub use crate::testing::simulated::simulate_on_this_thread;
 pub use crate::testing::suite::MachineSuite;

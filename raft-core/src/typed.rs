@@ -1,16 +1,18 @@
 //! Typed tier: a state machine in memory, with commands and replies as Rust types.
 //!
-//! - `state_machine.rs`: the trait that an application implements.
+//! - `state_machine.rs`: the trait that an application implements; `queries.rs`: an optional one.
 //! - `adapter.rs`: presents it to the engine as an
 //!   [`OnDiskStateMachine`](crate::state_machine::OnDiskStateMachine); `replies.rs` keeps recent
 //!   replies, `shared.rs` the state, and `image.rs` writes and checks its snapshots.
-//! - `proposals.rs`, `subscription.rs`: calls.
+//! - `proposals.rs`, `lead.rs`, `subscription.rs`: calls.
 //!
 //! May use `consensus`, `error`, `node`, `reads`, `runtime`, `state_machine`, `telemetry`, `types`.
 
 pub(crate) mod adapter;
 mod image;
+pub(crate) mod lead;
 pub(crate) mod proposals;
+pub(crate) mod queries;
 mod replies;
 pub(crate) mod shared;
 pub(crate) mod state_machine;

@@ -20,4 +20,5 @@ pub(crate) mod membership;
 pub(crate) mod name;
 pub(crate) mod read_level;
 pub(crate) mod status;
+pub(crate) mod timers;
 pub(crate) mod waiting;

@@ -74,9 +74,11 @@ mod chaos {
     mod distance;
     mod failover;
     mod hanging;
+    mod leading;
     mod narrow;
     mod overlap;
     mod partitions;
+    mod preference;
     mod stopping;
 }
 

@@ -23,6 +23,8 @@ mod deprecated;
 pub mod keepalive;
 pub mod propose;
 pub mod propose_stream;
+#[doc(hidden)]
+pub mod query;
 pub mod receipts;
 pub mod reply;
 pub mod session;

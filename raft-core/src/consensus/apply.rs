@@ -1,11 +1,12 @@
 //! Applies committed entries to the state machine, and installs snapshots that replace its state.
 
+pub(crate) mod attached;
 pub(crate) mod batch;
 pub(crate) mod engine_records;
 pub(crate) mod follow;
 pub(crate) mod history;
-pub(crate) mod lineage;
 pub(crate) mod machine;
+pub(crate) mod progress;
 pub(crate) mod recovery;
 pub(crate) mod sessions;
 mod skipped;
@@ -15,29 +16,24 @@ pub(crate) mod snapshot_build;
 mod tests;
 pub(crate) mod volume;
 
-use std::collections::BTreeSet;
 use std::io;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt as _};
 use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
-use raft_core_types::member::NodeId;
-use raft_core_types::position::Position;
-use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::consensus::apply::batch::{BatchError, DecidedBatch, NewerVersion};
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
-use crate::consensus::apply::history::{History, add_commands, add_replies};
+use crate::consensus::apply::history::{add_commands, add_replies};
 use crate::consensus::apply::machine::Machine;
+use crate::consensus::apply::progress::Progress;
 use crate::consensus::apply::sessions::Sessions;
 use crate::consensus::apply::skipped::Skipped;
 use crate::consensus::apply::snapshot_build::{
     SnapshotBuild, blocking, failed, invalid, openraft_snapshot,
 };
-use crate::consensus::apply::volume::Volume;
 use crate::consensus::log::{Log, damaged};
 use crate::consensus::types::{
     LogId, Payload, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, position,
@@ -78,85 +74,6 @@ pub(crate) struct Applier {
     progress: Arc<Progress>,
     fatal_error: FatalError,
     observer: Observer,
-}
-
-/// Progress of the applier, shared with other tasks.
-#[derive(Debug)]
-pub(crate) struct Progress {
-    /// Position of the last applied entry.
-    pub(crate) applied: watch::Sender<Option<Position>>,
-    /// Last applied membership entry, and the ids of the members removed up to it.
-    pub(crate) removed: watch::Sender<(Option<LogId>, Arc<BTreeSet<NodeId>>)>,
-    /// Size of the applied commands.
-    pub(crate) volume: Volume,
-    /// Log time of the last applied command; 0 before the first.
-    log_time_unix_ms: AtomicU64,
-    /// Highest applied command version.
-    version: AtomicU32,
-    /// Commands in the log that were skipped, as far as known.
-    skipped: Mutex<Skipped>,
-    /// Checksums of the applied commands, which reveal replicas that differ.
-    pub(crate) history: History,
-}
-
-impl Progress {
-    /// Creates the progress of an applier that has applied nothing. A snapshot is due after
-    /// `snapshot_after_bytes` bytes of commands.
-    pub(crate) fn new(snapshot_after_bytes: u64, history: History) -> Progress {
-        Progress {
-            applied: watch::Sender::new(None),
-            removed: watch::Sender::default(),
-            volume: Volume::new(snapshot_after_bytes),
-            log_time_unix_ms: AtomicU64::new(0),
-            version: AtomicU32::new(0),
-            skipped: Mutex::default(),
-            history,
-        }
-    }
-
-    /// Returns the record of skipped commands. It is updated before `applied`.
-    pub(crate) fn skipped(&self) -> MutexGuard<'_, Skipped> {
-        // No code panics between two related changes, so the value is consistent.
-        self.skipped.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Continues from an existing state.
-    fn follow(&self, skipped: Skipped, engine_records: &EngineRecords) {
-        match engine_records.applied {
-            None => self.history.begin(0, Some(0)),
-            Some(applied) => self.history.begin(applied.index, engine_records.history),
-        }
-        let mut ours = self.skipped();
-        let before = ours.noted_after();
-        *ours = skipped;
-        ours.leap(before);
-    }
-
-    /// Returns the log time of the last applied command; 0 before the first.
-    pub(crate) fn log_time(&self) -> u64 {
-        self.log_time_unix_ms.load(Ordering::Relaxed)
-    }
-
-    /// Returns the highest applied command version. It is updated before `applied`.
-    pub(crate) fn version(&self) -> u32 {
-        self.version.load(Ordering::Acquire)
-    }
-
-    fn show(&self, engine_state: &mut EngineState, observer: &Observer) {
-        let engine_records = &engine_state.records;
-        engine_state.sessions.report(engine_records.time_unix_ms, &observer.metrics);
-        self.version.store(engine_records.version, Ordering::Release);
-        self.log_time_unix_ms.store(engine_records.time_unix_ms, Ordering::Relaxed);
-        let at = *engine_records.membership.log_id();
-        self.removed.send_if_modified(|(last, removed)| {
-            let changed = *last != at;
-            if changed {
-                (*last, *removed) = (at, Arc::new(engine_records.removed.clone()));
-            }
-            changed
-        });
-        self.applied.send_replace(engine_records.applied.map(position));
-    }
 }
 
 /// Entries that are applied in one transaction.
@@ -249,14 +166,16 @@ impl Applier {
         let skipped = std::mem::take(&mut decided.skipped);
         let step = self.progress.skipped().step(skipped, purged.map(|purged| purged.index));
         self.observer.metrics.apply_entries.value(responders.len() as u64);
-        let given = Instant::now();
+        let (given, progress) = (Instant::now(), Arc::clone(&self.progress));
         let applied = self.machine.run_apply(responders.len(), move |machine| {
             let replies = machine.apply(&decided.entries, &|replies| {
                 let mut records = engine_records.clone();
                 changes.append_records(replies, &mut records);
                 step.append_records(&mut records);
                 records
-            })?;
+            });
+            *progress.in_machine() = replies.is_ok().then(|| position(last));
+            let replies = replies?;
             match replies.len() == decided.entries.len() {
                 true => Ok((decided, changes, step, replies)),
                 false => Err(MachineError::new("it did not reply once to each entry")),
@@ -338,6 +257,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
         engine_records.version = engine_records.version.max(self.engine_state.records.version);
         let snapshots = self.snapshots.clone();
         let file = blocking(move || snapshots.publish(snapshot)).await?;
+        *self.progress.in_machine() = None;
         let restored = restore(&self.machine, &file, engine_records).await?;
         self.engine_state = restored.map_err(|error| failed(&self.fatal_error, error))?;
         self.observer.snapshot_installed(file.upto(), file.meta.length, began.elapsed());

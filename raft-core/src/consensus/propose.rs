@@ -110,6 +110,11 @@ impl Engine {
         NotLeading::NotLeader(to.leader_id.or(seen.leader))
     }
 
+    /// Returns the log time of the last applied command; 0 before the first.
+    pub(crate) fn log_time(&self) -> u64 {
+        self.progress.log_time()
+    }
+
     /// Returns the timestamp for a command that this node proposes as leader. This is the highest
     /// time that the clocks of a majority of voters have reached, or the applied log time if that
     /// is later or if the majority's time is unknown.

@@ -22,7 +22,8 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::config::Config;
-use crate::consensus::apply::{Progress, Raft};
+use crate::consensus::apply::Raft;
+use crate::consensus::apply::progress::Progress;
 use crate::consensus::leader_contact::{Contact, LeaderContact};
 use crate::consensus::types::{LogId, StoredMembership, TypeConfig, Vote, position, record_of};
 use crate::types::status::{Role, Status};

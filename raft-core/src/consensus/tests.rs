@@ -15,10 +15,11 @@ use raft_core_log::{LogPosition, LogStore, MemoryLog, Record, Wal, WalConfig};
 use raft_core_types::position::Position;
 use tempfile::TempDir;
 
+use crate::consensus::apply::Applier;
 use crate::consensus::apply::engine_records::EngineState;
 use crate::consensus::apply::history::History;
 use crate::consensus::apply::machine::Machine;
-use crate::consensus::apply::{Applier, Progress};
+use crate::consensus::apply::progress::Progress;
 use crate::consensus::log::Log;
 use crate::consensus::types::{LogEntry, Payload, TypeConfig, Vote, log_id};
 use crate::consensus::wire::encode_entry;

@@ -6,11 +6,16 @@
 use std::time::Duration;
 
 use raft_core_types::member::NodeId;
+use tokio::time::Instant;
 
 use crate::consensus::Engine;
 
 /// Number of timeouts in which a further successor must be found: for an election, and its answer.
 const CHECKS: u32 = 3;
+
+/// Time for which priorities do not undo a transfer: enough to begin the maintenance that an
+/// operator has prepared by it.
+const HOLD: Duration = Duration::from_secs(10 * 60);
 
 impl Engine {
     /// Returns the other voters that have answered recently, those with the longest log first.
@@ -39,7 +44,23 @@ impl Engine {
     /// Requests a leadership transfer. Returns false if consensus has stopped.
     pub(crate) async fn transfer_leadership(&self, to: NodeId) -> bool {
         self.last_transfer.send_replace(Some((self.term(), to)));
+        self.observer.handed_over_until.send_replace(Some(Instant::now() + HOLD));
         self.raft.trigger().transfer_leader(to).await.is_ok()
+    }
+
+    /// Requests a transfer for which no other successor would do.
+    pub(crate) async fn transfer_to_favourite(&self, to: NodeId) {
+        self.observer.handed_over_until.send_replace(None);
+        // Fails only if consensus has stopped.
+        let _ = self.raft.trigger().transfer_leader(to).await;
+    }
+
+    /// Returns whether a transfer or a change of the members is under way.
+    pub(crate) fn is_changing_hands(&self) -> bool {
+        let seen = self.view.seen();
+        self.last_transfer.borrow().is_some_and(|(term, _)| term == seen.vote.leader_id.term)
+            || seen.membership.membership().get_joint_config().len() > 1
+            || seen.membership.log_id() != seen.committed_membership.log_id()
     }
 
     /// Transfers leadership to another successor whenever one has not taken over within `timeout`.

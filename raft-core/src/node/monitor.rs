@@ -6,6 +6,7 @@ mod disk;
 mod distance;
 mod member_list;
 pub(crate) mod membership;
+mod preference;
 mod reachability;
 mod reconcile;
 mod stalled_apply;
@@ -66,6 +67,7 @@ pub(crate) fn start(
     tasks.spawn(async move { regaining.see_entries_regained(|| registry.has_met_others()).await });
     tasks.spawn(StallWatch::new(config, engine, &storage.log).run());
     tasks.spawn(stalled_apply::run(engine.clone(), status.clone()));
+    tasks.spawn(preference::run(engine.clone(), config.clone()));
     tasks.spawn(end_with_log(Arc::clone(&storage.log), tasks.clone()));
     let first = StatusSummary::from(&*status.borrow());
     tasks.spawn(StatusMonitor::new(first, observer.clone()).run(engine.summary()));

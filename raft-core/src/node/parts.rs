@@ -11,6 +11,7 @@ use crate::consensus::apply::machine::Machine;
 use crate::formation::state::FormationState;
 use crate::membership::client::MemberClient;
 use crate::node::storage::NodeStorage;
+use crate::reads::queries::QueryRunner;
 use crate::runtime::tasks::TaskSet;
 use crate::transport::listener::ConnectionLimits;
 use crate::types::status::Status;
@@ -27,6 +28,8 @@ pub(crate) struct NodeParts {
     pub(crate) engine: Engine,
     /// State machine.
     pub(crate) machine: Machine,
+    /// Answers queries, if the state machine has any.
+    pub(crate) queries: Option<Arc<QueryRunner>>,
     /// Tasks of the node.
     pub(crate) tasks: TaskSet,
     /// Connections to the member port.

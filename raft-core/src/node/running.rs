@@ -16,6 +16,7 @@ use crate::consensus::apply::machine::Machine;
 use crate::formation::state::FormationState;
 use crate::identity::text_file::DataFiles;
 use crate::membership::client::MemberClient;
+use crate::node::leading::task::Leading;
 use crate::node::shutdown::StopRequest;
 use crate::proposals::forward::Forward;
 use crate::reads::Reads;
@@ -40,7 +41,9 @@ pub(crate) struct Running {
     /// Connections to the member port.
     pub(crate) connection_limits: ConnectionLimits,
     /// Forwards commands to the leader.
-    pub(crate) forward: Forward,
+    pub(crate) forward: Arc<Forward>,
+    /// Starts tasks that run while this node leads.
+    pub(crate) leading: Leading,
     /// Serves reads.
     pub(crate) reads: Reads,
     /// Files of the data directory.

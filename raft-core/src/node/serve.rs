@@ -3,6 +3,8 @@
 use std::io;
 
 use raft_core_rpc::keepalive::{Keepalive, PING_TIMEOUT};
+use raft_core_rpc::query;
+use telegraph_proto::raft::query_service_server::QueryServiceServer;
 use telegraph_proto::raft::raft_service_server::RaftServiceServer;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -46,6 +48,9 @@ async fn serve(
     serving: CancellationToken,
     node: Span,
 ) {
+    // A message is closed by the query that fills it.
+    let queries = QueryServiceServer::new(service.clone())
+        .max_decoding_message_size(2 * query::MESSAGE_BYTES);
     let service = RaftServiceServer::new(service)
         .max_decoding_message_size(MESSAGE_MAX_BYTES)
         .max_encoding_message_size(MESSAGE_MAX_BYTES);
@@ -64,7 +69,7 @@ async fn serve(
         .max_concurrent_streams(STREAMS_MAX)
         .http2_keepalive_interval(Some(Keepalive::SERVER.interval))
         .http2_keepalive_timeout(Some(PING_TIMEOUT))
-        .add_routes(services.add_service(service))
+        .add_routes(services.add_service(service).add_service(queries))
         .serve_with_incoming_shutdown(ReceiverStream::new(sockets), serving.cancelled_owned())
         .await;
     if let Err(error) = served {

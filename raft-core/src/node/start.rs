@@ -10,8 +10,8 @@ use tonic::service::Routes;
 use tracing::{Instrument as _, Span};
 
 use crate::config::Config;
+use crate::consensus::apply::attached::Attached;
 use crate::consensus::apply::history::History;
-use crate::consensus::apply::lineage::WithLineage;
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::{Engine, EngineParts};
 use crate::error::StartError;
@@ -21,6 +21,8 @@ use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
 use crate::node::environment::Environment;
+use crate::node::leading::task::Leading;
+use crate::node::leading::wake_up;
 use crate::node::own_address::try_own_address;
 use crate::node::parts::NodeParts;
 use crate::node::running::Running;
@@ -31,6 +33,7 @@ use crate::proposals::forward::Forward;
 use crate::proposals::proposer::Proposer;
 use crate::proposals::streams::ProposeStreams;
 use crate::reads::Reads;
+use crate::reads::queries::QueryRunner;
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::tasks::TaskSet;
 use crate::server::Service;
@@ -96,8 +99,9 @@ pub(crate) async fn start(
     let (transport, timeout) = (&environment.transport, config.connect_timeout);
     let channels = Channels::new(transport, addresses, credentials.clone(), &config, &tasks);
     let members = MemberClient::new(registry, channels, storage.types.clone(), &storage.observer);
+    let query_types = machine.query_types();
     let owner = Arc::clone(&members.registry);
-    let machine = WithLineage::new(machine, move || owner.identity().lineage_id());
+    let (machine, wake_ups) = Attached::new(machine, move || owner.identity().lineage_id());
     let machine = Machine::start(machine).map_err(|error| {
         StartError::Engine(format!("no thread for the machine: {error}").into())
     })?;
@@ -129,6 +133,7 @@ pub(crate) async fn start(
     }
     let sockets = listener::accept(listener, credentials, timeout, &connection_limits, &tasks);
     let (status, status_seen) = watch::channel(first_status(&config, &members, &engine));
+    let queries = query_types.map(|types| Arc::new(QueryRunner::new(&types, &engine, &machine)));
     let parts = NodeParts {
         config,
         storage,
@@ -140,8 +145,11 @@ pub(crate) async fn start(
         address,
         formation_state,
         status: status_seen,
+        queries,
     };
-    Ok(open(parts, status, sockets, services))
+    let running = open(parts, status, sockets, services);
+    running.leading.tasks.spawn(wake_up::run(running.leading.clone(), wake_ups));
+    Ok(running)
 }
 
 /// Starts consensus, and records the types once they have read the stored data.
@@ -187,6 +195,8 @@ fn open(
         members: members.clone(),
         proposer: Arc::clone(&proposer),
         reads: reads.clone(),
+        queries: parts.queries.clone(),
+        tasks: tasks.clone(),
         rejections: Arc::default(),
         assembly: assembly.clone(),
     };
@@ -196,12 +206,13 @@ fn open(
     let (stop_requests, received_requests) = mpsc::channel(1);
     let tls = monitor::start(&parts, &reads, assembly.as_ref(), &stop_requests);
     assembly.inspect(|assembly| formation::assemble(assembly, &parts, &status));
-    let forward = Forward {
+    let forward = Arc::new(Forward {
         propose_streams: ProposeStreams::new(members.clone(), tasks),
         proposer,
         engine: engine.clone(),
         status: parts.status.clone(),
-    };
+    });
+    let leading = Leading { forward: forward.clone(), reads: reads.clone(), tasks: tasks.clone() };
     let NodeParts { config, storage, members, engine, machine, tasks, .. } = parts;
     let (span, files) = (tasks.span().clone(), storage.directory.files.clone());
     let shutdown = Shutdown {
@@ -225,6 +236,7 @@ fn open(
         members,
         connection_limits: parts.connection_limits,
         forward,
+        leading,
         reads,
         files,
         log: storage.log,

@@ -65,6 +65,7 @@ impl Service {
             time_unix_ms: self.engine.now_unix_ms(),
             bootstrap_expect: u32::try_from(registry.members().len()).unwrap_or(u32::MAX),
             schema: self.members.schema(),
+            query_types: self.queries.as_ref().filter(|_| to.id == 0).map(|it| it.types.clone()),
             ..proto::HelloReply::default()
         };
         if let Some(FormationService { formation_state, .. }) = &self.assembly {

@@ -149,6 +149,12 @@ metrics! {
     read_rounds: Counter = Counter::default();
         "read_rounds_total"
         "Confirmations that reads shared."
+    queries: CounterFamily = CounterFamily::new("outcome", &["answered", "refused", "failed"]);
+        "queries_total"
+        "Queries of remote clients. A refused one is asked again; a failed one is not."
+    query_turn: Histogram = Histogram::new(&STEP);
+        "query_turn_seconds"
+        "Time for which queries of one client kept the state machine from applying."
     election: Histogram = Histogram::new(&STEP);
         "election_seconds"
         "Time from when this node knew of no leader, its start included, until it knew of one."
@@ -215,6 +221,9 @@ metrics! {
     sessions_room: Gauge = Gauge::default();
         "sessions_room"
         "Sessions that could be opened at the last command. Keys leave the last 4,096."
+    leader_priority: Gauge = Gauge::default();
+        "leader_priority"
+        "Priority of this member as leader. The highest among the voters is preferred."
     disk_slow: Gauge = Gauge::default();
         "slow_disk"
         "1 while appends take too long for the election timeout."

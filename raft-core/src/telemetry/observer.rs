@@ -7,6 +7,7 @@ use std::time::Duration;
 use raft_core_disk::Space;
 use raft_core_types::position::Position;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::runtime::fatal_error::FatalError;
 use crate::storage::disk_space::{LowDisk, WaterMarks};
@@ -28,6 +29,8 @@ pub(crate) struct Observer {
     pub(crate) misses_leader: Arc<AtomicBool>,
     /// Id of the leader that answers this node's calls; 0 if there is none.
     pub(crate) reached_leader: Arc<AtomicU64>,
+    /// Time until which priorities must not undo this node's last transfer of leadership.
+    pub(crate) handed_over_until: watch::Sender<Option<Instant>>,
     /// Position of the last snapshot and the reason, if it was discarded as unreadable.
     pub(crate) discarded_snapshot: watch::Sender<Option<(Position, String)>>,
     /// Fatal error that stops the node, once a part of it has failed.
@@ -43,6 +46,7 @@ impl Default for Observer {
             low_disk: Arc::default(),
             misses_leader: Arc::default(),
             reached_leader: Arc::default(),
+            handed_over_until: watch::Sender::new(None),
             discarded_snapshot: watch::Sender::new(None),
             fatal_error: FatalError::default(),
         }
@@ -50,6 +54,11 @@ impl Default for Observer {
 }
 
 impl Observer {
+    /// Returns whether this node's last transfer of leadership still holds.
+    pub(crate) fn has_handed_over(&self) -> bool {
+        self.handed_over_until.borrow().is_some_and(|until| Instant::now() < until)
+    }
+
     /// Records that this node has written a snapshot.
     pub(crate) fn snapshot_built(&self, upto: Position, bytes: u64, took: Duration) {
         self.metrics.snapshot_unreadable.set(0);

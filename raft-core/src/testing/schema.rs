@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use raft_core_types::schema::Schema;
+use raft_core_types::schema::{Schema, Types};
 
 use crate::typed::adapter::types_of;
 use crate::typed::state_machine::StateMachine;
@@ -16,22 +16,28 @@ use crate::typed::state_machine::StateMachine;
 /// delete the file.
 #[track_caller]
 pub fn assert_schema<M: StateMachine>(path: impl AsRef<Path>) {
-    if let Err(why) = update::<M>(path.as_ref()) {
+    assert_types(&types_of::<M>(), path);
+}
+
+/// Works like [`assert_schema`], for the
+/// [`types`](crate::state_machine::OnDiskStateMachine::types) of a machine on disk.
+#[track_caller]
+pub fn assert_types(types: &Types, path: impl AsRef<Path>) {
+    if let Err(why) = update(types, path.as_ref()) {
         panic!("{}: {why}", path.as_ref().display());
     }
 }
 
-fn update<M: StateMachine>(path: &Path) -> Result<(), Box<dyn std::error::Error>> {
+fn update(types: &Types, path: &Path) -> Result<(), Box<dyn std::error::Error>> {
     let recorded = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         text => Some(Schema::parse(&text?).ok_or("it is no description of types")?),
     };
-    let mut own = types_of::<M>().describe(&recorded);
+    let mut own = types.describe(&recorded);
+    let version = own.version();
     if let Some(recorded) = &recorded {
-        if recorded.version() > M::VERSION {
-            return Err(
-                format!("VERSION fell from {} to {}", recorded.version(), M::VERSION).into()
-            );
+        if recorded.version() > version {
+            return Err(format!("VERSION fell from {} to {version}", recorded.version()).into());
         }
         let changes = own.reads(&recorded.of_data())?;
         if let Some(change) = changes.narrowed.into_iter().next() {
@@ -41,7 +47,7 @@ fn update<M: StateMachine>(path: &Path) -> Result<(), Box<dyn std::error::Error>
             let remedy = "If it means the same, keep the old name as #[serde(alias)]";
             return Err(format!("{renamed}. {remedy}; otherwise raise VERSION and convert").into());
         }
-        own.keep(recorded, M::VERSION);
+        own.keep(recorded, version);
     }
     if recorded.as_ref() != Some(&own) {
         path.parent().map_or(Ok(()), fs::create_dir_all)?;

@@ -3,13 +3,15 @@
 #[cfg(test)]
 mod tests;
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io::Read;
 
 use bytes::Bytes;
-use raft_core_types::codec::Undecodable;
+use raft_core_types::codec::{self, Undecodable};
+use raft_core_types::command::Command;
 use raft_core_types::position::Position;
-use raft_core_types::schema::Types;
+use raft_core_types::schema::{QueryTypes, Types};
 use raft_core_types::typed_reply::TypedReply;
 
 use crate::consensus::apply::recovery::applied_in;
@@ -17,8 +19,10 @@ use crate::state_machine::{
     Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
 use crate::typed::image::{self, readable};
+use crate::typed::queries::{Encoded, Queries};
 use crate::typed::shared::{Shared, Writer};
 use crate::typed::state_machine::{Context, StateMachine};
+use crate::types::timers::WakeUp;
 
 /// Typed state machine and the engine's records, both in memory. They stay consistent because
 /// neither survives the process.
@@ -26,13 +30,32 @@ use crate::typed::state_machine::{Context, StateMachine};
 pub(crate) struct Adapter<M> {
     state: Shared<M>,
     records: BTreeMap<Vec<u8>, Vec<u8>>,
+    queries: Option<Encoded<M>>,
+    /// Whether the last wake-up could not be encoded, which was then logged.
+    is_stuck: Cell<bool>,
 }
 
 impl<M: StateMachine> Adapter<M> {
     /// Creates an empty state machine, and the shared state for readers.
     pub(crate) fn new() -> (Adapter<M>, Shared<M>) {
         let state = Shared::new(M::default());
-        (Adapter { state: state.clone(), records: BTreeMap::new() }, state)
+        (
+            Adapter {
+                state: state.clone(),
+                records: BTreeMap::new(),
+                queries: None,
+                is_stuck: Cell::new(false),
+            },
+            state,
+        )
+    }
+
+    /// Makes the machine answer queries.
+    pub(crate) fn with_queries(self) -> Adapter<M>
+    where
+        M: Queries,
+    {
+        Adapter { queries: Some(Encoded::new()), ..self }
     }
 
     fn keep(&mut self, records: &Records) {
@@ -70,6 +93,27 @@ type Decoded<M> = Result<<M as StateMachine>::Command, Undecodable>;
 impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
     fn types(&self) -> Option<Types> {
         M::CHECKS_TYPES.then(types_of::<M>)
+    }
+
+    fn next_wake_up(&self) -> Result<Option<WakeUp>, MachineError> {
+        let next = self.state.look(M::next_wake_up).and_then(|seen| seen.value);
+        let Some((time_unix_ms, command)) = next else { return Ok(None) };
+        let encoded = encode_wake_up::<M>(&command);
+        // Returned, the error would stop every member.
+        if let (false, Err(why)) = (self.is_stuck.replace(encoded.is_err()), &encoded) {
+            tracing::error!(why, "no timer fires: `next_wake_up` must return another command");
+        }
+        Ok(encoded.ok().map(|command| WakeUp::new(time_unix_ms, command)))
+    }
+
+    fn query_types(&self) -> Option<QueryTypes> {
+        self.queries.as_ref().map(|queries| queries.types.clone())
+    }
+
+    fn query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
+        let answer = self.queries.as_ref().map(|queries| queries.answer);
+        let seen = answer.and_then(|answer| self.state.look(|state| answer(state, query)));
+        seen.ok_or_else(|| MachineError::new("the state cannot be read"))?.value
     }
 
     fn is_volatile(&self) -> bool {
@@ -134,6 +178,17 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
 fn decode<M: StateMachine>(entry: &Entry) -> Result<Decoded<M>, MachineError> {
     readable::<M>(entry.version, "command")?;
     entry.decode(M::decode_command)
+}
+
+/// Encodes a command, unless the decoder of its version would read another one.
+fn encode_wake_up<M: StateMachine>(command: &M::Command) -> Result<Command, String> {
+    let bytes = codec::encode(command).map_err(|error| error.to_string())?;
+    let version = M::version_of(command);
+    let read_back = || codec::encode(&M::decode_command(version, &bytes).ok()?).ok();
+    if version != M::VERSION && read_back().as_ref() != Some(&bytes) {
+        return Err(format!("`version_of` says {version}, whose decoder reads it otherwise"));
+    }
+    Ok(Command::new(bytes).with_version(version))
 }
 
 /// Returns the types of a state machine.

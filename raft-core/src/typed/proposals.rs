@@ -150,7 +150,7 @@ pub(crate) fn proposed<M: StateMachine>(command: &M::Command) -> Result<Command,
 }
 
 /// Encodes a typed command, unless the decoder of its version would read it wrong.
-fn checked<M: StateMachine>(
+pub(super) fn checked<M: StateMachine>(
     types: Option<&Arc<CheckedTypes>>,
     command: &M::Command,
 ) -> Result<Command, CommandError> {

@@ -28,7 +28,8 @@ use serde::de::DeserializeOwned;
 /// suffice for two copies of the state and its encoded form.
 ///
 /// If the state is large or must be available immediately after a restart, implement
-/// [`OnDiskStateMachine`](crate::state_machine::OnDiskStateMachine) instead.
+/// [`OnDiskStateMachine`](crate::state_machine::OnDiskStateMachine) instead, or use the crate
+/// `raft-core-redb`.
 pub trait StateMachine:
     Clone + Default + Serialize + DeserializeOwned + Send + Sync + 'static
 {
@@ -73,6 +74,17 @@ pub trait StateMachine:
 
     /// Applies a command. The context is the same on every node.
     fn apply(&mut self, command: Self::Command, context: &Context) -> Self::Reply;
+
+    /// Returns the log time of the earliest [timer](crate::leader::Timers), and a command that
+    /// handles it. The leader proposes that command when the clocks of a majority have reached the
+    /// time. It is asked after each batch of commands, and must be fast. By default, there is none.
+    ///
+    /// The command may come early or twice, so `apply` must compare the timers with
+    /// [`Context::time_unix_ms`], and remove or move all that are due. There are at most 100
+    /// wake-ups a second. One that stays the same is repeated with pauses of up to five seconds.
+    fn next_wake_up(&self) -> Option<(u64, Self::Command)> {
+        None
+    }
 
     /// Returns the lowest version that a member must be able to read to understand this command;
     /// from 1 to [`VERSION`](StateMachine::VERSION), which is the default.

@@ -192,6 +192,15 @@ async fn a_backup_of_a_running_node_restores_to_the_same_state() {
     // Indexes are reused after a restore, positions are not.
     let first = new.propose(1, "the first of the new ones").await.position;
     assert!(first > lost && first.index < lost.index, "{first} after {lost}");
+    let (began, mut tokens) = tokio::sync::mpsc::unbounded_channel();
+    let _tasks = [1, 2, 3].map(|id| {
+        let began = began.clone();
+        new.node(id).while_leading(move |lead| {
+            let _ = began.send(lead.token());
+            async {}
+        })
+    });
+    assert!(tokens.recv().await.unwrap() > lost, "a leader's fencing token rises, too");
     // Back up the restored node as well. Nodes restored from this second backup do not fit into the
     // cluster.
     let again = new.scratch("again");

@@ -31,6 +31,7 @@ pub mod key;
 pub mod limits;
 pub mod member;
 pub mod position;
+pub mod read_level;
 pub mod schema;
 pub mod stop_reason;
 pub mod tls;

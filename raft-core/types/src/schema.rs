@@ -7,6 +7,7 @@
 //! - `compare.rs` checks a layout against another, `payload.rs` against bytes, and `value.rs`
 //!   against a value.
 //! - `description.rs`: the layouts of a service; `types.rs`: their source; `change.rs`: the error.
+//! - `queries.rs`: the layouts of queries, which are not stored.
 
 mod change;
 mod compare;
@@ -14,6 +15,7 @@ mod description;
 mod layout;
 mod payload;
 mod probe;
+mod queries;
 mod request;
 mod sample;
 mod text;
@@ -26,4 +28,5 @@ mod tests;
 
 pub use change::{SchemaChange, Subject};
 pub use description::{Comparison, Schema, Unchecked};
+pub use queries::QueryTypes;
 pub use types::Types;

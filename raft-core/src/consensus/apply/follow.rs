@@ -19,7 +19,7 @@ use raft_core_types::id::SessionId;
 use raft_core_types::position::Position;
 use tokio::sync::watch;
 
-use crate::consensus::apply::Progress;
+use crate::consensus::apply::progress::Progress;
 use crate::consensus::log::{damaged, entry_of};
 use crate::consensus::types::Payload;
 use crate::runtime::blocking::spawn_blocking;

@@ -43,8 +43,8 @@ pub(crate) struct Recovered {
     pub(crate) engine_state: EngineState,
     /// Whether the state machine did not match the log although it should have.
     pub(crate) rebuilt: bool,
-    /// Whether the state is lost when the process ends.
-    pub(crate) is_volatile: bool,
+    /// Whether snapshots wait for the log to grow.
+    pub(crate) is_paced: bool,
 }
 
 /// Works like [`recover`] with the newest usable snapshot, and returns that too.
@@ -119,12 +119,13 @@ pub(crate) async fn recover(
 ) -> Result<Recovered, StartError> {
     let records = machine.run(|machine| machine.records()).await.map_err(stopped)??;
     let snapshot = newest.map(records_of).transpose().map_err(damaged)?.unwrap_or_default();
-    let is_volatile = machine.run(|machine| machine.is_volatile()).await.map_err(stopped)?;
+    let kind = machine.run(|machine| (machine.is_volatile(), machine.paces_snapshots()));
+    let (is_volatile, is_paced) = kind.await.map_err(stopped)?;
     let misfit = match EngineState::read(&records) {
         Ok(engine_state) => match misfit(log, &engine_state.records, &snapshot).map_err(damaged)? {
             None => {
                 NewerVersion::check_state(&engine_state.records, readable).map_err(too_new)?;
-                return Ok(Recovered { engine_state, rebuilt: false, is_volatile });
+                return Ok(Recovered { engine_state, rebuilt: false, is_paced });
             }
             Some(why) => why,
         },
@@ -146,11 +147,11 @@ pub(crate) async fn recover(
         return Ok(Recovered {
             engine_state: EngineState::default(),
             rebuilt: !is_volatile,
-            is_volatile,
+            is_paced,
         });
     };
     let engine_state = restore(machine, file, snapshot).await.map_err(stopped)??;
-    Ok(Recovered { engine_state, rebuilt: !is_volatile, is_volatile })
+    Ok(Recovered { engine_state, rebuilt: !is_volatile, is_paced })
 }
 
 /// Returns the last entry that a state with these records contains.

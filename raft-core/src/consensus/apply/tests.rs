@@ -1,3 +1,4 @@
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -7,6 +8,7 @@ use openraft::RaftSnapshotBuilder as _;
 use openraft::entry::RaftEntry as _;
 use raft_core_disk::RealDisk;
 use raft_core_log::{LogPosition, LogStore as _, MemoryLog};
+use raft_core_types::position::Position;
 use telegraph_proto::raft as proto;
 
 use super::*;

@@ -59,17 +59,12 @@ impl Volume {
         Volume { stretch_bytes, stretches: Mutex::default(), snapshot_due: Notify::new() }
     }
 
-    /// Sets a [`Pace`] for a state in memory, unless the application has chosen thresholds. Returns
+    /// Sets a [`Pace`] if the machine asks, unless the application has chosen thresholds. Returns
     /// the configuration for openraft, which then no longer counts entries.
-    pub(crate) fn pace(
-        &self,
-        config: &Config,
-        is_volatile: bool,
-        offers: &SnapshotOffers,
-    ) -> Config {
+    pub(crate) fn pace(&self, config: &Config, is_paced: bool, offers: &SnapshotOffers) -> Config {
         let thresholds = |of: &Config| (of.snapshot_after_entries, of.snapshot_after_bytes);
         let mut config = config.clone();
-        if is_volatile && thresholds(&config) == thresholds(&Config::default()) {
+        if is_paced && thresholds(&config) == thresholds(&Config::default()) {
             let after_entries = std::mem::replace(&mut config.snapshot_after_entries, u64::MAX);
             let index = offers.newest().map_or(0, |last| last.upto().index);
             self.stretches().pace =
@@ -112,11 +107,11 @@ mod tests {
     #[test]
     fn snapshots_of_a_state_in_memory_take_at_most_twice_the_bytes_of_the_log() {
         // Counts the snapshots for 2 GiB of commands in 2,048,000 entries.
-        let count = |config: &Config, is_volatile, length| {
+        let count = |config: &Config, is_paced, length| {
             let meta = SnapshotMeta { length, ..SnapshotMeta::default() };
             let offers = SnapshotOffers::new(Some(SnapshotFile::unread("last".into(), meta)));
             let volume = Volume::new(config.snapshot_after_bytes);
-            let left = volume.pace(config, is_volatile, &offers).snapshot_after_entries;
+            let left = volume.pace(config, is_paced, &offers).snapshot_after_entries;
             let due = (1..=2048).filter(|batch| {
                 volume.add(1 << 20, batch * 1000);
                 volume.snapshot_due.notified().now_or_never().is_some()

@@ -23,7 +23,8 @@ use telegraph_proto::raft as proto;
 use telegraph_proto::raft::append_reply::Result as Reply;
 use tonic::Status;
 
-use crate::consensus::apply::{Progress, Raft};
+use crate::consensus::apply::Raft;
+use crate::consensus::apply::progress::Progress;
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log::{Log, id_of};
 use crate::consensus::log_filter::LogScope;
@@ -202,6 +203,8 @@ impl InboundCalls {
             time_unix_ms: self.clock.now_unix_ms(),
             applied_index: self.progress.applied.borrow().map_or(0, |applied| applied.index),
             leader_unreachable: self.observer.misses_leader.load(Ordering::Relaxed),
+            leader_priority: self.observer.metrics.leader_priority.get() as u32,
+            has_handed_over: self.observer.has_handed_over(),
         }
     }
 }

@@ -135,6 +135,8 @@ impl AppendStream {
         peer.metrics.low_disk.store(reply.low_disk, Ordering::Relaxed);
         peer.metrics.applied.set(reply.applied_index);
         peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);
+        peer.metrics.leader_priority.set(reply.leader_priority.into());
+        peer.metrics.has_handed_over.store(reply.has_handed_over, Ordering::Relaxed);
         match result {
             Ok(Some(matched)) => peer.metrics.record_acknowledged(self.term, position(matched)),
             Err(AppendError::Conflict { log_id: lacks, .. }) => self.report_lost(peer, lacks),

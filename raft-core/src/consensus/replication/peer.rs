@@ -14,7 +14,7 @@ use telegraph_proto::raft as proto;
 use tonic::{Code, Status};
 
 use crate::config::Config;
-use crate::consensus::apply::Progress;
+use crate::consensus::apply::progress::Progress;
 use crate::consensus::replication::clocks::MemberClocks;
 use crate::consensus::types::TypeConfig;
 use crate::consensus::wire::Malformed;

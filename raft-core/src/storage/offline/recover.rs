@@ -130,7 +130,7 @@ fn set_aside(
         for name in names {
             let (from, to) = (data_dir.join(&name), kept.join(&name));
             match (to.exists(), from.is_dir()) {
-                (false, _) => fs::rename(&from, &to)?,
+                (false, _) => RealDisk.rename(&from, &to)?,
                 (true, true) => fs::remove_dir_all(&from)?,
                 (true, false) => fs::remove_file(&from)?,
             }

@@ -237,6 +237,7 @@ fn two_who_let_go_of_the_same_snapshots_do_not_stumble_over_each_other() {
 }
 
 #[test]
+#[cfg(unix)]
 fn only_the_owner_can_read_a_snapshot() {
     use std::os::unix::fs::PermissionsExt as _;
     let keep = tempfile::tempdir().unwrap();

@@ -23,6 +23,10 @@ pub(crate) struct PeerMetrics {
     pub(crate) low_disk: AtomicBool,
     /// True if the member last reported that its calls reach a quorum but not this node.
     pub(crate) misses_us: AtomicBool,
+    /// Priority as leader that the member last reported.
+    pub(crate) leader_priority: Gauge,
+    /// True if the member last reported a transfer that priorities must not undo.
+    pub(crate) has_handed_over: AtomicBool,
     /// Index of the last entry that the member reported as applied.
     pub(crate) applied: Gauge,
     /// Held by a stream of entries, so that a later one can wait for its end.
@@ -39,6 +43,8 @@ impl Default for PeerMetrics {
             contacts: ReachabilityReports::default(),
             low_disk: AtomicBool::new(false),
             misses_us: AtomicBool::new(false),
+            leader_priority: Gauge::default(),
+            has_handed_over: AtomicBool::new(false),
             applied: Gauge::default(),
             sending: tokio::sync::Mutex::default(),
             acknowledged: Mutex::default(),

@@ -1,31 +1,35 @@
-//! Passes the lineage id to the state machine before the first operation that depends on it.
+//! Connects a state machine to its node: passes the lineage id in, and its wake-ups out.
 
 use std::io::Read;
 
 use bytes::Bytes;
 use raft_core_types::member::ClusterId;
+use tokio::sync::watch;
 
 use crate::identity::cluster_line::NO_CLUSTER;
 use crate::state_machine::{
     Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
 };
+use crate::types::timers::WakeUp;
 
 /// Wrapper that passes the lineage id to the machine as soon as it is known and needed. A node that
 /// discovers its cluster starts without a lineage id, but receives entries only after it has one.
-pub(crate) struct WithLineage<M, L> {
+pub(crate) struct Attached<M, L> {
     machine: M,
     lineage: L,
     is_notified: bool,
+    wake_ups: watch::Sender<Option<WakeUp>>,
 }
 
-impl<M, L> WithLineage<M, L>
+impl<M, L> Attached<M, L>
 where
     M: OnDiskStateMachine,
     L: Fn() -> ClusterId + Send + 'static,
 {
     /// Wraps a machine. `lineage` returns the lineage id, which is all zeros while it is unknown.
-    pub(crate) fn new(machine: M, lineage: L) -> WithLineage<M, L> {
-        WithLineage { machine, lineage, is_notified: false }
+    pub(crate) fn new(machine: M, lineage: L) -> (Attached<M, L>, watch::Receiver<Option<WakeUp>>) {
+        let (wake_ups, receiver) = watch::channel(None);
+        (Attached { machine, lineage, is_notified: false, wake_ups }, receiver)
     }
 
     fn pass_lineage(&mut self) -> Result<(), MachineError> {
@@ -42,7 +46,7 @@ where
     }
 }
 
-impl<M, L> OnDiskStateMachine for WithLineage<M, L>
+impl<M, L> OnDiskStateMachine for Attached<M, L>
 where
     M: OnDiskStateMachine,
     L: Fn() -> ClusterId + Send + 'static,
@@ -61,7 +65,11 @@ where
         records: RecordChanges<'_>,
     ) -> Result<Vec<Bytes>, MachineError> {
         self.pass_lineage()?;
-        self.machine.apply(entries, records)
+        let replies = self.machine.apply(entries, records)?;
+        // Covers a start and a restore too: each leader begins by applying an entry of its term.
+        let next = self.machine.next_wake_up()?;
+        self.wake_ups.send_if_modified(|last| std::mem::replace(last, next) != *last);
+        Ok(replies)
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
@@ -81,8 +89,16 @@ where
         self.machine.reset()
     }
 
+    fn query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
+        self.machine.query(query)
+    }
+
     fn is_volatile(&self) -> bool {
         self.machine.is_volatile()
+    }
+
+    fn paces_snapshots(&self) -> bool {
+        self.machine.paces_snapshots()
     }
 
     fn applies_inline(&self) -> bool {

@@ -1,0 +1,105 @@
+//! Progress of the applier, as other tasks see it.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use raft_core_types::member::NodeId;
+use raft_core_types::position::Position;
+use tokio::sync::watch;
+
+use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
+use crate::consensus::apply::history::History;
+use crate::consensus::apply::skipped::Skipped;
+use crate::consensus::apply::volume::Volume;
+use crate::consensus::types::{LogId, position};
+use crate::telemetry::observer::Observer;
+
+/// Progress of the applier, shared with other tasks.
+#[derive(Debug)]
+pub(crate) struct Progress {
+    /// Position of the last applied entry.
+    pub(crate) applied: watch::Sender<Option<Position>>,
+    in_machine: Mutex<Option<Position>>,
+    /// Last applied membership entry, and the ids of the members removed up to it.
+    pub(crate) removed: watch::Sender<(Option<LogId>, Arc<BTreeSet<NodeId>>)>,
+    /// Size of the applied commands.
+    pub(crate) volume: Volume,
+    /// Log time of the last applied command; 0 before the first.
+    log_time_unix_ms: AtomicU64,
+    /// Highest applied command version.
+    version: AtomicU32,
+    /// Commands in the log that were skipped, as far as known.
+    skipped: Mutex<Skipped>,
+    /// Checksums of the applied commands, which reveal replicas that differ.
+    pub(crate) history: History,
+}
+
+impl Progress {
+    /// Creates the progress of an applier that has applied nothing. A snapshot is due after
+    /// `snapshot_after_bytes` bytes of commands.
+    pub(crate) fn new(snapshot_after_bytes: u64, history: History) -> Progress {
+        Progress {
+            applied: watch::Sender::new(None),
+            in_machine: Mutex::default(),
+            removed: watch::Sender::default(),
+            volume: Volume::new(snapshot_after_bytes),
+            log_time_unix_ms: AtomicU64::new(0),
+            version: AtomicU32::new(0),
+            skipped: Mutex::default(),
+            history,
+        }
+    }
+
+    /// Returns the record of skipped commands. It is updated before `applied`.
+    pub(crate) fn skipped(&self) -> MutexGuard<'_, Skipped> {
+        // No code panics between two related changes, so the value is consistent.
+        self.skipped.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the position of the state, which is exact for a job of the machine, whereas
+    /// `applied` may lag. `None` while the state is replaced, and after a failed change.
+    pub(crate) fn in_machine(&self) -> MutexGuard<'_, Option<Position>> {
+        self.in_machine.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Continues from an existing state.
+    pub(super) fn follow(&self, skipped: Skipped, engine_records: &EngineRecords) {
+        match engine_records.applied {
+            None => self.history.begin(0, Some(0)),
+            Some(applied) => self.history.begin(applied.index, engine_records.history),
+        }
+        let applied = engine_records.applied.map(position);
+        *self.in_machine() = Some(applied.unwrap_or_default());
+        let mut ours = self.skipped();
+        let before = ours.noted_after();
+        *ours = skipped;
+        ours.leap(before);
+    }
+
+    /// Returns the log time of the last applied command; 0 before the first.
+    pub(crate) fn log_time(&self) -> u64 {
+        self.log_time_unix_ms.load(Ordering::Relaxed)
+    }
+
+    /// Returns the highest applied command version. It is updated before `applied`.
+    pub(crate) fn version(&self) -> u32 {
+        self.version.load(Ordering::Acquire)
+    }
+
+    pub(super) fn show(&self, engine_state: &mut EngineState, observer: &Observer) {
+        let engine_records = &engine_state.records;
+        engine_state.sessions.report(engine_records.time_unix_ms, &observer.metrics);
+        self.version.store(engine_records.version, Ordering::Release);
+        self.log_time_unix_ms.store(engine_records.time_unix_ms, Ordering::Relaxed);
+        let at = *engine_records.membership.log_id();
+        self.removed.send_if_modified(|(last, removed)| {
+            let changed = *last != at;
+            if changed {
+                (*last, *removed) = (at, Arc::new(engine_records.removed.clone()));
+            }
+            changed
+        });
+        self.applied.send_replace(engine_records.applied.map(position));
+    }
+}

@@ -1,0 +1,70 @@
+//! Proposes the state machine's wake-up when the clocks of a majority have reached its time.
+
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use crate::consensus::Engine;
+use crate::node::leading::lead::Lead;
+use crate::node::leading::task::{Leading, PATIENCE};
+use crate::types::timers::WakeUp;
+
+/// Minimum time between two wake-ups, so that timers cannot crowd out other commands.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+
+/// Longest pause after a wake-up that had no effect.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+
+/// Longest time between two looks at the clocks, which may be adjusted.
+const LOOK_MAX: Duration = Duration::from_secs(1);
+
+type WakeUps = watch::Receiver<Option<WakeUp>>;
+
+/// Runs until the node stops.
+pub(crate) async fn run(leading: Leading, mut wake_ups: WakeUps) {
+    // A state machine without timers costs no read after an election.
+    if wake_ups.wait_for(Option::is_some).await.is_ok() {
+        leading.run_each_time(Box::new(move |lead| Box::pin(wake(lead, wake_ups.clone())))).await;
+    }
+}
+
+async fn wake(lead: Lead, mut wake_ups: WakeUps) {
+    let engine = &lead.forward.engine;
+    let mut pause = PAUSE_MIN;
+    while let Some(due) = due(engine, &mut wake_ups).await {
+        let outcome = lead.propose(due.command.clone(), PATIENCE).await;
+        sleep(PAUSE_MIN).await;
+        // A command advances log time by at most an hour, so it may take many to reach a timer.
+        let is_early = engine.log_time() < due.time_unix_ms;
+        let is_other = |next: &Option<WakeUp>| next.as_ref() != Some(&due);
+        let why = match outcome {
+            Ok(_) if is_early || is_other(&wake_ups.borrow()) => {
+                pause = PAUSE_MIN;
+                continue;
+            }
+            Ok(_) => "`apply` must remove or move the timers that are due".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        if pause < PAUSE_MAX && pause * 2 >= PAUSE_MAX {
+            tracing::warn!(time_unix_ms = due.time_unix_ms, why, "a wake-up has no effect");
+        }
+        pause = PAUSE_MAX.min(pause * 2);
+        let _ = timeout(pause, wake_ups.wait_for(is_other)).await;
+    }
+}
+
+/// Waits until a wake-up is due; `None` once the state machine has ended.
+async fn due(engine: &Engine, wake_ups: &mut WakeUps) -> Option<WakeUp> {
+    loop {
+        let next = wake_ups.wait_for(Option::is_some).await.ok()?.clone()?;
+        let left = match engine.stamp() {
+            Ok(now) if now >= next.time_unix_ms => return Some(next),
+            Ok(now) => Duration::from_millis(next.time_unix_ms - now),
+            Err(_) => PAUSE_MIN,
+        };
+        if let Ok(changed) = timeout(left.clamp(PAUSE_MIN, LOOK_MAX), wake_ups.changed()).await {
+            changed.ok()?;
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Streams of queries from clients.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use raft_core_rpc::query::{QUERY_BYTES, WINDOW, places, read_level};
+use telegraph_proto::raft::query_service_server::QueryService;
+use telegraph_proto::raft::tagged_answer::Result as Outcome;
+use telegraph_proto::raft::{QueryReply, QueryRequest, TaggedAnswer, TaggedQuery};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::{Instant, timeout};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Response, Status, Streaming};
+
+use crate::reads::queries::{QueryRunner, ReadyQuery};
+use crate::server::{DEADLINE_MAX, Service, first_message, remote, requested_timeout};
+use crate::telemetry::metrics::Rpc;
+
+type Replies = mpsc::Sender<Result<QueryReply, Status>>;
+
+/// Member's side of a stream. Answers are computed only when the connection has room for them.
+struct Answering {
+    service: Service,
+    runner: Arc<QueryRunner>,
+    /// This stream's share of the node's places.
+    window: Arc<Semaphore>,
+    /// Queries that wait for their level.
+    waiting: FuturesUnordered<BoxFuture<'static, Result<ReadyQuery, TaggedAnswer>>>,
+    ready: VecDeque<ReadyQuery>,
+    /// Refusals to send. No message is read while there are any.
+    refused: Vec<TaggedAnswer>,
+}
+
+#[tonic::async_trait]
+impl QueryService for Service {
+    type QueryStream = ReceiverStream<Result<QueryReply, Status>>;
+
+    async fn query(
+        &self,
+        request: Request<Streaming<QueryRequest>>,
+    ) -> Result<Response<Self::QueryStream>, Status> {
+        let (at, mut requests) = (remote(&request), request.into_inner());
+        let first = first_message(&mut requests, DEADLINE_MAX).await?;
+        // The same callers may read by either call.
+        self.admit(Rpc::ReadIndex, at, first.caller.as_ref()).await?;
+        let unsupported = || Status::unimplemented("this member was started without queries");
+        let mut answering = Answering {
+            service: self.clone(),
+            runner: self.queries.clone().ok_or_else(unsupported)?,
+            window: Arc::new(Semaphore::new(WINDOW as usize)),
+            waiting: FuturesUnordered::new(),
+            ready: VecDeque::new(),
+            refused: Vec::new(),
+        };
+        answering.accept(first)?;
+        let (replies, outbox) = mpsc::channel(1);
+        // A task of its own, because a stream that the client does not read is not polled, and
+        // would keep its turn at the state machine.
+        self.tasks.spawn_aside(async move {
+            if let Err(status) = answering.serve(requests, &replies).await {
+                let _ = replies.send(Err(status)).await;
+            }
+        });
+        Ok(Response::new(ReceiverStream::new(outbox)))
+    }
+}
+
+impl Answering {
+    /// Answers until the client has left, or has sent its last query and received all answers.
+    async fn serve(
+        mut self,
+        mut requests: Streaming<QueryRequest>,
+        replies: &Replies,
+    ) -> Result<(), Status> {
+        let mut is_open = true;
+        while is_open || self.has_answers() || !self.waiting.is_empty() {
+            tokio::select! {
+                request = requests.message(), if is_open && self.refused.is_empty() => {
+                    match request? {
+                        Some(request) => self.accept(request)?,
+                        None => is_open = false,
+                    }
+                }
+                Some(waited) = self.waiting.next() => self.sort(waited),
+                room = timeout(DEADLINE_MAX, replies.reserve()), if self.has_answers() => {
+                    let Ok(Ok(room)) = room else {
+                        return Err(Status::deadline_exceeded("the answers are not read"));
+                    };
+                    room.send(Ok(self.next_reply().await?));
+                }
+                () = replies.closed() => break,
+            }
+            // Queries that shared a confirmation also share a turn.
+            while let Some(Some(waited)) = self.waiting.next().now_or_never() {
+                self.sort(waited);
+            }
+        }
+        Ok(())
+    }
+
+    fn has_answers(&self) -> bool {
+        !self.ready.is_empty() || !self.refused.is_empty()
+    }
+
+    fn accept(&mut self, request: QueryRequest) -> Result<(), Status> {
+        if request.queries.len() > WINDOW as usize {
+            return Err(Status::invalid_argument("too many queries in one message"));
+        }
+        let now = Instant::now();
+        for TaggedQuery { tag, payload, deadline_ms, wait_ms, level } in request.queries {
+            if payload.len() > QUERY_BYTES {
+                return Err(Status::invalid_argument("a query is larger than 64 KiB"));
+            }
+            let not_now = move |why| TaggedAnswer { tag, result: Some(Outcome::NotNow(why)) };
+            let taken = [&self.window, &self.runner.places]
+                .map(|free| Arc::clone(free).try_acquire_many_owned(places(payload.len())));
+            let [Ok(own), Ok(shared)] = taken else {
+                self.refused.push(not_now("too many queries are under way".into()));
+                continue;
+            };
+            let deadline = now + requested_timeout(deadline_ms);
+            let until = deadline.min(now + requested_timeout(wait_ms));
+            // A slice would keep the whole message in memory.
+            let payload = Bytes::copy_from_slice(&payload);
+            let query = ReadyQuery { tag, payload, deadline, _places: [own, shared] };
+            let reads = self.service.reads.clone();
+            self.waiting.push(Box::pin(async move {
+                let reached = reads.read(read_level(level), until).await;
+                reached.map(|_| query).map_err(|error| not_now(error.to_string()))
+            }));
+        }
+        Ok(())
+    }
+
+    fn sort(&mut self, waited: Result<ReadyQuery, TaggedAnswer>) {
+        match waited {
+            Ok(query) => self.ready.push_back(query),
+            Err(refusal) => self.refused.push(refusal),
+        }
+    }
+
+    async fn next_reply(&mut self) -> Result<QueryReply, Status> {
+        let mut answers = std::mem::take(&mut self.refused);
+        if !self.ready.is_empty() {
+            let answered = self.runner.take_turn(&mut self.ready).await;
+            answers.extend(answered.ok_or_else(|| Status::unavailable("the node has stopped"))?);
+        }
+        for answer in &answers {
+            self.service.engine.observer().metrics.queries.one(match answer.result {
+                Some(Outcome::Found(_)) => "answered",
+                Some(Outcome::NotNow(_)) => "refused",
+                _ => "failed",
+            });
+        }
+        Ok(QueryReply { answers })
+    }
+}

@@ -1,0 +1,79 @@
+//! Tasks on the leader, with typed commands and state.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_core_types::answer::Answer;
+use raft_core_types::error::CommandError;
+use raft_core_types::position::Position;
+use raft_core_types::stop_reason::StopReason;
+
+use crate::error::ReadError;
+use crate::node::leading::lead::Lead;
+use crate::node::leading::task::LeaderTask;
+use crate::typed::TypedNode;
+use crate::typed::proposals::{answered, checked};
+use crate::typed::shared::Shared;
+use crate::typed::state_machine::StateMachine;
+use crate::types::checked_types::CheckedTypes;
+
+/// A [`Lead`] with typed commands and state. Cheap to clone; does not keep the node alive.
+#[derive(Clone)]
+pub struct TypedLead<M> {
+    lead: Lead,
+    state: Shared<M>,
+    types: Option<Arc<CheckedTypes>>,
+}
+
+impl<M: StateMachine> TypedNode<M> {
+    /// Runs a task whenever this member leads; see
+    /// [`Node::while_leading`](crate::Node::while_leading).
+    pub fn while_leading<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        mut run: impl FnMut(TypedLead<M>) -> F + Send + 'static,
+    ) -> LeaderTask {
+        let (state, types) = (self.state.clone(), self.node.types().cloned());
+        let typed = move |lead| run(TypedLead { lead, state: state.clone(), types: types.clone() });
+        self.node.while_leading(typed)
+    }
+}
+
+impl<M: StateMachine> TypedLead<M> {
+    /// Returns the fencing token; see [`Lead::token`].
+    #[must_use]
+    pub fn token(&self) -> Position {
+        self.lead.token()
+    }
+
+    /// Proposes a command in the term of this run; see [`Lead::propose`].
+    pub async fn propose(
+        &self,
+        command: &M::Command,
+        timeout: Duration,
+    ) -> Result<Answer<M::Reply>, CommandError> {
+        answered(self.lead.propose(checked::<M>(self.types.as_ref(), command)?, timeout).await)
+    }
+
+    /// Reads the state linearizably; see [`TypedNode::read`].
+    pub async fn read<T>(
+        &self,
+        timeout: Duration,
+        look: impl FnOnce(&M) -> T,
+    ) -> Result<Answer<T>, ReadError> {
+        let at_least = self.lead.wait_for_read(timeout).await?;
+        let seen = self.state.look_when_free(look).await.ok_or(StopReason::Halted)?;
+        Ok(Answer { position: at_least.max(seen.position), value: seen.value })
+    }
+
+    /// Waits until the run has ended; see [`Lead::lost`].
+    pub async fn lost(&self) {
+        self.lead.lost().await;
+    }
+}
+
+impl<M> fmt::Debug for TypedLead<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("TypedLead").field(&self.lead).finish()
+    }
+}
