@@ -65,6 +65,7 @@ mod kv_service {
     pub(crate) mod recent;
     pub(crate) mod settings;
     pub(crate) mod store;
+    pub(crate) mod system;
 }
 
 use std::env;
@@ -75,7 +76,6 @@ use anyhow::Context as _;
 use clap::Parser as _;
 use mimalloc::MiMalloc;
 use raft_core::error::{BootstrapError, StartError, StopReason};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tracing_subscriber::filter::Targets;
@@ -126,8 +126,7 @@ async fn run() -> anyhow::Result<()> {
     let node = builder.start_on_disk(store).await?;
 
     // Install the signal handlers before the program reports that it serves.
-    let mut interrupted = signal(SignalKind::interrupt())?;
-    let mut terminated = signal(SignalKind::terminate())?;
+    let (mut interrupted, mut terminated) = kv_service::system::stop_signals()?;
     let listener = Callers::listen(settings.http).context("--http")?;
     println!("serving http://{}", listener.local_addr()?);
     let service = Service { node: node.clone(), reader };

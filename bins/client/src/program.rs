@@ -363,8 +363,7 @@ fn options(global: &Global) -> Result<Options, CommandError> {
 
 /// Returns the name of this machine for the list of sessions.
 fn host_name() -> String {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname");
-    name.map(|name| name.trim().to_owned()).unwrap_or_default()
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
 fn usage(phrase: Phrase) -> CommandError {

@@ -2,3 +2,4 @@
 
 pub(crate) mod fair_queue;
 pub(crate) mod limiter;
+pub(crate) mod system;

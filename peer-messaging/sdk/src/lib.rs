@@ -30,6 +30,7 @@ pub mod local_file;
 pub mod options;
 mod presence;
 pub mod profile;
+mod system;
 pub mod trust;
 
 #[doc(hidden)]

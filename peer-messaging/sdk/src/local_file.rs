@@ -2,17 +2,13 @@
 
 use std::fs::File;
 use std::io::{self, BufWriter, ErrorKind, Write};
-use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
 use peer_messaging::file::FileError;
 use raft_core_disk::{Disk as _, RealDisk};
-use rustix::fs::{AtFlags, CWD, linkat};
 
 use crate::error::ClientError;
-
-/// Folder through which an open file can be given a name.
-const DESCRIPTORS: &str = "/proc/self/fd";
+use crate::system;
 
 /// Makes a typed path absolute, because another process may perform the request. Expands `~/`,
 /// because the prompt of `run` has no shell.
@@ -53,7 +49,7 @@ pub fn create<T>(
     if space.total_bytes > 0 && space.free_bytes < min_bytes {
         return Err(FileError::NoSpace(min_bytes - space.free_bytes).into());
     }
-    let (file, name) = match unnamed(folder) {
+    let (file, name) = match system::unnamed(folder) {
         Some(file) => (file, None),
         None => {
             let named =
@@ -67,14 +63,7 @@ pub fn create<T>(
     output.flush().and_then(|()| file.sync_all()).map_err(failed(path))?;
     let named = match name {
         Some(name) => name.persist_noclobber(path).map_err(|it| it.error),
-        None => linkat(
-            CWD,
-            format!("{DESCRIPTORS}/{}", file.as_raw_fd()),
-            CWD,
-            path,
-            AtFlags::SYMLINK_FOLLOW,
-        )
-        .map_err(Into::into),
+        None => system::give_name(&file, path),
     };
     named.map_err(failed(path))?;
     RealDisk.sync_dir(folder).map_err(failed(folder)).map(|()| result)
@@ -97,20 +86,4 @@ pub async fn blocking<T: Send + 'static>(
 
 fn absolute(path: &Path) -> Result<&Path, ClientError> {
     path.is_absolute().then_some(path).ok_or(ClientError::RelativePath)
-}
-
-#[cfg(target_os = "linux")]
-fn unnamed(folder: &Path) -> Option<File> {
-    use rustix::fs::{Mode, OFlags};
-    let file = rustix::fs::open(
-        folder,
-        OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC,
-        Mode::RUSR | Mode::WUSR,
-    );
-    file.ok().filter(|_| Path::new(DESCRIPTORS).exists()).map(File::from)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn unnamed(_folder: &Path) -> Option<File> {
-    None
 }

@@ -35,6 +35,7 @@ mod range;
 mod rate;
 mod responder;
 mod sweep;
+mod system;
 
 pub use candidate::{Candidate, Source};
 pub use datagram::DiscoveryReply;

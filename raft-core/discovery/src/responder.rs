@@ -13,6 +13,7 @@ use tracing::{debug, info, warn};
 
 use crate::datagram::{self, DATAGRAM_MAX_BYTES, DiscoveryReply};
 use crate::rate::RateLimit;
+use crate::system::concerns_one_datagram;
 
 /// Pause after an error of the socket itself, so that a persistent error does not cause a busy
 /// loop.
@@ -129,6 +130,7 @@ impl Actor {
                     let request = buffer.get(..length).unwrap_or_default();
                     self.respond(request, from).await;
                 }
+                Err(error) if concerns_one_datagram(&error) => {}
                 Err(error) => {
                     if !std::mem::replace(&mut is_reported, true) {
                         warn!(%error, "cannot receive discovery requests: tried again");

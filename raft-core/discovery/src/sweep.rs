@@ -16,6 +16,7 @@ use crate::candidate::{Candidate, Source};
 use crate::datagram::{self, DATAGRAM_MAX_BYTES, Received};
 use crate::error::DiscoveryError;
 use crate::range::AddressRange;
+use crate::system::concerns_one_datagram;
 
 /// Number of requests to each address. A datagram may be lost, and the first one may only have made
 /// the kernel resolve the hardware address.
@@ -110,6 +111,7 @@ async fn receive(socket: Arc<UdpSocket>, replies: mpsc::Sender<Datagram>) {
                     return;
                 }
             }
+            Err(error) if concerns_one_datagram(&error) => {}
             Err(error) => {
                 debug!(%error, "receiving an answer to the sweep failed");
                 tokio::time::sleep(CHUNK_PAUSE).await;

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use crate::system;
 
 /// Number of descriptors reserved for files that must be opened even when connections use all
 /// others.
@@ -22,11 +22,7 @@ static KEPT: Mutex<Vec<File>> = Mutex::new(Vec::new());
 /// Raises this process's limit of open descriptors to the maximum allowed, and reserves a few for
 /// [`with_reserve`]. Returns the limit. Repeated calls are harmless.
 pub fn raise() -> usize {
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current != maximum {
-        // If this is refused, the lower limit applies and is returned.
-        let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
-    }
+    system::raise_descriptor_limit();
     WANTED.store(true, Ordering::Relaxed);
     refill(&mut kept());
     limit()
@@ -35,7 +31,7 @@ pub fn raise() -> usize {
 /// Returns the maximum number of open descriptors of this process.
 #[must_use]
 pub fn limit() -> usize {
-    let current = getrlimit(Resource::Nofile).current;
+    let current = system::descriptor_limit();
     current.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX))
 }
 
@@ -79,14 +75,13 @@ pub fn restore() {
 /// Returns whether an open failed because this process or the system has too many open files.
 #[must_use]
 pub fn is_exhausted(error: &io::Error) -> bool {
-    let exhausted = [rustix::io::Errno::MFILE, rustix::io::Errno::NFILE];
-    exhausted.iter().any(|errno| error.raw_os_error() == Some(errno.raw_os_error()))
+    error.raw_os_error().is_some_and(|code| system::TOO_MANY_FILES.contains(&code))
 }
 
 /// Refills the reserve as far as there are free descriptors.
 fn refill(kept: &mut Vec<File>) {
     while WANTED.load(Ordering::Relaxed) && kept.len() < RESERVE {
-        let Ok(file) = File::open("/dev/null") else { return };
+        let Ok(file) = File::open(system::NULL_DEVICE) else { return };
         kept.push(file);
     }
 }

@@ -12,6 +12,8 @@
 //! - [`FileLock`] is an exclusive lock on a file.
 //! - [`descriptors`] reserves file descriptors for files that must not fail to open.
 //!
+//! On Windows, files inherit the permissions of their directory: none are set, kept or checked.
+//!
 //! ```
 //! use std::path::Path;
 //!
@@ -38,6 +40,7 @@ mod real;
 mod replacement;
 pub mod sim;
 mod stream;
+mod system;
 pub mod text;
 mod whole;
 

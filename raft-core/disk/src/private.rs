@@ -1,18 +1,17 @@
 //! Opens and creates files and directories, accessible to their owner only, regardless of the
 //! umask. A reserve of descriptors lets them be opened however many connections there are.
 
-use std::fs::{self, DirBuilder, File, OpenOptions, Permissions, ReadDir};
+use std::fs::{self, File, OpenOptions, ReadDir};
 use std::io;
 use std::io::ErrorKind::{InvalidInput, PermissionDenied};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use crate::descriptors::with_reserve;
+use crate::system::{self, is_open_to_others};
 
 /// Opens or creates a file according to `options`.
 pub(crate) fn open_as(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
-    options.mode(0o600);
-    with_reserve(|| options.open(path))
+    with_reserve(|| system::open(options, path))
 }
 
 /// Opens a file for reading.
@@ -28,7 +27,7 @@ pub(crate) fn read_dir(path: &Path) -> io::Result<ReadDir> {
 /// Makes creations, renames and removals in a directory durable.
 pub(crate) fn sync_dir(path: &Path) -> io::Result<()> {
     let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
-    open(path)?.sync_all()
+    with_reserve(|| system::open_dir_to_sync(path))?.sync_all()
 }
 
 /// Creates a directory and its missing parents, accessible to their owner only. All their names are
@@ -52,16 +51,11 @@ pub(crate) fn make_dir(path: &Path) -> io::Result<()> {
 /// to another user and be accessible through its group, or support no permissions at all.
 pub(crate) fn restrict(path: &Path) {
     if is_open_to_others(path)
-        && let Err(error) = fs::set_permissions(path, Permissions::from_mode(0o700))
+        && let Err(error) = system::close_to_others(path)
     {
         let path = path.display();
         tracing::warn!(%path, %error, "others may look into a directory, which cannot be closed");
     }
-}
-
-/// Returns whether users other than the owner may access a directory.
-pub(crate) fn is_open_to_others(path: &Path) -> bool {
-    fs::metadata(path).is_ok_and(|found| found.permissions().mode() & 0o077 != 0)
 }
 
 /// Implements [`make_dir`]; `sync` makes the names in a directory durable. The last name is synced
@@ -76,7 +70,7 @@ fn make_with(path: &Path, sync: &mut dyn FnMut(&Path) -> io::Result<()>) -> io::
         make_with(parent, sync)?;
     }
     if !path.is_dir() {
-        match DirBuilder::new().mode(0o700).create(path) {
+        match system::create_dir(path) {
             // Another thread or process created it first.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
             made => made?,
@@ -87,6 +81,9 @@ fn make_with(path: &Path, sync: &mut dyn FnMut(&Path) -> io::Result<()>) -> io::
 
 #[cfg(test)]
 mod tests {
+    #[cfg(unix)]
+    use std::{fs::Permissions, os::unix::fs::PermissionsExt as _};
+
     use super::*;
 
     /// Creates the directory and returns the directories that were synced. Checks that each
@@ -111,6 +108,7 @@ mod tests {
         let data = top.join("one/two/data");
         assert_eq!(synced(&data), ["top", "one", "two"]);
         assert_eq!(synced(&data), ["two"]);
+        #[cfg(unix)]
         assert_eq!(fs::metadata(&data).unwrap().permissions().mode() & 0o777, 0o700);
     }
 
@@ -136,6 +134,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_directory_of_ours_is_closed_and_so_is_what_is_made_in_it() {
         let keep = tempfile::tempdir().unwrap();
         let own = keep.path().join("log");

@@ -2,12 +2,12 @@
 
 use std::fs::{File, TryLockError};
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
 use crate::disk::{Disk, DiskEntry, DiskFile, DiskLock};
 use crate::real::RealDisk;
+use crate::system;
 
 /// Reads like [`RealDisk`], and rejects every other operation with
 /// [`PermissionDenied`](io::ErrorKind::PermissionDenied). Works on a disk mounted read-only.
@@ -78,7 +78,7 @@ struct ReadOnlyFile(File);
 
 impl DiskFile for ReadOnlyFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
-        self.0.read_at(buffer, offset)
+        system::read_at(&self.0, buffer, offset)
     }
 
     fn write_at(&self, _bytes: &[u8], _offset: u64) -> io::Result<()> {

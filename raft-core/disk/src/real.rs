@@ -3,13 +3,12 @@
 use std::fs::{self, File, OpenOptions};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::disk::{Disk, DiskEntry, DiskFile, DiskLock, Space};
 use crate::file_lock::FileLock;
-use crate::{attributes, private};
+use crate::{attributes, private, system};
 
 /// The machine's disk.
 #[derive(Clone, Copy, Debug, Default)]
@@ -25,7 +24,7 @@ impl Disk for RealDisk {
     }
 
     fn is_open_to_others(&self, dir: &Path) -> bool {
-        private::is_open_to_others(dir)
+        system::is_open_to_others(dir)
     }
 
     fn is_dir(&self, dir: &Path) -> bool {
@@ -36,7 +35,7 @@ impl Disk for RealDisk {
         let mut found = Vec::new();
         for entry in private::read_dir(dir)? {
             let entry = entry?;
-            let metadata = match entry.metadata() {
+            let metadata = match system::metadata(&entry) {
                 // The file was removed in the meantime.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 metadata => metadata?,
@@ -73,11 +72,11 @@ impl Disk for RealDisk {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+        system::remove_file(path)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        fs::rename(from, to)
+        system::rename(from, to)
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
@@ -91,9 +90,7 @@ impl Disk for RealDisk {
     }
 
     fn space(&self, dir: &Path) -> io::Result<Space> {
-        let found = rustix::fs::statvfs(dir)?;
-        let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-        Ok(Space { free_bytes: bytes(found.f_bavail), total_bytes: bytes(found.f_blocks) })
+        system::space(dir)
     }
 
     fn nonce(&self) -> u64 {
@@ -112,11 +109,11 @@ struct RealFile(File);
 
 impl DiskFile for RealFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
-        self.0.read_at(buffer, offset)
+        system::read_at(&self.0, buffer, offset)
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, offset)
+        system::write_all_at(&self.0, bytes, offset)
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -153,6 +150,40 @@ mod tests {
         assert_eq!(&buffer[..4], b"\0abc");
         let listed = RealDisk.list(&deep).unwrap();
         assert_eq!(listed, [DiskEntry { name: "x".into(), bytes: 5 }]);
+    }
+
+    #[test]
+    fn an_open_file_stays_readable_when_it_is_renamed_and_removed() {
+        let dir = tempfile::tempdir().unwrap();
+        let [first, second] = ["first", "second"].map(|name| dir.path().join(name));
+        fs::write(&second, "replaced").unwrap();
+        let file = RealDisk.create(&first).unwrap();
+        file.write_at(b"kept", 0).unwrap();
+        RealDisk.rename(&first, &second).unwrap();
+        assert_eq!(fs::read(&second).unwrap(), b"kept");
+        RealDisk.remove(&second).unwrap();
+        RealDisk.sync_dir(dir.path()).unwrap();
+        assert_eq!(read_full(&*file, &mut [0; 9], 0).unwrap(), 4);
+        drop(file);
+        assert_eq!(RealDisk.list(dir.path()).unwrap(), []);
+        RealDisk.sync_dir(&second).unwrap_err();
+    }
+
+    #[test]
+    fn threads_share_a_file_without_sharing_a_position() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = &RealDisk.create(&dir.path().join("file")).unwrap();
+        let write_and_read = |thread: u8| {
+            for round in 0..200 {
+                let (offset, mut found) = (u64::from(thread) * 2, [0; 2]);
+                file.write_at(&[thread, round], offset).unwrap();
+                read_full(&**file, &mut found, offset).unwrap();
+                assert_eq!(found, [thread, round]);
+            }
+        };
+        std::thread::scope(|scope| {
+            (0..4).for_each(|it| _ = scope.spawn(move || write_and_read(it)))
+        });
     }
 
     #[test]

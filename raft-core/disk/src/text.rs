@@ -131,6 +131,7 @@ mod tests {
             (decode(b"\xff\xfe\0\0a\0\0\0").unwrap_err(), "UTF-32"),
             (pem(b"\x30\x82\x01\x02").unwrap_err(), "DER"),
             (pem(b"-----BEGIN ENCRYPTED PRIVATE KEY-----").unwrap_err(), "passphrase"),
+            #[cfg(unix)]
             (read(Path::new("/dev/zero")).unwrap_err(), "4 MiB"),
         ] {
             assert!(error.to_string().contains(name), "{error}");

@@ -164,6 +164,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_replaced_file_stays_what_it_was_and_its_neighbours_are_left_alone() {
         use std::fs;
         use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};

@@ -1,6 +1,8 @@
 //! Behaviour of a process without free descriptors. Runs in a process of its own, because the limit
 //! applies to the whole process.
 
+#![cfg(unix)]
+
 use std::fs::File;
 use std::io;
 

@@ -8,7 +8,7 @@
 //!   there are slots. [`dial()`] tries all addresses of a host name.
 //! - [`resolve()`] looks names up in the background, so that a slow name server delays only the
 //!   first lookup.
-//! - [`listen_local`] and [`connect_local`] use a socket file that only its owner can open.
+//! - On Unix, `listen_local` and `connect_local` use a socket file that only its owner can open.
 //! - [`descriptors`] raises the limit of open files and reserves some for files that must not fail
 //!   to open.
 //!
@@ -32,15 +32,16 @@ mod admission;
 mod dial;
 mod limits;
 mod listen;
-mod local;
 mod resolve;
 mod stream;
+mod system;
 
 pub use admission::{Admission, Busy, Counts, Full, Slot};
 pub use dial::dial;
 pub use limits::{Caller, Counting, Limits, OwnNetwork, OwnNetworkError};
 pub use listen::{Listener, accept_with, canonical, everywhere, listen};
-pub use local::{connect_local, listen_local};
 pub use raft_core_disk::descriptors;
 pub use resolve::{lookup_problem, resolve};
 pub use stream::Admitted;
+#[cfg(unix)]
+pub use system::local::{connect_local, listen_local};

@@ -11,6 +11,7 @@ use tokio::time::sleep;
 
 use crate::admission::Admission;
 use crate::stream::Admitted;
+use crate::system::{REUSES_ADDRESS, has_no_ipv6};
 
 /// Maximum number of connections that the system queues until they are accepted.
 const BACKLOG: i32 = 1024;
@@ -108,17 +109,11 @@ fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     if address.is_ipv6() {
         socket.set_only_v6(false)?;
     }
-    // Connections left over from a process that has just ended do not block the port.
-    socket.set_reuse_address(true)?;
+    socket.set_reuse_address(REUSES_ADDRESS)?;
     socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;
     socket.listen(BACKLOG)?;
     Ok(socket.into())
-}
-
-fn has_no_ipv6(error: &io::Error) -> bool {
-    let refused = [rustix::io::Errno::AFNOSUPPORT, rustix::io::Errno::ADDRNOTAVAIL];
-    refused.iter().any(|errno| error.raw_os_error() == Some(errno.raw_os_error()))
 }
 
 #[cfg(test)]
@@ -126,6 +121,13 @@ mod tests {
     use std::net::TcpStream;
 
     use super::*;
+
+    #[test]
+    fn a_port_has_one_listener() {
+        let first = listen((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+        let refused = listen(first.local_addr().unwrap()).unwrap_err();
+        assert_eq!(refused.kind(), io::ErrorKind::AddrInUse);
+    }
 
     #[test]
     fn one_socket_takes_callers_of_both_kinds() {

@@ -1,6 +1,8 @@
 //! Share of the descriptor reserve that callers can use. Runs in a process of its own, because the
 //! limit applies to the whole process.
 
+#![cfg(unix)]
+
 use std::fs::File;
 use std::io;
 use std::time::Duration;

@@ -8,16 +8,19 @@
 // The C library's functions have these signatures. No other file may contain unsafe code.
 #![allow(unsafe_code)]
 
+#[cfg(target_os = "linux")]
 use std::ffi::{c_int, c_uint};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use raft_core::testing::Random;
+#[cfg(target_os = "linux")]
 use rustix::time::{ClockId, clock_gettime as real_time};
 use tokio::time::{Instant, interval};
 
 /// Time at which runs begin, in seconds on every clock.
+#[cfg(target_os = "linux")]
 const BEGIN_S: i64 = 1_767_225_600;
 
 /// Interval at which the clocks move on in a run.
@@ -31,6 +34,7 @@ static SIMULATED_MS: AtomicI64 = AtomicI64::new(-1);
 /// Begins a run. Threads that are started later draw all randomness from `seed`, and the clocks
 /// stand still until [`move_clocks`] runs.
 pub(crate) fn simulate(seed: u64) {
+    assert_eq!(std::env::consts::OS, "linux", "only Linux repeats a run: use a container");
     *SEQUENCE.lock().unwrap_or_else(PoisonError::into_inner) = Some(Random::new(seed));
     SIMULATED_MS.store(0, Ordering::Relaxed);
 }
@@ -48,6 +52,7 @@ pub(crate) async fn move_clocks() {
 ///
 /// # Safety
 /// `buffer` must be valid for writes of `length` bytes.
+#[cfg(target_os = "linux")]
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, _flags: c_uint) -> isize {
     let mut sequence = SEQUENCE.lock().unwrap_or_else(PoisonError::into_inner);
@@ -60,6 +65,7 @@ unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, _flags: c_uint) -
 }
 
 /// `timespec` of the C library on 64-bit Linux.
+#[cfg(target_os = "linux")]
 #[repr(C)]
 struct Timespec {
     seconds: i64,
@@ -70,6 +76,7 @@ struct Timespec {
 ///
 /// # Safety
 /// `time` must be valid for a write.
+#[cfg(target_os = "linux")]
 #[unsafe(no_mangle)]
 unsafe extern "C" fn clock_gettime(clock: c_int, time: *mut Timespec) -> c_int {
     let now = match SIMULATED_MS.load(Ordering::Relaxed) {

@@ -52,8 +52,7 @@ impl Room {
     }
 
     pub(crate) fn free_bytes(&self) -> u64 {
-        let found = rustix::fs::statvfs(&self.path).unwrap();
-        found.f_bavail * found.f_frsize
+        raft_core_disk::Disk::space(&raft_core_disk::RealDisk, &self.path).unwrap().free_bytes
     }
 
     fn ballast(&self) -> PathBuf {

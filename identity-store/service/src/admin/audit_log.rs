@@ -3,7 +3,7 @@
 //! An act is written and synced before it begins, and again with its outcome. An act that cannot be
 //! written is refused. The file is opened for each line, so that it can be rotated by renaming.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
@@ -16,6 +16,7 @@ use tonic::{Code, Status};
 
 use crate::api::token;
 use crate::clock;
+use crate::limits::system;
 use crate::telemetry::AUDIT_TARGET;
 
 const LOG: &str = "telegraph_manager::admin::audit_log";
@@ -44,8 +45,7 @@ struct Line<'a> {
 impl Act {
     /// Describes an act of the process `pid`, which runs as the user `uid`.
     pub fn new(act: &'static str, subject: String, uid: Option<u32>, pid: Option<u32>) -> Self {
-        let login = pid.and_then(|pid| fs::read_to_string(format!("/proc/{pid}/loginuid")).ok());
-        let login_uid = login.and_then(|text| text.parse().ok()).filter(|uid| *uid != u32::MAX);
+        let login_uid = pid.and_then(system::login_uid);
         let id = token::random::<8>().map(hex::encode).unwrap_or_default();
         Self { id, act, subject, reason: String::new(), uid, login_uid }
     }
@@ -121,6 +121,8 @@ impl Drop for Unfinished {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[tokio::test]

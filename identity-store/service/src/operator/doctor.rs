@@ -9,10 +9,11 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use raft_core::offline::preflight::{certificate_expiry, disk_speed};
+use raft_core_disk::{Disk as _, RealDisk};
 use raft_core_net::descriptors;
-use rustix::fs::statfs;
 
 use crate::config::ManagerConfig;
+use crate::limits::system;
 use crate::operator::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 use crate::operator::doctor::running::State;
 use crate::telemetry::troubleshooting;
@@ -27,9 +28,6 @@ const LITTLE_MEMORY: u64 = 64 << 20;
 const FEW_FILES: usize = 10_000;
 /// Memory that each account adds to that, in bytes: 0.7 GB for a million.
 const ACCOUNT_MEMORY: u64 = 640;
-
-/// File systems that do not outlive a container or a machine's restart, by their number (`statfs`).
-const FLEETING: [(i64, &str); 2] = [(0x0102_1994, "tmpfs"), (0x794c_7630, "overlay")];
 
 /// Checks the surroundings of a manager with these settings, running or not.
 pub async fn examine(config: &ManagerConfig, needs_discovery: bool) -> Vec<(String, Finding)> {
@@ -68,14 +66,13 @@ fn certificate(config: &ManagerConfig) -> Finding {
 
 fn directory(data_dir: &Path) -> Finding {
     let existing = existing_part(data_dir);
-    let found = match statfs(&existing) {
-        Ok(found) => found,
+    let free = match RealDisk.space(&existing) {
+        Ok(space) => space.free_bytes,
         Err(error) => return Wrong(format!("{}: {error}", existing.display())),
     };
-    let free = found.f_bavail.saturating_mul(u64::try_from(found.f_bsize).unwrap_or_default());
     let space = format!("{}, {:.1} GB free", data_dir.display(), free as f64 / 1e9);
     let mut doubts = Vec::new();
-    if let Some((_, name)) = FLEETING.iter().find(|(kind, _)| *kind == found.f_type) {
+    if let Some(name) = system::fleeting_file_system(&existing) {
         doubts.push(format!(
             "it is on {name}, which is gone with the container or the machine's next start: mount \
              a volume or a disk there"
@@ -154,33 +151,13 @@ fn files() -> Finding {
 /// Reads the limit of the container or service.
 fn memory(accounts: u64) -> Finding {
     let needed = LITTLE_MEMORY + accounts * ACCOUNT_MEMORY;
-    let groups = std::fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    let limits = memory_limits(&groups).into_iter();
-    let limits = limits.filter_map(|path| std::fs::read_to_string(path).ok());
-    match limits.filter_map(|text| text.trim().parse::<u64>().ok()).min() {
+    match system::memory_limit() {
         Some(limit) if limit < needed => {
             Doubtful(format!("limited to {} MB: allow at least {}", limit >> 20, needed >> 20))
         }
         Some(limit) if limit < 1 << 50 => Fine(format!("limited to {} MB", limit >> 20)),
         _ => Fine("not limited".into()),
     }
-}
-
-/// Returns the files with the memory limits that apply to a process, which may not exist. `groups`
-/// is the content of its `/proc/self/cgroup` (cgroups(7)): a line with `::` for version 2, and one
-/// with `:memory:` for version 1. A container sees its own group at the root.
-fn memory_limits(groups: &str) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for (mark, root, name) in [
-        ("::", "/sys/fs/cgroup", "memory.max"),
-        (":memory:", "/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
-    ] {
-        let group = groups.lines().find_map(|line| line.split_once(mark)).map(|(_, group)| group);
-        let group = Path::new(root).join(group.unwrap_or_default().trim_start_matches('/'));
-        let groups = group.ancestors().take_while(|path| path.starts_with(root));
-        files.extend(groups.map(|path| path.join(name)));
-    }
-    files
 }
 
 #[cfg(test)]
@@ -196,17 +173,5 @@ mod tests {
         }
         let found = replaced(data.path());
         assert!(matches!(&found[..], [Doubtful(it)] if it.contains("replaced-7 holds 0.2 MB")));
-    }
-
-    #[test]
-    fn the_limits_of_all_groups_around_a_process_apply() {
-        let limits = memory_limits("0::/system.slice/telegraph.service\n");
-        let (slice, file) = ("/sys/fs/cgroup/system.slice", "memory.max");
-        let expected = [&format!("{slice}/telegraph.service/{file}"), &format!("{slice}/{file}")];
-        assert_eq!(limits[..2], expected.map(PathBuf::from));
-        assert_eq!(limits[2], Path::new("/sys/fs/cgroup/memory.max"));
-        let limits = memory_limits("4:memory:/docker/1\n");
-        assert!(limits.contains(&"/sys/fs/cgroup/memory/docker/1/memory.limit_in_bytes".into()));
-        assert!(limits.contains(&"/sys/fs/cgroup/memory/memory.limit_in_bytes".into()));
     }
 }

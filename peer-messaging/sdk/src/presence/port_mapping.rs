@@ -2,7 +2,7 @@
 
 mod router;
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use crate::account::unix_ms;
 use crate::presence::address::own_ip_towards;
 use crate::presence::port_mapping::router::{Lease, Route, Routers};
+use crate::system;
 
 const LOG: &str = "telegraph_client::presence::port_mapping";
 
@@ -153,7 +154,7 @@ impl Keeper {
 
     /// Renews the mapping. Asks for a new one unless the old one is still valid.
     async fn ask(&self) -> Result<Lease, String> {
-        let route = self.route.ok_or("this client listens on no IPv4 route to a router")?;
+        let route = self.route.ok_or(system::NO_ROUTE)?;
         if let Some(held) = self.lease.as_ref().filter(|held| held.route == route) {
             let renewed = held.renewed().await.map_err(|error| error.to_string());
             if renewed.is_ok() || !self.valid.is_empty() {
@@ -184,15 +185,9 @@ fn is_private(ip: IpAddr) -> bool {
     }
 }
 
-/// Returns the preferred default route of Linux, if `listening` is on it.
+/// Returns the preferred default route, if `listening` is on it.
 fn route(listening: SocketAddr) -> Option<Route> {
-    let table = std::fs::read_to_string("/proc/net/route").ok()?;
-    let gateway =
-        table.lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
-            [_, _, gateway, _, _, _, _, "00000000", ..] => u32::from_str_radix(gateway, 16).ok(),
-            _ => None,
-        });
-    let gateway = Ipv4Addr::from(gateway.filter(|it| *it != 0)?.to_ne_bytes());
+    let gateway = system::default_gateway()?;
     let own = own_ip_towards((gateway, listening.port()).into())?;
     (listening.ip().is_unspecified() || listening.ip() == own)
         .then_some((gateway, SocketAddr::new(own, listening.port())))

@@ -1,5 +1,6 @@
 //! Tests with mock routers, each at a loopback address of its own.
 
+use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use axum::routing::{get, post};

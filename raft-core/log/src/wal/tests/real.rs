@@ -142,6 +142,7 @@ fn the_last_handle_may_be_dropped_by_a_callback() {
 }
 
 #[test]
+#[cfg(unix)]
 fn only_the_owner_can_read_the_log() {
     use std::os::unix::fs::PermissionsExt as _;
     let keep = tempfile::tempdir().unwrap();

@@ -63,7 +63,11 @@ impl ShortPath {
         let short = PathBuf::from(format!("/proc/self/fd/{}", directory.as_raw_fd()));
         if !short.exists() {
             // This system is not Linux, or /proc is not available.
-            return Err(too_long);
+            let why = format!(
+                "{} is too long for a socket: use a directory with a shorter path",
+                path.display()
+            );
+            return Err(io::Error::new(too_long.kind(), why));
         }
         Ok(ShortPath { path: short.join(name), _directory: Some(directory) })
     }
@@ -74,6 +78,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
     async fn a_socket_is_its_owners_and_works_where_its_path_is_too_long_for_one() {
         let root = tempfile::tempdir().unwrap();
         let directory = root.path().join("d".repeat(150)).join("e".repeat(150));
