@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use zeroize::Zeroizing;
 
 use crate::limits::fair_queue::{FairQueue, QueueCounts, QueueFull};
+use crate::limits::system;
 
 /// Maximum length of a password, in bytes. bcrypt reads 72 bytes including a closing NUL, and
 /// silently ignores the rest. Longer passwords are refused instead.
@@ -21,12 +22,6 @@ pub(crate) const MAX_PASSWORD_BYTES: usize = 71;
 /// Maximum number of hashes that wait, in addition to those in progress. At cost 12, a queue of 64
 /// takes about 15 seconds on one core, longer than any client waits.
 const MAX_WAITING: usize = 64;
-
-/// Niceness of hashing threads, above that of the process. Beside other work on the same core, a
-/// hash gets a tenth of the time. A single login waits for up to two hashes of flooding networks,
-/// and can therefore time out while all cores are busy.
-#[cfg(target_os = "linux")]
-const NICENESS: i32 = 10;
 
 /// Lowest cost of bcrypt.
 const CHEAPEST: u32 = 4;
@@ -159,9 +154,7 @@ impl PasswordHasher {
         let hashing = std::thread::Builder::new().name("bcrypt".into()).spawn(move || {
             // Held by the thread, not by the request: a client that hangs up does not free a core.
             let _permit = permit;
-            // Other systems have one priority for the whole process. A failure only costs latency.
-            #[cfg(target_os = "linux")]
-            let _ = rustix::process::nice(NICENESS);
+            system::lower_thread_priority();
             let _ = sender.send(work());
         });
         hashing.map_err(|_| HashError::Thread)?;
@@ -207,7 +200,7 @@ mod tests {
         let niceness = || rustix::process::nice(0).unwrap();
         let (passwords, before) = (PasswordHasher::new(4, 1).unwrap(), niceness());
         let hashing = passwords.run(&any_caller(), move || Ok(niceness())).await.unwrap();
-        assert_eq!((hashing, niceness()), ((before + NICENESS).min(19), before));
+        assert_eq!((hashing, niceness()), ((before + system::NICENESS).min(19), before));
     }
 
     #[tokio::test]
