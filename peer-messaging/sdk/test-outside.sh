@@ -12,7 +12,7 @@ cp peer-messaging/sdk/examples/echo.rs "$project/src/main.rs"
   # shellcheck disable=SC2016 # The backticks are Markdown's.
   sed -n '/^```toml/,/^```/p' docs/sdk.md | sed "1d; \$d; s|/path/to/telegraph|$PWD|"
 } >"$project/Cargo.toml"
-target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}/outside")
 (cd "$project" && env -u RUSTC_WORKSPACE_WRAPPER cargo build --quiet --target-dir "$target")
 if grep -Ex 'name = "(clap|image|maud|ratatui)"' "$project/Cargo.lock"; then
   echo "the bot must not depend on these" >&2

@@ -1,0 +1,90 @@
+#!/usr/bin/env bash
+# Installs the archives and the .deb files of a release, and runs the README's chat on each, and on the
+# programs in the directory INSTALLED. Needs root on Debian. Namespaces keep the machine as it is.
+#
+#   bins/release/test-programs.sh RELEASE [INSTALLED]
+set -euo pipefail
+if (($# > 2)) || [[ ! -f ${1:-}/SHA256SUMS ]]; then
+  sed -n '2,/^[^#]/s/^# \?//p' "$0" >&2
+  exit 2
+fi
+# All that runs within has ports of its own, and ends with it.
+isolated=(timeout --signal KILL 600 unshare --net --pid --mount-proc --kill-child)
+if [[ $$ != 1 || -z ${RELEASE_TEST_SCRATCH:-} ]]; then
+  scratch=$(mktemp -d)
+  trap 'rmdir "$scratch"' EXIT
+  "${isolated[@]}" env --ignore-environment "RELEASE_TEST_SCRATCH=$scratch" "HOME=$scratch" \
+    PATH=/usr/sbin:/usr/bin:/sbin:/bin "$0" "$@"
+  exit
+fi
+scratch=$RELEASE_TEST_SCRATCH release=$(realpath "$1") installed=${2:+$(realpath "$2")}
+cd "$(dirname "$0")/../.."
+source bins/release/programs.sh
+trap 'echo "failed: $BASH_COMMAND" >&2' ERR
+set -E
+
+chat() {
+  local commands said
+  # shellcheck disable=SC2016 # The backticks are Markdown's.
+  commands=$(sed -n '/^telegraph-manager certs init/,${/^```/q; p}' README.md)
+  said=$(cd "$(mktemp -d -p "$scratch")" && PATH=$1:$PATH "${isolated[@]}" bash -ec "ip link set lo up; $commands")
+  [[ $(tail -n 1 <<<"$said") == *'Hello, Bob'* ]] || fail "no message arrived with the programs in $1: $said"
+  echo "a message arrived with the programs in $1"
+}
+
+check_files() {
+  local prefix=$1 name file
+  for name in "${!programs[@]}"; do
+    "$prefix/bin/$name" --version
+    zgrep -qi '^\.TH' "$prefix/share/man/man1/$name.1.gz"
+    bash -ec "source $prefix/share/bash-completion/completions/$name; complete -p $name" >/dev/null
+    for file in "$prefix"/share/{zsh/*/"_$name",fish/*/"$name.fish","doc/$name"/LICENSE-{APACHE,MIT}}; do
+      [[ -s $file ]] || fail "$file is missing"
+    done
+    [[ ! -f deploy/systemd/$name.service ]] || systemd-analyze verify --man=no "$name.service"
+  done
+}
+
+# Runs the unit's command as its user, with the packaged settings, for a cluster of one.
+serve_as_the_unit_does() {
+  local unit=/lib/systemd/system/telegraph-manager.service command user
+  read -ra command < <(sed -n 's/^ExecStart=//p' $unit)
+  user=$(sed -n 's/^User=//p' $unit)
+  telegraph-manager certs init --dir "$scratch/certs" --host 127.0.0.1 >/dev/null
+  install -D -m 640 -g "$user" -t /etc/telegraph /usr/share/telegraph-manager/manager.toml \
+    "$scratch"/certs/{ca.pem,manager.pem,manager.key}
+  install -d -m 700 -o "$user" /var/lib/telegraph{,-backups}
+  ip link set lo up
+  setpriv --reuid "$user" --regid "$user" --clear-groups "${command[@]}" --bootstrap-expect 1 \
+    --advertise 127.0.0.1 --discovery-host 127.0.0.1 2>"$scratch/log" &
+  until telegraph-manager health --data-dir /var/lib/telegraph >/dev/null 2>&1; do
+    kill -0 $! || fail "the manager has ended: $(<"$scratch/log")"
+    sleep 0.2
+  done
+  kill $!
+  wait $!
+}
+
+(cd "$release" && sha256sum --check --quiet SHA256SUMS)
+for folder in "$scratch" /run; do mount -t tmpfs none "$folder"; done
+for folder in /etc /usr /var; do
+  mkdir -p "$scratch$folder"/{upper,temporary}
+  mount -t overlay none -o "lowerdir=$folder,upperdir=$scratch$folder/upper,workdir=$scratch$folder/temporary" $folder
+done
+[[ -z $installed ]] || chat "$installed"
+
+# Small systems tell dpkg to leave manuals out.
+dpkg --install --no-triggers --path-include '*' "$release"/*.deb >/dev/null
+check_files /usr
+[[ -z $(find /etc/systemd/system -type l -name 'telegraph*') ]] || fail "a service is enabled before it has settings"
+chat /usr/bin
+serve_as_the_unit_does
+dpkg --install --no-triggers "$release"/*.deb >/dev/null
+dpkg --purge --no-triggers "${!programs[@]}" >/dev/null
+[[ -s /var/lib/telegraph/identity && -s /etc/telegraph/manager.key ]] || fail "dpkg has removed data or keys"
+
+for archive in "$release"/*.tar.gz; do
+  tar -xf "$archive" --strip-components 1 --no-overwrite-dir -C /usr/local
+done
+check_files /usr/local
+chat /usr/local/bin
