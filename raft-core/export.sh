@@ -25,7 +25,8 @@ sed -i "0,/^name = .*/s//name = \"$name\"/" raft-core/Cargo.toml
 printf '\n[lib]\nname = "raft_core"\n' >>raft-core/Cargo.toml
 sed -i "s/^raft-core = { /&package = \"$name\", /" Cargo.toml raft-core/Cargo.toml
 version=$(sed -n 's/^version = //p' Cargo.toml)
-sed -i "s|raft-core = { path = \"[^\"]*\"|$name = { version = $version|" raft-core/{README.md,src/testing.rs}
+sed -i -e "s|raft-core = { path = \"[^\"]*\"|$name = { version = $version|" \
+  -e "s|path = \"../telegraph/[^\"]*\"|version = $version|" raft-core/{README.md,*/README.md,src/testing.rs}
 
 packages=()
 while read -r manifest; do
