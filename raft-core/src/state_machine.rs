@@ -117,8 +117,8 @@ pub trait OnDiskStateMachine: Send + 'static {
     ///
     /// Unlike in other methods, an error or a panic fails only this query. The client receives its
     /// text.
-    fn query(&self, _query: &[u8]) -> Result<Bytes, MachineError> {
-        Err(MachineError::new("the state machine has `query_types`; implement `query` too"))
+    fn answer_query(&self, _query: &[u8]) -> Result<Bytes, MachineError> {
+        Err(MachineError::new("the state machine has `query_types`; implement `answer_query` too"))
     }
 
     /// Returns whether the state is lost when the process ends. A rebuild at every start is then

@@ -20,7 +20,7 @@ use tracing::{debug, warn};
 
 use crate::call::{Call, LeaderClue};
 use crate::config::ClientConfig;
-use crate::connection::Connection;
+use crate::connection::{Connection, Connector};
 use crate::error::ConnectError;
 use crate::route::Route;
 use crate::search::Search;
@@ -35,6 +35,7 @@ pub(crate) struct Caller {
 struct Inner {
     config: ClientConfig,
     dialer: Option<Dialer>,
+    connector: Option<Connector>,
     route: Mutex<Route>,
     /// Connections being made, by address, so that a thousand calls starting at once make one
     /// connection and not a thousand.
@@ -54,13 +55,15 @@ impl Caller {
     /// Creates a caller and connects it to the first member that answers.
     pub(crate) async fn connect(
         config: ClientConfig,
+        connector: Option<Connector>,
         deadline: Instant,
     ) -> Result<Caller, ConnectError> {
         config.validate()?;
         let dialer = config.tls.as_ref().map(Dialer::new).transpose()?;
         let route = Mutex::new(Route::new(config.cluster_id));
         let connecting = Mutex::default();
-        let caller = Caller { inner: Arc::new(Inner { config, dialer, route, connecting }) };
+        let inner = Arc::new(Inner { config, dialer, connector, route, connecting });
+        let caller = Caller { inner };
         match caller.next_member(&mut Search::new(deadline)).await {
             Ok(_) => Ok(caller),
             Err(detail) => Err(ConnectError::Unreachable { detail }),
@@ -145,7 +148,7 @@ impl Caller {
     /// Returns the member to ask next: the one from the hint, the last known leader, or one not yet
     /// tried in this lap. Once all were tried, searches for more addresses, pauses, and starts
     /// over.
-    async fn next_member(&self, search: &mut Search) -> Result<Arc<Connection>, String> {
+    pub(crate) async fn next_member(&self, search: &mut Search) -> Result<Arc<Connection>, String> {
         loop {
             if search.is_late() {
                 return Err(search.give_up());
@@ -203,7 +206,8 @@ impl Caller {
     async fn open(&self, address: &str) -> Result<Arc<Connection>, String> {
         let expected = self.route().cluster_id();
         let (config, dialer) = (&self.inner.config, self.inner.dialer.as_ref());
-        let connection = Connection::open(address, config, dialer, expected).await?;
+        let connector = self.inner.connector.as_ref();
+        let connection = Connection::open(address, config, dialer, connector, expected).await?;
         let connection = Arc::new(connection);
         let mut route = self.route();
         route.learn(address);
@@ -254,7 +258,7 @@ impl Caller {
         self.inner.connecting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn route(&self) -> MutexGuard<'_, Route> {
+    pub(crate) fn route(&self) -> MutexGuard<'_, Route> {
         // No panic can occur between two changes that belong together.
         self.inner.route.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,7 +1,9 @@
 //! The client: sends commands to a cluster, with or without a session.
 
+use std::io;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::Stream;
 use raft_core_rpc::propose::{self, Propose, deadline};
 use raft_core_rpc::session;
@@ -13,11 +15,13 @@ use raft_core_types::key::IdempotencyKey;
 use raft_core_types::member::ClusterId;
 use raft_core_types::position::Position;
 use telegraph_proto::raft;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 
 use crate::call::ReadIndex;
 use crate::caller::Caller;
 use crate::config::ClientConfig;
+use crate::connection::{self, Connector};
 use crate::error::ConnectError;
 
 /// A client session of a remote client.
@@ -33,7 +37,21 @@ impl Client {
     /// Creates a client and connects it to the first member that answers, so that wrong addresses
     /// and credentials fail here. `timeout` must cover a name lookup and three round trips.
     pub async fn connect(config: ClientConfig, timeout: Duration) -> Result<Client, ConnectError> {
-        Ok(Client { caller: Caller::connect(config, deadline(timeout)).await? })
+        Ok(Client { caller: Caller::connect(config, None, deadline(timeout)).await? })
+    }
+
+    /// Connects over a simulated network instead of TCP and TLS. No part of the API.
+    #[doc(hidden)]
+    pub async fn connect_simulated<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+        config: ClientConfig,
+        connect: impl Fn(&str) -> BoxFuture<'static, io::Result<S>> + Send + Sync + 'static,
+        timeout: Duration,
+    ) -> Result<Client, ConnectError> {
+        let connector: Connector = Box::new(move |address| {
+            let connecting = connect(address);
+            Box::pin(async move { Ok(Box::new(connecting.await?) as Box<dyn connection::Stream>) })
+        });
+        Ok(Client { caller: Caller::connect(config, Some(connector), deadline(timeout)).await? })
     }
 
     /// Proposes a command to the leader and waits until it is applied. The command is sent again

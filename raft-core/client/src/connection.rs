@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use hyper_util::rt::TokioIo;
 use raft_core_net::lookup_problem;
 use raft_core_rpc::keepalive::{Keepalive, PING_TIMEOUT};
@@ -11,7 +12,8 @@ use raft_core_rpc::propose_stream::{MESSAGE_BYTES, ProposeStream};
 use raft_core_rpc::receipts::{ReceiptCount, Receipts};
 use raft_core_rpc::status::explain;
 use raft_core_types::member::ClusterId;
-use raft_core_types::schema::Schema;
+use raft_core_types::schema::{QueryTypes, Schema};
+use telegraph_proto::raft::query_service_client::QueryServiceClient;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
 use telegraph_proto::raft::{Caller, HelloRequest};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -19,6 +21,7 @@ use tokio::time::{Instant, timeout};
 use tonic::transport::{Channel, Endpoint, Uri};
 
 use crate::config::ClientConfig;
+use crate::query_stream::QueryStream;
 use crate::tls::Dialer;
 
 /// Node id of callers that are not members.
@@ -39,6 +42,10 @@ const STEP_TIMEOUTS: u32 = 5;
 /// Upper limit of that time, so that adding it to the current time cannot overflow.
 const STEP_MAX: Duration = Duration::from_secs(24 * 3600);
 
+/// Opens the connections of a simulation.
+pub(crate) type Connector =
+    Box<dyn Fn(&str) -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
+
 /// A connection to a member that has identified itself.
 ///
 /// - A lost connection is never re-established: later calls on it fail before anything is sent.
@@ -52,6 +59,8 @@ pub(crate) struct Connection {
     pub(crate) caller: Caller,
     pub(crate) service: RaftServiceClient<Channel>,
     pub(crate) stream: ProposeStream,
+    /// Stream of queries, if the member answers any.
+    pub(crate) queries: Option<QueryStream>,
     /// Types of the member, if it has described them.
     pub(crate) schema: Option<Arc<Schema>>,
     /// Duration of the greeting.
@@ -70,11 +79,16 @@ impl Connection {
         address: &str,
         config: &ClientConfig,
         dialer: Option<&Dialer>,
+        connector: Option<&Connector>,
         expected: Option<ClusterId>,
     ) -> Result<Connection, String> {
         let step = step(config);
         let attempt = async {
-            let stream = dial(address, dialer, step).await.map_err(|error| error.to_string())?;
+            let stream = match connector {
+                Some(connect) => within(step, connect(address)).await.flatten(),
+                None => dial(address, dialer, step).await,
+            };
+            let stream = stream.map_err(|error| error.to_string())?;
             let greeted = within(step, async {
                 let channel = single(stream, step).await.map_err(|error| explain(&error))?;
                 send_hello(address, channel, config, expected).await
@@ -82,6 +96,13 @@ impl Connection {
             greeted.await.map_err(|late| late.to_string())?
         };
         attempt.await.map_err(|why| format!("{address}: {why}"))
+    }
+
+    /// Fails unless the process that was greeted still answers.
+    pub(crate) async fn probe(&self) -> Result<(), String> {
+        let request = HelloRequest { caller: Some(self.caller.clone()), ..HelloRequest::default() };
+        let reply = within(self.step, self.service.clone().hello(request)).await;
+        reply.map_err(|late| late.to_string())?.map(drop).map_err(|status| explain(&status))
     }
 
     /// Returns whether the member has this node id.
@@ -109,7 +130,7 @@ fn caller(cluster_id: Option<ClusterId>, to_node_id: u64) -> Caller {
     }
 }
 
-trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
@@ -157,7 +178,7 @@ async fn send_hello(
     config: &ClientConfig,
     expected: Option<ClusterId>,
 ) -> Result<Connection, String> {
-    let mut service = RaftServiceClient::new(channel)
+    let mut service = RaftServiceClient::new(channel.clone())
         .max_encoding_message_size(
             config.max_entry_bytes.max(MESSAGE_BYTES).saturating_add(FRAME_BYTES),
         )
@@ -184,5 +205,20 @@ async fn send_hello(
     tokio::spawn(task);
     let (address, round_trip, step) = (address.to_owned(), asked.elapsed(), step(config));
     let schema = Schema::parse(&reply.schema).map(Arc::new);
-    Ok(Connection { address, round_trip, step, cluster_id, caller, service, stream, schema })
+    let queries = reply.query_types.map(|types| {
+        let service = QueryServiceClient::new(channel).max_decoding_message_size(REPLY_MAX_BYTES);
+        let types = QueryTypes::from_texts(&types.query, &types.found);
+        QueryStream::start(service, caller.clone(), types)
+    });
+    Ok(Connection {
+        address,
+        round_trip,
+        step,
+        cluster_id,
+        caller,
+        service,
+        stream,
+        queries,
+        schema,
+    })
 }

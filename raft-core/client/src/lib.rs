@@ -52,6 +52,8 @@
 //!
 //! `examples/stock.rs` runs the same against three members, with certificates.
 //!
+//! A [`QueryClient`](query::QueryClient) reads the state, at any level of consistency.
+//!
 //! A plain [`Client`] sends and receives bytes, for services whose state machine does the same
 //! (`OnDiskStateMachine`). The bytes that a typed service returns to it **are not an encoded
 //! reply**: [`Applied::answer`] decodes them, and [`typed_reply`] describes the format for programs
@@ -79,8 +81,7 @@
 //!
 //! # What this crate does not do
 //!
-//! Outside of a session, it never resends a command that may have been applied. It does not read
-//! the state machine; [`Client::read_index`] returns a position to wait for elsewhere. It trusts
+//! Outside of a session, it never resends a command that may have been applied. It trusts
 //! exactly the members that the cluster's certificate authority vouches for.
 
 mod call;
@@ -91,6 +92,8 @@ mod connection;
 mod deprecated;
 mod error;
 mod form;
+pub mod query;
+mod query_stream;
 mod route;
 mod search;
 mod tls;

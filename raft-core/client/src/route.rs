@@ -22,6 +22,8 @@ pub(crate) struct Route {
     pub(crate) schema: Option<Arc<Schema>>,
     addresses: Vec<String>,
     leader: Option<String>,
+    /// Member to which queries go first, once one has ended.
+    reader: Option<String>,
     connections: HashMap<String, Arc<Connection>>,
     /// Id of the first connection's cluster. Later connections must belong to the same cluster.
     cluster_id: Option<ClusterId>,
@@ -94,6 +96,25 @@ impl Route {
     pub(crate) fn unseat(&mut self, address: &str) {
         if self.leader.as_deref() == Some(address) {
             self.leader = None;
+        }
+    }
+
+    /// Returns the member to which a query goes first.
+    pub(crate) fn reader(&self) -> Option<String> {
+        let connected = || self.addresses().find(|it| self.connections.contains_key(*it));
+        self.reader.as_ref().or_else(connected).or(self.addresses.first()).cloned()
+    }
+
+    /// Records that `address` has answered a query.
+    pub(crate) fn read_at(&mut self, address: &str) {
+        address.clone_into(self.reader.get_or_insert_default());
+    }
+
+    /// Makes queries begin behind the member at which one began in vain, unless they have moved.
+    pub(crate) fn pass_reader(&mut self, failed: Option<String>) {
+        if self.reader() == failed {
+            let mut rest = self.addresses.iter().skip_while(|it| Some(*it) != failed.as_ref());
+            self.reader = rest.nth(1).or(self.addresses.first()).cloned();
         }
     }
 

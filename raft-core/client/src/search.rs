@@ -49,6 +49,11 @@ impl Search {
         }
     }
 
+    /// Sets the address to ask first.
+    pub(crate) fn beginning_at(self, hint: Option<String>) -> Search {
+        Search { hint, ..self }
+    }
+
     pub(crate) fn deadline(&self) -> Instant {
         self.deadline
     }

@@ -36,6 +36,7 @@ pub(crate) struct QueryRunner {
     /// Description for clients.
     pub(crate) types: proto::QueryTypes,
     pub(crate) places: Arc<Semaphore>,
+    layouts: Arc<QueryTypes>,
     engine: Engine,
     machine: Machine,
     /// Held while a turn is queued or runs, so that commands wait for at most one.
@@ -56,6 +57,7 @@ impl QueryRunner {
         QueryRunner {
             types: proto::QueryTypes { query, found },
             places: Arc::new(Semaphore::new(PLACES)),
+            layouts: Arc::new(types.clone()),
             engine: engine.clone(),
             machine: machine.clone(),
             turn: Mutex::default(),
@@ -70,6 +72,7 @@ impl QueryRunner {
     ) -> Option<Vec<proto::TaggedAnswer>> {
         let _turn = self.turn.lock().await;
         let (mut queries, engine) = (std::mem::take(ready), self.engine.clone());
+        let layouts = Arc::clone(&self.layouts);
         // The machine's thread does not see a clock that a test has paused or advanced.
         let runtime = tokio::runtime::Handle::current();
         let turn = self.machine.run(move |machine| {
@@ -83,6 +86,9 @@ impl QueryRunner {
                 let outcome = match position {
                     _ if query.deadline < began => {
                         Outcome::NotNow("the state machine was busy until the deadline".into())
+                    }
+                    _ if layouts.is_too_deep(&query.payload) => {
+                        Outcome::Failed("it is nested too deeply. Use a list for a chain".into())
                     }
                     None => Outcome::NotNow("the state is being replaced".into()),
                     Some(position) => answer(machine, position, &query.payload),
@@ -105,7 +111,7 @@ impl QueryRunner {
 
 fn answer(machine: &dyn OnDiskStateMachine, at: Position, query: &[u8]) -> Outcome {
     // The machine is only read, so a panic leaves it whole.
-    let failure = match catch_unwind(AssertUnwindSafe(|| machine.query(query))) {
+    let failure = match catch_unwind(AssertUnwindSafe(|| machine.answer_query(query))) {
         Ok(Ok(found)) if found.len() > ANSWER_BYTES => {
             let (bytes, limit) = (found.len() as u64, ANSWER_BYTES as u64);
             return Outcome::TooLarge(proto::AnswerTooLarge { bytes, limit });

@@ -110,7 +110,7 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
         self.queries.as_ref().map(|queries| queries.types.clone())
     }
 
-    fn query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
+    fn answer_query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
         let answer = self.queries.as_ref().map(|queries| queries.answer);
         let seen = answer.and_then(|answer| self.state.look(|state| answer(state, query)));
         seen.ok_or_else(|| MachineError::new("the state cannot be read"))?.value

@@ -89,8 +89,8 @@ where
         self.machine.reset()
     }
 
-    fn query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
-        self.machine.query(query)
+    fn answer_query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
+        self.machine.answer_query(query)
     }
 
     fn is_volatile(&self) -> bool {

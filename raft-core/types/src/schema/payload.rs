@@ -4,13 +4,23 @@ use crate::schema::layout::{DEPTH_MAX, Kind, Layout, NODES_MAX};
 
 enum Stop {
     Rejected,
+    TooDeep,
     Unknown,
 }
 
 /// Returns `true` if a type of this layout certainly has no value for these bytes.
 pub(super) fn rejects(layout: &Layout, bytes: &[u8]) -> bool {
+    matches!(read(layout, bytes), Err(Stop::Rejected))
+}
+
+/// Returns `true` if the value is certainly nested so deeply that decoding it endangers the stack.
+pub(super) fn is_too_deep(layout: &Layout, bytes: &[u8]) -> bool {
+    matches!(read(layout, bytes), Err(Stop::TooDeep))
+}
+
+fn read(layout: &Layout, bytes: &[u8]) -> Result<(), Stop> {
     let steps = bytes.len().saturating_mul(8).saturating_add(NODES_MAX);
-    matches!(Reader { layout, bytes, steps }.skip(0, 0), Err(Stop::Rejected))
+    Reader { layout, bytes, steps }.skip(0, 0)
 }
 
 struct Reader<'a> {
@@ -25,7 +35,8 @@ impl Reader<'_> {
         let node = &self.layout.nodes[id];
         self.steps = self.steps.checked_sub(1).ok_or(Stop::Unknown)?;
         let times = match node.kind {
-            _ if node.is_custom || depth > 4 * DEPTH_MAX => return Err(Stop::Unknown),
+            _ if depth > 4 * DEPTH_MAX => return Err(Stop::TooDeep),
+            _ if node.is_custom => return Err(Stop::Unknown),
             Kind::Unchecked => return Err(Stop::Unknown),
             Kind::Any => return Err(Stop::Rejected),
             Kind::Primitive(name) => return self.primitive(name),

@@ -60,6 +60,13 @@ impl QueryTypes {
         differences.find(|(effect, _)| *effect == Effect::Misread).map(|(_, what)| what)
     }
 
+    /// Returns `true` if decoding a query of a recursive type could overflow the stack.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_too_deep(&self, query: &[u8]) -> bool {
+        payload::is_too_deep(&self.query, query)
+    }
+
     /// Returns `true` if the member certainly has no query for these bytes.
     #[doc(hidden)]
     #[must_use]

@@ -2,11 +2,16 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::time::Duration;
 
 use raft_core::error::KeyLimitsError;
 use raft_core::membership::Member;
-use raft_core::{Context, Node, StateMachine};
+use raft_core::query::Queries;
+use raft_core::{Context, Node, NodeBuilder, ReadLevel, StateMachine};
+use raft_core_client::query::{QueryClient, QueryError};
+use raft_core_client::{Client, ClientConfig};
+use raft_core_discovery::Discovery;
 use serde::{Deserialize, Serialize};
 use telegraph_service::testing::PATIENCE;
 use tokio::runtime::Runtime;
@@ -47,16 +52,7 @@ fn each_release_leads_in_turn_and_all_members_have_all_writes() {
 #[ignore = "needs a release without key limits: mixed.sh"]
 fn key_limits_are_refused_beside_a_release_without_them() {
     let root = tempfile::tempdir().unwrap();
-    let mut members = Members::prepare(root.path(), Kind::Typed, New);
-    members.programs[0] = Old;
-    members.start(NEVER);
-    // This process takes the place of member 3 before the cluster is formed.
-    members.processes[2].kill();
-    let builder = Node::builder(3)
-        .data_dir(root.path().join("own"))
-        .listen(members.raft[2].parse::<SocketAddr>().unwrap())
-        .members((1..).zip(members.raft.clone()).map(|(id, at)| Member::new(id, at)))
-        .allow_plaintext();
+    let (mut members, builder) = beside_a_release(root.path());
     let runtime = Runtime::new().unwrap();
     let own = runtime.block_on(builder.start::<Ledger>()).unwrap();
     members.ask("1 form");
@@ -68,6 +64,43 @@ fn key_limits_are_refused_beside_a_release_without_them() {
     members.ask("2 add 2");
     assert_eq!(members.ask("1 read"), "numbers 1,2");
     runtime.block_on(own.shutdown()).unwrap();
+}
+
+#[test]
+#[ignore = "needs a release without queries: mixed.sh"]
+fn queries_are_unsupported_by_a_release_and_answered_beside_it() {
+    let root = tempfile::tempdir().unwrap();
+    let (mut members, builder) = beside_a_release(root.path());
+    let runtime = Runtime::new().unwrap();
+    let own = runtime.block_on(builder.start_with_queries::<Ledger>()).unwrap();
+    members.ask("1 form");
+    assert_eq!(members.ask("1 add 7"), "ok");
+
+    let ask = async |addresses: &[String]| {
+        let discovery = Discovery::fixed(addresses.to_vec());
+        let config = ClientConfig { discovery, allow_plaintext: true, ..ClientConfig::default() };
+        let client = Client::connect(config, PATIENCE).await.unwrap();
+        QueryClient::<u64, bool>::new(client).query(&7, ReadLevel::Linearizable, PATIENCE).await
+    };
+    let old = runtime.block_on(ask(&members.raft[..1]));
+    assert!(matches!(old, Err(QueryError::Unsupported { .. })), "{old:?}");
+    assert!(runtime.block_on(ask(&members.raft)).unwrap().value);
+    runtime.block_on(own.shutdown()).unwrap();
+}
+
+/// Starts an old member 1 and a new member 2, and prepares member 3.
+fn beside_a_release(root: &Path) -> (Members, NodeBuilder) {
+    let mut members = Members::prepare(root, Kind::Typed, New);
+    members.programs[0] = Old;
+    members.start(NEVER);
+    // This process takes the place of member 3 before the cluster is formed.
+    members.processes[2].kill();
+    let builder = Node::builder(3)
+        .data_dir(root.join("own"))
+        .listen(members.raft[2].parse::<SocketAddr>().unwrap())
+        .members((1..).zip(members.raft.clone()).map(|(id, at)| Member::new(id, at)))
+        .allow_plaintext();
+    (members, builder)
 }
 
 /// Writes the next number through a member.
@@ -95,5 +128,14 @@ impl StateMachine for Ledger {
     fn apply(&mut self, Command::Add(number): Command, _: &Context) -> usize {
         self.numbers.insert(number);
         self.numbers.len()
+    }
+}
+
+impl Queries for Ledger {
+    type Query = u64;
+    type Found = bool;
+
+    fn query(&self, number: u64) -> bool {
+        self.numbers.contains(&number)
     }
 }
