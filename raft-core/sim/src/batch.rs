@@ -74,6 +74,13 @@ const EXPECTED: &[&str] = &[
     "truncation",
     "far members",
     "narrow links",
+    "task write",
+    "fenced write",
+    "fired timer",
+    "preferred leader",
+    "linearizable query",
+    "stale query",
+    "positioned query",
 ];
 
 /// Seeds of runs that have failed once, each with the reason. Every batch begins with them.

@@ -93,6 +93,18 @@ pub(crate) enum Bug {
     UnguardedCommits,
     /// Sound members end when they meet a wiped one (once here).
     FatalRefusals,
+    /// A linearizable query is answered from any state.
+    LocalQueries,
+    /// A stale query is answered however old the state is.
+    AgelessQueries,
+    /// A task on the leader writes without its token.
+    UnfencedTasks,
+    /// Timers that have not fired are lost with a snapshot.
+    ForgottenTimers,
+    /// Only one member wakes up for timers.
+    MissedWakeUps,
+    /// Priorities do not reach the nodes.
+    IgnoredPriorities,
 }
 
 impl Bug {
@@ -121,6 +133,7 @@ impl Bug {
             | Bug::UnguardedCommits => "differ",
             Bug::LocalReads
             | Bug::LeaderReads
+            | Bug::LocalQueries
             | Bug::LateReaders
             | Bug::LeaseReads
             | Bug::RestoredLeader => "stale",
@@ -134,6 +147,11 @@ impl Bug {
             Bug::UnnoticedTwin => "runs on",
             Bug::CachedSessions => "another reply",
             Bug::FatalRefusals => "is retired",
+            Bug::AgelessQueries => "is too old",
+            Bug::UnfencedTasks => "outside its term",
+            Bug::ForgottenTimers => "other timers",
+            Bug::MissedWakeUps => "does not fire",
+            Bug::IgnoredPriorities => "no preferred member",
         }
     }
 
@@ -145,6 +163,14 @@ impl Bug {
             Bug::CachedSessions => plan.accounts,
             // The bugs of state machines are in the ledger, and the others show faster with it.
             _ if plan.accounts => false,
+            Bug::LocalQueries
+            | Bug::AgelessQueries
+            | Bug::UnfencedTasks
+            | Bug::ForgottenTimers
+            | Bug::MissedWakeUps => plan.services,
+            Bug::IgnoredPriorities => plan.services && plan.priorities,
+            // Their checks could come first, with another symptom.
+            _ if plan.services => false,
             Bug::ForgottenSessions
             | Bug::CarelessRetries
             | Bug::FreshKeys

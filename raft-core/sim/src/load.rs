@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use identity_store::StoreError;
 use raft_core::error::ProposeError;
 use raft_core::membership::{NodeId, Role};
-use raft_core::testing::{History, Random, Summary};
+use raft_core::testing::{Random, Summary};
 use raft_core::{Applied, Node, Position, ReadLevel};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
@@ -18,6 +18,7 @@ use crate::accounts;
 use crate::bugs::Bug;
 use crate::machines::SEPARATOR;
 use crate::model::{self, Account, Request, Specified};
+use crate::record::{Record, Verdict};
 use crate::world::World;
 
 /// Timeout of one call: several elections, so that most calls outlive a single fault.
@@ -28,6 +29,9 @@ const PAUSE: Duration = Duration::from_millis(5);
 
 /// Number of operations whose order is also searched, without trust in the log.
 const SEARCHED: usize = 300;
+
+/// Number of steps after which porcupine gives up, which fails the run.
+const JUDGED_STEPS: i64 = 2_000_000;
 
 /// Time for which a leader's lease lasts, if that bug is planted: no election ends earlier.
 const LEASE: Duration = Duration::from_millis(500);
@@ -45,7 +49,7 @@ pub(crate) struct Load {
 
 #[derive(Default)]
 struct Shared {
-    history: History,
+    record: Record,
     acknowledged: AtomicU64,
     stop: AtomicBool,
 }
@@ -61,20 +65,34 @@ impl Load {
         Load { callers: callers.collect(), shared }
     }
 
+    pub(crate) fn record(&self) -> &Record {
+        &self.shared.record
+    }
+
     /// Number of writes acknowledged so far.
     pub(crate) fn count(&self) -> u64 {
         self.shared.acknowledged.load(Ordering::Relaxed)
     }
 
-    /// Stops the callers, waits until the members agree, and checks the history against the log and
-    /// the specification.
-    pub(crate) async fn check(self, world: &World) -> Summary {
+    /// Stops the callers.
+    pub(crate) async fn stop(&mut self) {
         self.shared.stop.store(true, Ordering::Relaxed);
-        join_all(self.callers).await;
-        let (log, history) = (world.agreed().await, &self.shared.history);
+        join_all(self.callers.drain(..)).await;
+    }
+
+    /// Waits until the members agree, and checks the history against the log and the specification.
+    pub(crate) async fn check(self, world: &World) -> Summary {
+        let (log, history) = (world.agreed().await, &self.shared.record.history);
+        let commands = Vec::from_iter(log.iter().map(|(_, command)| command.clone()));
+        let verdict = self.shared.record.judge(&commands, JUDGED_STEPS);
+        let steps = JUDGED_STEPS - self.shared.record.steps_left.load(Ordering::Relaxed);
+        world.journal.fault("porcupine", &format!("{verdict:?} after {steps} steps"));
         let searched = history.search_with_hint(SEARCHED, &log, Specified::default());
         let checked = history.check(&log, &mut Specified::default());
-        checked.and_then(|summary| searched.map(|()| summary)).unwrap_or_else(|it| panic!("{it}"))
+        let summary = checked.and_then(|summary| searched.map(|()| summary));
+        let summary = summary.unwrap_or_else(|anomaly| panic!("{anomaly}"));
+        assert!(verdict == Verdict::Linearizable, "only porcupine objects: {verdict:?}");
+        summary
     }
 }
 
@@ -133,7 +151,7 @@ impl Caller {
             self.world.journal.add("account command", 1);
         }
         let payload = [&*text, &command].concat().into();
-        let call = self.shared.history.write(text.into());
+        let call = self.shared.record.write(text.into());
         let outcome = match self.world.plan.once && !self.has(Bug::ReplayedWrites) {
             true => Ok(self.insist(unique, payload).await),
             false => node.propose(payload, TIMEOUT).await,
@@ -144,9 +162,7 @@ impl Caller {
                 self.shared.acknowledged.fetch_add(1, Ordering::Relaxed);
                 self.world.journal.add("replayed", applied.replayed.into());
             }
-            Err(error) if error.may_have_happened() && !self.has(Bug::RashFailures) => {
-                call.unknown()
-            }
+            Err(error) if error.may_have_happened() && !self.has(Bug::RashFailures) => {}
             Err(_) => call.refused(),
         }
     }
@@ -199,7 +215,7 @@ impl Caller {
     }
 
     async fn read(&mut self, id: NodeId, node: &Node, name: u64) {
-        let call = self.shared.history.read(name.to_string().into());
+        let call = self.shared.record.read(name.to_string().into());
         let Some(barrier) = self.barrier(id, node).await else { return };
         let (count, last) = self.world.machines.ledgers.count(id);
         let Some(found) = self.find(id, name) else { return };

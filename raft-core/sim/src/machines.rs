@@ -10,6 +10,7 @@ use raft_core::error::MachineError;
 use raft_core::membership::{ClusterId, NodeId};
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
 
+use crate::alarms::Alarms;
 use crate::bugs::Bug;
 use crate::ledger::{Ledger, Ledgers, StoredState};
 use crate::model::{self, Action, Request};
@@ -25,6 +26,7 @@ const DIGEST_EVERY: u64 = 32;
 pub(crate) struct Machines {
     pub(crate) ledgers: Ledgers,
     directories: Arc<Mutex<Directories>>,
+    alarms: Arc<Mutex<BTreeMap<NodeId, Alarms>>>,
 }
 
 #[derive(Default)]
@@ -39,7 +41,7 @@ struct Directories {
 
 /// Copy of one member's state.
 #[derive(Clone, Default)]
-pub(crate) struct MachineState(StoredState, MemoryDatabase);
+pub(crate) struct MachineState(StoredState, MemoryDatabase, Alarms);
 
 impl Machines {
     /// Opens the directory of a member that starts, which verifies all its records and indexes.
@@ -62,13 +64,19 @@ impl Machines {
         self.directories().lineage
     }
 
+    /// Reads or changes the timers of a member.
+    pub(crate) fn alarms<T>(&self, id: NodeId, act: impl FnOnce(&mut Alarms) -> T) -> T {
+        act(self.alarms.lock().expect("a panic ends the run").entry(id).or_default())
+    }
+
     pub(crate) fn state(&self, id: NodeId) -> MachineState {
         let database = MemoryDatabase::clone(self.directories().databases.entry(id).or_default());
-        MachineState(self.ledgers.state(id), database)
+        MachineState(self.ledgers.state(id), database, self.alarms(id, |it| it.clone()))
     }
 
     /// Replaces the state of a member, which must be down.
-    pub(crate) fn set(&self, id: NodeId, MachineState(ledger, database): MachineState) {
+    pub(crate) fn set(&self, id: NodeId, MachineState(ledger, database, alarms): MachineState) {
+        self.alarms(id, |old| *old = alarms);
         self.ledgers.swap(id, ledger);
         self.directories().databases.insert(id, Arc::new(database));
     }

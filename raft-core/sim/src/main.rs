@@ -31,6 +31,10 @@
 //! of the runs, the state machine is the account directory of the managers (`accounts.rs`). In
 //! another third, it is applied inline.
 //!
+//! Half of the runs add `services.rs`: tasks on the leader and priorities (`leaders.rs`), timers
+//! (`alarms.rs`, `serving.rs`) and a remote client (`remote.rs`). An outside checker judges the
+//! history of every run, too (`record.rs`).
+//!
 //! **The same seed gives the same run**, down to the last event, because everything that a node
 //! asks its surroundings for is simulated, and each run has a process of its own.
 //!
@@ -39,6 +43,7 @@
 #![allow(clippy::unwrap_used, reason = "a run that cannot go on says so by panicking")]
 
 mod accounts;
+mod alarms;
 mod batch;
 mod bugs;
 mod disaster;
@@ -46,6 +51,7 @@ mod disk_copy;
 mod duplicates;
 mod faults;
 mod journal;
+mod leaders;
 #[allow(dead_code, reason = "tests on real time use the rest")]
 #[path = "../../tests/chaos/ledger.rs"]
 mod ledger;
@@ -56,7 +62,11 @@ mod observer;
 mod operator;
 mod plan;
 mod process;
+mod record;
+mod remote;
 mod run;
+mod services;
+mod serving;
 mod shrink;
 mod system;
 #[allow(dead_code, reason = "tests on real time use the rest")]

@@ -44,7 +44,7 @@ pub(crate) struct Account {
 }
 
 /// State that the commands so far must result in.
-#[derive(Clone, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Specified {
     count: usize,
     accounts: BTreeMap<u64, Account>,

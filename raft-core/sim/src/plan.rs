@@ -27,6 +27,10 @@ pub(crate) struct Plan {
     pub(crate) one_far: bool,
     /// Rate at which each member receives; 0 for no limit.
     pub(crate) bits_per_second: u64,
+    /// The leader runs a task, commands set timers, and a remote client queries.
+    pub(crate) services: bool,
+    /// In a run with services, the members differ in their priority to lead.
+    pub(crate) priorities: bool,
 }
 
 /// Last event of a run, after which members may refuse to serve.
@@ -63,6 +67,8 @@ impl Plan {
             }),
             one_far: random.below(3) == 0,
             bits_per_second: [0, 0, 1, 1 + random.below(100)][random.below(4) as usize] * 1_000_000,
+            services: random.coin(),
+            priorities: random.coin(),
         }
     }
 

@@ -7,6 +7,7 @@ use anyhow::{Context as _, anyhow};
 use raft_core::Config;
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, NodeId};
+use raft_core::state_machine::OnDiskStateMachine;
 use raft_core::testing::{Cluster, Crash, LogKind, PlantedBug, Random, simulate_on_this_thread};
 use tokio::time::{Instant, timeout};
 
@@ -19,9 +20,11 @@ use crate::observer::Observer;
 use crate::operator::Operator;
 use crate::plan::{Disaster, Plan};
 use crate::process::{Report, Run};
+use crate::services::Services;
+use crate::serving::Serving;
 use crate::witness::{Pace, Witness};
 use crate::world::World;
-use crate::{disaster, system};
+use crate::{disaster, leaders, system};
 
 /// Number of hosts beside the members: two replace some of them, and the last one runs a copy.
 const RESERVES: u64 = 3;
@@ -72,7 +75,8 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
         world.start(member.id).await;
     }
     let observer = tokio::spawn(Observer::new(world.clone()).watch());
-    let load = Load::start(&world);
+    let mut load = Load::start(&world);
+    let mut services = plan.services.then(|| Services::start(&world, load.record()));
     let random = Random::new(!seed);
     let operator = Operator { world: world.clone(), random };
     let changes = (!plan.assembled).then(|| tokio::spawn(operator.run(plan.size + 1..spare)));
@@ -88,9 +92,17 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
     world.settled().await;
     let goal = load.count() + AFTERWARDS;
     world.cluster.wait("writes", || load.count() >= goal).await;
-    let summary = load.check(&world).await;
+    load.stop().await;
+    if let Some(services) = &mut services {
+        services.stop().await;
+    }
+    world.cluster.agree().await;
     assert!(ended.elapsed() < recovery_max, "the cluster took {:?} to recover", ended.elapsed());
     let recovery_ms = ended.elapsed().as_millis() as u64;
+    if let Some(services) = services {
+        services.check().await;
+    }
+    let summary = load.check(&world).await;
     let log = world.agreed().await;
     world.journal.trace(format!("{summary:?} {log:?}"));
 
@@ -103,22 +115,16 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
     world.start_all().await;
     world.settled().await;
     assert!(world.agreed().await == log, "after a blackout, the cluster has another log");
+    if plan.services && plan.priorities {
+        leaders::check_preference(&world).await;
+    }
     world.journal.add("truncation", world.witness.truncations());
 
     // The other disasters destroy what was committed.
     if plan.disaster != Disaster::Twin {
         observer.abort();
     }
-    if bug == Some(Bug::SecondBootstrap) {
-        // Only now, so that the first bootstrap was sound.
-        PlantedBug::SecondBootstrap.plant();
-    }
-    let has_differed = || world.journal.counts().contains_key("ReplicaDiffers");
-    assert!(!has_differed(), "a sound member has raised an alarm");
-    disaster::strike(&world, spare).await;
-    // Only this disaster gives members different commands.
-    let may_differ = plan.disaster == Disaster::RolledBackMajority;
-    assert!(may_differ || !has_differed(), "a sound member has raised an alarm in the disaster");
+    end_in_disaster(&world, spare).await;
     Ok(Report {
         seed,
         trace: format!("{:016x}", world.journal.checksum()),
@@ -127,6 +133,19 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
         acknowledged: summary.acknowledged,
         happened: world.journal.counts(),
     })
+}
+
+async fn end_in_disaster(world: &World, spare: NodeId) {
+    if world.bug == Some(Bug::SecondBootstrap) {
+        // Only now, so that the first bootstrap was sound.
+        PlantedBug::SecondBootstrap.plant();
+    }
+    let has_differed = || world.journal.counts().contains_key("ReplicaDiffers");
+    assert!(!has_differed(), "a sound member has raised an alarm");
+    disaster::strike(world, spare).await;
+    // Only this disaster gives members different commands.
+    let may_differ = world.plan.disaster == Disaster::RolledBackMajority;
+    assert!(may_differ || !has_differed(), "a sound member has raised an alarm in the disaster");
 }
 
 fn world(seed: u64, bug: Option<Bug>) -> World {
@@ -163,12 +182,13 @@ fn world(seed: u64, bug: Option<Bug>) -> World {
         }
     });
     let open = machines.clone();
-    let cluster = match plan.accounts {
-        true => hosts.prepare(move |id, _| open.open_directory(id, bug)),
-        false => {
-            hosts.prepare(move |id, _| BuggyLedger::open(open.ledgers.open(id), bug, plan.inline))
-        }
-    };
+    let cluster = hosts.prepare(move |id, _| {
+        let machine: Box<dyn OnDiskStateMachine> = match plan.accounts {
+            true => Box::new(open.open_directory(id, bug)),
+            false => Box::new(BuggyLedger::open(open.ledgers.open(id), bug, plan.inline)),
+        };
+        Serving { machine, id, all: open.clone(), sets_timers: plan.services, bug }
+    });
     if let Some(flaw) = bug.and_then(Bug::flaw) {
         let all = cluster.members().iter().chain(cluster.reserves());
         all.filter_map(|member| cluster.disk(member.id)).for_each(|disk| disk.set_flaw(flaw));

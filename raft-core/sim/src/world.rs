@@ -207,8 +207,12 @@ impl World {
     /// same state then. Returns its commands.
     pub(crate) async fn agreed(&self) -> Vec<(Position, Bytes)> {
         let commands = self.cluster.agree_on(|id| self.machines.ledgers.commands(id)).await;
+        let mut first = None;
         for id in self.cluster.up() {
             self.machines.compare(id);
+            let own = self.machines.alarms(id, |alarms| alarms.clone());
+            let first = first.get_or_insert_with(|| own.clone());
+            assert!(own == *first, "member {id} has other timers: {own:?}, {first:?}");
             let agrees = self.cluster.node(id).metrics().contains("raft_replica_differs 0\n");
             assert!(agrees, "member {id} takes itself for wrong");
         }

@@ -4,7 +4,26 @@
 //! cargo test --workspace --test simulation --config raft-core/sim/optimised.toml -- --ignored
 //! ```
 
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
+
+#[allow(dead_code, reason = "the program uses the rest")]
+#[path = "../src/model.rs"]
+mod model;
+#[allow(dead_code, reason = "the program uses the rest")]
+#[path = "../src/record.rs"]
+mod record;
+
 use std::process::Command;
+
+use bytes::Bytes;
+use raft_core::Position;
+use raft_core::testing::Random;
+
+use crate::model::Specified;
+use crate::record::{Record, Verdict};
+
+const STEPS: i64 = 100_000;
+const NOWHERE: Position = Position { term: 0, index: 0 };
 
 /// Returns whether the program succeeds, and all that it prints.
 fn simulate(arguments: &str) -> (bool, String) {
@@ -46,4 +65,65 @@ fn a_failure_is_shrunk_to_a_command_with_fewer_faults_that_fails_too() {
     let (passed, rest) = simulate(said.rsplit_once(" -- ").expect("a command is printed").1);
     assert!(!passed && rest.contains("panicked"), "{rest}");
     assert!(rest.matches('#').count() * 2 < whole.matches('#').count(), "{rest}");
+}
+
+#[test]
+#[ignore = "needs an optimised build"]
+fn porcupine_rejects_runs_with_stale_reads_or_doubled_writes() {
+    for bug in ["local-reads", "careless-retries"] {
+        let mut runs = (1..20).map(|seed| simulate(&format!("--replay {seed} --bug {bug}")));
+        assert!(
+            runs.any(|(passed, said)| !passed && said.contains("porcupine: Rejected")),
+            "{bug}"
+        );
+    }
+}
+
+#[test]
+fn porcupine_rejects_a_lost_write_and_a_stale_read_and_passes_nothing_undecided() {
+    let (record, all) = (Record::default(), [Bytes::from("a")]);
+    let concurrent = record.read("0".into());
+    record.write("a".into()).done(NOWHERE, model::reply(1, false));
+    concurrent.done(NOWHERE, model::answer(0, None));
+    assert_eq!(record.judge(&all, STEPS), Verdict::Linearizable);
+    assert_eq!(record.judge(&all, 2), Verdict::Undecided);
+    assert_eq!(record.judge(&[], STEPS), Verdict::Rejected);
+    record.read("0".into()).done(NOWHERE, model::answer(0, None));
+    assert_eq!(record.judge(&all, STEPS), Verdict::Rejected);
+}
+
+#[test]
+fn a_write_of_unknown_outcome_happens_late_or_never_and_a_refused_one_never() {
+    let record = Record::default();
+    drop(record.write("unknown".into()));
+    record.write("refused".into()).refused();
+    record.read("0".into()).done(NOWHERE, model::answer(0, None));
+    assert_eq!(record.judge(&[], STEPS), Verdict::Linearizable);
+    assert_eq!(record.judge(&["unknown".into()], STEPS), Verdict::Linearizable);
+    assert_eq!(record.judge(&["refused".into()], STEPS), Verdict::Rejected);
+}
+
+#[test]
+fn porcupine_and_our_own_search_agree_on_random_histories() {
+    let accepted = (0..300).filter(|seed| {
+        let (record, mut random) = (Record::default(), Random::new(*seed));
+        let (mut commands, mut open) = (Vec::<Bytes>::new(), Vec::new());
+        for step in 0..12 {
+            open.push(if random.coin() {
+                commands.push(step.to_string().into());
+                (record.write(step.to_string().into()), model::reply(commands.len(), false))
+            } else {
+                let count = commands.len().saturating_sub((random.below(4) == 0).into());
+                (record.read("0".into()), model::answer(count, None))
+            });
+            for (call, reply) in open.extract_if(.., |_| step == 11 || random.coin()) {
+                call.done(NOWHERE, reply);
+            }
+        }
+        let ours = record.history.search(usize::MAX, Specified::default()).is_ok();
+        let expected = if ours { Verdict::Linearizable } else { Verdict::Rejected };
+        assert_eq!(record.judge(&commands, STEPS), expected, "seed {seed}");
+        ours
+    });
+    assert!((50..250).contains(&accepted.count()));
 }

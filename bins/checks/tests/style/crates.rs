@@ -85,8 +85,14 @@ const RULES: &[Rule] = &[
         not_at_all: "sled redb bcrypt",
     },
     Rule {
+        name: "raft-core-redb",
+        uses: "raft-core raft-core-disk raft-core-types",
+        not_itself: "openraft axum serde_json",
+        not_at_all: "sled",
+    },
+    Rule {
         name: "raft-core-sim",
-        uses: "raft-core identity-store telegraph-proto",
+        uses: "raft-core raft-core-client identity-store telegraph-proto",
         not_itself: "openraft sled",
         not_at_all: "redb",
     },

@@ -12,7 +12,31 @@ struct Named {
 
 const EVERYWHERE: &[&str] = &[""];
 
-const NAMED: [Named; 7] = [
+const NAMED: [Named; 9] = [
+    Named {
+        words: &["target_os", "target_vendor"],
+        below: &["bins/", "identity-store/", "peer-messaging/", "proto/", "raft-core/"],
+        allowed: &[
+            "bins/web/src/browser.rs",
+            "identity-store/service/src/limits/system.rs",
+            "peer-messaging/sdk/src/system.rs",
+            "raft-core/disk/src/system",
+            "raft-core/sim/src/system.rs",
+        ],
+        why: "one module of a crate knows the operating system",
+    },
+    Named {
+        words: &["unix", "rustix"],
+        below: &["proto/", "raft-core/"],
+        allowed: &[
+            "raft-core/disk/src/system",
+            "raft-core/examples/kv_service/system.rs",
+            "raft-core/net/src/lib.rs",
+            "raft-core/net/src/system",
+            "raft-core/sim/src/system.rs",
+        ],
+        why: "these crates also build for Windows",
+    },
     Named {
         words: &["unsafe"],
         below: EVERYWHERE,
@@ -34,6 +58,7 @@ const NAMED: [Named; 7] = [
         allowed: &[
             "peer-messaging/src/store",
             "raft-core/examples/kv_service",
+            "raft-core/redb/",
             "bins/compatibility/tests/compatibility/stored/formats.rs",
         ],
         why: "the store, and an example of one",
