@@ -134,12 +134,35 @@ stage_rustdoc() {
   RUSTDOCFLAGS="-D warnings" cargo doc --locked --workspace --no-deps --document-private-items
 }
 
-# What a program outside of this workspace gets: the SDK by git, and the public crates as packages.
+# What people get outside of this workspace: a release, and programs and libraries by git.
 stage_packages() {
   need_compiler
+  need_namespaces
   git rev-parse || missing "a git clone"
+  need ip iproute2
+  need dpkg-shlibdeps dpkg-dev
+  need systemd-analyze systemd
+  PATH=$PATH:$tools/cargo-deb/bin
+  command -v cargo-deb >/dev/null || env -u RUSTC_WORKSPACE_WRAPPER cargo install --quiet --locked --debug \
+    --root "$tools/cargo-deb" cargo-deb@3.8.0
+  bins/release/test.sh
   peer-messaging/sdk/test-outside.sh
-  raft-core/test-outside.sh
+}
+
+# macOS and Windows, as far as Linux can check them.
+stage_systems() {
+  need_compiler
+  need x86_64-w64-mingw32-gcc gcc-mingw-w64-x86-64-win32
+  need wine wine wine64
+  if [[ ! -x $tools/cross/bin/rustc ]] && ! rustup target add aarch64-apple-darwin x86_64-pc-windows-gnu; then
+    # conda-forge has no Rust 1.95 for macOS, and for MinGW only the sources of std.
+    micromamba create --quiet --yes --no-deps --prefix "$tools/cross" --channel conda-forge \
+      rust{,-src,-std-x86_64-unknown-linux-gnu,-std-aarch64-apple-darwin}=1.96.0 ||
+      missing "Rust's targets for macOS and Windows, from rustup or micromamba"
+  fi
+  PATH=$tools/cross/bin:$PATH
+  bins/release/test-systems.sh macos
+  bins/release/test-systems.sh windows
 }
 
 # Prints the files that match, but for those that are older than their lint.
