@@ -1,0 +1,259 @@
+//! The redb file: the numbered tables, the engine's `records`, and a table `about` them.
+
+use std::error::Error as _;
+use std::io;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+
+use raft_core::Position;
+use raft_core::command::codec;
+use raft_core::command::schema::Schema;
+use raft_core::error::MachineError;
+use raft_core::state_machine::Records;
+use raft_core_disk::{Disk as _, RealDisk};
+use redb::{
+    Database, DatabaseError, Durability, ReadableDatabase as _, ReadableTable, StorageError,
+    TableDefinition, TableHandle as _, WriteTransaction,
+};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::binding::{RowType, bind};
+use crate::transaction::{
+    Access, End, PAGE_BYTES, Raw, Scan, Transaction, cause, failed, name, raw,
+};
+
+const FILE_NAME: &str = "tables.redb";
+const RECORDS: TableDefinition<'_, Raw, Raw> = raw("records");
+const ABOUT: TableDefinition<'_, Raw, Raw> = raw("about");
+
+/// Key of the [`Head`]. A new layout of the file takes another one, so that the builds on both
+/// sides of the change fill the file again.
+const HEAD: &[u8] = b"head 1";
+
+/// Key of the description of the types that wrote the rows.
+const SCHEMA: &[u8] = b"schema";
+
+/// Size of the changes after which a commit is synced, in bytes. It bounds the work after a kill,
+/// and the replaced pages that redb can neither reuse nor forget before a sync.
+const UNSYNCED_BYTES: usize = 64 << 20;
+
+/// Key and value of each record.
+pub(crate) type AllRecords = Vec<(Vec<u8>, Vec<u8>)>;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Head {
+    /// Position of the last command.
+    pub(crate) position: Position,
+    /// Number of the table in each field.
+    pub(crate) tables: Vec<u32>,
+}
+
+/// The tables as one transaction sees them.
+pub(crate) struct View {
+    pub(crate) transaction: Arc<Transaction>,
+    pub(crate) head: Head,
+}
+
+impl View {
+    pub(crate) fn tables<S: DeserializeOwned>(&self) -> Result<S, MachineError> {
+        bind(Arc::downgrade(&self.transaction), &self.head.tables)
+    }
+}
+
+pub(crate) struct File {
+    database: Database,
+    schema: Schema,
+    row_types: Vec<RowType>,
+    /// Whether the content suits this build. Other content counts as empty, but stays until the
+    /// first write, so that the previous build finds it after a refused start.
+    fits: AtomicBool,
+    unsynced_bytes: AtomicUsize,
+}
+
+impl File {
+    /// Opens or creates the file, and reads all of it.
+    pub(crate) fn open(
+        directory: &Path,
+        cache_bytes: usize,
+        schema: Schema,
+        row_types: Vec<RowType>,
+    ) -> Result<File, MachineError> {
+        let path = directory.join(FILE_NAME);
+        let database = open_database(&path, cache_bytes)
+            .map_err(|error| MachineError::new(format!("{}: {error}", path.display())))?;
+        let (fits, unsynced_bytes) = (true.into(), 0.into());
+        let file = File { database, schema, row_types, fits, unsynced_bytes };
+        if let Err(error) = file.check() {
+            if error.source().is_some_and(|source| source.is::<io::Error>()) {
+                return Err(error);
+            }
+            // The engine warns if this leads to a rebuild.
+            tracing::info!(why = cause(&error), "the tables start empty");
+            file.fits.store(false, Ordering::Release);
+        } else {
+            let open = file.database.begin_write().map_err(failed)?;
+            file.describe(&open)?;
+            open.commit().map_err(failed)?;
+        }
+        Ok(file)
+    }
+
+    pub(crate) fn records(&self) -> Result<AllRecords, MachineError> {
+        if !self.fits.load(Ordering::Acquire) {
+            return Ok(Vec::new());
+        }
+        let open = self.database.begin_read().map_err(failed)?;
+        let records = open.open_table(RECORDS).map_err(failed)?;
+        let all = records.iter().map_err(failed)?;
+        all.map(|record| record.map(|(key, value)| (key.value().to_vec(), value.value().to_vec())))
+            .collect::<Result<_, _>>()
+            .map_err(failed)
+    }
+
+    /// Returns the state of the last commit.
+    pub(crate) fn read(&self) -> Result<View, MachineError> {
+        if !self.fits.load(Ordering::Acquire) {
+            return Ok(self.empty_view(Access::Empty));
+        }
+        let open = self.database.begin_read().map_err(failed)?;
+        let head = about(&open.open_table(ABOUT).map_err(failed)?, HEAD)?;
+        Ok(View { transaction: Transaction::new(Access::Read(Box::new(open))), head })
+    }
+
+    /// Begins a change, which [`File::commit`] ends.
+    pub(crate) fn write(&self) -> Result<View, MachineError> {
+        if !self.fits.load(Ordering::Acquire) {
+            self.replace(&[], |_| Ok(()))?;
+        }
+        let open = self.database.begin_write().map_err(failed)?;
+        let head = about(&open.open_table(ABOUT).map_err(failed)?, HEAD)?;
+        Ok(View { transaction: Transaction::new(Access::Write(Box::new(Mutex::new(open)))), head })
+    }
+
+    /// Commits rows and records together. The log has the commands, so few commits are synced.
+    pub(crate) fn commit(&self, view: View, records: &Records) -> Result<(), MachineError> {
+        let (mut open, changed_bytes) = view.transaction.finish()?;
+        let bytes = changed_bytes + PAGE_BYTES * (1 + records.len());
+        if self.unsynced_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < UNSYNCED_BYTES {
+            open.set_durability(Durability::None).map_err(failed)?;
+        } else {
+            self.unsynced_bytes.store(0, Ordering::Relaxed);
+        }
+        conclude(open, &view.head, records)
+    }
+
+    /// Makes all earlier commits durable.
+    pub(crate) fn sync(&self) -> Result<(), MachineError> {
+        self.unsynced_bytes.store(UNSYNCED_BYTES, Ordering::Relaxed);
+        self.commit(self.write()?, &[])
+    }
+
+    /// Replaces the whole content in one synced commit. Readers see the old one until then.
+    pub(crate) fn replace(
+        &self,
+        records: &Records,
+        fill: impl FnOnce(&mut View) -> Result<(), MachineError>,
+    ) -> Result<(), MachineError> {
+        let open = self.database.begin_write().map_err(failed)?;
+        keep_tables(&open, &[])?;
+        let mut view = self.empty_view(Access::Write(Box::new(Mutex::new(open))));
+        fill(&mut view)?;
+        let (open, _) = view.transaction.finish()?;
+        keep_tables(&open, &view.head.tables)?;
+        self.describe(&open)?;
+        conclude(open, &view.head, records)?;
+        self.fits.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    fn empty_view(&self, access: Access) -> View {
+        let tables = (0..self.row_types.len() as u32).collect();
+        let head = Head { position: Position::default(), tables };
+        View { transaction: Transaction::new(access), head }
+    }
+
+    fn describe(&self, open: &WriteTransaction) -> Result<(), MachineError> {
+        put_about(open, SCHEMA, &self.schema.of_snapshots().to_string())
+    }
+
+    /// Checks that this build reads every row right, and looks for it where it lies.
+    fn check(&self) -> Result<(), MachineError> {
+        let View { transaction, head } = self.read()?;
+        let open = self.database.begin_read().map_err(failed)?;
+        let text: String = about(&open.open_table(ABOUT).map_err(failed)?, SCHEMA)?;
+        let is_own = Schema::parse(text.as_bytes()).is_some_and(|written| {
+            written.version() == self.schema.version() && self.schema.reads(&written).is_ok()
+        });
+        if !is_own || head.tables.len() != self.row_types.len() {
+            return Err(MachineError::new("another version wrote them"));
+        }
+        for (&number, row_type) in head.tables.iter().zip(&self.row_types) {
+            let mut scan = Scan::all(number);
+            while let Some((key, row)) = scan.step(&transaction, End::Front)? {
+                if (row_type.sort_key)(&row)? != key {
+                    return Err(MachineError::new("the type of a key has changed"));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Opens the database. One that redb cannot use is renamed, and a new one takes its place.
+fn open_database(path: &Path, cache_bytes: usize) -> Result<Database, DatabaseError> {
+    path.parent().map_or(Ok(()), |directory| RealDisk.create_dir(directory))?;
+    let mut builder = Database::builder();
+    builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
+    builder.create(path).or_else(|error| {
+        let garbled = [io::ErrorKind::InvalidData, io::ErrorKind::UnexpectedEof];
+        match &error {
+            DatabaseError::Storage(StorageError::Io(it)) if garbled.contains(&it.kind()) => {}
+            DatabaseError::Storage(StorageError::Corrupted(_))
+            | DatabaseError::UpgradeRequired(_) => {}
+            _ => return Err(error),
+        }
+        tracing::error!(path = %path.display(), %error, "the tables are set aside");
+        RealDisk.rename(path, &path.with_extension("damaged"))?;
+        builder.create(path)
+    })
+}
+
+/// Leaves exactly the tables with these numbers.
+fn keep_tables(open: &WriteTransaction, numbers: &[u32]) -> Result<(), MachineError> {
+    let names: Vec<String> = numbers.iter().copied().map(name).collect();
+    for table in Vec::from_iter(open.list_tables().map_err(failed)?) {
+        if !names.iter().any(|name| name == table.name()) {
+            open.delete_table(table).map_err(failed)?;
+        }
+    }
+    names.iter().try_for_each(|name| open.open_table(raw(name)).map(drop).map_err(failed))
+}
+
+fn conclude(open: WriteTransaction, head: &Head, records: &Records) -> Result<(), MachineError> {
+    put_about(&open, HEAD, head)?;
+    let mut table = open.open_table(RECORDS).map_err(failed)?;
+    for (key, value) in records {
+        match value {
+            Some(value) => table.insert(&**key, &**value).map_err(failed)?,
+            None => table.remove(&**key).map_err(failed)?,
+        };
+    }
+    drop(table);
+    open.commit().map_err(failed)
+}
+
+fn about<T: DeserializeOwned>(
+    table: &impl ReadableTable<Raw, Raw>,
+    key: &[u8],
+) -> Result<T, MachineError> {
+    let value = table.get(key).map_err(failed)?;
+    let value = value.ok_or_else(|| MachineError::new("the file has another layout"))?;
+    codec::decode(value.value()).map_err(MachineError::new)
+}
+
+fn put_about(open: &WriteTransaction, key: &[u8], it: &impl Serialize) -> Result<(), MachineError> {
+    let value = codec::encode(it).map_err(MachineError::new)?;
+    open.open_table(ABOUT).map_err(failed)?.insert(key, &*value).map(drop).map_err(failed)
+}

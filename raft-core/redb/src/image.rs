@@ -1,0 +1,99 @@
+//! The tables in a snapshot. Numbers are big-endian, and nothing depends on redb.
+//!
+//! | bytes | content |
+//! |---|---|
+//! | 4 | `tab` and the format, 1 |
+//! | 4 | version of the state machine |
+//! | 8, 8 | term and index of the last command |
+//! | 4 | number of tables, which follow in the order of their fields |
+//! | 8 | for each table: number of rows, which follow in the order of their keys |
+//! | 4, any | for each row: its length, then key and value as `codec` encodes them |
+
+use std::io::{self, BufReader, BufWriter, Read, Write};
+
+use raft_core::Position;
+use raft_core::error::MachineError;
+
+use crate::file::View;
+use crate::transaction::{End, Scan};
+
+const MAGIC: [u8; 4] = *b"tab\x01";
+
+/// Size of the buffers, in bytes.
+const BUFFER_BYTES: usize = 64 << 10;
+
+pub(crate) fn write(view: &View, version: u32, to: &mut dyn Write) -> Result<(), MachineError> {
+    let View { transaction, head } = view;
+    let short = |count| u32::try_from(count).map(u32::to_be_bytes).map_err(MachineError::new);
+    let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
+    to.write_all(&MAGIC)?;
+    to.write_all(&version.to_be_bytes())?;
+    to.write_all(&head.position.term.to_be_bytes())?;
+    to.write_all(&head.position.index.to_be_bytes())?;
+    to.write_all(&short(head.tables.len())?)?;
+    for &number in &head.tables {
+        let (rows, mut written, mut scan) = (transaction.len(number)?, 0, Scan::all(number));
+        to.write_all(&rows.to_be_bytes())?;
+        while let Some((_, row)) = scan.step(transaction, End::Front)? {
+            to.write_all(&short(row.len())?)?;
+            to.write_all(&row)?;
+            written += 1;
+        }
+        if written != rows {
+            return Err(MachineError::new("a table is damaged; a restart rebuilds the tables"));
+        }
+    }
+    Ok(to.flush()?)
+}
+
+/// An image whose header has been read.
+pub(crate) struct Image<'a> {
+    from: BufReader<&'a mut dyn Read>,
+    pub(crate) version: u32,
+    pub(crate) position: Position,
+    pub(crate) tables: u32,
+}
+
+impl<'a> Image<'a> {
+    pub(crate) fn open(from: &'a mut dyn Read) -> Result<Image<'a>, MachineError> {
+        let mut from = BufReader::with_capacity(BUFFER_BYTES, from);
+        if next(&mut from)? != MAGIC {
+            return Err(MachineError::new(
+                "a snapshot of another kind of state machine, or of a newer raft-core-redb; start \
+                 the program that wrote it",
+            ));
+        }
+        let version = u32::from_be_bytes(next(&mut from)?);
+        let [term, index] = [next(&mut from)?, next(&mut from)?].map(u64::from_be_bytes);
+        let tables = u32::from_be_bytes(next(&mut from)?);
+        Ok(Image { from, version, position: Position { term, index }, tables })
+    }
+
+    /// Passes each row to `take`, with the number of its table.
+    pub(crate) fn read(
+        mut self,
+        mut take: impl FnMut(u32, &[u8]) -> Result<(), MachineError>,
+    ) -> Result<(), MachineError> {
+        let mut row = Vec::new();
+        for table in 0..self.tables {
+            for _ in 0..u64::from_be_bytes(next(&mut self.from)?) {
+                let length = u32::from_be_bytes(next(&mut self.from)?);
+                row.clear();
+                // The buffer grows with the bytes that arrive, not with the length that is claimed.
+                if self.from.by_ref().take(length.into()).read_to_end(&mut row)? < length as usize {
+                    return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
+                }
+                take(table, &row)?;
+            }
+        }
+        match self.from.read(&mut [0])? {
+            0 => Ok(()),
+            _ => Err(MachineError::new("the snapshot continues after its last table")),
+        }
+    }
+}
+
+fn next<const N: usize>(from: &mut impl Read) -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    from.read_exact(&mut bytes).map(|()| bytes)
+}

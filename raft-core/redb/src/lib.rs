@@ -1,0 +1,33 @@
+#![doc = include_str!("../README.md")]
+//!
+//! # How it works inside
+//!
+//! The engine hands a batch of commands to `store.rs`, which begins a transaction (`file.rs`) and
+//! creates the application's struct with its tables bound to it (`binding.rs`). `apply` changes
+//! rows (`table.rs`, `transaction.rs`), which lie under keys that sort as bytes (`order.rs`). The
+//! engine's records join the same commit. Readers (`reader.rs`) and snapshots (`image.rs`) each see
+//! one commit, and hold up no later one. `stored.rs` fills the tables from a snapshot.
+//!
+//! The file is only a view of snapshot and log. This crate never repairs or converts it: a file
+//! that does not fit counts as empty, and the engine fills it again.
+
+mod binding;
+mod file;
+mod image;
+mod machine;
+mod node;
+mod order;
+mod reader;
+mod store;
+mod stored;
+mod table;
+mod transaction;
+mod types;
+
+pub use machine::{RedbMachine, RedbQueries};
+pub use node::{RedbNode, TableReadError};
+pub use raft_core::error::MachineError;
+pub use reader::Reader;
+pub use store::Store;
+pub use stored::Stored;
+pub use table::{Rows, Table};

@@ -1,0 +1,21 @@
+//! Tests of the crate as an embedder uses it, and of its example.
+
+#![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests, and their child processes")]
+
+#[expect(dead_code, reason = "its `main`")]
+#[path = "../examples/job_queue.rs"]
+mod example;
+
+mod tables {
+    mod bad_use;
+    mod bank;
+    mod edits;
+    mod formats;
+    mod job_queue;
+    mod keys;
+    mod member;
+    mod process;
+    mod reads;
+    mod recovery;
+    mod versions;
+}
