@@ -50,16 +50,14 @@ impl Engine {
 
     /// Requests a transfer for which no other successor would do.
     pub(crate) async fn transfer_to_favourite(&self, to: NodeId) {
-        self.observer.handed_over_until.send_replace(None);
         // Fails only if consensus has stopped.
         let _ = self.raft.trigger().transfer_leader(to).await;
     }
 
-    /// Returns whether a transfer or a change of the members is under way.
-    pub(crate) fn is_changing_hands(&self) -> bool {
+    /// Returns whether a change of the members is under way.
+    pub(crate) fn is_changing_members(&self) -> bool {
         let seen = self.view.seen();
-        self.last_transfer.borrow().is_some_and(|(term, _)| term == seen.vote.leader_id.term)
-            || seen.membership.membership().get_joint_config().len() > 1
+        seen.membership.membership().get_joint_config().len() > 1
             || seen.membership.log_id() != seen.committed_membership.log_id()
     }
 

@@ -212,7 +212,8 @@ fn open(
         engine: engine.clone(),
         status: parts.status.clone(),
     });
-    let leading = Leading { forward: forward.clone(), reads: reads.clone(), tasks: tasks.clone() };
+    let (stopping, tasks) = (serving.clone(), tasks.clone());
+    let leading = Leading { forward: forward.clone(), reads: reads.clone(), tasks, stopping };
     let NodeParts { config, storage, members, engine, machine, tasks, .. } = parts;
     let (span, files) = (tasks.span().clone(), storage.directory.files.clone());
     let shutdown = Shutdown {

@@ -75,13 +75,16 @@ pub trait StateMachine:
     /// Applies a command. The context is the same on every node.
     fn apply(&mut self, command: Self::Command, context: &Context) -> Self::Reply;
 
-    /// Returns the log time of the earliest [timer](crate::leader::Timers), and a command that
-    /// handles it. The leader proposes that command when the clocks of a majority have reached the
-    /// time. It is asked after each batch of commands, and must be fast. By default, there is none.
+    /// Returns a log time, usually [`Timers::wake_up_time`](crate::leader::Timers::wake_up_time),
+    /// and a command that the leader proposes when the clocks of a majority have reached it. It is
+    /// asked after each batch of commands, and must be fast. By default, there is none.
     ///
     /// The command may come early or twice, so `apply` must compare the timers with
     /// [`Context::time_unix_ms`], and remove or move all that are due. There are at most 100
     /// wake-ups a second. One that stays the same is repeated with pauses of up to five seconds.
+    ///
+    /// In a rolling upgrade, timers wait while a build without them leads, or while a voter cannot
+    /// read the command's [version](StateMachine::version_of).
     fn next_wake_up(&self) -> Option<(u64, Self::Command)> {
         None
     }

@@ -2,9 +2,13 @@
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use raft_core_types::command::Command;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// Longest time between two wake-ups of [`Timers`]: half of what one command can make up for.
+const IDLE_MAX_MS: u64 = 30 * 60 * 1000;
 
 /// A command that the leader is to propose at a time; see
 /// [`next_wake_up`](crate::state_machine::OnDiskStateMachine::next_wake_up).
@@ -15,21 +19,31 @@ pub struct WakeUp {
     pub time_unix_ms: u64,
     /// Command whose `apply` handles what is due.
     pub command: Command,
+    pub(crate) spacing: Duration,
 }
 
 impl WakeUp {
     /// Creates a wake-up. One in the past is proposed at once.
     pub fn new(time_unix_ms: u64, command: impl Into<Command>) -> WakeUp {
-        WakeUp { time_unix_ms, command: command.into() }
+        WakeUp { time_unix_ms, command: command.into(), spacing: Duration::ZERO }
+    }
+
+    /// Makes the leader also wait this long, in real time, after its election and its last wake-up.
+    /// A recurring timer then does not rush log time after clocks that are far ahead.
+    #[must_use]
+    pub fn at_most_every(self, spacing: Duration) -> WakeUp {
+        WakeUp { spacing, ..self }
     }
 }
 
 /// At most one deadline for each key, in log time ([`Context::time_unix_ms`](crate::Context)). Keep
-/// it in the state; it is stored like a `BTreeMap<K, u64>`. Each method takes logarithmic time.
+/// it in the state; it is stored like `(BTreeMap<K, u64>, u64)`. Methods take logarithmic time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Timers<K> {
     by_key: BTreeMap<K, u64>,
     by_time: BTreeSet<(u64, K)>,
+    /// Time of the last `pop_due`.
+    checked_unix_ms: u64,
 }
 
 impl<K: Ord + Clone> Timers<K> {
@@ -58,6 +72,16 @@ impl<K: Ord + Clone> Timers<K> {
         self.by_key.get(key).copied()
     }
 
+    /// Returns the time for [`next_wake_up`](crate::StateMachine::next_wake_up): that of the
+    /// earliest timer, but at most half an hour after the last [`pop_due`](Timers::pop_due).
+    ///
+    /// This keeps log time current. With [`next`](Timers::next), an idle cluster writes nothing,
+    /// but after hours of that, a timer set for "in a minute" lies in the past and fires at once.
+    #[must_use]
+    pub fn wake_up_time(&self) -> u64 {
+        self.next().unwrap_or(u64::MAX).min(self.checked_unix_ms.saturating_add(IDLE_MAX_MS))
+    }
+
     /// Returns the time of the earliest timer.
     #[must_use]
     pub fn next(&self) -> Option<u64> {
@@ -67,6 +91,8 @@ impl<K: Ord + Clone> Timers<K> {
     /// Removes the earliest timer unless it is after `now_unix_ms`, and returns its key. Timers of
     /// the same time come in the order of their keys.
     pub fn pop_due(&mut self, now_unix_ms: u64) -> Option<K> {
+        // Rounded, so that the wake-up does not change with every command.
+        self.checked_unix_ms = now_unix_ms / 1000 * 1000;
         self.next().filter(|time| *time <= now_unix_ms)?;
         let (_, key) = self.by_time.pop_first()?;
         self.by_key.remove(&key);
@@ -76,20 +102,20 @@ impl<K: Ord + Clone> Timers<K> {
 
 impl<K> Default for Timers<K> {
     fn default() -> Timers<K> {
-        Timers { by_key: BTreeMap::new(), by_time: BTreeSet::new() }
+        Timers { by_key: BTreeMap::new(), by_time: BTreeSet::new(), checked_unix_ms: 0 }
     }
 }
 
 impl<K: Serialize> Serialize for Timers<K> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.by_key.serialize(serializer)
+        (&self.by_key, self.checked_unix_ms).serialize(serializer)
     }
 }
 
 impl<'de, K: Deserialize<'de> + Ord + Clone> Deserialize<'de> for Timers<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Timers<K>, D::Error> {
-        let by_key = BTreeMap::<K, u64>::deserialize(deserializer)?;
+        let (by_key, checked_unix_ms) = <(BTreeMap<K, u64>, u64)>::deserialize(deserializer)?;
         let by_time = by_key.iter().map(|(key, time)| (*time, key.clone())).collect();
-        Ok(Timers { by_key, by_time })
+        Ok(Timers { by_key, by_time, checked_unix_ms })
     }
 }

@@ -57,7 +57,7 @@ impl StateMachine for Alarms {
     }
 
     fn next_wake_up(&self) -> Option<(u64, Order)> {
-        Some((self.timers.next()?, Order::Wake))
+        Some((self.timers.wake_up_time(), Order::Wake))
     }
 }
 
@@ -69,7 +69,7 @@ pub(super) async fn running_with(settings: fn(&mut Config)) -> (TypedCluster<Ala
     simulate_on_this_thread();
     let plan = Cluster::of(3).log(LogKind::Simulated).timeout(LONG * 40);
     let cluster = plan.configure(move |_, config| settings(config)).start_typed::<Alarms>().await;
-    order(&cluster, Order::Deaf(false)).await;
+    order(&cluster, Order::Wake).await;
     let leader = cluster.leader().await;
     (cluster, leader)
 }
@@ -210,14 +210,41 @@ async fn a_wake_up_without_effect_is_repeated_ever_more_slowly() {
     order(&cluster, Order::Set(1, 0)).await;
     sleep(SECOND * 8).await;
     let wake_ups = cluster.agree_on_state(|alarms| alarms.wake_ups).await;
-    assert!((8..12).contains(&wake_ups), "{wake_ups}");
+    assert!((8..20).contains(&wake_ups), "{wake_ups}");
     order(&cluster, Order::Deaf(false)).await;
     assert_eq!(rung(&cluster, 1).await.len(), 1);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_timer_that_is_set_after_an_idle_night_takes_its_time() {
+    let (cluster, _) = running().await;
+    (1..=3).for_each(|id| cluster.clock(id).shift_ms(8 * 3600 * 1000));
+    sleep(SECOND * 2).await;
+    let began = Instant::now();
+    order(&cluster, Order::Set(1, 2000)).await;
+    rung(&cluster, 1).await;
+    assert!(began.elapsed() > SECOND * 19 / 10);
+}
+
+#[tokio::test(start_paused = true)]
+async fn commands_that_wait_during_a_transfer_do_not_reach_the_next_leader() {
+    let (cluster, leader) = running().await;
+    let (_tasks, mut leads) = leads(&cluster);
+    let (lead, node) = (&leads.recv().await.unwrap(), cluster.node(leader));
+    cluster.delay(SECOND / 50..=SECOND / 50);
+    let late = async {
+        sleep(SECOND / 100).await;
+        assert!(timeout(Duration::ZERO, lead.lost()).await.is_err(), "the run goes on");
+        lead.propose(&Order::Set(1, u64::MAX), LONG).await
+    };
+    let (next, late) = tokio::join!(node.transfer_leadership(None), late);
+    assert!(next.is_ok() && !late.unwrap_err().may_have_happened());
+    assert_eq!(cluster.agree_on_state(|alarms| alarms.timers.next()).await, None);
+}
+
 #[test]
 fn timers_are_stored_as_a_map_and_fire_by_time_and_key() {
-    let stored = [3, 1, 9, 2, 5, 3, 5];
+    let stored = [3, 1, 9, 2, 5, 3, 5, 0];
     let mut timers: Timers<u8> = codec::decode(&stored).unwrap();
     assert_eq!(codec::encode(&timers).unwrap()[..], stored);
     let fired = [4, 5, 8, 8, 9].map(|now| timers.pop_due(now));

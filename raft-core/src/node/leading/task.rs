@@ -39,6 +39,8 @@ pub(crate) struct Leading {
     pub(crate) forward: Arc<Forward>,
     pub(crate) reads: Reads,
     pub(crate) tasks: TaskSet,
+    /// Cancelled as the first step of a stop. The tasks end last, behind a disk that may hang.
+    pub(crate) stopping: CancellationToken,
 }
 
 impl Leading {
@@ -71,6 +73,7 @@ impl Leading {
             };
             tokio::select! {
                 biased;
+                () = self.stopping.cancelled() => return,
                 _ = summary.wait_for(|now| !leads(now) || now.term != term) => {}
                 () = lead => {}
             }

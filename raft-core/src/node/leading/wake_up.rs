@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::consensus::Engine;
 use crate::node::leading::lead::Lead;
@@ -56,13 +56,17 @@ async fn wake(lead: Lead, mut wake_ups: WakeUps) {
 
 /// Waits until a wake-up is due; `None` once the state machine has ended.
 async fn due(engine: &Engine, wake_ups: &mut WakeUps) -> Option<WakeUp> {
+    let began = Instant::now();
     loop {
         let next = wake_ups.wait_for(Option::is_some).await.ok()?.clone()?;
         let left = match engine.stamp() {
-            Ok(now) if now >= next.time_unix_ms => return Some(next),
-            Ok(now) => Duration::from_millis(next.time_unix_ms - now),
+            Ok(now) => Duration::from_millis(next.time_unix_ms.saturating_sub(now)),
             Err(_) => PAUSE_MIN,
         };
+        let left = left.max(next.spacing.saturating_sub(began.elapsed()));
+        if left.is_zero() {
+            return Some(next);
+        }
         if let Ok(changed) = timeout(left.clamp(PAUSE_MIN, LOOK_MAX), wake_ups.changed()).await {
             changed.ok()?;
         }

@@ -32,7 +32,8 @@ pub(super) async fn run(engine: Engine, config: Config) {
     while summary.wait_for(|summary| summary.role == Role::Leader).await.is_ok() {
         let (term, applied) = (engine.term(), engine.applied().borrow().map_or(0, |at| at.index));
         sleep(interval).await;
-        let fit = if engine.term() == term { favourites(&engine, applied) } else { Vec::new() };
+        let leads = summary.borrow().role == Role::Leader && engine.term() == term;
+        let fit = if leads { favourites(&engine, applied) } else { Vec::new() };
         if let Some(to) = waits.look(&fit, Instant::now()) {
             tracing::info!(to, "leadership goes to a member with a higher priority");
             engine.transfer_to_favourite(to).await;
@@ -45,7 +46,10 @@ pub(super) async fn run(engine: Engine, config: Config) {
 fn favourites(engine: &Engine, applied: u64) -> Vec<NodeId> {
     let (metrics, mut voters) = (&engine.observer().metrics, engine.successors());
     let holds = |id: &NodeId| metrics.peer(*id).has_handed_over.load(Ordering::Relaxed);
-    if voters.iter().any(holds) || engine.is_changing_hands() {
+    if voters.iter().any(holds)
+        || engine.observer().has_handed_over()
+        || engine.is_changing_members()
+    {
         return Vec::new();
     }
     voters.retain(|id| {
