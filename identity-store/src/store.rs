@@ -6,15 +6,18 @@ use std::fmt;
 use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use raft_core::error::MachineError;
+use raft_core::leader::WakeUp;
 use raft_core::membership::ClusterId;
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
 
 use crate::apply::account_writer::AccountWriter;
 use crate::apply::apply;
 use crate::error::StoreError;
+use crate::model::command::Command;
 use crate::reader::IdentityReader;
 use crate::snapshot;
 use crate::store::snapshot_view::SnapshotView;
@@ -35,6 +38,7 @@ use crate::view::generation::Replacement;
 pub struct IdentityStore {
     view: Arc<View>,
     cluster_id: [u8; 16],
+    tick: Option<(u64, raft_core::Command)>,
 }
 
 impl IdentityStore {
@@ -70,10 +74,20 @@ impl IdentityStore {
         Ok(IdentityStore::of(View::of(tree, None)?, cluster_id))
     }
 
+    /// Makes the leader advance log time once it has stood for `interval`, by a command that does
+    /// nothing else. Sessions then expire in an idle cluster, too.
+    #[must_use]
+    pub fn ticking(mut self, interval: Duration) -> IdentityStore {
+        // Always rejected, because no leader has term 0.
+        let tick = Command::ChangePresence { term: 0, transitions: Vec::new() }.encode();
+        self.tick = Some((interval.as_millis().try_into().unwrap_or(u64::MAX), tick.into()));
+        self
+    }
+
     fn of(view: View, cluster_id: [u8; 16]) -> (IdentityStore, IdentityReader) {
         let view = Arc::new(view);
         let reader = IdentityReader::new(Arc::clone(&view));
-        (IdentityStore { view, cluster_id }, reader)
+        (IdentityStore { view, cluster_id, tick: None }, reader)
     }
 
     /// Computes the changes and the replies of `entries` without writing anything.
@@ -137,6 +151,18 @@ impl OnDiskStateMachine for IdentityStore {
         put_records(&mut changes, &records(&replies));
         self.view.commit(changes, clock).map_err(MachineError::new)?;
         Ok(replies)
+    }
+
+    fn next_wake_up(&self) -> Result<Option<WakeUp>, MachineError> {
+        // 0 before the first command, when nothing can expire.
+        let now = self.view.clock().time_unix_ms;
+        let Some((interval_ms, tick)) = self.tick.clone().filter(|_| now > 0) else {
+            return Ok(None);
+        };
+        // Rounded, so that it does not change with every command.
+        let time = now.saturating_add(interval_ms).checked_next_multiple_of(1000);
+        let interval = Duration::from_millis(interval_ms);
+        Ok(time.map(|time| WakeUp::new(time, tick).at_most_every(interval)))
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {

@@ -73,6 +73,10 @@ pub(crate) struct Settings {
     /// the log name the value to use [default: 150ms].
     #[arg(long, env = "TELEGRAPH_MAX_ROUND_TRIP", value_name = "TIME")]
     pub(crate) max_round_trip: Option<DurationFlag>,
+    /// From 0 to 255. The leader hands over to a healthy manager with a higher priority than its
+    /// own, for example one near most users [default: 0].
+    #[arg(long, env = "TELEGRAPH_LEADER_PRIORITY", value_name = "NUMBER")]
+    pub(crate) leader_priority: Option<u8>,
     /// Directory for all data of this manager.
     #[arg(long, env = "TELEGRAPH_DATA_DIR", value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
@@ -216,6 +220,7 @@ impl Settings {
             dead_after: self.dead_after.or(other.dead_after),
             stop_wait: self.stop_wait.or(other.stop_wait),
             max_round_trip: self.max_round_trip.or(other.max_round_trip),
+            leader_priority: self.leader_priority.or(other.leader_priority),
             node_id: self.node_id.or(other.node_id),
             join_cluster: self.join_cluster.or(other.join_cluster),
             data_dir: self.data_dir.or(other.data_dir),

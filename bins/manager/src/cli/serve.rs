@@ -132,6 +132,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
         false => None,
     };
     let stop_wait = settings.stop_wait.map_or(STOP_WAIT, |DurationFlag(time)| time);
+    let leader_priority = settings.leader_priority.unwrap_or(0);
     let needs_discovery = settings.discovery_listen.is_some();
     let config = match &development {
         Some(development) => development.settings(settings).configure()?,
@@ -143,6 +144,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
             bound = Box::pin(bind(config.clone(), needs_discovery)) => bound?,
             () = signals.stop() => abandon_start(&config, development),
         };
+        manager.node().set_leader_priority(leader_priority);
         if let Some(development) = &development {
             development.print_instructions(&manager);
         }

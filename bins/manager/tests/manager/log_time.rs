@@ -95,3 +95,23 @@ async fn a_session_that_expired_in_a_long_silence_is_over_and_not_extended() {
     assert_eq!(beat.status, 401, "{beat:?}");
     server.manager.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_directory_ticks_but_does_not_rush_after_its_clock() {
+    let interval = Duration::from_millis(200);
+    let (environment, server, _) = start_after_pause(HOUR).await;
+    server.manager.shutdown().await.unwrap();
+    drop(server);
+    set_back(&environment, 100_000 * HOUR);
+    let view = environment.data_dir(1).join("view");
+    let (store, reader) = IdentityStore::open(&view, [0; 16]).unwrap();
+    let (before, began) = (reader.log_time_unix_ms(), std::time::Instant::now());
+    let mut config = environment.config(1).node;
+    config.readable_version = Command::NEWEST_VERSION;
+    let node = raft_core::Node::start(config, store.ticking(interval)).await.unwrap();
+    let hours = || ((reader.log_time_unix_ms() - before) / HOUR.as_millis() as u64) as u32;
+    let mut status = node.watch_status();
+    tokio::time::timeout(STEP_TIMEOUT, status.wait_for(|_| hours() >= 10)).await.unwrap().unwrap();
+    assert!(interval * hours() <= began.elapsed());
+    node.shutdown().await.unwrap();
+}

@@ -13,8 +13,6 @@ const LOG: &str = "telegraph_manager::presence::error";
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PresenceError {
     #[error(transparent)]
-    Read(#[from] raft_core::error::ReadError),
-    #[error(transparent)]
     Propose(#[from] raft_core::error::ProposeError),
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -71,14 +69,14 @@ impl FailureReporter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use raft_core::error::ReadError;
+    use raft_core::error::ProposeError;
 
     #[tokio::test(start_paused = true)]
     async fn what_lasts_is_told_once_and_again_after_it_was_over() {
         let mut reporter = FailureReporter::new(Duration::from_secs(15));
         for _ in 0..2 {
             for is_reported in [false, true, true] {
-                reporter.record(Err(PresenceError::Read(ReadError::Timeout))).unwrap();
+                reporter.record(Err(ProposeError::Overloaded.into())).unwrap();
                 assert_eq!(reporter.is_reported, is_reported);
                 tokio::time::advance(Duration::from_secs(15)).await;
             }

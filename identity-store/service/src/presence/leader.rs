@@ -22,7 +22,6 @@ const CHECKS_PER_LEASE: u32 = 10;
 /// State of a leader, discarded with its term.
 #[derive(Debug)]
 pub(super) struct Leader {
-    pub(super) term: u64,
     pub(super) leases: Leases,
     reader: IdentityReader,
     check_interval: Duration,
@@ -32,15 +31,11 @@ pub(super) struct Leader {
 impl Leader {
     /// Grants a full lease to all users who are online. Entries of earlier terms must have been
     /// applied.
-    pub(super) fn begin(
-        term: u64,
-        lease: Duration,
-        reader: IdentityReader,
-    ) -> Result<Self, StoreError> {
+    pub(super) fn begin(lease: Duration, reader: IdentityReader) -> Result<Self, StoreError> {
         let online = reader.watch_presence()?;
         let (now, check_interval) = (Instant::now(), lease / CHECKS_PER_LEASE);
         let leases = Leases::new(lease, online, now);
-        Ok(Self { term, leases, reader, check_interval, next_check: now + check_interval })
+        Ok(Self { leases, reader, check_interval, next_check: now + check_interval })
     }
 
     /// Processes the updates that were received until `now`, and returns the next changes; `None`

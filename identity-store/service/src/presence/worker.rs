@@ -1,12 +1,15 @@
 //! Task that processes renewals: it decides at the leader, and forwards at other managers.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use identity_store::{Command, IdentityReader, PresenceTransition, Reply, StoreError};
+use raft_core::Node;
+use raft_core::leader::Lead;
 use raft_core::membership::Role;
-use raft_core::{Node, ReadLevel};
+use tokio::sync::{Mutex, mpsc};
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::{Instant, Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
 use crate::presence::error::{FailureReporter, PresenceError};
@@ -17,12 +20,8 @@ use crate::presence::leader::Leader;
 
 const LOG: &str = "telegraph_manager::presence::worker";
 
-/// Maximum time between two commands of a leader's worker. For sessions in use, log time must
-/// advance even without other writes, regardless of this manager's own clock.
-const TICK_INTERVAL: Duration = Duration::from_secs(10 * 60);
-
 /// Presence worker of one manager.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct PresenceWorker {
     presence: PresenceHandle,
     node: Node,
@@ -30,10 +29,8 @@ pub(crate) struct PresenceWorker {
     interval: Duration,
     /// Maximum time for replicating a change.
     deadline: Duration,
-    leader: Option<Leader>,
-    last_round_end: Instant,
-    /// Time of the next command, even if it changes nothing.
-    next_tick: Instant,
+    /// Held by the thread that takes the view's changes. It can outlast its leadership.
+    turn: Arc<Mutex<()>>,
 }
 
 impl PresenceWorker {
@@ -44,91 +41,108 @@ impl PresenceWorker {
         interval: Duration,
         deadline: Duration,
     ) -> Self {
-        let last_round_end = Instant::now();
-        let (leader, next_tick) = (None, last_round_end + TICK_INTERVAL);
-        Self { presence, node, reader, interval, deadline, leader, last_round_end, next_tick }
+        Self { presence, node, reader, interval, deadline, turn: Arc::default() }
     }
 
     /// Runs until it is cancelled. Fails if the view cannot be read.
-    pub(crate) async fn run(mut self, stop: CancellationToken) -> Result<(), StoreError> {
-        let mut reporter = FailureReporter::new(self.presence.lease());
+    pub(crate) async fn run(self, stop: CancellationToken) -> Result<(), StoreError> {
+        let (worker, (ended, mut end)) = (self.clone(), mpsc::channel(1));
+        let _leading = self.node.while_leading(move |lead| {
+            let (worker, ended) = (worker.clone(), ended.clone());
+            async move { drop(ended.try_send(worker.lead(lead).await)) }
+        });
+        tokio::select! {
+            () = stop.cancelled() => Ok(()),
+            Some(failure) = end.recv() => failure,
+            failure = self.follow() => failure,
+        }
+    }
+
+    async fn follow(&self) -> Result<(), StoreError> {
+        let (mut ticks, mut reporter) = self.rounds();
+        loop {
+            ticks.tick().await;
+            let status = self.node.status();
+            if status.role != Role::Leader {
+                self.report(None);
+            }
+            // A follower reads nothing else of the view, and would look healthy without it.
+            reporter.record(match (self.reader.counts(), status.role) {
+                (Err(error), _) => Err(error.into()),
+                (_, Role::Leader | Role::Stopped) => Ok(()),
+                _ => self.forward_updates(status.leader).await,
+            })?;
+        }
+    }
+
+    async fn lead(&self, lead: Lead) -> Result<(), StoreError> {
+        let (mut ticks, mut reporter) = self.rounds();
+        let mut leader = None;
+        loop {
+            let outcome = self.decide(&lead, &mut leader).await;
+            let has_backlog = self.report(leader.as_ref()) > 0 && outcome.is_ok();
+            reporter.record(outcome)?;
+            let round_end = Instant::now();
+            if !has_backlog {
+                ticks.tick().await;
+            }
+            if round_end.elapsed() > self.interval + self.presence.lease() / 2 {
+                // The whole process was suspended. Users could not renew, so their silence means
+                // nothing.
+                leader = None;
+            }
+        }
+    }
+
+    fn rounds(&self) -> (Interval, FailureReporter) {
         let mut ticks = tokio::time::interval(self.interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut has_backlog = false;
-        loop {
-            let round = async {
-                if !has_backlog {
-                    ticks.tick().await;
-                }
-                self.process_updates().await
-            };
-            let Some(outcome) = stop.run_until_cancelled(round).await else { return Ok(()) };
-            let leases = self.leader.as_ref().map(|leader| &leader.leases);
-            let (held, queued) = leases.map_or((0, 0), |leases| (leases.len(), leases.queued()));
-            self.presence.shared.metrics.leases.set(held as u64);
-            self.presence.shared.metrics.presence_queued.set(queued as u64);
-            has_backlog = queued > 0 && outcome.is_ok();
-            reporter.record(outcome)?;
-            self.last_round_end = Instant::now();
-        }
+        (ticks, FailureReporter::new(self.presence.lease()))
     }
 
-    async fn process_updates(&mut self) -> Result<(), PresenceError> {
-        let lease = self.presence.lease();
-        if self.last_round_end.elapsed() > self.interval + lease / 2 {
-            // The whole process was suspended. Users could not renew, so their silence means
-            // nothing.
-            self.leader = None;
-        }
-        // A follower reads nothing else of the view, and would look healthy without it.
-        self.reader.counts()?;
-        let status = self.node.status();
-        match status.role {
-            Role::Leader => self.run_as_leader(status.term).await,
-            Role::Stopped => {
-                self.leader = None;
-                Ok(())
-            }
-            _ => {
-                self.leader = None;
-                self.forward_updates(status.leader).await
-            }
-        }
+    /// Sets the gauges, and returns the number of changes that wait.
+    fn report(&self, leader: Option<&Leader>) -> usize {
+        let (held, queued) = leader.map_or((0, 0), |it| (it.leases.len(), it.leases.queued()));
+        self.presence.shared.metrics.leases.set(held as u64);
+        self.presence.shared.metrics.presence_queued.set(queued as u64);
+        queued
     }
 
-    async fn run_as_leader(&mut self, term: u64) -> Result<(), PresenceError> {
-        let mut leader = match self.leader.take().filter(|leader| leader.term == term) {
+    async fn decide(&self, lead: &Lead, kept: &mut Option<Leader>) -> Result<(), PresenceError> {
+        let mut leader = match kept.take() {
             Some(leader) => leader,
             None => {
-                self.node.wait_for_read(ReadLevel::Linearizable, self.deadline).await?;
+                let term = lead.token().term;
                 tracing::debug!(target: LOG, term, "everybody online has a full lease");
-                self.next_tick = Instant::now() + TICK_INTERVAL;
                 let (lease, reader) = (self.presence.lease(), self.reader.clone());
-                spawn_blocking(move || Leader::begin(term, lease, reader)).await??
+                self.in_turn(move || Leader::begin(lease, reader)).await??
             }
         };
         let (now, updates) = (Instant::now(), self.presence.shared.inbox.take());
-        let (changes, leader) =
-            spawn_blocking(move || (leader.decide(updates, now), leader)).await?;
+        let (changes, leader) = self.in_turn(move || (leader.decide(updates, now), leader)).await?;
         let Some(changes) = changes? else { return Ok(()) };
-        self.leader = Some(leader);
-        if changes.is_empty() && now < self.next_tick {
-            return Ok(());
-        }
-        self.next_tick = now + TICK_INTERVAL;
-        self.propose(term, changes).await
+        *kept = Some(leader);
+        if changes.is_empty() { Ok(()) } else { self.propose(lead, changes).await }
+    }
+
+    async fn in_turn<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, PresenceError> {
+        let turn = Arc::clone(&self.turn).lock_owned().await;
+        Ok(spawn_blocking(move || (work(), turn)).await?.0)
     }
 
     /// Proposes changes in the term in which they were decided.
     async fn propose(
         &self,
-        term: u64,
+        lead: &Lead,
         transitions: Vec<PresenceTransition>,
     ) -> Result<(), PresenceError> {
         let came = transitions.iter().filter(|change| change.online).count();
         let went = transitions.len() - came;
-        let command = Command::ChangePresence { term, transitions }.encode();
-        let applied = self.node.propose_in_term(term, command, self.deadline).await?;
+        let command = Command::ChangePresence { term: lead.token().term, transitions }.encode();
+        let applied = lead.propose(command, self.deadline).await?;
         let reply = Reply::decode(&applied.reply);
         tracing::debug!(target: LOG, came, went, ?reply, "presence changed");
         self.presence.shared.metrics.presence_changes.add("online", came as u64);

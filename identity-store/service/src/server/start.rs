@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use identity_store::{IdentityReader, IdentityStore};
 use raft_core::offline::rejoin;
@@ -18,6 +19,9 @@ use crate::server::formation::discovery_reply;
 use crate::storage::data_dir;
 
 const LOG: &str = "telegraph_manager::server::start";
+
+/// Longest time for which log time stands still, and sessions with it.
+const TICK_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
 /// Parts that are created where blocking is allowed.
 pub(super) struct Prepared {
@@ -46,7 +50,7 @@ pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerE
         let starting = started.drop_guard();
         let (store, reader) = IdentityStore::open(&directory.join(data_dir::VIEW), lineage)?;
         let passwords = PasswordHasher::new(cost, threads).map_err(internal)?;
-        Ok(Prepared { store, reader, passwords, _starting: starting })
+        Ok(Prepared { store: store.ticking(TICK_INTERVAL), reader, passwords, _starting: starting })
     });
     prepared.await.map_err(internal)?
 }

@@ -96,3 +96,17 @@ fn a_manager_that_does_not_belong_says_why_and_changes_nothing() {
     fleet.start("manager-3", 43);
     assert_eq!(fleet.cluster_of(hosts), cluster);
 }
+
+#[test]
+fn a_follower_that_is_given_a_priority_becomes_the_leader() {
+    let (mut fleet, hosts) = (Fleet::new(), [231, 232, 233]);
+    hosts.iter().for_each(|host| fleet.start_from_file(*host, hosts));
+    fleet.cluster_of(hosts);
+    let favourite = fleet.status(233)["cluster"]["node_id"].as_u64().unwrap();
+    fleet.kill(233);
+    let leader = |fleet: &Fleet| fleet.status(231)["cluster"]["leader"].as_u64().unwrap_or(0);
+    wait_until("another leader", || ![0, favourite].contains(&leader(&fleet)));
+    let file = fleet.path("manager-3.toml");
+    fleet.serve("manager-3", 233, &["--config", &file, "--leader-priority", "9"]);
+    wait_until("the favourite", || leader(&fleet) == favourite);
+}
