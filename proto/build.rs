@@ -5,11 +5,12 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-const FILES: [(&str, &str); 4] = [
+const FILES: [(&str, &str); 5] = [
     ("CARGO_FEATURE_ADMIN", "telegraph/admin.proto"),
     ("CARGO_FEATURE_RAFT", "telegraph/raft.proto"),
     ("CARGO_FEATURE_IDENTITY", "telegraph/identity.proto"),
     ("CARGO_FEATURE_PEER", "telegraph/peer.proto"),
+    ("CARGO_FEATURE_RELAY", "telegraph/relay.proto"),
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

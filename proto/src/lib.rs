@@ -8,6 +8,7 @@
 //! | `raft` | [`raft`] | raft-core, raft-core/client |
 //! | `identity` | [`identity`], [`account`], [`statement`] | identity-store, managers, clients |
 //! | `peer` | [`peer`] | peer-messaging |
+//! | `relay` | [`relay`] | relays, clients |
 //! | `rest` | [`rest`] | managers, clients |
 //! | `diagnosis` | [`diagnosis`] | none: explains failed connections to users |
 //!
@@ -50,6 +51,8 @@ pub use generated::identity::v1 as identity;
 pub use generated::peer::v1 as peer;
 #[cfg(feature = "raft")]
 pub use generated::raft::v1 as raft;
+#[cfg(feature = "relay")]
+pub use generated::relay::v1 as relay;
 
 /// The modules are nested like the protobuf packages, because the generated code refers to other
 /// packages by these paths.
@@ -77,6 +80,12 @@ mod generated {
     pub mod peer {
         pub mod v1 {
             tonic::include_proto!("telegraph.peer.v1");
+        }
+    }
+    #[cfg(feature = "relay")]
+    pub mod relay {
+        pub mod v1 {
+            tonic::include_proto!("telegraph.relay.v1");
         }
     }
 }

@@ -6,13 +6,14 @@
 //! and times as milliseconds since 1970.
 
 mod encoding;
+mod relays;
 
 use std::fmt;
 
-use prost::Message as _;
 use serde::{Deserialize, Serialize};
 
-use crate::identity::SignedStatement;
+pub use crate::rest::encoding::Base64;
+pub use crate::rest::relays::Relays;
 
 /// Envelope of every successful reply.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -21,35 +22,6 @@ pub struct Reply<T> {
     pub message: T,
     /// HTTP status, repeated.
     pub status: u16,
-}
-
-/// Bytes, encoded as base64.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(inline))]
-#[serde(transparent)]
-pub struct Base64(
-    #[serde(with = "encoding")]
-    #[cfg_attr(feature = "schema", schemars(with = "String"))]
-    pub Vec<u8>,
-);
-
-impl fmt::Debug for Base64 {
-    // Sealed keys and tokens have this type, so a log may show only their length.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Base64({} bytes)", self.0.len())
-    }
-}
-
-impl Base64 {
-    /// Encodes a statement.
-    pub fn statement(statement: &SignedStatement) -> Self {
-        Self(statement.encode_to_vec())
-    }
-
-    /// Decodes a statement; `None` if the bytes are not one. Does not verify it.
-    pub fn to_statement(&self) -> Option<SignedStatement> {
-        SignedStatement::decode(self.0.as_slice()).ok()
-    }
 }
 
 /// Body of `POST /register`.

@@ -19,10 +19,6 @@ use crate::crypto::key::recovery::RecoveryCode;
 const SEALED_VERSION: u8 = 1;
 /// Length of the unencrypted header: version and account id.
 const SEALED_HEAD: usize = 33;
-/// Prefix of an Ed25519 secret key in PKCS#8 (RFC 8410 section 7). The 32 bytes of the key follow
-/// it.
-const PKCS8_HEAD: [u8; 16] =
-    [0x30, 0x2e, 0x02, 0x01, 0, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20];
 
 /// Ed25519 key of an account. It signs the account's statements about itself, and its owner proves
 /// it in TLS. A peer that has pinned the account therefore communicates only with its owner.
@@ -101,7 +97,7 @@ impl AccountKey {
 
     /// Encodes the key in PKCS#8, as the TLS library requires.
     pub(crate) fn to_pkcs8(&self) -> Zeroizing<Vec<u8>> {
-        Zeroizing::new([PKCS8_HEAD.as_slice(), self.0.as_bytes()].concat())
+        telegraph_tls::to_pkcs8(self.0.as_bytes())
     }
 
     fn seal(&self, key: &[u8; 32], purpose: &str) -> Result<Vec<u8>, KeyError> {

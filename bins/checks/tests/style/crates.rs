@@ -102,25 +102,44 @@ const RULES: &[Rule] = &[
         not_itself: "tonic axum tokio serde_json getrandom rand openraft",
         not_at_all: "redb bcrypt",
     },
+    Rule { name: "telegraph-tls", uses: "telegraph-proto", not_itself: "", not_at_all: "" },
+    Rule {
+        name: "telegraph-circuit",
+        uses: "raft-core-disk raft-core-net telegraph-proto telegraph-tls",
+        not_itself: "",
+        not_at_all: "peer-messaging raft-core sled redb reqwest",
+    },
+    Rule {
+        name: "telegraph-relay",
+        uses: "raft-core-metrics raft-core-net telegraph-circuit telegraph-proto telegraph-tls",
+        not_itself: "",
+        not_at_all: "peer-messaging raft-core sled redb reqwest",
+    },
+    Rule {
+        name: "telegraph-relay-program",
+        uses: "raft-core-net telegraph-input telegraph-relay",
+        not_itself: "",
+        not_at_all: "peer-messaging raft-core sled redb reqwest",
+    },
     Rule {
         name: "peer-messaging",
-        uses: "raft-core-disk raft-core-net telegraph-proto",
+        uses: "raft-core-disk raft-core-net telegraph-circuit telegraph-proto telegraph-tls",
         not_itself: "axum reqwest serde_json",
         not_at_all: "openraft raft-core identity-store sled reqwest",
     },
     Rule {
         name: "telegraph-service",
         uses: "raft-core raft-core-discovery raft-core-disk raft-core-metrics raft-core-net \
-               identity-store telegraph-proto telegraph-input",
+               identity-store telegraph-proto telegraph-input telegraph-circuit",
         not_itself: "openraft sled",
-        not_at_all: "peer-messaging redb maud",
+        not_at_all: "peer-messaging redb maud telegraph-relay",
     },
     Rule {
         name: "telegraph-manager",
         uses: "telegraph-service raft-core raft-core-discovery raft-core-disk raft-core-net \
                telegraph-proto telegraph-input telegraph-web",
         not_itself: "openraft sled",
-        not_at_all: "peer-messaging redb",
+        not_at_all: "peer-messaging redb telegraph-relay",
     },
     Rule {
         name: "telegraph-sdk",
@@ -159,14 +178,15 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "telegraph-demo",
-        uses: "telegraph-service telegraph-sdk raft-core identity-store",
+        uses: "telegraph-service telegraph-sdk raft-core identity-store telegraph-relay",
         not_itself: "openraft sled redb",
         not_at_all: "",
     },
     Rule {
         name: "telegraph-benches",
         uses: "raft-core raft-core-client raft-core-discovery raft-core-metrics raft-core-net \
-               identity-store peer-messaging telegraph-proto telegraph-service telegraph-sdk",
+               identity-store peer-messaging telegraph-proto telegraph-service telegraph-sdk \
+               telegraph-circuit telegraph-relay",
         not_itself: "openraft sled redb",
         not_at_all: "",
     },

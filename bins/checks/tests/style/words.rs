@@ -12,7 +12,13 @@ struct Named {
 
 const EVERYWHERE: &[&str] = &[""];
 
-const NAMED: [Named; 7] = [
+const NAMED: [Named; 8] = [
+    Named {
+        words: &["dial", "connect", "resolve", "UdpSocket", "fs"],
+        below: &["peer-messaging/relay/src/"],
+        allowed: &["peer-messaging/relay/src/tests"],
+        why: "a relay calls no address, and stores nothing",
+    },
     Named {
         words: &["unsafe"],
         below: EVERYWHERE,

@@ -1,0 +1,51 @@
+//! Leaf: reasons for which a relay does not help.
+
+use std::io;
+
+use telegraph_proto::relay::Outcome;
+
+/// Error of using a relay.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The connection has failed, ended or timed out.
+    #[error("the relay does not answer")]
+    Unreachable(#[from] io::Error),
+    /// The other end does not prove the relays' key.
+    #[error("the relay has another key than the managers")]
+    WrongKey,
+    /// The other account has no line, or does not answer.
+    #[error("the other side does not answer at the relay")]
+    Away,
+    /// A limit of the relay is reached. A later attempt may succeed.
+    #[error("the relay is busy")]
+    Busy,
+    /// The pass is damaged, signed with another key, or for another account.
+    #[error("the pass for the relay is not valid")]
+    BadPass,
+    /// The pass has expired by the relay's clock.
+    #[error("the pass for the relay has expired")]
+    Expired,
+    /// The relay has seen a newer login of another device.
+    #[error("another device has logged in since")]
+    Replaced,
+    /// One side does not know what the other has sent.
+    #[error("the relay speaks another version of the protocol")]
+    Unsupported,
+    /// An argument cannot be used.
+    #[error("{0}")]
+    Invalid(&'static str),
+}
+
+/// Returns a relay's refusal as an error.
+pub(crate) fn accepted(outcome: Outcome) -> Result<(), Error> {
+    Err(match outcome {
+        Outcome::Accepted => return Ok(()),
+        Outcome::Away => Error::Away,
+        Outcome::Busy => Error::Busy,
+        Outcome::BadPass => Error::BadPass,
+        Outcome::Expired => Error::Expired,
+        Outcome::Replaced => Error::Replaced,
+        Outcome::Unsupported | Outcome::Unspecified => Error::Unsupported,
+    })
+}
