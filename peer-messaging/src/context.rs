@@ -1,9 +1,10 @@
 //! State that the parts of a messenger share.
 
-use std::collections::{BTreeSet, HashMap};
+mod way_back;
+
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::BoxFuture;
 use prost::Message as _;
@@ -23,8 +24,9 @@ use crate::store::error::StoreError;
 use crate::store::handover::Sighting;
 use crate::store::outbox::Origin;
 use crate::store::peer::{Peer, PinResult};
-use crate::transport::connection::Connection;
+use crate::transport::paths::Paths;
 use crate::transport::tls::Identity;
+use crate::transport::ways_back::WaysBack;
 
 /// Shared state of one account's messenger on one device: its identity, its store, and the
 /// directory that it queries.
@@ -46,10 +48,8 @@ pub(crate) struct MessengerContext {
     pub(crate) returned: broadcast::Sender<Option<u64>>,
     /// Changes whenever a user is blocked, whose connections have to end.
     pub(crate) blocks: watch::Sender<()>,
-    /// Peers that a hidden messenger has sent something to, and receives from.
-    pub(crate) reached: watch::Sender<BTreeSet<u64>>,
-    /// Connections that hidden users have opened for our calls to them.
-    reverse: Mutex<HashMap<AccountId, Connection>>,
+    pub(crate) ways_back: WaysBack,
+    pub(crate) paths: Paths,
 }
 
 /// Error of a failed lookup of a user.
@@ -76,6 +76,7 @@ impl MessengerContext {
     pub(crate) fn new(parts: MessengerParts) -> Self {
         let MessengerParts { config, store, identity, sender, cluster_id, directory } = parts;
         Self {
+            ways_back: WaysBack::new(config.hidden),
             config,
             store,
             identity,
@@ -89,18 +90,23 @@ impl MessengerContext {
             files_changed: Notify::new(),
             returned: broadcast::Sender::new(64),
             blocks: watch::Sender::default(),
-            reached: watch::Sender::default(),
-            reverse: Mutex::default(),
+            paths: Paths::default(),
         }
     }
 
     /// Looks up a name in the directory, and stores the answer.
     pub(crate) async fn look_up(&self, name: &Username) -> Result<PinResult, LookupError> {
+        let contact = self.query_name(name).await?;
+        self.store_contact(contact).await
+    }
+
+    /// Asks the directory about a name. Stores nothing, and so is cancel safe.
+    pub(crate) async fn query_name(&self, name: &Username) -> Result<Contact, LookupError> {
         let contact = self.query(self.directory.lookup(name)).await?;
         if contact.username != *name {
             return Err(invalid_answer("it answered about somebody else").into());
         }
-        self.store_contact(contact).await
+        Ok(contact)
     }
 
     /// Looks up an account in the directory, and stores the answer.
@@ -141,6 +147,7 @@ impl MessengerContext {
         contact.addresses.retain(|address| is_dialable(*address));
         let (account_id, username) = (contact.account_id, contact.username.clone());
         let new_account_id = contact.account_id;
+        self.paths.record_presence(account_id, contact.is_online);
         let is_self = account_id == self.sender.account_id;
         let pin = self.store.write(move |view| {
             if is_self {
@@ -171,7 +178,15 @@ impl MessengerContext {
     }
 
     pub(crate) fn set_address_statement(&self, statement: SignedStatement) {
-        *self.address_statement.lock().unwrap_or_else(PoisonError::into_inner) = Some(statement);
+        let addresses = addresses_in(&statement);
+        let before = self
+            .address_statement
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .replace(statement);
+        if before.as_ref().map(addresses_in) != Some(addresses) {
+            self.paths.record_move();
+        }
     }
 
     /// Records that another messenger with our own key has connected, and the addresses it
@@ -293,19 +308,15 @@ impl MessengerContext {
 
     /// Returns `false` if a connection would reveal a hidden user who has sent nothing to `peer`.
     pub(crate) fn may_connect(&self, peer: u64) -> bool {
-        let is_open = !self.config.hidden || self.reached.borrow().contains(&peer);
+        let is_open = !self.config.hidden || self.ways_back.get(peer).is_some();
         is_open || self.store.read_now(|view| view.has_users_envelopes(peer)).unwrap_or(false)
     }
 
     /// Lets a hidden messenger receive from `peer` from now on.
     pub(crate) fn receive_from(&self, peer: u64) {
         if self.config.hidden {
-            self.reached.send_modify(|peers| _ = peers.insert(peer));
+            self.ways_back.keep(peer);
         }
-    }
-
-    pub(crate) fn reverse_connections(&self) -> MutexGuard<'_, HashMap<AccountId, Connection>> {
-        self.reverse.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn unix_ms(&self) -> u64 {
@@ -327,6 +338,10 @@ impl fmt::Debug for MessengerContext {
 /// unspecified or multicast address.
 fn is_dialable(address: SocketAddr) -> bool {
     address.port() != 0 && !address.ip().is_unspecified() && !address.ip().is_multicast()
+}
+
+fn addresses_in(statement: &SignedStatement) -> Vec<String> {
+    AddressBody::decode(&statement.body[..]).unwrap_or_default().addresses
 }
 
 fn invalid_answer(what: &str) -> DirectoryError {

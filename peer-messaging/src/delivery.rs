@@ -3,8 +3,10 @@
 
 pub(crate) mod backoff;
 pub(crate) mod error;
+mod lookup;
 mod pace;
 mod registry;
+mod route;
 pub(crate) mod send;
 pub(crate) mod session;
 pub(crate) mod wake;
@@ -81,6 +83,16 @@ impl Delivery {
         self.announce().await;
     }
 
+    /// Retries the deliveries that have failed for want of a relay.
+    pub(crate) fn retry_relayed(&self) {
+        let context = &self.registry.context;
+        for account in context.paths.lacking_relay() {
+            if let Ok(Some(peer)) = context.store.read_now(|view| view.peer_of(&account)) {
+                self.wake(peer.number, WakeReason::PeerOnline);
+            }
+        }
+    }
+
     /// Wakes the delivery task of `peer`, or starts one.
     pub(crate) fn wake(&self, peer: u64, reason: WakeReason) {
         if self.stop.is_cancelled() {
@@ -88,6 +100,11 @@ impl Delivery {
         }
         if matches!(reason, WakeReason::PeerOnline | WakeReason::PeerMoved) {
             _ = self.registry.context.returned.send(Some(peer));
+        }
+        if reason == WakeReason::PeerMoved
+            && let Some(way) = self.registry.context.ways_back.get(peer)
+        {
+            way.is_there.notify_one();
         }
         if let Some(signal) = self.registry.wake(peer, reason) {
             let worker = DeliveryWorker::new(self.registry.clone(), peer, signal);
@@ -106,7 +123,7 @@ impl Delivery {
         let recent = store.read(|view| view.newest_peers(RECENT, |p| p.is_known && !p.is_held()));
         let Ok(recent) = recent.await else { return };
         for peer in recent {
-            self.wake(peer.number, WakeReason::Announce);
+            self.wake(peer.number, WakeReason::AnnounceDirectly);
         }
     }
 }

@@ -28,6 +28,10 @@
 //! A file is copied into the store (`store/blob.rs`), and its offer is a message. Once its user
 //! accepts (`store/file.rs`), the recipient fetches the chunks that it lacks (`transfer.rs`).
 //!
+//! A recipient whose address does not answer is reached over a connection that it has opened
+//! (`listener/reverse.rs`), or through a relay (`listener/lines.rs`), with the same TLS. The choice
+//! is made in `delivery/route.rs`, and [`reach`] describes it.
+//!
 //! If the recipient is not reached, the message stays in the outbox, across restarts. Delivery is
 //! retried when the recipient is reported online ([`Messenger::report_online`]), when the recipient
 //! connects, and by a timer with jitter (`delivery/backoff.rs`). An address where another key
@@ -82,6 +86,7 @@ pub use model::message::{
     Correspondent, DeliveryStage, Direction, Message, MessageId, NotAMessageId,
 };
 pub use model::order::HistoryOrder;
+pub use model::reach;
 pub use model::search;
 pub use store::Store;
 pub use store::amendment::AmendError;

@@ -5,6 +5,7 @@
 //! others. Half of the slots are for unauthenticated callers and for strangers. A caller that turns
 //! out to be known moves to the other half, which strangers cannot use.
 
+mod lines;
 pub(crate) mod peer_server;
 mod reverse;
 
@@ -31,8 +32,9 @@ use tokio_util::task::TaskTracker;
 use crate::context::MessengerContext;
 use crate::delivery::Delivery;
 use crate::delivery::wake::WakeReason;
-use crate::listener::peer_server::PeerServer;
+use crate::listener::peer_server::{Caller, PeerServer};
 use crate::model::envelope::MAX_MESSAGE_BYTES;
+use crate::model::reach::Path;
 use crate::transport::tls;
 
 /// Maximum number of simultaneous calls on one connection.
@@ -54,9 +56,6 @@ const DESCRIPTORS_PERCENT: usize = 25;
 /// Time limit for unfinished calls when a connection or the listener is closed. Their callers
 /// repeat them.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Encrypted stream of a caller that has a slot.
-type Stream = TlsStream<Admitted<TcpStream>>;
 
 /// Listener for incoming connections, with the state that their calls need.
 #[derive(Debug)]
@@ -139,12 +138,7 @@ impl Listener {
     }
 
     async fn handle_connection(&self, stream: Admitted<TcpStream>, from: IpAddr) {
-        let handshake = timeout(self.context.config.handshake_timeout, self.handshake(stream));
-        let authenticated = tokio::select! {
-            () = self.stop.cancelled() => return,
-            authenticated = handshake => authenticated,
-        };
-        let Ok(Some((mut stream, caller))) = authenticated else { return };
+        let Some((mut stream, caller)) = self.handshake(stream).await else { return };
         let account = caller.account_id();
         let found = self.context.store.read(move |view| {
             let Some(peer) = view.peer_of(&account)? else { return Ok(None) };
@@ -161,6 +155,7 @@ impl Listener {
                 // The caller's first call fails, which its messenger takes for an unreachable peer.
                 return;
             }
+            self.context.paths.record_call(account, peer.address_sequence);
             if peer.is_known {
                 let Ok(slot) = self.known.admit(from) else { return };
                 stream.get_mut().0.move_to(slot);
@@ -172,15 +167,29 @@ impl Listener {
                 self.delivery.wake(peer.number, WakeReason::PeerOnline);
             }
         }
-        if stream.get_ref().1.alpn_protocol() == Some(tls::ALPN_REVERSE) {
-            return self.offer_to_delivery(stream, account).await;
-        }
         let network = self.known.limits().network(from).to_string();
-        self.serve(stream, (caller, network)).await;
+        Box::pin(self.take(stream, Caller { key: caller, network, path: Path::Direct })).await;
     }
 
-    async fn handshake(&self, stream: Admitted<TcpStream>) -> Option<(Stream, PublicKey)> {
-        match self.acceptor.0.accept(stream).await {
+    /// Uses the connection of an admitted caller in the direction that the caller has asked for.
+    async fn take(
+        &self,
+        stream: TlsStream<impl AsyncRead + AsyncWrite + Unpin + Send + 'static>,
+        caller: Caller,
+    ) {
+        if stream.get_ref().1.alpn_protocol() == Some(tls::ALPN_REVERSE) {
+            self.offer_to_delivery(stream, caller).await;
+        } else {
+            self.serve(stream, caller).await;
+        }
+    }
+
+    async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        stream: S,
+    ) -> Option<(TlsStream<S>, PublicKey)> {
+        let accept = timeout(self.context.config.handshake_timeout, self.acceptor.0.accept(stream));
+        match self.stop.run_until_cancelled(Box::pin(accept)).await?.ok()? {
             Ok(stream) => {
                 let caller = tls::caller(stream.get_ref().1)?;
                 Some((stream, caller))
@@ -204,9 +213,9 @@ impl Listener {
     async fn serve(
         &self,
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        caller: (PublicKey, String),
+        caller: Caller,
     ) {
-        let account = caller.0.account_id();
+        let account = caller.key.account_id();
         let valid_calls = Arc::new(AtomicU64::new(0));
         let (context, delivery) = (self.context.clone(), self.delivery.clone());
         let server = PeerServer::new(context, delivery, caller, valid_calls.clone());

@@ -6,10 +6,11 @@ pub(crate) mod error;
 mod files;
 pub(crate) mod history;
 mod messages;
+mod reach;
 pub(crate) mod timers;
 mod trust;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -93,10 +94,11 @@ impl Messenger {
         let listener = Listener::new(context.clone(), delivery.clone(), tasks.clone(), tokens)?;
         delivery.resume().await?;
         timers::remove_old(&context, true).await;
-        match incoming {
-            Some(incoming) => tasks.spawn(listener.run(incoming)),
-            None => tasks.spawn(listener.run_hidden()),
-        };
+        tasks.spawn(stop.clone().run_until_cancelled_owned(listener.clone().keep_ways_back()));
+        if let Some(incoming) = incoming {
+            tasks.spawn(stop.clone().run_until_cancelled_owned(listener.clone().keep_lines()));
+            tasks.spawn(listener.run(incoming));
+        }
         let timers = timers::run(context.clone(), delivery.clone(), context.unix_ms());
         tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
         let transfers = transfer::run(context.clone(), delivery.clone(), tasks.clone());
@@ -149,12 +151,11 @@ impl Messenger {
         }
         self.inner.context.set_address_statement(statement);
         let (delivery, stop) = (self.inner.delivery.clone(), self.inner.stop.clone());
-        self.inner.tasks.spawn(async move {
-            tokio::select! {
-                () = stop.cancelled() => {}
-                () = delivery.catch_up() => {}
-            }
-        });
+        let context = self.inner.context.clone();
+        self.inner.tasks.spawn(stop.run_until_cancelled_owned(async move {
+            delivery.catch_up().await;
+            context.resume_ways_back().await;
+        }));
     }
 
     /// Returns `true` if a messenger with the same account key answers at `address`. If this is not
@@ -242,7 +243,7 @@ impl Messenger {
     pub async fn halt(&self) {
         self.inner.kill.cancel();
         self.inner.stop.cancel();
-        self.inner.context.reverse_connections().clear();
+        self.inner.context.paths.reverse.send_modify(HashMap::clear);
         self.inner.context.store.halt().await;
         self.inner.tasks.close();
         self.inner.tasks.wait().await;

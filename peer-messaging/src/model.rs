@@ -10,4 +10,5 @@ pub mod link;
 pub mod message;
 pub(crate) mod order;
 pub(crate) mod progress;
+pub mod reach;
 pub mod search;

@@ -1,6 +1,6 @@
 //! Transfer of files. The recipient fetches what our user has accepted (`transfer/download.rs`),
-//! over a connection of its own, so that no message queues behind a chunk; a hidden sender has one
-//! for both. The sender only answers (`transfer/upload.rs`).
+//! over a connection of its own, so that no message queues behind a chunk; a reverse connection
+//! carries both. The sender only answers (`transfer/upload.rs`).
 
 mod download;
 mod report;

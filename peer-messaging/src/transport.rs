@@ -2,4 +2,6 @@
 
 pub(crate) mod connection;
 pub(crate) mod monitored_stream;
+pub(crate) mod paths;
 pub(crate) mod tls;
+pub(crate) mod ways_back;

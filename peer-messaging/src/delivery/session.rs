@@ -1,6 +1,5 @@
 //! Deliveries to one peer: each attempt finds the peer, connects, and sends what is pending.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use telegraph_proto::peer::{KnockRequest, TypingRequest};
@@ -9,11 +8,14 @@ use tonic::{Response, Status};
 
 use crate::context::{LookupError, MessengerContext};
 use crate::delivery::error::{AttemptOutcome, DeliveryError};
+use crate::delivery::lookup;
+use crate::delivery::route::{Route, Search};
 use crate::delivery::wake::{WakeReason, WakeReasons, WakeSignal};
 use crate::model::directory::DirectoryError;
 use crate::model::envelope::{OUTDATED_REFUSAL, PROTOCOL_VERSION};
+use crate::model::reach::Path;
 use crate::store::peer::{Peer, PinResult};
-use crate::transport::connection::{self, ConnectError, Connection};
+use crate::transport::connection::{self, Connection};
 
 /// Maximum silence on a connection that is used for messages without a check. After a longer
 /// silence, the other end must first answer a call, because it may have moved without closing the
@@ -41,12 +43,17 @@ pub(crate) struct DeliverySession {
     pub(crate) device_changes: u64,
     /// Whether envelopes were delivered since [`DeliverySession::has_moved`].
     pub(crate) has_delivered: bool,
+    /// Whether this attempt only spreads our address, which a caller through a relay does not need.
+    is_direct_only: bool,
+    route: Route,
 }
 
 /// Connection, and the time of the last answer on it.
 pub(crate) struct ActiveConnection {
     pub(crate) connection: Connection,
     last_answer: Instant,
+    /// Whether we have opened it to an address of the peer.
+    is_dialled: bool,
 }
 
 impl DeliverySession {
@@ -61,6 +68,8 @@ impl DeliverySession {
             is_outdated: false,
             device_changes: 0,
             has_delivered: false,
+            is_direct_only: false,
+            route: Route::default(),
         }
     }
 
@@ -81,7 +90,8 @@ impl DeliverySession {
                 Err(error) => name_result = Err(error),
             }
         }
-        if is_accepted_by_policy(context, &peer)? {
+        let is_accepted = is_accepted_by_policy(context, &peer)?;
+        if is_accepted {
             peer = context.accept(number).await?;
             self.needs_announcement = true;
         }
@@ -95,13 +105,16 @@ impl DeliverySession {
         if is_idle && !self.needs_announcement && !is_typing {
             return name_result;
         }
+        self.is_direct_only =
+            is_idle && !is_typing && !is_accepted && !reasons.has(WakeReason::Announce);
         self.is_only_announcement = is_idle && name_result.is_ok();
         if !self.is_nameless
             && self.needs_lookup
             && self.connection.is_none()
             && !self.is_only_announcement
         {
-            peer = look_up(context, peer).await?;
+            let answer = lookup::ask(context, peer.clone()).await;
+            lookup::learn(context, &mut peer, answer).await?;
         }
         if peer.is_held()
             || self.ensure_connection(context, &mut peer).await? == AttemptOutcome::Held
@@ -172,6 +185,7 @@ impl DeliverySession {
         {
             self.connection = None;
         }
+        self.improve_path(context, peer).await?;
         if let Some(active) = &self.connection
             && active.last_answer.elapsed() < MAX_UNCHECKED_SILENCE
             && !self.needs_announcement
@@ -181,68 +195,45 @@ impl DeliverySession {
         if self.connection.is_some() && self.exchange_addresses(context, peer).await.is_ok() {
             return Ok(AttemptOutcome::Complete);
         }
-        let reverse = context.reverse_connections().get(&peer.account_id()).cloned();
-        self.connection =
-            reverse.map(|connection| ActiveConnection { connection, last_answer: Instant::now() });
-        if self.connection.is_some() && self.exchange_addresses(context, peer).await.is_ok() {
-            return Ok(AttemptOutcome::Complete);
-        }
-        self.connection = None;
-        let tried = peer.addresses.clone();
-        let mut last = match self.connect_to_any(context, peer, &tried).await? {
-            Ok(()) => return Ok(AttemptOutcome::Complete),
-            Err(error) => error,
-        };
-        if !self.needs_lookup && !self.is_only_announcement {
-            // The known addresses are outdated. The directory may have newer ones.
-            *peer = look_up(context, peer.clone()).await?;
-            if peer.is_held() {
-                return Ok(AttemptOutcome::Held);
-            }
-            if peer.addresses != tried {
-                let addresses = peer.addresses.clone();
-                last = match self.connect_to_any(context, peer, &addresses).await? {
-                    Ok(()) => return Ok(AttemptOutcome::Complete),
-                    Err(error) => error.or(last),
-                };
+        self.route = Route::avoiding(self.connection.take().map(|failed| failed.connection));
+        let may_look_up = !self.needs_lookup && !self.is_only_announcement;
+        let mut search = Search::new(context, may_look_up, self.is_direct_only);
+        while let Some(connection) = Box::pin(search.next(&mut self.route, peer)).await? {
+            if Box::pin(self.adopt(context, peer, connection)).await? {
+                return Ok(AttemptOutcome::Complete);
             }
         }
-        Err(DeliveryError::Unreachable(last))
+        Ok(AttemptOutcome::Held)
     }
 
-    /// Connects to the first address where the peer answers, and exchanges addresses with it. Only
-    /// handshakes are sent to the other addresses.
-    async fn connect_to_any(
+    /// Changes to a better connection, if one has come about. Returns whether it did.
+    pub(crate) async fn improve_path(
         &mut self,
         context: &MessengerContext,
         peer: &mut Peer,
-        addresses: &[SocketAddr],
-    ) -> Result<Result<(), Option<ConnectError>>, DeliveryError> {
-        let mut last = None;
-        for address in addresses {
-            let timeout = context.config.connect_timeout;
-            let connected =
-                connection::connect(&context.identity, &peer.public_key()?, *address, timeout)
-                    .await;
-            match connected {
-                Ok(connection) => {
-                    self.connection =
-                        Some(ActiveConnection { connection, last_answer: Instant::now() });
-                    // In TLS 1.3, a rejection by the server is visible only at the first call.
-                    match self.exchange_addresses(context, peer).await {
-                        Ok(()) => return Ok(Ok(())),
-                        Err(DeliveryError::Store(error)) => return Err(error.into()),
-                        Err(error) => tracing::debug!(%address, %error, "not reached"),
-                    }
-                    self.connection = None;
-                }
-                Err(error) => {
-                    tracing::debug!(%address, %error, "not reached");
-                    last = Some(error);
-                }
-            }
+    ) -> Result<bool, DeliveryError> {
+        let Some(active) = &self.connection else { return Ok(false) };
+        match self.route.better(context, peer, &active.connection)? {
+            Some(better) => Box::pin(self.adopt(context, peer, better)).await,
+            None => Ok(false),
         }
-        Ok(Err(last))
+    }
+
+    /// Uses a connection from now on, if the peer answers on it. In TLS 1.3, a rejection by the
+    /// server is visible only at the first call.
+    async fn adopt(
+        &mut self,
+        context: &MessengerContext,
+        peer: &mut Peer,
+        connection: Connection,
+    ) -> Result<bool, DeliveryError> {
+        let is_dialled = connection.path == Path::Direct && !self.route.is_reverse(&connection);
+        let active = ActiveConnection { connection, last_answer: Instant::now(), is_dialled };
+        let before = self.connection.replace(active);
+        let Err(error) = self.exchange_addresses(context, peer).await else { return Ok(true) };
+        tracing::debug!(%error, "not reached");
+        self.connection = before;
+        if matches!(error, DeliveryError::Store(_)) { Err(error) } else { Ok(false) }
     }
 
     /// Exchanges addresses with the peer. This is the first call on every connection, and later
@@ -266,6 +257,14 @@ impl DeliverySession {
             context.events.set_outdated(peer.correspondent());
         }
         let reply = reply?;
+        let active = self.connection.as_ref().ok_or(DeliveryError::Unreachable(None))?;
+        if active.is_dialled {
+            context.offer_way_back(peer).await;
+        } else if reply.address.as_ref().is_some_and(|it| it.sequence < peer.address_sequence) {
+            // A replaced device may still have a line or a reverse connection.
+            return Err(DeliveryError::Unreachable(None));
+        }
+        context.paths.record(peer.account_id(), Ok(active.connection.path));
         context.events.clear_outdated(&peer.account_id());
         self.needs_announcement = false;
         context.receive_from(peer.number);
@@ -326,30 +325,6 @@ async fn find_name(context: &MessengerContext, peer: Peer) -> Result<Peer, Deliv
         Ok(PinResult::Pinned { peer, .. }) => Ok(peer),
         // The name belongs to another contact here, or there is none. The short id stays.
         Ok(PinResult::KeyChanged { .. }) | Err(LookupError::Directory(DirectoryError::Unknown)) => {
-            Ok(peer)
-        }
-        Err(error) => Err(error.into()),
-    }
-}
-
-/// Queries the directory for the address of `peer`, and for a change of its key. If the directory
-/// does not answer, the known data is used.
-async fn look_up(context: &MessengerContext, peer: Peer) -> Result<Peer, DeliveryError> {
-    let result = match &peer.username {
-        Some(name) => context.look_up(name).await,
-        None => context.look_up_account(&peer.account_id()).await,
-    };
-    match result {
-        Ok(PinResult::Pinned { peer: found, .. }) if found.number == peer.number => Ok(found),
-        Ok(PinResult::KeyChanged { peer: found, .. }) if found.number == peer.number => Ok(found),
-        // The name was given to another account by our own decision, or belongs to another one.
-        Ok(_) => Ok(peer),
-        Err(LookupError::Directory(DirectoryError::Unknown)) if peer.username.is_some() => {
-            context.set_gone(&peer, true).await?;
-            Ok(context.store.read_now(|view| view.peer(peer.number))?)
-        }
-        Err(error @ LookupError::Directory(_)) => {
-            tracing::debug!(peer = peer.number, %error, "not found in the directory");
             Ok(peer)
         }
         Err(error) => Err(error.into()),

@@ -15,6 +15,8 @@ pub(crate) enum WakeReason {
     PeerMoved,
     /// Announce our address to the peer.
     Announce,
+    /// Announce our address, but open no circuit for that.
+    AnnounceDirectly,
     /// Look up the name of the peer.
     FindName,
     /// Report that our user is typing.
@@ -41,6 +43,7 @@ impl WakeReason {
             Self::Announce => 8,
             Self::FindName => 16,
             Self::Typing => 32,
+            Self::AnnounceDirectly => 64,
         }
     }
 }

@@ -45,7 +45,8 @@ impl DeliveryWorker {
         loop {
             let reasons = self.signal.take();
             self.session.needs_lookup |= reasons.has(WakeReason::PeerMoved);
-            self.session.needs_announcement |= reasons.has(WakeReason::Announce);
+            self.session.needs_announcement |=
+                reasons.has(WakeReason::Announce) || reasons.has(WakeReason::AnnounceDirectly);
             if reasons.are_urgent() {
                 self.backoff.reset();
             }

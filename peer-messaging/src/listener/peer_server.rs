@@ -23,6 +23,7 @@ use crate::model::envelope::{
 };
 use crate::model::event::Event;
 use crate::model::message::DeliveryStage;
+use crate::model::reach::Path;
 use crate::store::error::StoreError;
 use crate::store::inbox::{InboxLimits, UsedSequence};
 use crate::store::peer::Peer;
@@ -37,6 +38,13 @@ const BUSY_DETAIL: &str = "no more is taken from you now";
 /// Minimum interval between two reports that the caller is typing, in milliseconds.
 const TYPING_INTERVAL_MS: u64 = 1000;
 
+/// Other end of a connection.
+pub(crate) struct Caller {
+    pub(crate) key: PublicKey,
+    pub(crate) network: String,
+    pub(crate) path: Path,
+}
+
 /// Handler for the calls of one connection.
 ///
 /// - `caller` was proven in TLS. Statements about the caller in messages are not trusted.
@@ -47,6 +55,7 @@ pub(crate) struct PeerServer {
     caller: PublicKey,
     /// Network that the caller connects from.
     network: String,
+    path: Path,
     account: AccountId,
     valid_calls: Arc<AtomicU64>,
     last_typing_unix_ms: AtomicU64,
@@ -60,7 +69,7 @@ impl PeerServer {
     pub(crate) fn new(
         context: Arc<MessengerContext>,
         delivery: Delivery,
-        (caller, network): (PublicKey, String),
+        Caller { key: caller, network, path }: Caller,
         valid_calls: Arc<AtomicU64>,
     ) -> Self {
         let account = caller.account_id();
@@ -69,6 +78,7 @@ impl PeerServer {
             delivery,
             caller,
             network,
+            path,
             account,
             valid_calls,
             announcement: Mutex::default(),
@@ -105,6 +115,9 @@ impl PeerServer {
                 return Err(unavailable_status());
             }
             stored = result.stored;
+            if stored > 0 {
+                self.context.paths.record(self.account, Ok(self.path));
+            }
             is_request = !result.is_known && !self.context.config.accept_all;
             if let Some(UsedSequence { up_to, hash }) = result.used {
                 rest =
@@ -287,6 +300,11 @@ impl PeerService for PeerServer {
             if let Some(statement) = &address {
                 let met = self.context.meet(peer.number, statement, has_accepted).await;
                 met.map_err(|error| store_failure(&error))?;
+            }
+            let is_first = self.valid_calls.load(Ordering::Relaxed) == 0;
+            if is_first && self.path == Path::Relayed && self.context.needs_way_back(peer) {
+                // The caller cannot reach us, but we may reach the caller.
+                self.context.ways_back.keep(peer.number);
             }
             let waits = self.context.store.read_now(|view| view.has_work(peer));
             let waits = waits.map_err(|error| store_failure(&error))?;

@@ -22,8 +22,8 @@ pub struct Contact {
     pub addresses: Vec<SocketAddr>,
     /// Sequence number of the statement that contains the addresses; 0 if there never was one.
     pub address_sequence: u64,
-    /// Whether the directory considers the user online. This is not signed, and nothing depends on
-    /// it.
+    /// Whether the directory considers the user online. This is not signed, and only serves to
+    /// say why a message waits.
     pub is_online: bool,
 }
 

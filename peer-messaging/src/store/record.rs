@@ -107,6 +107,9 @@ pub(crate) struct ConversationRow {
     /// Whether the directory's last answer was that it has no such account.
     #[prost(bool, tag = "22")]
     pub(crate) is_gone: bool,
+    /// Time at which we last reached this person, who cannot call us; 0 if they can.
+    #[prost(uint64, tag = "23")]
+    pub(crate) way_back_unix_ms: u64,
 }
 
 /// Incoming or outgoing message.

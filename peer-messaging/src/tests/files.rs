@@ -38,7 +38,7 @@ impl Person {
         let mut file = tokio::task::spawn_blocking(seal).await.unwrap().unwrap();
         lie(&mut file);
         let attachment =
-            Some(Attachment::File(FileOffer { name: "a".into(), ..FileOffer::default() }));
+            Some(Attachment::File(FileOffer { name: "canary".into(), ..FileOffer::default() }));
         self.messenger()
             .send_file(id, &to.name, NewMessage { attachment, ..NewMessage::default() }, file)
             .await

@@ -60,7 +60,7 @@ impl TestDirectory {
     pub(crate) fn set_address(&self, name: &Username, address: SocketAddr) -> u64 {
         let mut people = self.people.lock().unwrap();
         let contact = people.get_mut(name).unwrap();
-        contact.addresses = vec![address];
+        (contact.addresses, contact.is_online) = (vec![address], true);
         contact.address_sequence += 1;
         contact.address_sequence
     }

@@ -20,6 +20,7 @@ use crate::model::file::{FileError, TransferState};
 use crate::store::blob::{BlobWriter, CHUNK_BYTES};
 use crate::store::error::{StoreError, is_disk_full};
 use crate::store::file::Offer;
+use crate::store::peer::Peer;
 use crate::transfer::report::Reporter;
 use crate::transfer::stall;
 
@@ -116,7 +117,9 @@ impl Download {
 
     /// Fetches and writes the missing chunks.
     async fn fetch(&mut self) -> Result<(), Interruption> {
-        let Some((first_chunk, _)) = self.missing() else { return Ok(()) };
+        if self.missing().is_none() {
+            return Ok(());
+        }
         self.on_disk(|writer| writer.check_space()).await?;
         let (context, offer) = (self.reporter.context.clone(), &self.reporter.offer);
         let mut peer = context.store.read_now(|view| view.peer(offer.peer.number))?;
@@ -126,6 +129,20 @@ impl Download {
         {
             return Err(DeliveryError::Unreachable(None).into());
         }
+        while let Some((first_chunk, _)) = self.missing() {
+            self.fetch_from(first_chunk, &mut session, &mut peer).await?;
+        }
+        Ok(())
+    }
+
+    /// Fetches chunks until none is missing, or the session has a better path.
+    async fn fetch_from(
+        &mut self,
+        first_chunk: u64,
+        session: &mut DeliverySession,
+        peer: &mut Peer,
+    ) -> Result<(), Interruption> {
+        let (context, offer) = (self.reporter.context.clone(), &self.reporter.offer);
         let request = FetchRequest { message_id: offer.id.to_vec(), first_chunk };
         let call = session.call(&context, |client| async move {
             client.max_decoding_message_size(2 * CHUNK_BYTES as usize).fetch(request).await
@@ -147,6 +164,10 @@ impl Download {
             self.on_disk(move |writer| writer.append(&chunk.data)).await?;
             self.backoff.reset();
             self.report(TransferState::Transferring).await;
+            *peer = context.store.read_now(|view| view.peer(peer.number))?;
+            if session.improve_path(&context, peer).await? {
+                break;
+            }
         }
         Ok(())
     }

@@ -1,12 +1,13 @@
 //! Outgoing connections to peers that have proven their key.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
+use telegraph_circuit::{Circuit, Client, Error as RelayError};
 use telegraph_proto::account::PublicKey;
 use telegraph_proto::peer::peer_service_client::PeerServiceClient;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -16,9 +17,16 @@ use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint, Uri};
 
 use crate::model::envelope::MAX_MESSAGE_BYTES;
+use crate::model::reach::{Obstacle, Path};
 use crate::transport::monitored_stream::{Liveness, MonitoredStream};
 use crate::transport::tls::{ALPN, Identity, is_wrong_key};
 
+const LOG: &str = "peer_messaging::delivery::session";
+
+/// Time that a peer's addresses have before a relay is asked: a handshake across a continent.
+pub(crate) const HEAD_START: Duration = Duration::from_millis(300);
+/// Interval at which unchanged addresses are tried again while a circuit is in use.
+pub(crate) const REDIAL_INTERVAL: Duration = Duration::from_secs(30);
 /// Maximum size of a reply in bytes: a reason for each envelope of a call.
 const MAX_REPLY_BYTES: usize = 64 << 10;
 /// Interval between keep-alive pings on an idle connection, so that no gateway forgets it.
@@ -51,6 +59,7 @@ pub(crate) type PeerClient = PeerServiceClient<Channel>;
 pub(crate) struct Connection {
     pub(crate) client: PeerClient,
     pub(crate) liveness: Liveness,
+    pub(crate) path: Path,
 }
 
 impl Connection {
@@ -67,7 +76,7 @@ pub(crate) async fn connect(
     address: SocketAddr,
     timeout: Duration,
 ) -> Result<Connection, ConnectError> {
-    over(dial(identity, pinned, address, ALPN, timeout).await?).await
+    over(dial(identity, pinned, address, ALPN, timeout).await?, Path::Direct).await
 }
 
 /// Returns an encrypted stream for an application protocol. Otherwise like [`connect`].
@@ -78,14 +87,59 @@ pub(crate) async fn dial(
     protocol: &[u8],
     timeout: Duration,
 ) -> Result<TlsStream<TcpStream>, ConnectError> {
-    let handshake =
-        tokio::time::timeout(timeout, handshake(identity.client(pinned)?, protocol, address));
-    handshake.await.unwrap_or_else(|late| Err(ConnectError::Unreachable(late.into())))
+    let connect = Box::pin(async {
+        let stream = TcpStream::connect(address).await.map_err(ConnectError::Unreachable)?;
+        stream.set_nodelay(true).map_err(ConnectError::Unreachable)?;
+        handshake(identity, pinned, protocol, stream).await
+    });
+    let connected = tokio::time::timeout(timeout, connect).await;
+    connected.unwrap_or_else(|late| Err(ConnectError::Unreachable(late.into())))
+}
+
+/// Dials one address after the other, until the peer answers. The others get only a handshake.
+pub(crate) async fn dial_any(
+    identity: &Identity,
+    pinned: &PublicKey,
+    addresses: &[SocketAddr],
+    protocol: &[u8],
+    timeout: Duration,
+) -> Result<(TlsStream<TcpStream>, SocketAddr), ConnectError> {
+    let mut last = ConnectError::Unreachable(io::Error::other("no address is known"));
+    for address in addresses {
+        match dial(identity, pinned, *address, protocol, timeout).await {
+            Ok(stream) => return Ok((stream, *address)),
+            Err(error) => last = error,
+        }
+        tracing::debug!(target: LOG, %address, error = %last, "not reached");
+    }
+    Err(last)
+}
+
+/// Like [`dial`], through a relay. `timeout` begins when the circuit is open.
+pub(crate) async fn call(
+    identity: &Identity,
+    pinned: &PublicKey,
+    relays: &Client,
+    protocol: &[u8],
+    timeout: Duration,
+) -> Result<TlsStream<Circuit>, Obstacle> {
+    let circuit = Box::pin(relays.call(&pinned.account_id())).await.map_err(|error| {
+        tracing::debug!(target: LOG, %error, "no circuit");
+        match error {
+            RelayError::Away => Obstacle::NotAtRelay,
+            RelayError::Unreachable(_) | RelayError::WrongKey => Obstacle::RelayDown,
+            _ => Obstacle::RelayRefused,
+        }
+    })?;
+    let handshake = Box::pin(handshake(identity, pinned, protocol, circuit));
+    let stream = tokio::time::timeout(timeout, handshake).await;
+    stream.ok().and_then(Result::ok).ok_or(Obstacle::NotAtRelay)
 }
 
 /// Makes calls over an encrypted stream, which either end may have opened.
 pub(crate) async fn over(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    path: Path,
 ) -> Result<Connection, ConnectError> {
     // The scheme is http because the stream below the channel is already encrypted.
     let endpoint = Endpoint::from_static("http://peer.invalid")
@@ -110,19 +164,19 @@ pub(crate) async fn over(
     let client = PeerServiceClient::new(channel)
         .max_decoding_message_size(MAX_REPLY_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    Ok(Connection { client, liveness })
+    Ok(Connection { client, liveness, path })
 }
 
-async fn handshake(
-    mut config: rustls::ClientConfig,
+async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
+    identity: &Identity,
+    pinned: &PublicKey,
     protocol: &[u8],
-    address: SocketAddr,
-) -> Result<TlsStream<TcpStream>, ConnectError> {
+    stream: S,
+) -> Result<TlsStream<S>, ConnectError> {
+    let mut config = identity.client(pinned)?;
     config.alpn_protocols = vec![protocol.to_vec()];
-    let stream = TcpStream::connect(address).await.map_err(ConnectError::Unreachable)?;
-    stream.set_nodelay(true).map_err(ConnectError::Unreachable)?;
     // The name is never sent, because SNI is off, and never compared, because the key is.
-    let name = ServerName::from(address.ip());
+    let name = ServerName::from(Ipv4Addr::UNSPECIFIED);
     let stream = match TlsConnector::from(Arc::new(config)).connect(name, stream).await {
         Ok(stream) => stream,
         Err(error) if is_wrong_key(&error) => return Err(ConnectError::WrongKey),

@@ -41,6 +41,13 @@ impl Liveness {
     }
 }
 
+impl PartialEq for Liveness {
+    /// Returns `true` if both belong to the same stream.
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.1, &other.1)
+    }
+}
+
 impl<S> MonitoredStream<S> {
     pub(crate) fn new(stream: S, liveness: Liveness) -> Self {
         Self { stream, liveness }
