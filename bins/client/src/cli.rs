@@ -158,6 +158,12 @@ pub(crate) struct Global {
     #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     #[arg(action = ArgAction::Set, default_value = "on", global = true)]
     pub(crate) typing: bool,
+    /// Uses the managers' relay where no direct way works. It sees who talks, not what is said.
+    // `TELEGRAPH_RELAY` is an address, for managers.
+    #[arg(long, env = "TELEGRAPH_USE_RELAY", value_name = "on|off")]
+    #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    #[arg(action = ArgAction::Set, default_value = "on", global = true)]
+    pub(crate) relay: bool,
     /// Treatment of messages from strangers, users you neither wrote to nor accepted.
     #[arg(long, global = true, value_enum, default_value = "greet", env = "TELEGRAPH_STRANGERS")]
     pub(crate) strangers: Strangers,
@@ -168,6 +174,8 @@ pub(crate) struct Global {
 pub(crate) enum Command {
     /// Opens Telegraph in your browser, and stays online. Begin here: it also creates the account.
     Web {
+        /// Invitation link from a friend.
+        link: Vec<String>,
         #[command(flatten)]
         page: PageSettings,
         #[command(flatten)]
@@ -185,7 +193,7 @@ pub(crate) enum Command {
     Register {
         /// 2 to 32 of a-z 0-9 . _ -
         username: String,
-        /// Code from the managers' operator, where one is needed.
+        /// Invitation link from a friend, or a code from the managers' operator.
         #[arg(long, value_name = "CODE")]
         invitation: Option<String>,
     },

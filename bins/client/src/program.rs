@@ -96,8 +96,8 @@ async fn dispatch() -> Result<u8, CommandError> {
         Command::Safekeeping(Safekeeping::Restore(it)) => {
             return access::restore(global, options, it).await;
         }
-        Command::Web { page, online } => {
-            return faces::page(global, staying(options, online)?, page, online).await;
+        Command::Web { link, page, online } => {
+            return faces::page(global, staying(options, online)?, &link, page, online).await;
         }
         _ if !Profile::has_account(&options.profile) => return Err(ClientError::NoAccount.into()),
         Command::Run(settings) => return Box::pin(stay_online(global, options, settings)).await,
@@ -142,6 +142,7 @@ fn staying(
 
 async fn unlocked(global: &Global, options: Options) -> Result<Client, CommandError> {
     let client = open_profile(options).await?;
+    client.set_relay(global.relay);
     let password = password(global.password_file.as_deref())?;
     client.unlock(&password).await?;
     // After a failure, no heartbeat follows that would report a new authority.
@@ -189,7 +190,8 @@ fn describe_settings(global: &Global, options: &Options, mut settings: Vec<Setti
 
 /// Runs a command that either this process or the one that holds the profile can perform.
 async fn execute(global: &Global, options: Options, command: Command) -> Result<u8, CommandError> {
-    let mut executor = Executor::select(options, global.password_file.clone()).await?;
+    let mut executor =
+        Executor::select(options, global.password_file.clone(), global.relay).await?;
     let printer = match command {
         Command::Read(ReadArguments { all, peek, .. }) => {
             Some(HistoryPrinter { all, peek, json: global.json })

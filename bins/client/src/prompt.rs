@@ -14,6 +14,7 @@ mod start_and_end;
 mod tasks;
 mod terminal;
 mod transfers;
+mod ways;
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::io::IsTerminal;
@@ -21,10 +22,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use peer_messaging::conversation::Subject;
 use peer_messaging::file::TransferState;
 use peer_messaging::{
-    Cursor, DeliveryStage, Event, EventStream, Message, MessageId, Messenger, MessengerError,
-    StoreError,
+    Cursor, DeliveryStage, Direction, Event, EventStream, Message, MessageId, Messenger,
+    MessengerError, StoreError,
 };
 use raft_core_net::descriptors;
 use serde_json::json;
@@ -53,6 +55,7 @@ use crate::prompt::requests::Requests;
 use crate::prompt::screen::Screen;
 use crate::prompt::start_and_end::{go_online, wait_for_return};
 use crate::prompt::tasks::TaskQueue;
+use crate::prompt::ways::Ways;
 
 /// Time that `/quit` allows for tasks under way, which may have to ask managers who a recipient is.
 /// After Ctrl-C, only [`EXIT_TIMEOUT`] applies.
@@ -178,7 +181,13 @@ impl Prompt {
         let mut health = self.messenger.store_health();
         let mut journal =
             subscription::updates(self.messenger.clone(), self.messenger.last_cursor());
-        self.messenger.conversations().await?.iter().for_each(|it| self.requests.update(it));
+        let (mut ways, mut ways_due) = (Ways::default(), Instant::now());
+        for conversation in self.messenger.conversations().await? {
+            self.requests.update(&conversation);
+            if conversation.pending > 0 {
+                ways.watch(&conversation.with);
+            }
+        }
         self.show_unread().await?;
         let mut is_input_open = true;
         loop {
@@ -187,7 +196,18 @@ impl Prompt {
             tokio::select! {
                 () = sleep_until_due(requests_due) => self.report_requests()?,
                 Some(update) = journal.next(), if output_due.is_none() => {
+                    if let Subject::Message(it) = &update.subject
+                        && it.direction == Direction::Outgoing
+                    {
+                        ways.watch(&it.with);
+                    }
                     self.show_update(&update)?;
+                }
+                () = sleep_until(ways_due), if output_due.is_none() => {
+                    ways_due = Instant::now() + ways::INTERVAL;
+                    for (event, text) in ways.news(&self.client, &self.messenger) {
+                        self.report(event, &text.to_string())?;
+                    }
                 }
                 () = sleep_until_due(updates_due) => self.report_delivery().await,
                 () = sleep_until_due(output_due) => self.show_unread().await?,

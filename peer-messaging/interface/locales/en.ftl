@@ -143,7 +143,7 @@ error-request-too-long = a request has less than 256 KiB
 error-request = not a request of this version: { $error }
 error-subscribers = too many programs follow the events: end one of them
 password = Password
-error-less-private = `telegraph run` was started without --hidden or --receipts off, and would do this openly: start it again with that setting
+error-less-private = `telegraph run` was started without --hidden, --receipts off or --relay off, and would do this openly: start it again with that setting
 error-not-listening = another process has the profile: nobody answers for it: { $why }
 error-no-response = another process has the profile: it ended before it answered, and may have done it: { $why }
 password-rule = at least { $count } bytes, such as { $count } letters
@@ -381,7 +381,7 @@ ui-locked = This page is locked. Messages still arrive, and commands in your ter
 ui-ended = Your session has ended, here or from another device. Your messages are kept.
 ui-ended-because = The managers say: { $why }. If you did not expect that, log in and change your password. Messages that arrived here until then may be on no other device: an export takes them along.
 ui-taken-back = You are logged in here again, and your other device is logged out. The managers had said: { $why }. If that was not you, change your password. Messages of the meantime are on that device.
-ui-welcome = Messages go straight to the other person, encrypted. No server sees or keeps them.
+ui-welcome = Messages are encrypted for the other person alone. No server can read them, and none keeps them.
 ui-username = Username
 ui-login-note = This logs your other device out. Earlier messages stay there.
 ui-manager = Address of a manager (host, or host:port)
@@ -578,7 +578,7 @@ page-error-untrusted = { $address } does not prove to be one of your managers. C
 page-error-other-authority = This fingerprint does not belong to the manager at { $address }.
 page-error-other-port = { $address } is not the port at which a manager serves people. That is usually 8000.
 page-error-fingerprint = A fingerprint has 64 characters, from 0 to 9 and a to f.
-page-error-link = That is neither a username nor a whole contact link, which begins with “telegraph:”.
+page-error-link = That is neither a username nor a whole link, which begins with “telegraph:”.
 page-error-blocked = You have blocked { $who }. Unblock them first.
 page-error-maybe-sent = The message cannot be stored yet, and is tried again. Check that the disk has room.
 page-held-key-changed = { $who } has a new key
@@ -594,3 +594,90 @@ ui-still-working = Quit again to cut off the command that is running.
 ui-answered = Your command has an answer: Esc shows it.
 ui-reopening = Telegraph is running already, and keeps its settings. This is its page:
 ui-not-opened = You went on meanwhile, so the conversation with { $with } was not opened.
+
+## Invitation links
+
+invite-advice = Send this line to your friend, who installs Telegraph and runs it in a terminal. Their first message reaches you as a request.
+invite-local = This link probably works only on this machine or its network. For a friend elsewhere, give a manager's public address with --address.
+error-link = that is no whole contact link or invitation link: copy all of it, from "telegraph:" on, in quotes
+error-code-needed = these managers admit newcomers only with a code: ask their operator for one (`telegraph-manager account invite`), and add --invitation CODE
+error-not-a-code = A code from the operator has only the characters 0 to 9 and a to f.
+error-registration-closed = These managers take no new accounts: ask the person who runs them.
+error-invitation-damaged = This invitation link is incomplete or damaged: copy all of it again, as one line, or ask for a new one.
+error-invitation-contact = This is a contact link, for people who have an account: ask for an invitation link, or give this one to “telegraph add”.
+error-invitation-used = This invitation is used up or no longer valid: ask { $who } for a new link.
+error-invitation-foreign = This link is for other managers than those of this profile: to join them too, add --profile with a new folder.
+error-invitation-away = The managers of this link ({ $managers }) do not answer: check your connection, or ask { $who } for a new link.
+error-invitation-untrusted = Other servers answer than those that this link was made for: ask { $who } for a new link.
+ui-invite = Invite a friend
+ui-invite-local = This link probably works only on this computer or its network. For a friend elsewhere, enter a manager's public address below.
+ui-invite-more = Another address or code
+ui-invite-code = Code from the operator
+ui-invite-code-note = Your managers admit newcomers only with a code, one for each person. Ask their operator, who gets it from “telegraph-manager account invite”.
+ui-invite-make = Make the link
+ui-invited = { $who } invites you to a conversation.
+ui-invited-at = Your account will be with the managers at { $managers }.
+ui-have-link = I have an invitation link
+ui-other-link = Use another link
+ui-link = Invitation link
+ui-use-link = Continue
+
+## Ways between people
+
+path =
+    { $path ->
+        [direct] direct
+       *[relayed] through the relay
+    }
+path-to =
+    { $path ->
+        [direct] Messages go directly to { $who }.
+       *[relayed] Messages go to { $who } through the relay, which cannot read them.
+    }
+label-reach = reachable
+label-relay = relay
+reach =
+    { $reach ->
+        [direct] directly, unless a firewall prevents it
+        [relayed] through the relay
+        [local] directly within your network; from outside only through a relay
+        [unreachable] not from outside your network
+        [hidden] only for those you write to
+       *[offline] not while offline
+    }
+relay-none = on, but the managers have named none
+relay-home =
+    { $address } ({ $connected ->
+        [true] connected
+       *[false] not connected
+    })
+reachable = Nothing is known any more to keep others from reaching you.
+unreachable =
+    Others cannot reach you from outside your network: you are behind a router. { $relay ->
+        [off] Start with --relay on
+        [down] Tell the managers' operator that the relay does not serve you
+       *[none] Ask the managers' operator for a relay
+    }, or { $mapping ->
+        [private] use a VPN: a second router makes port mapping useless
+        [failed] forward a port by hand, with --listen and --advertise: the router maps none
+       *[off] try --port-mapping, or forward a port and use --listen and --advertise
+    }. People whom you reach can still answer.
+page-unreachable =
+    Others cannot reach you from outside your network: you are behind a router. { $relay ->
+        [off] Turn on the relay in the settings
+        [down] Tell the person who runs your managers that the relay does not serve you
+       *[none] Ask the person who runs your managers for a relay
+    }, or { $mapping ->
+        [private] use a VPN: a second router makes an open port useless
+        [failed] allow UPnP on your router, which has opened no port
+       *[off] let the settings ask your router for a port
+    }. People whom you reach can still answer.
+obstacle-away = { $who } seems to be offline. Delivery needs both of you online.
+obstacle-no-relay = { $who } shows as online but cannot be reached directly, and you use no relay. Unless { $who } has just left, it takes a relay, or an open port at their router.
+obstacle-not-at-relay = { $who } shows as online but cannot be reached, directly or through the relay. { $who } may have just left, have turned the relay off, or need to update Telegraph.
+obstacle-relay-down = { $who } cannot be reached directly, and the relay does not answer. If that lasts, tell the person who runs your managers.
+obstacle-relay-refused = { $who } cannot be reached directly, and the relay is busy or refuses you. If that lasts, tell the person who runs your managers.
+sent-no-way = pending: kept here, not delivered yet. { $why } It is tried again during `telegraph run`. To ask for it: `telegraph status { $message_id }`
+ui-connection = Connection
+ui-relay = Use the relay where no direct way works. It sees who talks, not what is said
+ui-port-mapping = Ask the router to open a port

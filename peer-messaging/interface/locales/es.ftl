@@ -160,7 +160,7 @@ more-new-again = (otros sin leer: { $next }; repite el comando para verlos)
 error-name = un nombre de usuario tiene de 2 a 32 caracteres entre a-z, 0-9, '.', '_' y '-', y empieza y termina con una letra o un dígito
 error-no-account = aquí no hay cuenta: primero `telegraph register NOMBRE` o `telegraph login NOMBRE`
 error-message-id = el id de un mensaje es un UUID de la versión 7
-error-link = un enlace de contacto tiene la forma 'telegraph:NOMBRE?key=…&cluster=…': cópialo entero, entre comillas
+error-link = no es un enlace de contacto ni de invitación completo: cópialo entero, desde "telegraph:", entre comillas
 error-receipts-off = los avisos de lectura están desactivados en ambos sentidos: usa --wait delivered
 error-other-conversation = #{ $number } es de la conversación con { $with }: responde allí o usa --forward
 error-session-id = el id de una sesión tiene 32 dígitos hexadecimales: mira `telegraph sessions`
@@ -240,7 +240,7 @@ error-request-too-long = una petición tiene menos de 256 KiB
 error-request = no es una petición de esta versión ({ $error })
 error-subscribers = demasiados programas siguen los eventos: cierra alguno
 password = Contraseña
-error-less-private = `telegraph run` se inició sin --hidden o sin --receipts off y haría esto a la vista: reinícialo con ese ajuste
+error-less-private = `telegraph run` se inició sin --hidden, --receipts off o --relay off y haría esto a la vista: reinícialo con ese ajuste
 error-not-listening = otro proceso tiene el perfil y no responde ({ $why })
 error-no-response = el proceso que tenía el perfil terminó sin responder, y puede que lo haya hecho ({ $why })
 password-rule = al menos { $count } bytes, como { $count } letras
@@ -399,7 +399,7 @@ help--advertise = Dirección que se anuncia, si no es la que ve esta máquina
 help--port-mapping = Pide al router que redirija un puerto, por PCP, NAT-PMP o UPnP. `status` muestra el resultado
 help--accept-all = Acepta a todo usuario registrado que escriba. Para bots
 help-register = Crea una cuenta y abre sesión. Muestra el código de recuperación, una sola vez
-help-register--invitation = Código de quien administra los gestores, donde haga falta
+help-register--invitation = Enlace de invitación, o código de quien administra los gestores, donde haga falta
 help-register--username = De 2 a 32 caracteres entre a-z 0-9 . _ -
 help-login = Abre una sesión; en un perfil nuevo, también recupera la clave de la cuenta
 help-login--username = Nombre de la cuenta; opcional si el perfil ya tiene una
@@ -451,7 +451,7 @@ help-accept-key = Envía a la clave nueva que los gestores indican para un usuar
 help-contacts = Lista tus contactos, los desconocidos que escribieron y los bloqueados
 help-link = Muestra tu enlace de contacto y su código QR
 help-add = Añade el contacto de un enlace. Se confía en su clave y no en la respuesta de los gestores
-help-add--link = Enlace de contacto, entre comillas
+help-add--link = Enlace de contacto o de invitación, entre comillas
 help-name = Fija el nombre que tus contactos ven junto a tu nombre de usuario
 help-name--display_name = Nombre visible, como un solo argumento; vacío para quitarlo
 help-peers = Lista los usuarios que están en línea
@@ -680,7 +680,7 @@ ui-locked = Esta página está bloqueada. Los mensajes siguen llegando, y los co
 ui-ended = Tu sesión ha terminado, aquí o desde otro dispositivo. Tus mensajes se conservan.
 ui-ended-because = Los gestores dicen: { $why }. Si no lo esperabas, inicia sesión y cambia la contraseña. Los mensajes que llegaron aquí hasta entonces pueden no estar en otro dispositivo: una exportación los traslada.
 ui-taken-back = Vuelves a tener sesión aquí, y la de tu otro dispositivo ha terminado. Los gestores habían dicho: { $why }. Si no fuiste tú, cambia la contraseña. Los mensajes de ese tiempo están en ese dispositivo.
-ui-welcome = Los mensajes van directos a la otra persona, cifrados. Ningún servidor los ve ni los guarda.
+ui-welcome = Los mensajes se cifran solo para la otra persona. Ningún servidor puede leerlos ni los guarda.
 ui-username = Nombre de usuario
 ui-login-note = Esto cierra la sesión de tu otro dispositivo. Los mensajes anteriores se quedan allí.
 ui-manager = Dirección de un gestor (equipo, o equipo:puerto)
@@ -899,3 +899,94 @@ ui-still-working = Vuelve a salir para interrumpir el comando en curso.
 ui-answered = Tu comando tiene respuesta: Esc la muestra.
 ui-reopening = Telegraph ya está en marcha, y mantiene sus ajustes. Esta es su página:
 ui-not-opened = Mientras tanto has continuado, así que no se abrió la conversación con { $with }.
+
+## Invitation links
+
+help-invite = Muestra un enlace, y su código QR, con el que otra persona crea una cuenta y te escribe
+help-invite--invitation = Código de quien administra los gestores, donde haga falta
+help-invite--address = Dirección en la que la otra persona alcanza un gestor, si no es la tuya. Se puede repetir
+help-web--link = Enlace de invitación que te enviaron
+invite-advice = Envía esta línea a la otra persona, que instala Telegraph y la ejecuta en una terminal. Su primer mensaje te llega como solicitud.
+invite-local = Es probable que este enlace solo funcione en este equipo o en su red. Para alguien de fuera, indica la dirección pública de un gestor con --address.
+error-code-needed = estos gestores solo admiten cuentas nuevas con un código: pídelo a quien los administra (`telegraph-manager account invite`) y añade --invitation CÓDIGO
+error-not-a-code = Un código de invitación solo tiene los caracteres de 0 a 9 y de a a f.
+error-registration-closed = Estos gestores no admiten cuentas nuevas: pregunta a quien los administra.
+error-invitation-damaged = Este enlace de invitación está incompleto o dañado: cópialo entero otra vez, en una sola línea, o pide uno nuevo.
+error-invitation-contact = Este es un enlace de contacto, para quien ya tiene cuenta: pide un enlace de invitación, o pásale este a «telegraph add».
+error-invitation-used = Esta invitación ya se usó o dejó de ser válida: pide a { $who } un enlace nuevo.
+error-invitation-foreign = Este enlace es de otros gestores que los de este perfil: para unirte también a ellos, añade --profile con una carpeta nueva.
+error-invitation-away = Los gestores de este enlace ({ $managers }) no responden: comprueba tu conexión, o pide a { $who } un enlace nuevo.
+error-invitation-untrusted = Responden servidores distintos de aquellos para los que se creó este enlace: pide a { $who } uno nuevo.
+ui-invite = Invitar a alguien
+ui-invite-local = Es probable que este enlace solo funcione en este equipo o en su red. Para alguien de fuera, escribe abajo la dirección pública de un gestor.
+ui-invite-more = Otra dirección u otro código
+ui-invite-code = Código de quien administra
+ui-invite-code-note = Tus gestores solo admiten cuentas nuevas con un código, uno por persona. Pídelo a quien los administra, que lo obtiene con «telegraph-manager account invite».
+ui-invite-make = Crear el enlace
+ui-invited = { $who } te invita a una conversación.
+ui-invited-at = Tu cuenta estará en los gestores de { $managers }.
+ui-have-link = Tengo un enlace de invitación
+ui-other-link = Usar otro enlace
+ui-link = Enlace de invitación
+ui-use-link = Continuar
+
+## Ways between people
+
+help--relay = Usa el repetidor de los gestores cuando no hay camino directo. Ve quién habla, no lo que se dice
+path =
+    { $path ->
+        [direct] conexión directa
+       *[relayed] por el repetidor
+    }
+path-to =
+    { $path ->
+        [direct] Los mensajes van directamente a { $who }.
+       *[relayed] Los mensajes van a { $who } por el repetidor, que no puede leerlos.
+    }
+label-reach = alcanzable
+label-relay = repetidor
+reach =
+    { $reach ->
+        [direct] directamente, si no lo impide un cortafuegos
+        [relayed] por el repetidor
+        [local] directamente dentro de tu red; desde fuera, solo por un repetidor
+        [unreachable] no desde fuera de tu red
+        [hidden] solo para quien reciba algo tuyo
+       *[offline] no mientras estés sin conexión
+    }
+relay-none = activado, pero los gestores no han indicado ninguno
+relay-home =
+    { $address } ({ $connected ->
+        [true] conectado
+       *[false] sin conexión
+    })
+reachable = Ya no se conoce nada que impida a los demás conectar contigo.
+unreachable =
+    Nadie puede conectar contigo desde fuera de tu red: estás detrás de un router. { $relay ->
+        [off] Arranca con --relay on
+        [down] Avisa a quien administra los gestores de que el repetidor no te atiende
+       *[none] Pide un repetidor a quien administra los gestores
+    }, o { $mapping ->
+        [private] usa una VPN: con un segundo router no sirve abrir un puerto
+        [failed] redirige un puerto a mano, con --listen y --advertise: el router no abre ninguno
+       *[off] prueba --port-mapping, o redirige un puerto y usa --listen y --advertise
+    }. Las personas con las que tú conectes sí pueden responder.
+page-unreachable =
+    Nadie puede conectar contigo desde fuera de tu red: estás detrás de un router. { $relay ->
+        [off] Activa el repetidor en los ajustes
+        [down] Avisa a quien administra tus gestores de que el repetidor no te atiende
+       *[none] Pide un repetidor a quien administra tus gestores
+    }, o { $mapping ->
+        [private] usa una VPN: con un segundo router no sirve abrir un puerto
+        [failed] permite UPnP en tu router, que no ha abierto ningún puerto
+       *[off] pide un puerto a tu router desde los ajustes
+    }. Las personas con las que tú conectes sí pueden responder.
+obstacle-away = { $who } parece estar sin conexión. Para la entrega, ambos deben estar en línea.
+obstacle-no-relay = { $who } aparece en línea, pero no hay camino directo y no usas repetidor. Salvo que { $who } acabe de irse, hace falta un repetidor, o un puerto abierto en su router.
+obstacle-not-at-relay = { $who } aparece en línea, pero no responde ni directamente ni por el repetidor. Puede que acabe de irse, haya desactivado el repetidor o deba actualizar Telegraph.
+obstacle-relay-down = No hay camino directo a { $who } y el repetidor no responde. Si sigue así, avisa a quien administra tus gestores.
+obstacle-relay-refused = No hay camino directo a { $who } y el repetidor está ocupado o te rechaza. Si sigue así, avisa a quien administra tus gestores.
+sent-no-way = pendiente: guardado aquí, aún sin entregar. { $why } Se reintenta durante `telegraph run`. Para consultarlo: `telegraph status { $message_id }`
+ui-connection = Conexión
+ui-relay = Usar el repetidor cuando no hay camino directo. Ve quién habla, no lo que se dice
+ui-port-mapping = Pedir al router que abra un puerto

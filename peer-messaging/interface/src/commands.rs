@@ -8,6 +8,7 @@ pub mod conversations;
 pub mod entry;
 pub mod files;
 pub mod history;
+pub mod invitation;
 pub(crate) mod markdown;
 pub mod messages;
 pub mod status;
@@ -60,6 +61,7 @@ requests!(
         Seen(account::Seen),
         Devices(account::Devices),
         Contacts(contacts::Contacts),
+        Invite(invitation::Invite),
         Link(contacts::Link),
         Add(contacts::Add),
         Name(account::Name),
@@ -112,6 +114,7 @@ replies!(
         Messages(history::Messages),
         Hits(history::Hits),
         Link(contacts::OwnLink),
+        Invitation(invitation::InvitationLink),
         Subscribed(status::Subscribed),
         Sessions(account::SessionList),
         Devices(account::DeviceList),

@@ -2,4 +2,5 @@
 
 pub mod command_error;
 pub mod picture;
+pub mod reach;
 pub mod row;

@@ -30,7 +30,7 @@ function bodyOf(control) {
 
 export async function showRoot(way) {
   $('#root').replaceChildren(await fetchPart('root', { way }));
-  $('.card input:not([readonly])')?.focus();
+  $('.card > form input:not([readonly])')?.focus();
 }
 
 async function showDialog(name, parameters = { whom: timeline.open.whom }) {
@@ -84,6 +84,7 @@ const actions = {
   jump: ({ dataset: { at, query } }) => go({ at, query }),
   reveal: () => go({ whom: timeline.open.whom, reveal: true }),
   search: () => showDialog('search', {}),
+  makeLink: (form) => showDialog('invite', bodyOf(form)),
   searchHere: () => showDialog('search'),
   find: (button) => find(button.dataset.at),
   firstHit: () => find().then(() => $('#hits .entry')?.click()),

@@ -88,7 +88,8 @@ let toastTimer;
 /** Shows a result where the user is looking. An error stays until the next action. */
 export function say(text, { form, field, isError = false } = {}) {
   const place = (form?.checkVisibility() && (markField(form, field) ?? $('.outcome', form)))
-    || $('dialog[open] > * > .outcome') || $('#toast') || $('.outcome') || $('#root');
+    || $('dialog[open] > * > .outcome') || $('#toast') || $('.card > form .outcome')
+    || $('#root');
   place.textContent = text;
   place.classList.toggle('bad', isError);
   place.scrollIntoView({ block: 'nearest' });

@@ -12,6 +12,7 @@ use axum::http::request::Parts;
 use telegraph_interface::text::language::Phrase;
 use telegraph_interface::view::online::Online;
 use telegraph_sdk::client::Client;
+use telegraph_sdk::client::invitation::Invitation;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::unix_ms;
@@ -36,6 +37,11 @@ pub struct Settings {
     pub lock_after: Duration,
     /// File with the password, to go online at once. Stray spaces in it get a warning on stderr.
     pub password_file: Option<PathBuf>,
+    /// Link by which a new profile finds the managers and its first contact. The owner of an
+    /// account is only offered the contact.
+    pub invitation: Option<Invitation>,
+    /// Whether a relay may be used where no direct way works.
+    pub uses_relay: bool,
 }
 
 impl Default for Settings {
@@ -47,6 +53,8 @@ impl Default for Settings {
             opens_browser: true,
             lock_after: Duration::from_secs(15 * 60),
             password_file: None,
+            invitation: None,
+            uses_relay: true,
         }
     }
 }
@@ -57,6 +65,11 @@ pub(super) struct App {
     pub(super) options: Mutex<Options>,
     pub(super) stage: watch::Sender<Stage>,
     pub(super) settings: Settings,
+    pub(super) profile: PathBuf,
+    /// Link that the user has opened, and neither followed nor declined.
+    invitation: watch::Sender<Option<Invitation>>,
+    /// Setting of the next client.
+    pub(super) uses_relay: AtomicBool,
     is_closing: AtomicBool,
     last_input_unix_ms: AtomicU64,
 }
@@ -93,6 +106,9 @@ impl Stage {
 impl App {
     pub(super) fn new(options: Options, settings: Settings) -> Self {
         Self {
+            profile: options.profile.clone(),
+            invitation: watch::Sender::new(settings.invitation.clone()),
+            uses_relay: AtomicBool::new(settings.uses_relay),
             options: Mutex::new(options),
             stage: watch::Sender::default(),
             settings,
@@ -109,6 +125,14 @@ impl App {
             self.lock();
         }
         self.stage.borrow().clone()
+    }
+
+    pub(super) fn invitation(&self) -> Option<Invitation> {
+        self.invitation.borrow().clone()
+    }
+
+    pub(super) fn set_invitation(&self, link: Option<Invitation>) {
+        self.invitation.send_replace(link);
     }
 
     pub(super) fn record_input(&self) {
@@ -132,6 +156,7 @@ impl App {
 
     pub(super) async fn go_online(&self, client: Client) -> Result<(), ClientError> {
         let Settings { listen, advertise, .. } = self.settings;
+        client.set_relay(self.uses_relay.load(Ordering::SeqCst));
         self.open(Box::pin(Online::start(client, listen, advertise)).await?);
         if self.is_closing.load(Ordering::SeqCst) { self.leave().await } else { Ok(()) }
     }

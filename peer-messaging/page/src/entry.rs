@@ -1,15 +1,18 @@
 //! Ways into the page: unlocking, registration, login and recovery.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use axum::Json;
 use axum::extract::State;
 use peer_messaging::RecoveryCode;
 use serde::Deserialize;
+use telegraph_interface::commands::invitation::{explain, is_link, parse};
 use telegraph_interface::opening::open_profile;
 use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
+use telegraph_sdk::client::invitation::Invitation;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::Options;
@@ -51,18 +54,25 @@ pub(super) struct Confirmation {
 pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -> Outcome {
     let has_account = async || Profile::has_account(&app.options.lock().await.profile);
     let had_account = has_account().await;
-    let outcome = Box::pin(take_way(&app, form)).await;
+    let link = match form.invitation.as_ref().filter(|it| is_link(&it.0)) {
+        Some(text) => Some(parse(&text.0).map_err(Failure)?),
+        None => app.invitation().filter(|_| !had_account || form.way == Way::Register),
+    };
+    let outcome = Box::pin(take_way(&app, form, link.as_ref())).await;
     // The name of an unfinished registration may have been taken meanwhile.
     if had_account && !has_account().await {
         app.reload();
     }
-    outcome
+    outcome.map_err(|error| match &link {
+        Some(link) => Failure(explain(link, &error)),
+        None => error.into(),
+    })
 }
 
-async fn take_way(app: &App, form: Form) -> Outcome {
+async fn take_way(app: &App, form: Form, link: Option<&Invitation>) -> Result<(), ClientError> {
     let password = Password::new(&form.password.0)?;
     if form.way == Way::Unlock {
-        return Ok(Box::pin(unlock(app, &password)).await?);
+        return Box::pin(unlock(app, &password)).await;
     }
     let (username, options) =
         (telegraph_input::name(&form.username).parse()?, app.options.lock().await);
@@ -71,15 +81,20 @@ async fn take_way(app: &App, form: Form) -> Outcome {
     let running = app.current().online.map(|it| it.client.clone());
     let client = match running {
         Some(client) if form.way == Way::Recover => client,
+        _ if let Some(link) = link => open_profile(link.locate(options.clone()).await?).await?,
         _ => open_profile(form.complete(options.clone())?).await?,
     };
+    client.set_relay(app.uses_relay.load(Ordering::SeqCst));
     let mut recovered = None;
     if form.way == Way::Register
         || (form.way == Way::Login
             && client.profile().vault()?.is_some_and(|it| it.is_unconfirmed()))
     {
         let invitation = form.invitation.clone().filter(|code| !code.0.is_empty());
-        let enrolled = client.register_invited(&username, &password, invitation).await?;
+        let enrolled = match link {
+            Some(link) => client.register_by_link(&username, &password, link).await?,
+            None => client.register_invited(&username, &password, invitation).await?,
+        };
         client.keep_recovery_code(&enrolled).await?;
     } else if form.way == Way::Recover {
         let code = RecoveryCode::parse(form.code.as_ref().map_or("", |it| &it.0))?;
@@ -93,6 +108,12 @@ async fn take_way(app: &App, form: Form) -> Outcome {
     login?;
     if let Some(new) = recovered {
         client.keep_recovery_code(&new).await?;
+    }
+    // Otherwise a banner offers the contact, and its button shows the obstacle.
+    if let Some(link) = link.filter(|_| form.way == Way::Register)
+        && client.add_inviter(link).await.is_ok()
+    {
+        app.set_invitation(None);
     }
 
     app.leave().await?;

@@ -54,7 +54,7 @@ fn field(code: &str) -> Option<&'static str> {
         "error-address" | "error-other-port" | "error-unavailable" => "manager",
         "error-fingerprint" | "error-other-authority" => "fingerprint",
         "error-name" | "error-name-taken" => "username",
-        "error-recovery-code" | "error-wrong-code" => "code",
+        "error-recovery-code" | "error-wrong-code" | "error-not-a-code" => "code",
         "error-invitation-needed" => "invitation",
         _ => return None,
     })

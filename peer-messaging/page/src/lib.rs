@@ -16,6 +16,7 @@ mod app;
 mod entry;
 mod failure;
 mod files;
+mod invitation;
 mod routes;
 mod view;
 
@@ -73,19 +74,24 @@ pub enum Event {
 }
 
 /// Serves the page of a profile, which needs no account yet. Goes offline when `until` completes;
-/// dropping the future does not. Fails if the profile, the port or the password cannot be used.
+/// dropping the future does not. Fails if the profile, the port, the password or the invitation
+/// cannot be used.
 pub async fn run(
     options: Options,
     settings: Settings,
     report: impl Fn(Event),
     until: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
+    if let Some(link) = &settings.invitation {
+        invitation::locate(link, options.clone()).await?;
+    }
     let profile = options.profile.clone();
     // The profile itself is taken only with the password.
     let lock =
         RealDisk.create_dir(&profile).and_then(|()| RealDisk.lock(&profile.join("page.lock")));
     let link_file = profile.join("page-link");
     let Some(_lock) = lock.map_err(failed(&profile))? else {
+        settings.invitation.iter().try_for_each(|it| invitation::hand_over(&profile, it))?;
         return reopen(&link_file, settings.opens_browser, report).await;
     };
     let _ = std::fs::remove_file(&link_file);
@@ -93,6 +99,7 @@ pub async fn run(
         return Err(CommandError::new(CONFLICT, phrase!("error-running")));
     }
     files::remove_leftovers(&profile);
+    drop(invitation::take_over(&profile));
     let server = bind(&profile, settings.port, &report).await?;
     let app = Arc::new(App::new(options, settings));
     let password_file = app.settings.password_file.as_deref();

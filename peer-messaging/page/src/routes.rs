@@ -1,6 +1,7 @@
 //! Routes below `/api`. They belong to the page and may change; programs use the socket.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::extract::State;
@@ -10,17 +11,19 @@ use clap::ValueEnum;
 use futures_util::stream;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use telegraph_interface::commands::invitation::{add, is_link};
 use telegraph_interface::commands::status::Done;
 use telegraph_interface::commands::{Request, Response};
 use telegraph_interface::config;
 use telegraph_interface::text::language::{Language, phrase, t};
 use telegraph_interface::view::online::{Arrival, Online};
 use telegraph_interface::view::timeline::attributed;
+use telegraph_sdk::client::invitation::Invitation;
 use tokio::sync::mpsc;
 
 use crate::app::{App, Open};
 use crate::failure::{Failure, Outcome, wording};
-use crate::{entry, files, view};
+use crate::{entry, files, invitation, view};
 
 /// Minimum time between two reports of a change.
 const CHANGE_INTERVAL: Duration = Duration::from_millis(60);
@@ -32,6 +35,8 @@ struct Settings {
     receipts: bool,
     typing: bool,
     hidden: bool,
+    relay: bool,
+    port_mapping: bool,
 }
 
 #[derive(Deserialize)]
@@ -53,6 +58,8 @@ pub(super) fn router(app: Arc<App>) -> Router {
         .route("/dialog/{name}", get(view::dialog))
         .route("/file/{number}", get(files::download))
         .route("/enter", post(entry::enter))
+        .route("/invitation", post(invitation::paste))
+        .route("/decline", post(decline))
         .route("/confirm-code", post(entry::confirm_code))
         .route("/language", post(choose_language))
         .route("/request", post(request))
@@ -94,14 +101,24 @@ struct Whom {
     whom: String,
 }
 
-/// Looks up a name, or adds a contact link.
-async fn begin(Open(online): Open, Json(Whom { whom }): Json<Whom>) -> Outcome<Json<Value>> {
+/// Looks up a name, or adds the person of a link.
+async fn begin(
+    State(app): State<Arc<App>>,
+    Open(online): Open,
+    Json(Whom { whom }): Json<Whom>,
+) -> Outcome<Json<Value>> {
     let with = match telegraph_input::name(&whom) {
-        link if link.contains(':') => online.messenger.add_contact(link.parse()?).await?,
+        link if is_link(link) => add(&online.client, link).await?,
         name => online.messenger.set_preferences(name, Default::default()).await?.with,
     };
+    let is_of_another = |it: &Invitation| it.inviter().public_key.account_id() != with.account_id;
+    app.set_invitation(app.invitation().filter(is_of_another));
     let message = t!("ui-not-opened", with);
     Ok(Json(json!({ "open": with.to_string(), "message": message })))
+}
+
+async fn decline(State(app): State<Arc<App>>, Open(_): Open) {
+    app.set_invitation(None);
 }
 
 async fn choose_language(
@@ -127,6 +144,8 @@ async fn save_settings(
         ("receipts", options.read_receipts, new.receipts),
         ("typing", options.typing, new.typing),
         ("hidden", options.hidden, new.hidden),
+        ("relay", online.client.uses_relay(), new.relay),
+        ("port-mapping", options.port_mapping, new.port_mapping),
     ];
     let mut changed: Vec<_> =
         switches.iter().filter(|it| it.1 != it.2).map(|it| (it.0, it.2.into())).collect();
@@ -137,6 +156,8 @@ async fn save_settings(
     if needs_restart {
         (options.read_receipts, options.typing, options.hidden) =
             (new.receipts, new.typing, new.hidden);
+        options.port_mapping = new.port_mapping;
+        app.uses_relay.store(new.relay, Ordering::SeqCst);
         online.stop().await?;
         app.go_online(online.client.reconfigure(options.clone()).await?).await?;
     } else if !changed.is_empty() {

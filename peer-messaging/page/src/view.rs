@@ -7,6 +7,7 @@ mod conversation;
 mod frame;
 mod gate;
 mod help;
+mod invitation;
 mod list;
 mod message;
 mod widgets;
@@ -22,6 +23,7 @@ use telegraph_interface::view::timeline::{Position, Timeline};
 use crate::app::{App, Open};
 use crate::entry::Way;
 use crate::failure::{Failure, Outcome};
+use crate::invitation::take_over;
 
 /// Parameters of any part.
 #[derive(Default, Deserialize)]
@@ -36,15 +38,21 @@ pub(super) struct Parameters {
     /// Whether the messages of a user are shown who is not accepted.
     reveal: bool,
     query: String,
+    /// Operator's code and managers' addresses for an invitation link.
+    code: String,
+    address: String,
 }
 
 pub(super) async fn root(
     State(app): State<Arc<App>>,
     Query(it): Query<Parameters>,
 ) -> Outcome<Markup> {
+    if let Some(link) = take_over(&app.profile) {
+        app.set_invitation(Some(link));
+    }
     let stage = app.current();
     let Some(online) = stage.open() else {
-        return Ok(gate::form(&stage, &*app.options.lock().await, it.way));
+        return Ok(gate::form(&stage, &*app.options.lock().await, it.way, app.invitation()));
     };
     Ok(match online.client.kept_recovery_code().await? {
         Some(code) => gate::recovery_code(&code, app.settings.lock_after.as_millis()),
@@ -52,7 +60,11 @@ pub(super) async fn root(
     })
 }
 
-pub(super) async fn list(Open(online): Open, Query(it): Query<Parameters>) -> Outcome<Markup> {
+pub(super) async fn list(
+    State(app): State<Arc<App>>,
+    Open(online): Open,
+    Query(it): Query<Parameters>,
+) -> Outcome<Markup> {
     let (mut all, own) = (online.conversations().await?, online.client.link().await?.username);
     // A conversation that was just begun has nothing yet by which the store would list it.
     if !all.iter().any(|row| row.whom() == it.whom) {
@@ -61,7 +73,10 @@ pub(super) async fn list(Open(online): Open, Query(it): Query<Parameters>) -> Ou
     Ok(html! {
         div #list { (list::conversations(&online, &all)) }
         div #people { (list::people(&online, &all, own.as_str())) }
-        div #warnings { (list::warnings(&online)) }
+        div #warnings {
+            @if let Some(link) = app.invitation() { (invitation::banner(&link, &all)) }
+            (list::warnings(&online))
+        }
     })
 }
 
@@ -85,6 +100,7 @@ pub(super) async fn dialog(
 ) -> Outcome<Markup> {
     Ok(match &*name {
         "begin" => contact::begin(&online).await?,
+        "invite" => invitation::make(&online, &it.code, &it.address).await?,
         "contact" => contact::settings(&online, &it.whom).await?,
         "verify" => contact::verification(&online, &it.whom).await?,
         "others" => list::others(&online, &online.conversations().await?),
@@ -92,7 +108,7 @@ pub(super) async fn dialog(
         "hits" => list::hits(&online, it.whom, &it.query, it.at).await?,
         "message" => message::details(&online.messenger.message(it.at.unwrap_or(0)).await?),
         "attach" => frame::attach(&it.whom),
-        "settings" => account::settings(&online)?,
+        "settings" => account::settings(&online).await?,
         "account" => account::account(&online).await?,
         "sessions" => account::sessions(&online).await?,
         "help" => help::render(),

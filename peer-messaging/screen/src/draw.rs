@@ -148,6 +148,9 @@ impl Chat {
         } else if with.standing != "you" {
             add(t!("ui-unverified"), palette.quiet);
         }
+        if let Some(path) = self.history.timeline.path.filter(|_| with.is_accepted()) {
+            add(t!("path", path), palette.quiet);
+        }
         if with.timer_seconds > 0 {
             add(timer(with.timer_seconds).to_string(), palette.quiet);
         }

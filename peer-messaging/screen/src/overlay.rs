@@ -80,6 +80,11 @@ impl Overlay {
                     *it = it.replace("`verify", "`/verify").replace("`accept", "`/accept")
                 });
             }
+            // Its QR code is higher than most terminals, and would hide the link.
+            Response::Invitation(_) => {
+                let length = overlay.lines.iter().take_while(|it| !it.is_empty()).count();
+                overlay.lines.drain(..=length);
+            }
             _ => {}
         }
         overlay

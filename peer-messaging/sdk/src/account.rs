@@ -14,7 +14,7 @@ use telegraph_proto::rest::{self, Base64, Secret};
 
 use crate::directory::managers::ManagerClient;
 use crate::profile::vault::{Key, Vault, VaultError};
-use crate::profile::{Profile, ProfileError};
+use crate::profile::{Profile, ProfileError, RELAYS};
 
 const LOG: &str = "telegraph_client::account";
 
@@ -164,6 +164,8 @@ impl Account {
         secrets.end_reason = None;
         secrets.vault.set_token(&self.data_key, token.as_ref())?;
         managers.set_token(token);
+        // A pass belongs to its login.
+        self.profile.remove(RELAYS)?;
         Ok(self.profile.save_vault(&secrets.vault)?)
     }
 

@@ -4,6 +4,7 @@ mod account;
 mod derived_keys;
 pub mod enrol;
 pub(crate) mod inbox;
+pub mod invitation;
 mod messages;
 mod presence;
 mod recovery;
@@ -12,6 +13,7 @@ mod registration;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use peer_messaging::Messenger;
@@ -29,6 +31,7 @@ use crate::error::ClientError;
 use crate::event::{ClientEvent, EventSender};
 use crate::options::{self, Options};
 use crate::presence::Presence;
+pub use crate::presence::reachability::Reachability;
 use crate::profile::settings::Settings;
 use crate::profile::{Profile, RESTORING};
 
@@ -56,6 +59,7 @@ struct Inner {
     managers: ManagerClient,
     events: EventSender,
     state: Mutex<State>,
+    uses_relay: AtomicBool,
 }
 
 /// Part of a client that changes.
@@ -120,10 +124,13 @@ impl Client {
         let managers = ManagerClient::new(trust, find, options.timeout, keep_authority)
             .map_err(options::OptionsError::from)?;
         let listed = u32::try_from(settings.managers.len()).unwrap_or(u32::MAX);
-        managers.expect_voters(settings.voters.max(listed));
+        // A saved list is counted already. That of a link can name one manager in several ways.
+        let is_counted = options.managers.is_empty() && settings.voters > 0;
+        managers.expect_voters(settings.voters.max(if is_counted { 0 } else { listed }));
         let state = State { settings, account: None, messenger: None, presence: None };
         let (events, state) = (EventSender::new(), Mutex::new(state));
-        Ok(Self { inner: Arc::new(Inner { options, profile, managers, events, state }) })
+        let inner = Inner { options, profile, managers, events, state, uses_relay: true.into() };
+        Ok(Self { inner: Arc::new(inner) })
     }
 
     /// Returns a receiver of the events between this client and the managers.

@@ -2,6 +2,7 @@
 
 use telegraph_proto::rest;
 
+use crate::client::invitation::link::{Invitation, frame};
 use crate::directory::managers::error::classify;
 use crate::directory::person::Person;
 
@@ -13,4 +14,15 @@ pub fn person(peer: &rest::Peer, cluster_id: &[u8; 16]) -> bool {
 /// Interprets a manager's refusal.
 pub fn problem(problem: rest::Problem) {
     classify(problem, None).into_inner().may_be_renewed();
+}
+
+/// Reads bytes as a pasted invitation link, and as the fields behind a right checksum.
+pub fn invitation(bytes: &[u8]) -> bool {
+    let texts = [String::from_utf8_lossy(bytes).into_owned(), frame(bytes)];
+    let Some(link) = texts.iter().find_map(|it| it.parse::<Invitation>().ok()) else {
+        return false;
+    };
+    assert!(!link.managers().concat().contains(|it: char| it.is_control() || it == '/'));
+    assert_eq!(format!("<{link}> and more").to_uppercase().parse(), Ok(link));
+    true
 }

@@ -14,7 +14,7 @@ use crate::profile::{Profile, ProfileError};
 use crate::trust::{Trust, TrustError};
 
 /// Port of the managers' REST service where none is named.
-const DEFAULT_PORT: u16 = 8000;
+pub(crate) const DEFAULT_PORT: u16 = 8000;
 
 /// Settings with which a [`crate::client::Client`] starts.
 ///

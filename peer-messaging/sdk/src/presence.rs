@@ -5,10 +5,14 @@ pub(crate) mod address;
 mod announcement;
 pub(crate) mod heartbeat;
 pub(crate) mod port_mapping;
+pub(crate) mod reachability;
+pub(crate) mod relays;
 mod second_program;
 
 use std::net::SocketAddr;
 
+use futures_util::future::select;
+use peer_messaging::reach::Home;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -16,6 +20,8 @@ use tokio_util::sync::CancellationToken;
 use crate::error::ClientError;
 use crate::presence::heartbeat::{HeartbeatTask, PresenceContext};
 use crate::presence::port_mapping::{PortMapper, PortMapping};
+use crate::presence::reachability::{Reachability, is_behind_router};
+use crate::presence::relays::{Outlook, PassKeeper};
 
 const LOG: &str = "telegraph_client::presence";
 
@@ -32,6 +38,9 @@ pub(crate) struct Presence {
     replaced: CancellationToken,
     task: JoinHandle<()>,
     mapper: PortMapper,
+    outlook: watch::Receiver<Outlook>,
+    /// Whether the user has said at which address others reach this client.
+    is_advertised: bool,
 }
 
 impl Presence {
@@ -42,15 +51,36 @@ impl Presence {
     pub(crate) async fn start(
         context: PresenceContext,
         manager: Option<SocketAddr>,
+        mut pass: PassKeeper,
     ) -> Result<Self, ClientError> {
         let (announced, address) = watch::channel(None);
         let replaced = CancellationToken::new();
-        let mapper = context.mapper.clone();
+        let (mapper, is_advertised) = (context.mapper.clone(), context.advertise.is_some());
         let mut heartbeat = HeartbeatTask::new(context, announced, replaced.clone());
         heartbeat.start(manager).await?;
-        let stop = CancellationToken::new();
-        let task = tokio::spawn(heartbeat.run(stop.clone()));
-        Ok(Self { address, stop, replaced, task, mapper })
+        if heartbeat.managers_reachable {
+            let _ = tokio::time::timeout(heartbeat.request_timeout(), Box::pin(pass.renew())).await;
+        }
+        let (stop, outlook) = (CancellationToken::new(), pass.outlook.subscribe());
+        let beats = Box::pin(heartbeat.run(stop.clone()));
+        let renewals = Box::pin(pass.run(address.clone()));
+        let task = tokio::spawn(async move { drop(select(beats, renewals).await) });
+        Ok(Self { address, stop, replaced, task, mapper, outlook, is_advertised })
+    }
+
+    /// Returns how others reach a visible client with these homes.
+    pub(crate) fn reachability(&self, homes: &[Home]) -> Reachability {
+        let Some(address) = self.address() else { return Reachability::Unreachable };
+        let Outlook { seen_ip, has_relays } = *self.outlook.borrow();
+        let is_forwarded = self.is_advertised || self.mapper.address().is_some();
+        let are_down = !homes.is_empty() && homes.iter().all(|home| home.problem.is_some());
+        if is_forwarded || !seen_ip.is_some_and(|seen| is_behind_router(address.ip(), seen)) {
+            Reachability::Direct
+        } else if has_relays && !are_down {
+            Reachability::Relayed
+        } else {
+            Reachability::Unreachable
+        }
     }
 
     /// Returns the announced address, or `None` while no address is known that others could use.

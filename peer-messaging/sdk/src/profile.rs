@@ -29,6 +29,8 @@ pub const STORE_FILES: &str = "messages.redb.files";
 pub const RESTORING: &str = "restoring";
 /// Name of the file with a sealed recovery code that the user has yet to confirm.
 pub(crate) const RECOVERY_CODE: &str = "recovery-code";
+/// Name of the file with the relays and the pass, which is of no use without the account key.
+pub(crate) const RELAYS: &str = "relays.json";
 
 /// Access mode of the directory.
 const DIRECTORY_MODE: u32 = 0o700;
@@ -268,7 +270,8 @@ impl Profile {
     /// Removes keys, messages and files.
     #[doc(hidden)]
     pub fn remove_secrets(&self) -> Result<(), ProfileError> {
-        for name in [STORE, "messages.redb.wal", "messages.redb.new", RECOVERY_CODE, "vault.json"] {
+        let store = [STORE, "messages.redb.wal", "messages.redb.new"];
+        for name in store.into_iter().chain([RECOVERY_CODE, RELAYS, "vault.json"]) {
             self.remove(name)?;
             self.remove(&format!("{name}.{}", Replacement::EXTENSION))?;
         }

@@ -4,6 +4,7 @@ use peer_messaging::RecoveryCode;
 use telegraph_interface::archive::backup;
 use telegraph_interface::commands::Response;
 use telegraph_interface::commands::account::{Enrolled, Recovered};
+use telegraph_interface::commands::invitation::{explain, is_link, parse};
 use telegraph_interface::opening::executor::Warnings;
 use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
@@ -29,11 +30,22 @@ pub(super) async fn register(
     invitation: Option<String>,
 ) -> Result<u8, CommandError> {
     let username = parse_name(username)?;
+    let link = invitation.as_deref().filter(|it| is_link(it)).map(parse).transpose()?;
+    let options = match &link {
+        Some(link) => link.locate(options).await.map_err(|error| explain(link, &error))?,
+        None => options,
+    };
     let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
     let password =
         secrets::new(global.password_file.as_deref(), "--password-file", &t!("password"))?;
-    let enrolled = client.register_invited(&username, &password, invitation.map(Secret)).await?;
+    let enrolled = match &link {
+        Some(link) => {
+            let outcome = client.register_by_link(&username, &password, link).await;
+            outcome.map_err(|error| explain(link, &error))?
+        }
+        None => client.register_invited(&username, &password, invitation.map(Secret)).await?,
+    };
     let recovery_code = enrolled.recovery_code.to_string();
     let login = client.login(Some(&username), &password).await;
     let account_id = client.whoami().await.ok().and_then(|who| who.account_id);
@@ -41,6 +53,12 @@ pub(super) async fn register(
     // Printed even if the login failed, because the recovery code is shown only now.
     Response::from(Enrolled { username, account_id, recovery_code }).print(global.json)?;
     login?;
+    if let Some(link) = link {
+        client.set_relay(global.relay);
+        let added = client.add_inviter(&link).await;
+        client.go_offline().await?;
+        output::note(&t!("added", who = added?));
+    }
     Ok(0)
 }
 

@@ -3,6 +3,7 @@
 use std::io::IsTerminal;
 use std::time::Duration;
 
+use telegraph_interface::commands::invitation::parse;
 use telegraph_interface::text::language::t;
 use telegraph_interface::{CommandError, output};
 use telegraph_page::Event;
@@ -17,6 +18,7 @@ use crate::cli::staying::{OnlineSettings, PageSettings, RunSettings, ScreenSetti
 pub(super) async fn page(
     global: &Global,
     options: Options,
+    link: &[String],
     page: PageSettings,
     online: OnlineSettings,
 ) -> Result<u8, CommandError> {
@@ -25,6 +27,8 @@ pub(super) async fn page(
     (settings.port, settings.opens_browser) = (page.page_port, !page.no_open);
     settings.lock_after = Duration::from_secs(page.lock_after.into());
     settings.password_file = global.password_file.clone();
+    settings.uses_relay = global.relay;
+    settings.invitation = (!link.is_empty()).then(|| parse(&link.join(" "))).transpose()?;
     let report = |event| match event {
         Event::Link(link) => {
             let event = serde_json::json!({ "event": "link", "link": link }).to_string();

@@ -10,6 +10,7 @@ mod embedding;
 mod faults;
 mod harness;
 mod interface;
+mod invitation;
 mod messaging;
 mod outdated_contact;
 mod port_mapping;

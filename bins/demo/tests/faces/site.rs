@@ -1,6 +1,7 @@
-//! Three managers, and the programs of their users.
+//! Managers, and the programs of their users.
 
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use telegraph_sdk::messaging::DeliveryStage;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::password::Password;
 use telegraph_sdk::trust::Trust;
-use telegraph_service::testing::{CANARY_PASSWORD, Process, System, poll, shown, text};
+use telegraph_service::testing::{CANARY_PASSWORD, Ports, Process, System, poll, shown, text};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
@@ -18,6 +19,8 @@ use tokio::task::JoinSet;
 pub(crate) struct Site {
     pub(crate) system: System,
     pub(crate) root: TempDir,
+    /// Flag with the address at which users listen.
+    pub(crate) listen: &'static str,
 }
 
 pub(crate) fn patience() -> Duration {
@@ -47,12 +50,30 @@ pub(crate) fn link(program: &mut Process) -> String {
 impl Site {
     /// Starts the managers, and registers users.
     pub(crate) fn start(names: &[&str]) -> Self {
-        let root = tempfile::tempdir().unwrap();
-        let mut system = System::prepare(root.path(), 3);
-        system.managers.iter_mut().for_each(Process::start);
-        (0..3).for_each(|it| system.await_manager(it));
-        names.iter().for_each(|name| assert!(system.register(name)));
-        Self { system, root }
+        Self::at(Ipv4Addr::LOCALHOST, 3, names)
+    }
+
+    pub(crate) fn at(ip: Ipv4Addr, managers: usize, names: &[&str]) -> Self {
+        let (root, mut ports) = (tempfile::tempdir().unwrap(), Ports::free(managers));
+        ports.iter_mut().for_each(|it| it.rest.set_ip(ip.into()));
+        let system = System::at(root.path(), ports);
+        let mut site = Self { system, root, listen: "--listen=127.0.0.1:0" };
+        site.restart_managers(&[]);
+        names.iter().for_each(|name| assert!(site.system.register(name)));
+        site
+    }
+
+    /// Starts all managers anew, with further flags.
+    pub(crate) fn restart_managers(&mut self, flags: &[&str]) {
+        self.system.managers.drain(..).for_each(|mut it| it.kill());
+        let count = self.system.addresses().len();
+        for number in 1..=count {
+            let mut arguments = self.system.manager_arguments(number);
+            arguments.extend(flags.iter().map(ToString::to_string));
+            let manager = self.launch("telegraph-manager", &format!("manager-{number}"), arguments);
+            self.system.managers.push(manager);
+        }
+        (0..count).for_each(|it| self.system.await_manager(it));
     }
 
     /// Starts with alice and bob, who have accepted each other.
@@ -66,8 +87,7 @@ impl Site {
     /// Returns the arguments of a command that stays online. A registered user's has the password.
     pub(crate) fn arguments(&self, name: &str, command: &[&str]) -> Vec<String> {
         let (profile, password) = (self.system.profile(name), self.system.password_file(name));
-        let flags =
-            ["--profile", text(&profile), "--language=en", "--timeout=120", "--listen=127.0.0.1:0"];
+        let flags = ["--profile", text(&profile), "--language=en", "--timeout=120", self.listen];
         let password = password.exists().then(|| format!("--password-file={}", text(&password)));
         command.iter().chain(&flags).map(ToString::to_string).chain(password).collect()
     }

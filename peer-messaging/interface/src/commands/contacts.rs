@@ -9,6 +9,7 @@ use telegraph_sdk::error::ClientError;
 
 use crate::commands::conversations::rows;
 use crate::commands::entry::{Queue, Reply, entries};
+use crate::commands::invitation;
 use crate::output::conversation::{contact, request};
 use crate::output::{list, qr_code};
 use crate::response::row::{ConversationRow, is_request};
@@ -115,10 +116,10 @@ entries!(
     #[traits(connects = true)]
     async fn Add(
         client: &Client,
-        /// Contact link, in quotes.
+        /// Contact link or invitation link, in quotes.
         link: String,
     ) -> OneOf<Phrase> {
-        let who = client.messenger().await?.add_contact(link.parse()?).await?;
+        let who = invitation::add(client, &link).await?;
         Ok(phrase!("added", who).into())
     }
 

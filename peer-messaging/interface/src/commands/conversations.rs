@@ -10,6 +10,7 @@ use telegraph_sdk::error::ClientError;
 use crate::commands::entry::{Queue, entries};
 use crate::output::conversation::summary;
 use crate::output::list;
+use crate::response::reach;
 use crate::response::row::ConversationRow;
 use crate::text::language::{Phrase, phrase, t};
 use crate::text::time::{self, parse_duration};
@@ -120,6 +121,11 @@ pub(super) async fn rows(
     client: &Client,
     is_listed: impl Fn(&conversation::Conversation) -> bool,
 ) -> Result<Vec<ConversationRow>, ClientError> {
-    let all = client.messenger().await?.conversations().await?;
-    Ok(all.iter().filter(|it| is_listed(it)).map(ConversationRow::from).collect())
+    let messenger = client.messenger().await?;
+    let all = messenger.conversations().await?;
+    let row = |it: &conversation::Conversation| ConversationRow {
+        path: reach::path(&messenger, &it.with).map(Into::into),
+        ..it.into()
+    };
+    Ok(all.iter().filter(|it| is_listed(it)).map(row).collect())
 }

@@ -14,6 +14,7 @@ use crate::commands::arguments::{MessageRef, TargetStage, find};
 use crate::commands::entry::{Queue, Reply, entries};
 use crate::output::message::{in_history, progress};
 use crate::response::command_error::CommandError;
+use crate::response::reach::{Reach, needs_remedy};
 use crate::response::row::{MessageRow, Progress, is_request};
 use crate::text::escape::for_terminal;
 use crate::text::language::{Phrase, t};
@@ -60,6 +61,7 @@ entries!(
             typing: options.typing,
             accept_all: options.accept_all,
             port_mapping: client.port_mapping().await,
+            reach: Reach::of(client, &messenger).await,
             pending: who.pending.unwrap_or(0),
             unread: messenger.count_unread(&Scope::Contacts).await?.0,
             requests: messenger.conversations().await?.into_iter().filter(is_request).count()
@@ -127,6 +129,8 @@ pub struct Status {
     pub typing: bool,
     pub accept_all: bool,
     pub port_mapping: PortMapping,
+    #[serde(flatten)]
+    pub reach: Reach,
     pub pending: u64,
     pub unread: u64,
     pub requests: u64,
@@ -149,11 +153,14 @@ impl Reply for Status {
         };
         let problem = self.store_error.as_ref().map(|why| t!("store-waiting", why));
         let nowhere = if self.hidden { t!("hidden") } else { t!("not-online") };
-        table(&[
+        let warning = self.reach.warning(&self.port_mapping).map(|it| it.to_string());
+        let first = [
             (t!("label-username"), self.username.clone()),
             (t!("label-display-name"), self.display_name.clone()),
             (t!("label-address"), self.address.clone().unwrap_or(nowhere)),
             (t!("label-port-mapping"), mapping),
+        ];
+        let rest = [
             (t!("label-receipts"), switch(self.receipts)),
             (t!("label-typing"), switch(self.typing)),
             (t!("label-accept-all"), switch(self.accept_all)),
@@ -161,7 +168,9 @@ impl Reply for Status {
             (t!("label-requests"), self.requests.to_string()),
             (t!("label-pending"), self.pending.to_string()),
             (t!("label-problem"), problem.unwrap_or_default()),
-        ])
+            (t!("label-problem"), warning.unwrap_or_default()),
+        ];
+        table(&[&first[..], &self.reach.rows(), &rest].concat())
     }
 }
 
@@ -224,7 +233,9 @@ impl Reply for SendStatus {
         }
         let Self { message_id, to, .. } = self;
         let number = self.number.map(|number| format!(" (#{number})")).unwrap_or_default();
+        let obstacle = self.progress.obstacle.as_deref().filter(|it| needs_remedy(it));
         let text = match (self.progress.stage.as_str(), &self.progress.cause) {
+            ("pending", _) if let Some(why) = obstacle => t!("sent-no-way", why, message_id),
             ("pending", None) => t!("sent-pending", to, message_id),
             ("sent", None) => t!("sent-unconfirmed", to),
             ("delivered", None) => t!("sent-delivered", to),
@@ -255,11 +266,13 @@ fn with_reason<S: Serializer>(progress: &Progress, serializer: S) -> Result<S::O
 fn message(row: &MessageRow) -> String {
     let time = |unix_ms: Option<u64>| unix_ms.map(precise).unwrap_or_default();
     let attempts = if row.direction == "out" { row.attempts.to_string() } else { String::new() };
+    let obstacle = row.progress.obstacle.as_ref().map(ToString::to_string);
     let details = table(&[
         ("id".to_owned(), row.message_id.clone()),
         (t!("label-written"), precise(row.composed_unix_ms)),
         (t!("label-attempts"), attempts),
         (t!("label-last-attempt"), time(row.last_attempt_unix_ms)),
+        (t!("label-problem"), obstacle.unwrap_or_default()),
         (t!("label-next-attempt"), time(row.next_attempt_unix_ms)),
         (t!("stage", stage = "delivered"), time(row.delivered_unix_ms)),
         (t!("stage", stage = "read"), time(row.read_unix_ms)),

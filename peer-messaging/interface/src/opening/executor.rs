@@ -41,6 +41,7 @@ const ATTEMPTS: usize = 5;
 pub struct Executor {
     options: Options,
     password_file: Option<PathBuf>,
+    uses_relay: bool,
     /// `None` when another process holds the profile.
     client: Option<(Client, Warnings)>,
 }
@@ -82,16 +83,18 @@ impl Executor {
     pub async fn select(
         options: Options,
         password_file: Option<PathBuf>,
+        uses_relay: bool,
     ) -> Result<Self, CommandError> {
         let client = match open_profile(options.clone()).await {
             Ok(client) => {
+                client.set_relay(uses_relay);
                 let warnings = Warnings::of(&client);
                 Some((client, warnings))
             }
             Err(ClientError::Profile(ProfileError::InUse(_))) => None,
             Err(error) => return Err(CommandError::from(&error)),
         };
-        Ok(Self { options, password_file, client })
+        Ok(Self { options, password_file, uses_relay, client })
     }
 
     /// Unlocks what `request` needs, and goes online if it sends a message.
@@ -132,7 +135,8 @@ impl Executor {
             if matches!(&lost, ControlError::NoResponse(error) if error.kind() == TimedOut) {
                 break;
             }
-            *self = Self::select(self.options.clone(), self.password_file.clone()).await?;
+            *self = Self::select(self.options.clone(), self.password_file.clone(), self.uses_relay)
+                .await?;
             if self.prepare(request).await.is_err() {
                 // The message cannot be sent now, but it may have been accepted before.
                 let status = ShowStatus { message: Some(MessageRef::Id(id.clone())), wait: *wait };
@@ -232,9 +236,11 @@ impl Executor {
         let status = Request::Status(ShowStatus { message: None, wait: TargetStage::Pending });
         if (traits.starts_delivery || traits.connects)
             && self.client.is_none()
-            && (hidden || !read_receipts)
+            && (hidden || !read_receipts || !self.uses_relay)
             && let Response::Status(running) = self.request(&status).await?
-            && ((hidden && !running.hidden) || (!read_receipts && running.receipts))
+            && ((hidden && !running.hidden)
+                || (!read_receipts && running.receipts)
+                || (!self.uses_relay && running.reach.relay))
         {
             return Err(CommandError::new(CONFLICT, phrase!("error-less-private")));
         }

@@ -8,7 +8,8 @@ use crate::text::time::{clock, timer};
 
 pub(crate) fn contact(row: &ConversationRow) -> String {
     let standing = [t!("standing", standing = row.standing)].into_iter();
-    let all: Vec<String> = standing.chain(marks(row)).collect();
+    let path = row.path.as_ref().map(|path| t!("path", path));
+    let all: Vec<String> = standing.chain(marks(row)).chain(path).collect();
     for_terminal(&format!("{:<32} {} {}", who(row), short_id(row), all.join(", ")), " ")
 }
 

@@ -9,6 +9,7 @@ use peer_messaging::{Correspondent, DeliveryStage, Direction, Message, Messenger
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::response::reach;
 pub(crate) use crate::response::row::account::{DeviceRow, PeerRow, SessionRow};
 use crate::text::language::{Phrase, phrase};
 
@@ -134,6 +135,10 @@ pub struct Progress {
     /// `contact-outdated`, `contact-gone` or `refused`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<Phrase>,
+    /// Reason why the last attempt has failed: `obstacle-away`, `obstacle-no-relay`,
+    /// `obstacle-not-at-relay`, `obstacle-relay-down` or `obstacle-relay-refused`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<Box<Phrase>>,
 }
 
 /// Conversation with a user of any standing.
@@ -171,6 +176,9 @@ pub struct ConversationRow {
     pub pinned: bool,
     /// Lifetime of new messages; 0 for ever.
     pub timer_seconds: u32,
+    /// In lists, the last connection since the program's start: `direct` or `relayed`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
 }
 
 impl From<&Conversation> for ConversationRow {
@@ -200,6 +208,7 @@ impl From<&Conversation> for ConversationRow {
             archived: it.is_archived,
             pinned: it.is_pinned,
             timer_seconds: it.timer_seconds,
+            path: None,
         }
     }
 }
@@ -369,16 +378,20 @@ impl Progress {
             }
             DeliveryStage::Failed(why) => ("failed", Some(phrase!("refused", who, why))),
         };
-        Self { stage: stage.to_owned(), reason: cause.as_ref().map(Phrase::english), cause }
+        let reason = cause.as_ref().map(Phrase::english);
+        Self { stage: stage.to_owned(), reason, cause, obstacle: None }
     }
 
-    /// Adds the reason of a message that is pending because `who` is outdated or gone.
+    /// Adds the reason of a message that is pending because `who` is outdated, gone or not reached.
     pub(crate) fn explained(self, messenger: &Messenger, who: &Correspondent) -> Self {
         let cause = match &who.account_id {
             _ if self.stage != "pending" => return self,
             it if messenger.is_gone(it) => phrase!("contact-gone", who),
             it if messenger.is_outdated(it) => phrase!("contact-outdated", who),
-            _ => return self,
+            _ => {
+                let obstacle = reach::obstacle(messenger, who).map(Box::new);
+                return Self { obstacle, ..self };
+            }
         };
         Self { reason: Some(cause.english()), cause: Some(cause), ..self }
     }

@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::commands::{Request, Response, perform};
+use crate::response::reach;
 use crate::response::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
 use crate::socket::control::ControlServer;
 use crate::socket::subscription;
@@ -32,6 +33,8 @@ use crate::view::online::availability::{Availability, INTERVAL, Outage, Survey};
 const TYPING: Duration = Duration::from_secs(5);
 /// Time without requests after which the next draws attention again.
 const REQUEST_PAUSE: Duration = Duration::from_secs(60);
+/// Interval at which it is checked whether others can reach this client.
+const REACH_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of arrivals that are kept for a slow listener.
 const ARRIVALS: usize = 32;
 /// Number of conversations whose presence is asked for by name, where too many are online to list.
@@ -101,6 +104,7 @@ impl Online {
             tokio::select! {
                 () = this.follow(events) => {}
                 () = this.keep_surveying() => {}
+                () = this.watch_reach() => {}
                 () = this.messenger.ended() => {}
             }
             if let Ok(SessionState::Over { why }) = this.client.whoami().await.map(|it| it.session)
@@ -202,6 +206,23 @@ impl Online {
                 self.survey().await;
             }
             let _ = timeout(INTERVAL, self.survey_wanted.notified()).await;
+        }
+    }
+
+    /// Warns while others cannot reach this client. A dismissed warning returns if it changes.
+    async fn watch_reach(&self) {
+        let mut last = None;
+        loop {
+            let now = reach::warning(&self.client, &self.messenger).await;
+            if now != last {
+                match now.clone() {
+                    Some(warning) => self.state().warnings.insert("unreachable", warning),
+                    None => self.state().warnings.remove("unreachable"),
+                };
+                self.changes.send_replace(());
+                last = now;
+            }
+            tokio::time::sleep(REACH_INTERVAL).await;
         }
     }
 

@@ -7,9 +7,10 @@ use peer_messaging::conversation::{Page, Scope};
 use peer_messaging::{HistoryOrder, Messenger, MessengerError};
 
 use crate::output::message::name;
+use crate::response::reach;
 use crate::response::row::{ContentRow, ConversationRow, MessageRow};
 use crate::text::escape::{beginning, on_one_line};
-use crate::text::language::t;
+use crate::text::language::{Phrase, t};
 use crate::text::time::timer;
 use crate::view::online::availability::Availability;
 
@@ -44,6 +45,9 @@ pub struct Timeline {
     pub is_outdated: bool,
     /// Whether the managers no longer know the other user.
     pub is_gone: bool,
+    /// Kind of the last connection with the other user.
+    pub path: Option<&'static str>,
+    obstacle: Option<Phrase>,
     pub order: HistoryOrder,
 }
 
@@ -56,6 +60,8 @@ impl Timeline {
     ) -> Result<Self, MessengerError> {
         let conversation = messenger.conversation(whom).await?;
         let is_outdated = messenger.is_outdated(&conversation.with.account_id);
+        let path = reach::path(messenger, &conversation.with);
+        let obstacle = reach::obstacle(messenger, &conversation.with).filter(reach::needs_remedy);
         let (is_gone, order) =
             (messenger.is_gone(&conversation.with.account_id), messenger.order()?);
         let (conversation, scope) =
@@ -96,6 +102,8 @@ impl Timeline {
             is_concealed,
             is_outdated,
             is_gone,
+            path,
+            obstacle,
             order,
         })
     }
@@ -127,6 +135,7 @@ impl Timeline {
             _ if self.is_gone => String::new(),
             Availability::Offline { .. } => t!("ui-peer-offline", who),
             _ if !self.is_stalled() => return None,
+            _ if let (Some(why), false) = (&self.obstacle, self.is_outdated) => why.to_string(),
             _ if with.awaits_acceptance || self.is_outdated => String::new(),
             _ => t!("ui-peer-unreachable", who),
         };

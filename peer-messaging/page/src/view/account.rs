@@ -2,14 +2,16 @@
 
 use maud::{Markup, html};
 use serde_json::json;
+use telegraph_interface::response::reach::Reach;
 use telegraph_interface::text::language::{Language, t};
 use telegraph_interface::view::online::Online;
 
-use crate::failure::Outcome;
+use crate::failure::{Outcome, wording};
 use crate::view::widgets::{button, dialog, field, new_secret, submit, switch, time};
 
-pub(super) fn settings(online: &Online) -> Outcome<Markup> {
+pub(super) async fn settings(online: &Online) -> Outcome<Markup> {
     let (options, name) = (online.client.options(), online.messenger.display_name()?);
+    let connection = connection(online).await;
     let is_spanish = Language::current() == Language::Spanish;
     let (system, normal) = (("system", t!("ui-system")), ("normal", t!("ui-normal")));
     let preferences = [
@@ -65,10 +67,23 @@ pub(super) fn settings(online: &Online) -> Outcome<Markup> {
                 (switch(&t!("ui-receipts"), "receipts", options.read_receipts))
                 (switch(&t!("ui-share-typing"), "typing", options.typing))
                 (switch(&t!("ui-hide"), "hidden", options.hidden))
+                (connection)
                 (submit(&t!("ui-save")))
             }
         },
     ))
+}
+
+async fn connection(online: &Online) -> Markup {
+    let reach = Reach::of(&online.client, &online.messenger).await;
+    let warning = reach.warning(&online.client.port_mapping().await);
+    html! {
+        h3 { (t!("ui-connection")) }
+        dl #reach { @for (label, value) in reach.rows() { dt { (label) } dd { (value) } } }
+        @if let Some(warning) = warning { p .banner { (wording(&warning)) } }
+        (switch(&t!("ui-relay"), "relay", reach.relay))
+        (switch(&t!("ui-port-mapping"), "port_mapping", online.client.options().port_mapping))
+    }
 }
 
 pub(super) async fn account(online: &Online) -> Outcome<Markup> {

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 use serde_json::json;
+use telegraph_interface::response::reach;
 use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::escape::on_one_line;
 use telegraph_interface::text::language::t;
@@ -28,6 +29,7 @@ pub(super) async fn begin(online: &Online) -> Outcome<Markup> {
                 (submit(&t!("ui-open")))
             }
             button data-post="begin" data-body=(json!({ "whom": link })) { (t!("ui-notes")) }
+            button data-do="invite" { (t!("ui-invite")) }
             details {
                 summary { (t!("ui-own-link")) }
                 div .stack {
@@ -41,7 +43,8 @@ pub(super) async fn begin(online: &Online) -> Outcome<Markup> {
 }
 
 pub(super) async fn settings(online: &Online, whom: &str) -> Outcome<Markup> {
-    let with = ConversationRow::from(&online.messenger.conversation(whom).await?);
+    let it = online.messenger.conversation(whom).await?;
+    let (with, path) = (ConversationRow::from(&it), reach::path(&online.messenger, &it.with));
     let settings = json!({ "command": "conversation", "whom": whom });
     let timer = |seconds: u32| json!({ "command": "timer", "username": whom, "seconds": seconds });
     Ok(dialog(
@@ -50,6 +53,7 @@ pub(super) async fn settings(online: &Online, whom: &str) -> Outcome<Markup> {
             @if let Some(name) = &with.display_name {
                 p { (t!("mark-display-name", name = on_one_line(name))) }
             }
+            @if let Some(path) = path { p { (t!("path-to", path, who = title(&with))) } }
             form .stack data-post="request" data-body=(settings) {
                 label {
                     (t!("ui-nickname"))

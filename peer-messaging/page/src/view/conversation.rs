@@ -23,7 +23,7 @@ pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Marku
         "canWrite": with.standing != "blocked" && with.username.is_some() && !timeline.is_concealed,
     });
     html! {
-        div #heading data-state=(state) { (heading(online, with)) }
+        div #heading data-state=(state) { (heading(online, with, timeline.path)) }
         div #standing { (standing(timeline)) }
         ol #messages {
             @if !timeline.has_older && !timeline.is_concealed {
@@ -64,7 +64,7 @@ fn beginning(with: &ConversationRow) -> String {
     }
 }
 
-fn heading(online: &Online, with: &ConversationRow) -> Markup {
+fn heading(online: &Online, with: &ConversationRow, path: Option<&str>) -> Markup {
     let availability = online.availability(with);
     html! {
         (tool("back", &t!("ui-conversations")))
@@ -76,6 +76,7 @@ fn heading(online: &Online, with: &ConversationRow) -> Markup {
                 @if let Availability::Offline { last_seen_unix_ms: Some(seen) } = availability {
                     span .current { " · " (t!("ui-last-seen")) " " (time(seen, "ago")) }
                 }
+                @if let Some(path) = path { span #path .current { " · " (t!("path", path)) } }
                 @if with.timer_seconds > 0 { " · " (timer(with.timer_seconds)) }
             }
         }

@@ -38,6 +38,7 @@ pub(super) async fn render(client: &Client, lock_after_ms: u128) -> Result<Marku
                 div #welcome .empty.stack {
                     p { (t!("ui-choose")) }
                     button .primary data-do="begin" { (t!("ui-begin")) }
+                    button data-do="invite" { (t!("ui-invite")) }
                 }
                 (conversation())
             }

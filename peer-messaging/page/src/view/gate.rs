@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use serde_json::json;
 use telegraph_interface::text::language::{Language, t};
+use telegraph_sdk::client::invitation::Invitation;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::profile::Profile;
 
@@ -10,7 +11,12 @@ use crate::app::Stage;
 use crate::entry::Way;
 use crate::view::widgets::{field, new_secret, submit};
 
-pub(super) fn form(stage: &Stage, options: &Options, way: Option<Way>) -> Markup {
+pub(super) fn form(
+    stage: &Stage,
+    options: &Options,
+    way: Option<Way>,
+    link: Option<Invitation>,
+) -> Markup {
     let owner = Profile::settings_of(&options.profile).and_then(|it| it.username);
     let ways: &[Way] = match (&owner, &stage.online) {
         (None, _) => &[Way::Register, Way::Login, Way::Recover],
@@ -40,6 +46,7 @@ pub(super) fn form(stage: &Stage, options: &Options, way: Option<Way>) -> Markup
             @else { (t!("ui-welcome")) }
         }
         @if let Some(why) = &stage.ending { p #ending .banner role="alert" { (why) } }
+        @if owner.is_none() { (invitation(link.as_ref())) }
         form #(name) .stack data-post="enter" data-body=(json!({ "way": name })) {
             h2 { (title) }
             @if let Some(owner) = &owner {
@@ -56,8 +63,8 @@ pub(super) fn form(stage: &Stage, options: &Options, way: Option<Way>) -> Markup
                 Way::Recover => (new_secret(&t!("new-password"), "password")),
                 _ => (field(&t!("password"), "password", "current-password")),
             }
-            @if owner.is_none() { (managers(options)) }
-            @if way == Way::Register { label {
+            @if owner.is_none() && link.is_none() { (managers(options)) }
+            @if way == Way::Register && link.is_none() { label {
                 (t!("ui-invitation"))
                 input name="invitation" autocomplete="off" autocapitalize="none" spellcheck="false";
             } }
@@ -72,6 +79,25 @@ pub(super) fn form(stage: &Stage, options: &Options, way: Option<Way>) -> Markup
             }
             button .link lang=(tag) data-post="language" data-body=(json!({ "language": tag })) {
                 (language)
+            }
+        }
+    } }
+}
+
+/// Says where the opened link leads, and takes one in its place.
+fn invitation(link: Option<&Invitation>) -> Markup {
+    html! { div #invited .panel.stack {
+        @if let Some(link) = link {
+            b { (t!("ui-invited", who = link.inviter().username)) }
+            small { (t!("ui-invited-at", managers = link.managers().join(", "))) }
+        }
+        details {
+            summary {
+                @if link.is_some() { (t!("ui-other-link")) } @else { (t!("ui-have-link")) }
+            }
+            form .stack data-post="invitation" {
+                (field(&t!("ui-link"), "link", "off"))
+                (submit(&t!("ui-use-link")))
             }
         }
     } }

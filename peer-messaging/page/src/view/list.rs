@@ -89,6 +89,8 @@ pub(super) fn warnings(online: &Online) -> Markup {
                 p role="alert" { (wording(&warning)) }
                 @if warning.code == "new-device" {
                     button data-do="account" { (t!("ui-import")) }
+                } @else if warning.code == "unreachable" {
+                    button data-do="settings" { (t!("ui-settings")) }
                 }
                 button data-post="dismiss" { (t!("ui-close")) }
             }

@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use peer_messaging::{MessageQuota, Messenger, MessengerConfig, Store};
@@ -18,6 +19,8 @@ use crate::presence::Presence;
 use crate::presence::address::towards_managers;
 use crate::presence::heartbeat::PresenceContext;
 use crate::presence::port_mapping::{PortMapper, PortMapping};
+use crate::presence::reachability::Reachability;
+use crate::presence::relays::PassKeeper;
 use crate::profile::settings::Settings;
 
 /// Time limit for resolving names of managers when going online. If it is exceeded, this machine's
@@ -49,7 +52,7 @@ impl Client {
             return Err(ClientError::NotLoggedIn);
         }
         disconnect(&mut state).await?;
-        let (messenger, directory) = self.open_messenger(&account, listen).await?;
+        let (messenger, directory, pass) = self.open_messenger(&account, listen).await?;
         let manager = self.manager_address(&state.settings).await;
         let Options { hidden, port_mapping, .. } = *self.options();
         let is_mapped = port_mapping && !hidden && advertise.is_none();
@@ -66,7 +69,7 @@ impl Client {
             messenger: messenger.clone(),
             events: self.inner.events.clone(),
         };
-        match Presence::start(context, manager).await {
+        match Box::pin(Presence::start(context, manager, pass)).await {
             Ok(presence) => {
                 let address = presence.address().unwrap_or(messenger.local_addr());
                 state.messenger = Some(messenger);
@@ -107,8 +110,30 @@ impl Client {
                 managers,
                 events: EventSender::new(),
                 state: Mutex::new(state),
+                uses_relay: self.uses_relay().into(),
             }),
         })
+    }
+
+    /// Sets whether the cluster's relays are used where there is no direct way, as they are by
+    /// default. A messenger that runs keeps its setting until [`Client::go_online`]. Not saved.
+    pub fn set_relay(&self, is_on: bool) {
+        self.inner.uses_relay.store(is_on, Ordering::Relaxed);
+    }
+
+    /// Returns the setting of [`Client::set_relay`].
+    pub fn uses_relay(&self) -> bool {
+        self.inner.uses_relay.load(Ordering::Relaxed)
+    }
+
+    /// Returns how others reach this client, as far as it is known here.
+    pub async fn reachability(&self) -> Reachability {
+        let state = self.state().await;
+        match state.presence.as_ref().zip(state.messenger.as_ref()) {
+            None => Reachability::Offline,
+            Some(_) if self.options().hidden => Reachability::Hidden,
+            Some((presence, messenger)) => presence.reachability(&messenger.homes()),
+        }
     }
 
     #[doc(hidden)]
@@ -137,7 +162,8 @@ impl Client {
             return Ok(messenger.clone());
         }
         let account = state.account()?.clone();
-        let (messenger, _) = self.open_messenger(&account, (Ipv4Addr::LOCALHOST, 0).into()).await?;
+        let (messenger, ..) =
+            self.open_messenger(&account, (Ipv4Addr::LOCALHOST, 0).into()).await?;
         state.messenger = Some(messenger.clone());
         Ok(messenger)
     }
@@ -146,7 +172,7 @@ impl Client {
         &self,
         account: &Arc<Account>,
         listen: SocketAddr,
-    ) -> Result<(Messenger, ManagerDirectory), ClientError> {
+    ) -> Result<(Messenger, ManagerDirectory, PassKeeper), ClientError> {
         let directory = ManagerDirectory::new(
             self.managers().clone(),
             account.cluster_id,
@@ -187,7 +213,9 @@ impl Client {
             account.cluster_id,
         )
         .await?;
-        Ok((messenger, directory))
+        let profile = self.uses_relay().then(|| self.profile().clone());
+        let pass = PassKeeper::new(self.managers().clone(), messenger.clone(), profile);
+        Ok((messenger, directory, pass))
     }
 
     /// Returns the assumed address of a manager. It shows which of this machine's addresses leads

@@ -267,6 +267,11 @@ impl ManagerClient {
         }
     }
 
+    /// Returns the fingerprints of the trusted authorities.
+    pub(crate) fn fingerprints(&self) -> Vec<String> {
+        self.state().trust.fingerprints()
+    }
+
     /// Trusts the authorities that a trusted manager names, instead of those so far, if they have
     /// one in common. All connections are made anew.
     fn adopt_authorities(&self, pem: &str) {

@@ -72,7 +72,7 @@ pub(super) struct HeartbeatTask {
     pub(super) published: bool,
     /// Address of this client that was last reported to the user.
     pub(super) reported_address: Option<SocketAddr>,
-    managers_reachable: bool,
+    pub(super) managers_reachable: bool,
     /// Address of a manager, as seen from this machine.
     pub(super) manager_address: Option<SocketAddr>,
     /// Number of heartbeats before the next search for the managers.
@@ -240,7 +240,10 @@ impl HeartbeatTask {
         if !self.published {
             self.publish().await?;
         }
-        let watch: Vec<Username> = self.context.messenger.waiting_for();
+        let mut watch: Vec<Username> = self.context.messenger.waiting_for();
+        let mut ways_back = self.context.messenger.ways_back();
+        ways_back.retain(|name| !watch.contains(name));
+        watch.extend(ways_back);
         let request = HeartbeatRequest {
             username: self.context.account.username.to_string(),
             watch: watch.iter().take(MAX_WATCHED).map(Username::to_string).collect(),

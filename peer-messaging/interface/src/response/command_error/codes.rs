@@ -120,6 +120,11 @@ fn managers(error: &ManagerError) -> Phrase {
         ManagerError::Refused { kind, .. } if kind == "account-disabled" => {
             phrase!("error-account-disabled")
         }
+        ManagerError::Refused { kind, .. } if kind == "code-needed" => phrase!("error-code-needed"),
+        ManagerError::Refused { kind, .. } if kind == "not-a-code" => phrase!("error-not-a-code"),
+        ManagerError::Refused { kind, .. } if kind == "registration-closed" => {
+            phrase!("error-registration-closed")
+        }
         ManagerError::Forbidden(detail) | ManagerError::Refused { detail, .. } => {
             phrase!("error-refused", detail)
         }

@@ -8,7 +8,7 @@ use telegraph_proto::account::Username;
 use telegraph_proto::rest;
 
 use crate::directory::managers::ManagerClient;
-use crate::directory::managers::endpoint::READ_TIMEOUT;
+use crate::directory::managers::endpoint::{Call, READ_TIMEOUT};
 use crate::directory::managers::error::ManagerError;
 
 impl ManagerClient {
@@ -31,6 +31,25 @@ impl ManagerClient {
             }
         }
         Err(answering.len())
+    }
+
+    /// `POST /relays`. Managers are updated one by one, so if one names no relay, another is asked,
+    /// which `turn` chooses. For 0, there is no second question.
+    pub(crate) async fn relays(&self, turn: usize) -> Result<rest::Relays, ManagerError> {
+        let call =
+            || Call { method: Method::POST, ..self.authorized(Self::read_call(&["relays"])) };
+        let answer: rest::Relays = match self.call(call()).await {
+            Err(ManagerError::NotFound(_)) => rest::Relays::default(),
+            answer => answer?,
+        };
+        let endpoints = self.endpoints();
+        if answer.addresses.is_empty()
+            && let Some(at @ 1..) = turn.checked_rem(endpoints.len())
+            && let Ok(other) = Box::pin(endpoints[at].attempt(&call())).await
+        {
+            return Ok(other);
+        }
+        Ok(answer)
     }
 
     /// One page of `GET /peers`.

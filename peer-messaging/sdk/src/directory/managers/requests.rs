@@ -20,6 +20,20 @@ impl ManagerClient {
         Ok(())
     }
 
+    /// `GET /cluster`. Returns `open`, `invite` or `closed`; nothing from an older manager.
+    pub(crate) async fn registration_policy(&self) -> Result<String, ManagerError> {
+        #[derive(serde::Deserialize)]
+        struct Described {
+            #[serde(flatten)]
+            cluster: rest::Cluster,
+            #[serde(default)]
+            registration: String,
+        }
+        let described: Described = self.call(Self::read_call(&["cluster"])).await?;
+        self.set_cluster(&described.cluster);
+        Ok(described.registration)
+    }
+
     /// `POST /login`.
     pub async fn login(&self, body: &rest::LoginRequest) -> Result<rest::LoggedIn, ManagerError> {
         let mut key = [0; 16];

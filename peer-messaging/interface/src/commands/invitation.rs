@@ -1,0 +1,94 @@
+//! Invitation links: the command that makes one, and the sentences for one that does not work.
+
+use clap::Args;
+use peer_messaging::link::ContactLink;
+use peer_messaging::{Correspondent, MessengerError};
+use telegraph_proto::rest::Secret;
+use telegraph_sdk::client::Client;
+use telegraph_sdk::client::invitation::Invitation;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::managers::error::ManagerError;
+
+use crate::commands::entry::{Queue, entries};
+use crate::output::qr_code;
+use crate::response::command_error::CommandError;
+use crate::text::language::{phrase, t};
+
+/// Length in bytes that no username, account id or operator's code exceeds.
+const LONGEST_NAME: usize = 64;
+
+entries!(
+    /// Shows a link, and its QR code, with which a friend creates an account and writes to you.
+    #[derive(Args)]
+    #[traits(queue = Queue::Managers)]
+    async fn Invite(
+        client: &Client,
+        /// Code from the managers' operator, where one is needed.
+        #[arg(long, value_name = "CODE")]
+        invitation: Option<String>,
+        /// Address at which your friend reaches a manager, if not yours. May be repeated.
+        #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
+        #[serde(default)]
+        address: Vec<String>,
+    ) -> OneOf<InvitationLink> {
+        let it = client.invite(invitation.map(Secret), &address).await?;
+        let (link, managers) = (it.to_string(), it.managers().to_vec());
+        Ok(InvitationLink { link, managers, local: it.is_local() }.into())
+    }
+
+    fn InvitationLink(
+        link: String,
+        managers: Vec<String>,
+        /// True if no address looks as if it could be reached from the internet.
+        local: bool,
+    ) -> String {
+        let warning = if *local { t!("invite-local") + "\n" } else { String::new() };
+        // Capitals make a smaller QR code.
+        let (code, advice) = (qr_code(&link.to_ascii_uppercase()), t!("invite-advice"));
+        format!("{code}\n{warning}{advice}\n\ntelegraph web {link}")
+    }
+);
+
+/// Returns `true` if a text is meant as a link, whole or not, rather than as a name or a code.
+pub fn is_link(text: &str) -> bool {
+    text.contains(':') || text.trim().len() > LONGEST_NAME
+}
+
+pub fn parse(text: &str) -> Result<Invitation, CommandError> {
+    text.parse().map_err(|_| {
+        CommandError::usage(match text.parse::<ContactLink>() {
+            Ok(_) => phrase!("error-invitation-contact"),
+            Err(_) => phrase!("error-invitation-damaged"),
+        })
+    })
+}
+
+/// Adds the person of a contact link or of an invitation link.
+pub async fn add(client: &Client, text: &str) -> Result<Correspondent, ClientError> {
+    match text.parse() {
+        Ok(invitation) => client.add_inviter(&invitation).await,
+        Err(_) => Ok(client.messenger().await?.add_contact(text.parse()?).await?),
+    }
+}
+
+/// Describes a failure to a person who has given only a link, and knows nothing of its parts.
+pub fn explain(invitation: &Invitation, error: &ClientError) -> CommandError {
+    let who = &invitation.inviter().username;
+    let phrase = match error {
+        ClientError::Messenger(MessengerError::ForeignLink) => phrase!("error-invitation-foreign"),
+        ClientError::Managers(cause) => match cause {
+            ManagerError::Refused { kind, .. } if kind == "invitation-needed" => {
+                phrase!("error-invitation-used", who)
+            }
+            ManagerError::Unavailable(_) => {
+                phrase!("error-invitation-away", who, managers = invitation.managers().join(", "))
+            }
+            ManagerError::Untrusted { .. }
+            | ManagerError::WrongCluster { .. }
+            | ManagerError::Malformed(_) => phrase!("error-invitation-untrusted", who),
+            _ => return error.into(),
+        },
+        _ => return error.into(),
+    };
+    CommandError::new(error.exit_code(), phrase)
+}

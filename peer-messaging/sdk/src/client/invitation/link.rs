@@ -1,0 +1,259 @@
+//! The text of an invitation link.
+//!
+//! After `telegraph:invite/` come, in base32: the length of [`Fields`] in two bytes, big-endian,
+//! their protobuf, and the first four bytes of the SHA-256 of both. Only letters and digits count,
+//! and the length marks the end. So a link needs no quotes in a shell, and survives mail and chat.
+
+use std::fmt;
+use std::str::FromStr;
+
+use data_encoding::BASE32_NOPAD;
+use peer_messaging::link::ContactLink;
+use prost::Message as _;
+use sha2::{Digest, Sha256};
+use telegraph_input::Host;
+use telegraph_proto::account::{PublicKey, Username};
+use telegraph_proto::rest::Secret;
+
+const PREFIX: &str = "telegraph:invite/";
+/// The prefix as [`symbols`] leaves it.
+const MARK: &str = "TELEGRAPHINVITE";
+const CHECKSUM_BYTES: usize = 4;
+/// Maximum number of addresses, and of fingerprints. Each can cost the reader a connection.
+pub(super) const MAX_ENTRIES: usize = 8;
+/// Maximum length of an address or a code in bytes: a DNS name with a port.
+pub(super) const MAX_ENTRY_BYTES: usize = 259;
+/// Number of bytes of a text that are searched, and of places in it that are tried: a long mail.
+const MAX_TEXT_BYTES: usize = 64 * 1024;
+const MAX_PLACES: usize = 8;
+
+/// Link that leads a newcomer to the managers, and to the person who invites.
+///
+/// `Display` gives its text, which includes the operator's code. `FromStr` finds it in a pasted
+/// text: in any case, broken into lines, quoted, or between other words.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Invitation {
+    pub(super) inviter: ContactLink,
+    pub(super) managers: Vec<String>,
+    /// Fingerprints of the authorities. There are two while the authority is changed.
+    pub(super) fingerprints: Vec<[u8; 32]>,
+    /// Number of managers. One of them can have several of the addresses.
+    pub(super) voters: u32,
+    pub(super) code: Option<Secret>,
+}
+
+/// Error of a text without a whole invitation link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the invitation link is incomplete or damaged: copy all of it again")]
+#[non_exhaustive]
+pub struct NotAnInvitation;
+
+/// Content of a link. It grows by protobuf's rules: readers skip the fields that they do not know.
+#[derive(Clone, prost::Message)]
+struct Fields {
+    #[prost(string, tag = "1")]
+    username: String,
+    #[prost(bytes = "vec", tag = "2")]
+    public_key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "3")]
+    cluster_id: Vec<u8>,
+    #[prost(string, repeated, tag = "4")]
+    managers: Vec<String>,
+    #[prost(bytes = "vec", repeated, tag = "5")]
+    fingerprints: Vec<Vec<u8>>,
+    #[prost(uint32, tag = "6")]
+    voters: u32,
+    #[prost(string, optional, tag = "7")]
+    code: Option<String>,
+}
+
+impl Invitation {
+    /// Returns name and key of the person who invites, as far as the link's source is trusted.
+    pub fn inviter(&self) -> &ContactLink {
+        &self.inviter
+    }
+
+    /// Returns one to eight addresses of managers, `host:port`.
+    pub fn managers(&self) -> &[String] {
+        &self.managers
+    }
+
+    /// Reads the link at the start of `symbols`.
+    fn read(symbols: &str) -> Option<Self> {
+        let decode = |bytes| {
+            BASE32_NOPAD.decode(symbols.as_bytes().get(..BASE32_NOPAD.encode_len(bytes))?).ok()
+        };
+        // Five bytes are the shortest whole group of base32.
+        let length = 2 + usize::from(u16::from_be_bytes(*decode(5)?.first_chunk()?));
+        let bytes = decode(length + CHECKSUM_BYTES)?;
+        let (content, checksum) = bytes.split_at_checked(length)?;
+        Sha256::digest(content).starts_with(checksum).then_some(())?;
+        Self::check(Fields::decode(&content[2..]).ok()?)
+    }
+
+    fn check(fields: Fields) -> Option<Self> {
+        let Fields { username, public_key, cluster_id, managers, fingerprints, voters, code } =
+            fields;
+        let counts = [managers.len(), fingerprints.len()];
+        let is_sound = counts.iter().all(|it| (1..=MAX_ENTRIES).contains(it))
+            && managers.iter().all(|it| is_address(it))
+            && code.as_ref().is_none_or(|it| it.len() <= MAX_ENTRY_BYTES);
+        let inviter = ContactLink {
+            username: Username::parse(&username).ok()?,
+            public_key: PublicKey::from_slice(&public_key).ok()?,
+            cluster_id: cluster_id.try_into().ok()?,
+        };
+        let fingerprints =
+            fingerprints.into_iter().map(|it| it.try_into().ok()).collect::<Option<_>>()?;
+        is_sound.then_some(Self { inviter, managers, fingerprints, voters, code: code.map(Secret) })
+    }
+
+    fn fields(&self) -> Fields {
+        Fields {
+            username: self.inviter.username.to_string(),
+            public_key: self.inviter.public_key.as_bytes().to_vec(),
+            cluster_id: self.inviter.cluster_id.to_vec(),
+            managers: self.managers.clone(),
+            fingerprints: self.fingerprints.iter().map(Vec::from).collect(),
+            voters: self.voters,
+            code: self.code.clone().map(|it| it.0),
+        }
+    }
+}
+
+impl fmt::Display for Invitation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&frame(&self.fields().encode_to_vec()))
+    }
+}
+
+impl FromStr for Invitation {
+    type Err = NotAnInvitation;
+
+    fn from_str(text: &str) -> Result<Self, NotAnInvitation> {
+        let symbols = symbols(text);
+        let marked = symbols.match_indices(MARK).map(|(at, _)| at + MARK.len());
+        // A double click selects a link without its prefix.
+        let mut places = marked.take(MAX_PLACES).chain([0]);
+        places.find_map(|at| Self::read(&symbols[at..])).ok_or(NotAnInvitation)
+    }
+}
+
+/// Returns the link with these encoded fields, which the limits keep far below 64 KiB.
+pub(crate) fn frame(fields: &[u8]) -> String {
+    let mut bytes = [&(fields.len() as u16).to_be_bytes(), fields].concat();
+    let checksum = Sha256::digest(&bytes);
+    bytes.extend(&checksum[..CHECKSUM_BYTES]);
+    format!("{PREFIX}{}", BASE32_NOPAD.encode(&bytes).to_ascii_lowercase())
+}
+
+/// Returns `true` for exactly `host:port`, which is harmless to show.
+pub(super) fn is_address(text: &str) -> bool {
+    let is_exact = |host: Host| host.port.is_some_and(|it| it > 0 && host.address(it) == text);
+    text.len() <= MAX_ENTRY_BYTES && Host::parse(text).is_some_and(is_exact)
+}
+
+/// Returns the letters and digits of a text in upper case, without escapes such as `%2F`.
+fn symbols(text: &str) -> String {
+    let (mut rest, mut found) = (&text.as_bytes()[..text.len().min(MAX_TEXT_BYTES)], String::new());
+    loop {
+        rest = match rest {
+            [] => return found,
+            [b'%', a, b, rest @ ..] if a.is_ascii_hexdigit() && b.is_ascii_hexdigit() => rest,
+            [byte, rest @ ..] => {
+                let symbol = char::from(byte.to_ascii_uppercase());
+                found.extend(symbol.is_ascii_alphanumeric().then_some(symbol));
+                rest
+            }
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Links are kept in mails: this text must always be read.
+    const GOLDEN: &str = include_str!("../../../../golden/invitation.txt").trim_ascii();
+
+    fn invitation() -> Invitation {
+        let key = ed25519_dalek::SigningKey::from_bytes(&[0; 32]).verifying_key();
+        Invitation {
+            inviter: ContactLink {
+                username: "alice".parse().unwrap(),
+                public_key: PublicKey::from_slice(key.as_bytes()).unwrap(),
+                cluster_id: [0xc1; 16],
+            },
+            managers: vec!["chat.example.org:8000".into(), "[2001:db8::1]:443".into()],
+            fingerprints: vec![[0xf1; 32]],
+            voters: 3,
+            code: Some(Secret("0123456789abcdef".repeat(2))),
+        }
+    }
+
+    #[test]
+    fn the_golden_link_is_written_and_read_and_its_code_is_not_logged() {
+        assert_eq!(invitation().to_string(), GOLDEN);
+        assert_eq!(GOLDEN.parse(), Ok(invitation()));
+        assert!(!format!("{:?}", invitation()).contains("0123456789"));
+    }
+
+    #[test]
+    fn a_link_is_found_as_people_paste_it() {
+        let lines = Vec::from_iter(GOLDEN.as_bytes().chunks(13).map(String::from_utf8_lossy));
+        let breaks = [" ", "\r\n", "\n> > ", "=\n", "-\n", "│\n│", "\u{200b}", "\u{ad}", "%0A"];
+        let others = [
+            format!("\u{feff} <{GOLDEN}>.\n"),
+            format!("“{GOLDEN}”"),
+            format!("[join me]({GOLDEN}/?source=chat)"),
+            format!("From `telegraph invite`, 100% mine: telegraph web {GOLDEN} see you"),
+            format!("{}… {GOLDEN}", &GOLDEN[..60]),
+            format!("https://{GOLDEN}"),
+            GOLDEN.repeat(2),
+            GOLDEN.to_uppercase(),
+            GOLDEN.replace(':', "://"),
+            GOLDEN.replace(':', "%3A").replace('/', "%2f"),
+            GOLDEN.replace(PREFIX, ""),
+        ];
+        for text in breaks.map(|it| lines.join(it)).into_iter().chain(others) {
+            assert_eq!(text.parse(), Ok(invitation()), "{text}");
+        }
+    }
+
+    #[test]
+    fn every_cut_and_every_lost_or_changed_character_is_noticed() {
+        for at in PREFIX.len()..GOLDEN.len() {
+            let (start, rest) = (&GOLDEN[..at], &GOLDEN[at + 1..]);
+            let other = if &GOLDEN[at..=at] == "a" { 'b' } else { 'a' };
+            for text in [start.into(), format!("{start}{rest}"), format!("{start}{other}{rest}")] {
+                assert_eq!(text.parse::<Invitation>(), Err(NotAnInvitation), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn fields_of_a_later_version_are_ignored() {
+        let (number, text) = (vec![14 << 3, 5], vec![(15 << 3) | 2, 2, b'h', b'i']);
+        let fields = [number, invitation().fields().encode_to_vec(), text].concat();
+        assert_eq!(frame(&fields).parse(), Ok(invitation()));
+    }
+
+    #[test]
+    fn a_right_checksum_does_not_excuse_wrong_fields() {
+        let changes: [fn(&mut Fields); 8] = [
+            |it| it.managers.clear(),
+            |it| it.managers = vec!["a:1".into(); MAX_ENTRIES + 1],
+            |it| it.managers[0] = "a:1/path".into(),
+            |it| it.managers[0] = "\na:1".into(),
+            |it| it.fingerprints.clear(),
+            |it| it.fingerprints[0].push(0),
+            |it| it.username = "\x1b[2J".into(),
+            |it| it.code = Some("0".repeat(MAX_ENTRY_BYTES + 1)),
+        ];
+        for change in changes {
+            let mut fields = invitation().fields();
+            change(&mut fields);
+            assert!(frame(&fields.encode_to_vec()).parse::<Invitation>().is_err(), "{fields:?}");
+        }
+    }
+}
