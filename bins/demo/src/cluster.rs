@@ -1,4 +1,4 @@
-//! The managers of the story.
+//! The managers and the relay of the story.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -8,7 +8,9 @@ use anyhow::{Result, bail};
 use raft_core::Config;
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, Role};
+use telegraph_relay::{Relay, RelayConfig, RelayKey};
 use telegraph_service::ManagerConfig;
+use telegraph_service::relays::Relays;
 use telegraph_service::testing::{Cluster, Plan};
 
 /// Duration without a heartbeat after which a user counts as offline. Short, so that the story need
@@ -48,6 +50,14 @@ pub(crate) async fn start(count: usize) -> Result<Cluster> {
     let cluster = Cluster::launch(plan).await?;
     std::fs::write(ca_file(&cluster), cluster.ca_pem())?;
     Ok(cluster)
+}
+
+/// Starts a relay, and lets the managers name it.
+pub(crate) fn start_relay(cluster: &mut Cluster) -> Result<Relay> {
+    let key = RelayKey::generate()?;
+    let relay = Relay::bind(RelayConfig::at((Ipv4Addr::LOCALHOST, 0).into()), &key)?;
+    cluster.set_relays(Relays::new(vec![relay.local_addr().to_string()], key)?);
+    Ok(relay)
 }
 
 /// Returns the path of the authority's certificate, for other programs.

@@ -32,7 +32,7 @@ async fn main() -> ExitCode {
 
 /// Runs the story and cleans up. Returns true if all checks succeeded.
 async fn perform(options: &Options, narrator: &mut Narrator) -> anyhow::Result<bool> {
-    let (report, mut cluster) = story::tell(narrator, options.managers).await?;
+    let (report, mut cluster, _relay) = story::tell(narrator, options.managers).await?;
     narrator.close(&report);
     if options.keep {
         // Install the signal handler before printing that the program can be interrupted.

@@ -51,6 +51,12 @@ impl Person {
         Ok(self.client.go_online(SocketAddr::from(([127, 0, 0, 1], 0)), None).await?)
     }
 
+    /// Goes online with an announced address at which no connection is accepted.
+    pub(crate) async fn go_behind(&self, router: SocketAddr) -> Result<()> {
+        self.client.go_online(SocketAddr::from(([127, 0, 0, 1], 0)), Some(router)).await?;
+        Ok(())
+    }
+
     /// Disconnects abruptly, like a broken connection. The managers notice when the lease expires.
     pub(crate) async fn vanish(&self) {
         self.client.halt().await;

@@ -1,10 +1,12 @@
 //! The steps of the story. Each step checks its claim before it is printed.
 
+use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use telegraph_relay::Relay;
 use telegraph_sdk::messaging::DeliveryStage;
-use telegraph_service::testing::Cluster;
+use telegraph_service::testing::{Cluster, reserve};
 
 use crate::cluster::{self, LEASE};
 use crate::narrator::Narrator;
@@ -14,21 +16,26 @@ use crate::report::Report;
 /// Time for which the story checks that a message does not arrive.
 const A_MOMENT: Duration = Duration::from_millis(700);
 
-/// Runs the story. Returns the report and the managers, which are still running.
-pub(crate) async fn tell(narrator: &mut Narrator, managers: usize) -> Result<(Report, Cluster)> {
+/// Runs the story. Returns the report, and the managers and the relay, which are still running.
+pub(crate) async fn tell(
+    narrator: &mut Narrator,
+    managers: usize,
+) -> Result<(Report, Cluster, Relay)> {
     let begin = Instant::now();
     let mut report = Report { managers, ..Report::default() };
     let mut cluster = form_cluster(narrator, &mut report).await?;
+    let relay = cluster::start_relay(&mut cluster)?;
     let (mut alice, mut bob) = people(narrator, &cluster).await?;
     talk(narrator, &mut alice, &bob).await?;
     away(narrator, &mut alice, &bob).await?;
     lose_the_leader(narrator, &mut report, &mut cluster, &mut alice, &mut bob).await?;
     come_back(narrator, &report, &mut cluster).await?;
+    behind_routers(narrator, &relay, &mut alice, &bob).await?;
     count(narrator, &mut report, &cluster, &[&alice, &bob]).await?;
     alice.go_offline().await?;
     bob.go_offline().await?;
     report.elapsed_ms = millis(begin.elapsed());
-    Ok((report, cluster))
+    Ok((report, cluster, relay))
 }
 
 async fn form_cluster(narrator: &mut Narrator, report: &mut Report) -> Result<Cluster> {
@@ -172,6 +179,34 @@ async fn come_back(narrator: &mut Narrator, report: &Report, cluster: &mut Clust
     narrator.done(&format!("all {} run again", word(report.managers)));
     cluster::digests(cluster).await?;
     narrator.done("all have applied the same changes");
+    Ok(())
+}
+
+async fn behind_routers(
+    narrator: &mut Narrator,
+    relay: &Relay,
+    alice: &mut Person,
+    bob: &Person,
+) -> Result<()> {
+    narrator.chapter("Behind routers");
+    narrator.explain("At home, neither can be reached. Both can reach a relay, which joins them.");
+    narrator.explain("It copies what they have encrypted for each other, and stores nothing.");
+    let router = reserve(Ipv4Addr::LOCALHOST, 0)?;
+    alice.go_behind(router.local_addr()?).await?;
+    bob.go_behind(router.local_addr()?).await?;
+    narrator.done("both now announce an address that lets no connection in");
+    let carried = || {
+        let page = relay.metrics();
+        page.lines()
+            .find_map(|it| it.strip_prefix("telegraph_relay_bytes_total ")?.parse::<u64>().ok())
+    };
+    let before = carried();
+    let id = alice.send(&bob.name, "are you at home?").await?;
+    alice.wait_for(id, DeliveryStage::Delivered).await?;
+    bob.read_all().await?;
+    alice.wait_for(id, DeliveryStage::Read).await?;
+    ensure!(carried() > before, "the relay has carried the message");
+    narrator.done("alice's message and bob's receipt went through the relay");
     Ok(())
 }
 

@@ -86,8 +86,8 @@ enum Command {
     },
     /// Show the state of all managers of a cluster.
     Status(status::StatusArgs),
-    /// Look for what often goes wrong: certificate, disk, ports, names, leader, distance, clocks
-    /// and limits. Takes the settings of `serve`, and works whether the manager runs or not.
+    /// Look for what often goes wrong: certificate, disk, ports, names, leader, distance, clocks,
+    /// limits and relays. Takes the settings of `serve`, and works whether the manager runs or not.
     Doctor {
         #[command(flatten)]
         target: Box<restore::TargetArgs>,

@@ -7,6 +7,8 @@ pub(crate) mod file;
 pub(crate) mod flags;
 pub(crate) mod list;
 pub(crate) mod members;
+pub(crate) mod relays;
+mod required;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -165,6 +167,15 @@ pub(crate) struct Settings {
     #[arg(long, env = "TELEGRAPH_REGISTRATION", value_name = "WHO")]
     #[serde(deserialize_with = "crate::settings::flags::word")]
     pub(crate) registration: Option<RegistrationPolicy>,
+    /// Address at which people reach a `telegraph-relay`; the port is 7443 unless given. Give all
+    /// managers the same. Repeatable; in the environment separated by commas, in the file a list
+    /// named `relays`.
+    #[arg(long = "relay", env = "TELEGRAPH_RELAYS", value_name = "HOST[:PORT]")]
+    #[arg(value_delimiter = ',')]
+    pub(crate) relays: Vec<String>,
+    /// The key that relays and managers share [default: relay.key beside --key].
+    #[arg(long, env = "TELEGRAPH_RELAY_KEY", value_name = "FILE")]
+    pub(crate) relay_key: Option<PathBuf>,
     /// Directory for backups, which this manager makes by itself.
     #[arg(long, env = "TELEGRAPH_BACKUP_DIR", value_name = "DIR")]
     pub(crate) backup_dir: Option<PathBuf>,
@@ -240,6 +251,8 @@ impl Settings {
             own_networks: or(self.own_networks, other.own_networks),
             attempts_per_network: self.attempts_per_network.or(other.attempts_per_network),
             registration: self.registration.or(other.registration),
+            relays: or(self.relays, other.relays),
+            relay_key: self.relay_key.or(other.relay_key),
             backup_dir: self.backup_dir.or(other.backup_dir),
             backup_every: self.backup_every.or(other.backup_every),
             backup_keep: self.backup_keep.or(other.backup_keep),
@@ -336,35 +349,6 @@ impl Settings {
         config.node.listen =
             self.raft_listen.or(listed(&own.address)).unwrap_or_else(|| everywhere(0));
         set(&mut config.rest_listen, self.rest_listen.or(listed(&own.service_address)));
-    }
-
-    /// Returns `true` if there are settings of a fixed list.
-    fn is_listed(&self) -> bool {
-        self.node_id.is_some() || !self.members.is_empty() || self.join_cluster.is_some()
-    }
-
-    /// Returns `true` if something leads to other managers.
-    fn finds(&self) -> bool {
-        self.discovery_dns.is_some()
-            || !self.discovery_hosts.is_empty()
-            || self.discovery_scan.is_some()
-    }
-
-    /// Returns the required flags that are missing.
-    fn missing(&self) -> Vec<&'static str> {
-        let (is_listed, finds) = (self.is_listed(), self.finds());
-        let is_alone = self.bootstrap_expect.is_none_or(|expect| expect < 2);
-        let needed = [
-            ("--node-id", !is_listed || self.node_id.is_some()),
-            ("--member", !is_listed || !self.members.is_empty()),
-            ("--bootstrap-expect", is_listed || self.bootstrap_expect.is_some()),
-            ("--discovery-dns, --discovery-host or --discovery-scan", is_alone || finds),
-            ("--data-dir", self.data_dir.is_some()),
-            ("--ca", self.ca.is_some()),
-            ("--cert", self.cert.is_some()),
-            ("--key", self.key.is_some()),
-        ];
-        needed.iter().filter(|(_, given)| !given).map(|(flag, _)| *flag).collect()
     }
 
     fn connections(&self) -> Limits {

@@ -17,6 +17,7 @@ pub(crate) mod group_commit;
 mod log_time;
 pub(crate) mod passwords;
 pub(crate) mod recovery;
+mod relays;
 pub(crate) mod sessions;
 pub(crate) mod token;
 
@@ -29,12 +30,14 @@ use ipnet::IpNet;
 use raft_core::{Node, ReadLevel};
 use raft_core_net::{Caller, Limits};
 use telegraph_proto::account::Username;
+use tokio::sync::watch;
 
 use crate::api::error::ApiError;
 use crate::api::group_commit::GroupCommit;
 use crate::api::passwords::{Password, PasswordCheck, PasswordHasher};
 use crate::clock::LogTimeEstimate;
 use crate::config::RegistrationPolicy;
+use crate::config::relays::Relays;
 use crate::limits::limiter::{AttemptKey, Limiter};
 use crate::presence::handle::PresenceHandle;
 use crate::telemetry::metrics::Metrics;
@@ -55,6 +58,7 @@ pub(crate) struct Api {
     /// Limit on attempts from one network, with any username.
     pub(crate) by_network: Limiter<IpNet>,
     pub(crate) registration: RegistrationPolicy,
+    pub(crate) relays: watch::Sender<Option<Relays>>,
     pub(crate) presence: PresenceHandle,
     /// Announcements of addresses, which all clients send at once after an outage.
     pub(crate) announcements: GroupCommit,

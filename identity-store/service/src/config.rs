@@ -1,5 +1,7 @@
 //! Configuration of a manager, with the reason for each default.
 
+pub mod relays;
+
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;

@@ -75,7 +75,7 @@ pub mod testing;
 
 pub use certs::tls::TlsError;
 pub use clock::unix_ms;
-pub use config::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy};
+pub use config::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy, relays};
 #[doc(hidden)]
 pub use deprecated::*;
 pub use edge::probe;

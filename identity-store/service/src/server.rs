@@ -6,6 +6,7 @@ mod departure;
 pub(crate) mod error;
 mod followers;
 mod formation;
+mod relays;
 mod start;
 pub(crate) mod tasks;
 
@@ -133,6 +134,7 @@ impl Manager {
             by_address: Limiter::new(config.network_limit.half()),
             by_network: Limiter::new(config.network_limit),
             registration: config.registration,
+            relays: watch::Sender::new(None),
             presence,
             metrics,
             deadline: config.consensus_deadline,

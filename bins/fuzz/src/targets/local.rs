@@ -93,3 +93,16 @@ pub(crate) fn text_seeds() -> Vec<Vec<u8>> {
     ];
     texts.map(Vec::from).to_vec()
 }
+
+pub(crate) fn invitation_run(bytes: &[u8]) -> bool {
+    client::invitation(bytes)
+}
+
+/// Returns a link, and the fields of another.
+pub(crate) fn invitation_seeds() -> Vec<Vec<u8>> {
+    let values: [&[u8]; 5] =
+        [BOB.name.as_bytes(), BOB.public_key.as_bytes(), &CLUSTER, b"example.org:8000", &[1; 32]];
+    let field = |(it, tag): (&[u8], u8)| [&[(tag << 3) | 2, it.len() as u8], it].concat();
+    let link = include_bytes!("../../../../peer-messaging/golden/invitation.txt");
+    vec![link.to_vec(), values.into_iter().zip(1..).flat_map(field).collect()]
+}

@@ -7,18 +7,24 @@ use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use telegraph_service::certs::rotation::RotationStep;
 use telegraph_service::certs::{self, Files};
+use telegraph_service::relays::create_key_if_missing;
 
 use crate::print;
+use crate::settings::relays::KEY_FILE;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CertsCommand {
     /// Create an authority and the managers' certificate: ca.pem, ca.key, manager.pem, manager.key.
+    /// Also creates relay.key, which only a cluster with relays needs.
     Init {
         #[command(flatten)]
         issue: IssueArgs,
-        /// Change nothing and succeed if managers have their files already.
+        /// Keep the files that managers have already, and succeed. Adds a missing relay.key.
         #[arg(long)]
         if_missing: bool,
+        /// The relays' key, if it is not `relay.key` in that directory.
+        #[arg(long, value_name = "FILE")]
+        relay_key: Option<PathBuf>,
     },
     /// Replace the managers' certificate with a new one, signed with the authority's key. It is
     /// valid for the names of the old one and those of --host. Running managers load it when it
@@ -71,7 +77,7 @@ pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
     let log = tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false);
     let _log = tracing::subscriber::set_default(log.with_writer(std::io::stderr).finish());
     match command {
-        CertsCommand::Init { issue, if_missing } => init(issue, if_missing),
+        CertsCommand::Init { issue, if_missing, relay_key } => init(issue, if_missing, relay_key),
         CertsCommand::Renew(IssueArgs { files, host }) => {
             let files = files.files();
             files.renew(&host)?;
@@ -116,7 +122,9 @@ pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
     }
 }
 
-fn init(args: IssueArgs, if_missing: bool) -> anyhow::Result<ExitCode> {
+fn init(args: IssueArgs, if_missing: bool, relay_key: Option<PathBuf>) -> anyhow::Result<ExitCode> {
+    let is_asked_for = relay_key.is_some() || !if_missing;
+    let relay_key = relay_key.unwrap_or_else(|| args.files.dir.join(KEY_FILE));
     let files = args.files.files();
     match if_missing {
         true => files.initialise_if_missing(&args.host)?,
@@ -127,6 +135,13 @@ fn init(args: IssueArgs, if_missing: bool) -> anyhow::Result<ExitCode> {
     print::line(&format!("{}  for nobody: keep it off the managers", files.ca_key.display()));
     print::line(&format!("{}  for managers", files.cert.display()));
     print::line(&format!("{}  for managers", files.key.display()));
+    let shown = relay_key.display();
+    match create_key_if_missing(&relay_key).with_context(|| format!("{shown} is not created")) {
+        Ok(()) => print::line(&format!("{shown}  for relays, and managers that name them")),
+        Err(error) if is_asked_for => return Err(error),
+        // A complete directory may be read-only.
+        Err(error) => print::warning(&format!("{error:#}. Only relays need it")),
+    }
     print::line(&format!("fingerprint {fingerprint}"));
     Ok(ExitCode::SUCCESS)
 }

@@ -67,7 +67,8 @@ fn print_settings(args: PrintArgs, given: &ArgMatches) -> Result<(), SettingsErr
         false => print::table(&rows),
     }
     serve::prepare_telemetry(&settings)?;
-    settings.configure().map(drop)
+    settings.clone().configure()?;
+    settings.read_relays().map(drop)
 }
 
 /// Returns a value of the file as it would be written on the command line.

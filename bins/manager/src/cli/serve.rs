@@ -133,16 +133,15 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
     };
     let stop_wait = settings.stop_wait.map_or(STOP_WAIT, |DurationFlag(time)| time);
     let needs_discovery = settings.discovery_listen.is_some();
-    let config = match &development {
-        Some(development) => development.settings(settings).configure()?,
-        None => settings.configure()?,
-    };
+    let settings = development.as_ref().map_or(settings.clone(), |it| it.settings(settings));
+    let (config, relays) = (settings.clone().configure()?, settings.read_relays()?);
     let listed: Vec<u64> = config.node.members.iter().map(|member| member.id).collect();
     let (manager, failed) = loop {
         let manager = tokio::select! {
             bound = Box::pin(bind(config.clone(), needs_discovery)) => bound?,
             () = signals.stop() => abandon_start(&config, development),
         };
+        relays.iter().for_each(|relays| manager.set_relays(relays.clone()));
         if let Some(development) = &development {
             development.print_instructions(&manager);
         }

@@ -146,7 +146,7 @@ pub(crate) fn specific_cases(route: &Route, users: &TestUsers) -> Vec<Case> {
             at_path("no id", "/sessions/1", ProblemKind::Malformed),
         ],
         ("DELETE", "/heartbeat")
-        | ("POST", "/logout" | "/sessions/revoke-others")
+        | ("POST", "/logout" | "/relays" | "/sessions/revoke-others")
         | (
             "GET",
             "/account" | "/sessions" | "/cluster" | "/livez" | "/readyz" | "/metrics"

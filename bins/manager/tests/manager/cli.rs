@@ -5,6 +5,7 @@ mod assembling;
 mod diagnosing;
 mod fleet;
 mod operating;
+mod relays;
 mod starting;
 
 use std::io::{BufRead, BufReader};

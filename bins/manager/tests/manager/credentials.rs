@@ -72,7 +72,7 @@ fn with_another_users_token(route: &Route) -> &'static str {
         ("GET", "/users/{username}" | "/accounts/{account_id}" | "/peers")
         | ("GET", "/account" | "/sessions")
         | ("DELETE", "/heartbeat")
-        | ("POST", "/logout" | "/sessions/revoke-others") => "",
+        | ("POST", "/logout" | "/relays" | "/sessions/revoke-others") => "",
         (method, path) => panic!("{method} {path} is missing from this table"),
     }
 }

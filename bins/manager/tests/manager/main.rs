@@ -14,6 +14,7 @@ mod harness;
 mod log_time;
 mod observed;
 mod presence;
+mod relays;
 mod repeated;
 mod resource_limits;
 mod rest;

@@ -15,6 +15,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::api::error::ApiError;
 use crate::certs;
+use crate::config::RegistrationPolicy;
 use crate::edge::connection::{Connection, Purpose};
 use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
@@ -126,10 +127,18 @@ pub(crate) fn is_ready(edge: &Edge) -> bool {
     checks(edge).iter().all(|check| check.is_met)
 }
 
+/// Reply to `GET /cluster`. The released `rest::Cluster` takes no further field.
+#[derive(serde::Serialize)]
+pub(super) struct Described {
+    #[serde(flatten)]
+    cluster: rest::Cluster,
+    registration: &'static str,
+}
+
 pub(super) async fn cluster(
     State(edge): State<Edge>,
     Extension(connection): Extension<Arc<Connection>>,
-) -> HandlerResult<rest::Cluster> {
+) -> HandlerResult<Described> {
     let shows_version =
         edge.limits.operations.is_none() || connection.purpose == Purpose::Operations;
     let status = edge.api.node.status();
@@ -140,7 +149,7 @@ pub(super) async fn cluster(
         let detail = "this manager does not belong to a cluster yet";
         return Err(Failure::new(ProblemKind::NoLeader, detail));
     }
-    success(rest::Cluster {
+    let cluster = rest::Cluster {
         // Clients sign for this id, because it stays the same when the managers are restored from a
         // backup.
         cluster_id: edge.api.node.lineage_id().to_string(),
@@ -153,7 +162,13 @@ pub(super) async fn cluster(
         authorities: edge.api.node.watch_tls().borrow().as_ref().map_or_else(String::new, |tls| {
             certs::certificates_in(&String::from_utf8_lossy(&tls.ca_pem))
         }),
-    })
+    };
+    let registration = match edge.api.registration {
+        RegistrationPolicy::Open => "open",
+        RegistrationPolicy::Invite => "invite",
+        RegistrationPolicy::Closed => "closed",
+    };
+    success(Described { cluster, registration })
 }
 
 pub(super) async fn metrics(State(edge): State<Edge>) -> Result<Response, Failure> {

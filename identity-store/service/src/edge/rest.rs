@@ -232,6 +232,20 @@ pub(super) async fn delete_account(
     success(language.choose("account deleted", "cuenta eliminada"))
 }
 
+pub(super) async fn relays(
+    State(edge): State<Edge>,
+    ConnectInfo(from): RemoteAddress,
+    Authenticated(user): Authenticated,
+) -> HandlerResult<rest::Relays> {
+    let mut reply = rest::Relays::default();
+    reply.seen_ip = Some(from.ip().to_canonical());
+    if let Some((relays, pass)) = edge.api.issue_pass(&user)? {
+        reply.public_key = rest::Base64(relays.key.public_key().as_bytes().to_vec());
+        (reply.addresses, reply.pass) = (relays.addresses, rest::Base64(pass));
+    }
+    success(reply)
+}
+
 pub(super) async fn sessions(
     State(edge): State<Edge>,
     Authenticated(user): Authenticated,

@@ -150,6 +150,17 @@ const ROUTES: &[Route] = &[
         handler: || put(rest::reconnect),
     },
     Route {
+        method: "POST",
+        path: "/relays",
+        access: Session,
+        summary: "The relays, their key, and a pass with which the caller may use them for a week.",
+        request: None,
+        query: &[],
+        reply: "Relays",
+        specific_problems: &[],
+        handler: || post(rest::relays),
+    },
+    Route {
         method: "GET",
         path: "/account",
         access: Session,

@@ -44,12 +44,19 @@ pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map
     let mut written = settings.for_serialize().into_generator();
     written.subschema_for::<(rest::Registered, rest::LoggedIn, rest::Peers, rest::Heartbeat)>();
     written.subschema_for::<(rest::RecoveryKey, rest::Session, rest::Cluster, rest::Problem)>();
+    written.subschema_for::<rest::Relays>();
     let mut schemas = read.take_definitions(false);
     schemas.extend(written.take_definitions(false));
     let objects = schemas.values_mut().filter_map(|it| it["properties"].as_object_mut());
     objects.flatten().for_each(|(name, field)| complete(name, field));
+    schemas["Cluster"]["properties"]["registration"] = json!({
+        "enum": ["open", "invite", "closed"],
+        "description": "Callers who can register at this manager.",
+    });
     // Only older managers leave it out.
     schemas["Heartbeat"]["properties"]["address_sequence"]["type"] = "integer".into();
+    // Empty without relays.
+    schemas["Relays"]["properties"]["public_key"]["minLength"] = 0.into();
     schemas
 }
 
@@ -110,7 +117,7 @@ impl ValueFormat {
             "public_key" => Self::Key,
             "sealed_by_password" | "sealed_by_recovery_code" => Self::SealedKey,
             "statement" | "address_statement" | "register_statement" => Self::Statement,
-            "ip" => Self::Ip,
+            "ip" | "seen_ip" => Self::Ip,
             "port" => Self::Port,
             "token" => Self::Token,
             "last_seen" => Self::Time,

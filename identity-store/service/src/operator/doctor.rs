@@ -2,6 +2,7 @@
 
 pub mod finding;
 mod network;
+pub mod relays;
 mod running;
 
 use std::fs::DirEntry;

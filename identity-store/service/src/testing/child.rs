@@ -91,9 +91,10 @@ pub fn built(binary: &str) -> PathBuf {
     let directory = test.parent().and_then(Path::parent).expect("target/PROFILE/deps/TEST");
     BUILT.get_or_init(|| {
         let missing = |name: &str| !directory.join(name).exists();
-        if missing("telegraph-manager") || missing("telegraph") {
+        if missing("telegraph-manager") || missing("telegraph") || missing("telegraph-relay") {
             let status = Command::new(env!("CARGO"))
                 .args(["build", "-p", "telegraph-manager", "-p", "telegraph-client"])
+                .args(["-p", "telegraph-relay-program"])
                 .status();
             assert!(status.is_ok_and(|status| status.success()), "the programs build");
         }

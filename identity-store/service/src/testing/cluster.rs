@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use raft_core::membership::Role;
 use tokio::task::JoinSet;
 
+use crate::config::relays::Relays;
 use crate::server::Manager;
 use crate::testing::plan::Plan;
 
@@ -21,6 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 pub struct Cluster {
     running: BTreeMap<usize, Manager>,
     plan: Plan,
+    relays: Option<Relays>,
 }
 
 impl Cluster {
@@ -36,9 +38,15 @@ impl Cluster {
 
     #[doc(hidden)]
     pub async fn launch(plan: Plan) -> Result<Self> {
-        let mut cluster = Self { running: BTreeMap::new(), plan };
+        let mut cluster = Self { running: BTreeMap::new(), plan, relays: None };
         cluster.restart().await?;
         Ok(cluster)
+    }
+
+    /// Lets all managers name these relays, also after a restart.
+    pub fn set_relays(&mut self, relays: Relays) {
+        self.running().for_each(|manager| manager.set_relays(relays.clone()));
+        self.relays = Some(relays);
     }
 
     /// Returns the managers' addresses for clients.
@@ -87,7 +95,8 @@ impl Cluster {
     pub async fn restart(&mut self) -> Result<()> {
         for (number, config) in (1..).zip(&self.plan.configs) {
             if let Entry::Vacant(stopped) = self.running.entry(number) {
-                stopped.insert(Box::pin(Manager::bind(config.clone())).await?);
+                let manager = stopped.insert(Box::pin(Manager::bind(config.clone())).await?);
+                self.relays.iter().for_each(|relays| manager.set_relays(relays.clone()));
             }
         }
         Ok(())

@@ -7,6 +7,7 @@ use std::process::Output;
 use std::time::Duration;
 
 use crate::certs::Files;
+use crate::config::relays::create_key_if_missing;
 use crate::testing::child::run;
 use crate::testing::files::text;
 use crate::testing::network::free_address;
@@ -57,6 +58,7 @@ impl System {
     /// Makes the certificates for managers at these ports, and no processes.
     pub fn at(root: &Path, ports: Vec<Ports>) -> Self {
         Files::of(&root.join("certs")).initialise(&[]).expect("the certificates are made");
+        create_key_if_missing(&root.join("certs/relay.key")).expect("the key is made");
         Self { root: root.to_owned(), ports, ..Self::default() }
     }
 

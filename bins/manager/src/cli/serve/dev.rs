@@ -6,6 +6,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use telegraph_service::certs::{self, CertificateError, Files};
+use telegraph_service::relays::create_key_if_missing;
 use telegraph_service::{ConfigError, Manager};
 
 use crate::print;
@@ -13,6 +14,7 @@ use crate::settings::Settings;
 use crate::settings::file::SettingsError;
 use crate::settings::flags::DiscoveryListen;
 use crate::settings::members::MemberFlag;
+use crate::settings::relays::KEY_FILE;
 
 const LOG: &str = "telegraph_manager::cli::dev";
 
@@ -42,6 +44,10 @@ impl Development {
         match files.initialise(&[]) {
             Err(CertificateError::Exists(_)) => {}
             made => made?,
+        }
+        if !settings.relays.is_empty() {
+            let key = certificates.join(KEY_FILE);
+            create_key_if_missing(&key).map_err(|source| read_error(&key, source))?;
         }
         let fingerprint = certs::fingerprint(&files.read()?.ca_pem)?;
         let loopback = SocketAddr::from((Ipv4Addr::LOCALHOST, 8000));
