@@ -62,6 +62,11 @@ stage_full_disks() {
   unshare --mount cargo test --locked --test client --test manager -- --ignored a_full_disk
 }
 
+stage_idle_lines() {
+  need_compiler
+  cargo test --locked --test relay -- --ignored
+}
+
 stage_port_mapping() {
   need_compiler
   need_namespaces
@@ -70,6 +75,16 @@ stage_port_mapping() {
   unpack miniupnpd-nftables
   MINIUPNPD=$tools/miniupnpd-nftables/usr/sbin/miniupnpd \
     cargo test --locked --test client -- --ignored port_mapping::
+}
+
+# People behind routers and firewalls, with and without a relay.
+stage_nat() {
+  need_compiler
+  need_namespaces
+  need ip iproute2
+  need nft nftables
+  cargo build --locked --bins --test programs
+  cargo test --locked --test programs -- --ignored reach::matrix:: reach::faults::
 }
 
 # The real programs, on disks that lose what was not synced. Broken syncs have to be found.
@@ -99,6 +114,8 @@ stage_api_fuzzing() {
 
 stage_browser() {
   need_compiler
+  need_namespaces
+  need ip iproute2
   need chromedriver chromium chromium-driver fonts-dejavu-core fonts-noto-color-emoji
   python3 -m pip --version >/dev/null || install_packages python3-pip || missing "pip, for axe-core"
   bins/demo/tests/faces.sh
@@ -118,7 +135,7 @@ stage_containers() {
   need_compiler
   docker info >/dev/null 2>&1 || missing "a Docker engine"
   # Builds the programs as the tests do.
-  cargo test --locked --no-run --test client --test manager
+  cargo test --locked --no-run --test client --test manager --test relay
   timeout --kill-after 60 900 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
 }
 

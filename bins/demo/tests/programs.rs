@@ -24,5 +24,7 @@ mod kills;
 mod nemesis;
 #[path = "power_loss/suite.rs"]
 mod power_loss;
+#[path = "reach/suite.rs"]
+mod reach;
 #[path = "story/walkthrough.rs"]
 mod walkthrough;
