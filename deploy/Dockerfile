@@ -1,4 +1,4 @@
-# Images of both programs. build-image.sh puts the files together and builds the two targets.
+# Images of the programs. build-image.sh puts the files together and builds each target.
 # There is no shell in them, no package and no other user.
 
 FROM scratch AS manager
@@ -32,3 +32,15 @@ ENTRYPOINT ["/telegraph"]
 CMD ["run"]
 LABEL org.opencontainers.image.title="telegraph" \
   org.opencontainers.image.description="Client of Telegraph"
+
+FROM scratch AS relay
+COPY relay/ /
+USER 65532:65532
+ENV TELEGRAPH_RELAY_KEY=/run/secrets/relay.key TELEGRAPH_LOG_FORMAT=json
+EXPOSE 7443
+STOPSIGNAL SIGTERM
+HEALTHCHECK --interval=5s --timeout=6s --retries=5 CMD ["/telegraph-relay", "health"]
+ENTRYPOINT ["/telegraph-relay"]
+CMD ["serve"]
+LABEL org.opencontainers.image.title="telegraph-relay" \
+  org.opencontainers.image.description="Relay of Telegraph"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the images `telegraph-manager` and `telegraph`. No registry is needed.
+# Builds the images `telegraph-manager`, `telegraph` and `telegraph-relay`. No registry is needed.
 #
 #   deploy/build-image.sh                    as they are shipped; takes about 15 minutes on 2 cores
 #   deploy/build-image.sh --profile release  optimised less, in two thirds of the time
@@ -27,9 +27,9 @@ done
 
 context=$(mktemp -d)
 trap 'rm -rf "$context"' EXIT
-mkdir "$context"/{manager,client}
+mkdir "$context"/{manager,client,relay}
 # A new volume takes owner and mode from the directory in the image.
-install -d -m 700 "$context"/owned-by-manager/{data,certs,backups} "$context/owned-by-client/profile"
+install -d -m 700 "$context"/owned-by-manager/{data,certs,backups,relay} "$context/owned-by-client/profile"
 
 if [[ -z $programs && -z $profile ]]; then
   docker build --quiet --file deploy/Dockerfile.source --tag telegraph-source .
@@ -74,8 +74,16 @@ list_components() {
 list_components manager telegraph-manager
 list_components client telegraph-client
 
+images=(manager:telegraph-manager client:telegraph)
+# The programs of earlier releases have no relay.
+if [[ -e $programs/telegraph-relay ]]; then
+  pack relay telegraph-relay
+  list_components relay telegraph-relay-program
+  images+=(relay:telegraph-relay)
+fi
+
 revision=$(git rev-parse HEAD 2>/dev/null || echo unknown)
-for image in manager:telegraph-manager client:telegraph; do
+for image in "${images[@]}"; do
   tags=()
   for name in ${tag:-$version latest}; do tags+=(--tag "${image#*:}:$name"); done
   quietly docker build --file deploy/Dockerfile --target "${image%:*}" "${tags[@]}" \
@@ -84,6 +92,6 @@ for image in manager:telegraph-manager client:telegraph; do
 done
 name=${tag:-latest}
 docker image ls --format '{{.Repository}}:{{.Tag}}  {{.Size}}' |
-  grep -E "^telegraph(-manager)?:$name " | sort
+  grep -E "^telegraph(-manager|-relay)?:$name " | sort
 
 [[ -n $is_quick ]] || deploy/measure-image.sh "telegraph-manager:$name"

@@ -14,6 +14,8 @@ image=telegraph-manager:${TELEGRAPH_TAG:-latest} client_image=telegraph:${TELEGR
 stack=$TELEGRAPH_STACK
 of_stack="label=com.docker.stack.namespace=$stack"
 people="label=org.telegraph.people=$stack"
+# shellcheck source=deploy/relay.sh
+source "$deploy/relay.sh"
 
 step() { printf '\e[1m── %s\e[0m\n' "$1"; }
 
@@ -75,7 +77,7 @@ current_image() {
 recall_settings() {
   local name
   mkdir -p "$created/settings"
-  for name in TELEGRAPH_{MAX_ROUND_TRIP,DEAD_AFTER,MEMORY,BACKUPS,BACKUP_EVERY,PUBLIC_PORT}; do
+  for name in TELEGRAPH_{MAX_ROUND_TRIP,DEAD_AFTER,MEMORY,BACKUPS,BACKUP_EVERY,PUBLIC_PORT,RELAY_ADDRESS}; do
     [[ ! -v $name ]] || echo "${!name}" >"$created/settings/$name"
     [[ ! -e $created/settings/$name ]] || export "$name=$(<"$created/settings/$name")"
   done
@@ -95,9 +97,17 @@ deploy() {
       quietly docker service update --detach=false --no-resolve-image --image "$new" "${stack}_$service" || return 1
   done < <(docker service ls --filter "$of_stack" --format '{{.Name}} {{.Replicas}}')
   files=$(cat "$TELEGRAPH_CERTS"/{ca.pem,manager.pem,manager.key} | sha256sum)
-  # Secrets cannot be changed, so that their names follow their contents.
-  (recall_settings && TELEGRAPH_TLS_VERSION=${files:0:12} TELEGRAPH_MANAGER_IMAGE=$new \
-    quietly docker stack deploy --resolve-image never --compose-file "$1" "$stack")
+  (
+    recall_settings || exit
+    local parts=(--compose-file "$1")
+    if [[ -n ${TELEGRAPH_RELAY_ADDRESS:-} ]]; then
+      naming_relay "$1" >"$created/naming-relay.yml"
+      parts+=(--compose-file "$created/naming-relay.yml")
+    fi
+    # Secrets cannot be changed, so that their names follow their contents.
+    TELEGRAPH_TLS_VERSION=${files:0:12} TELEGRAPH_MANAGER_IMAGE=$new \
+      quietly docker stack deploy --resolve-image never "${parts[@]}" "$stack"
+  )
 }
 
 # Starts a manager for people outside on each host. The cluster must exist, so that they get no vote.
@@ -139,8 +149,8 @@ stopped_manager() {
   while read -r setting; do
     [[ -z $setting ]] || settings+=(--env "$setting")
   done < <(docker service inspect --format '{{range .Spec.TaskTemplate.ContainerSpec.Env}}{{println .}}{{end}}' "$service")
-  for file in ca.pem manager.pem manager.key; do
-    settings+=(--volume "$TELEGRAPH_CERTS/$file:/run/secrets/$file:ro")
+  for file in ca.pem manager.pem manager.key relay.key; do
+    [[ ! -e $TELEGRAPH_CERTS/$file ]] || settings+=(--volume "$TELEGRAPH_CERTS/$file:/run/secrets/$file:ro")
   done
   settings+=(--volume "$(docker service inspect --format \
     '{{range .Spec.TaskTemplate.ContainerSpec.Mounts}}{{if eq .Target "/backups"}}{{.Source}}:{{end}}{{end}}' "$service")/backups")
@@ -220,6 +230,7 @@ is_settled() {
 take_down() {
   remove container "$people" --all
   remove volume "$people"
+  wait_until "the relay to go" remove_relay
   wait_until "the managers and their network to go" remove_stack
   remove volume "$of_stack"
   # Others may use the Swarm by now.

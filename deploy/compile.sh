@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compiles both programs as static executables, which need nothing else in an image. Prints the
+# Compiles the programs as static executables, which need nothing else in an image. Prints the
 # directory in which they are. Called by build-image.sh and Dockerfile.source.
 #
 #   deploy/compile.sh [PROFILE]     `dist`, the default, optimises them as a whole
@@ -17,5 +17,5 @@ if printf '2.36\n%s\n' "$(getconf GNU_LIBC_VERSION | cut -d' ' -f2)" | sort --ve
 fi
 # With a target, the flags are for the programs alone and not for what only runs during the build.
 RUSTFLAGS="-C target-feature=+crt-static$smaller" cargo build --locked --profile "$profile" --target "$target" \
-  --package telegraph-manager --package telegraph-client --bins >&2
+  --package telegraph-manager --package telegraph-client --package telegraph-relay-program --bins >&2
 echo "${CARGO_TARGET_DIR:-$PWD/target}/$target/${profile/#dev/debug}"

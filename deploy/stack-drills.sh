@@ -127,3 +127,33 @@ drill_published() {
   delete_data public-1
   echo "two people outside of the overlay registered at port $port, and talked"
 }
+
+# Prints this host's address in one of Docker's networks.
+gateway_of() { docker network inspect --format '{{(index .IPAM.Config 0).Gateway}}' "$1"; }
+
+drill_relay() {
+  local address
+  address=$(gateway_of docker_gwbridge):17443
+  "$deploy/up.sh" --no-people --relay "$address"
+  # A call without the option keeps the relay.
+  "$deploy/up.sh" --no-people
+  wait_until "the managers to name it" says "$address accepts" manager doctor
+  bring_online "relayed-$RANDOM"
+  wait_until "a line" has_line
+  "$deploy/up.sh" --no-people --relay off
+  is_empty service "$of_relay"
+  echo "one option starts a relay, at which a new person can be called, and removes it"
+}
+
+has_line() { [[ $(relay metrics) == *$'\n'"telegraph_relay_lines "[1-9]* ]]; }
+
+drill_compose_relay() {
+  compose version >/dev/null 2>&1 || { echo "not tested: there is no Docker Compose here"; return; }
+  local file=(--file "$deploy/compose-relay.yml")
+  TELEGRAPH_RELAYS=$(gateway_of docker_gwbridge):17444
+  export TELEGRAPH_RELAYS TELEGRAPH_RELAY_PORT=17444
+  trap 'quietly compose --file "$deploy/compose-relay.yml" down --volumes --timeout 0' EXIT
+  compose "${file[@]}" up --detach
+  wait_until "the relay" says "17444 accepts" compose "${file[@]}" exec -T manager-1 /telegraph-manager doctor
+  echo "a second file adds a relay that accepts the managers' passes"
+}

@@ -50,7 +50,7 @@ clean_up() {
     unset DOCKER_HOST
   fi
   take_down
-  [[ -z ${programs:-} ]] || docker image rm "$image" "$client_image"
+  [[ -z ${programs:-} ]] || docker image rm "$image" "$client_image" "$relay_image"
   docker image rm telegraph-manager:other
 }
 trap 'clean_up >/dev/null 2>&1' EXIT

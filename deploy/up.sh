@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Brings up five managers in Docker Swarm, and two people who talk to each other.
 #
-#   deploy/up.sh [--stack FILE] [--no-people] [--publish PORT]
+#   deploy/up.sh [--stack FILE] [--no-people] [--publish PORT] [--relay HOST[:PORT]|off]
 #
 # Creates what is missing: a Swarm, the images, a certificate authority. If there are several hosts,
 # first join them, give them zones (docs/deploy.md), and choose a stack file for them. `deploy/down.sh`
 # removes everything again. --publish opens that TCP port of every host to people outside.
+# --relay runs a relay for people behind routers on this host, which they know as HOST (port 7443).
 set -euo pipefail
 source "$(dirname "$0")/common.sh"
 
@@ -24,12 +25,22 @@ while (($#)); do
       export TELEGRAPH_PUBLIC_PORT=$port TELEGRAPH_DEAD_AFTER=${TELEGRAPH_DEAD_AFTER:-365d}
       shift
       ;;
-    *) sed -n '2,8s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+    --relay)
+      if [[ ${2:-} == off ]]; then
+        export TELEGRAPH_RELAY_ADDRESS=''
+      else
+        TELEGRAPH_RELAY_ADDRESS=$(relay_address "${2:-}") || exit 2
+        export TELEGRAPH_RELAY_ADDRESS
+      fi
+      shift
+      ;;
+    *) sed -n '2,9s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
   esac
   shift
 done
 
 prepare
+deploy_relay
 step "five managers"
 deploy "$stack_file"
 wait_until "all managers to run this version" is_settled
