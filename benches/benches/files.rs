@@ -12,10 +12,8 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
-use peer_messaging::content::{Attachment, FileOffer, NewMessage};
-use peer_messaging::file::{FileAction, TransferState};
-use peer_messaging::{DeliveryStage, MessageId};
+use anyhow::{Result, ensure};
+use peer_messaging::file::FileAction;
 use telegraph_benches::{Bound, Person, Summary, Town};
 use telegraph_service::testing::{Child, free_port};
 use tokio::time::sleep;
@@ -51,12 +49,12 @@ async fn main() -> Result<()> {
         settle(&[&alice, &bob]).await?;
         scp.extend(sshd.as_ref().map(|sshd| sshd.copy(&source)).transpose()?);
         settle(&[]).await?;
-        let (whole, accepted) = transfer(&alice, &bob, &source).await?;
+        let (whole, accepted) = alice.transfer(&bob, &source).await?;
         ours.push(whole);
         wire.push(accepted);
         settle(&[&alice, &bob]).await?;
         let ((took, _), delays) =
-            chat(&alice, &bob, Box::pin(transfer(&alice, &bob, &source))).await?;
+            chat(&alice, &bob, Box::pin(alice.transfer(&bob, &source))).await?;
         shared.push(took);
         busy.extend(delays);
         quiet.extend(
@@ -104,30 +102,6 @@ async fn main() -> Result<()> {
     Ok(summary.finish()?)
 }
 
-/// Returns the time of the whole transfer, and the part of it after the acceptance.
-async fn transfer(from: &Person, to: &Person, source: &Path) -> Result<(Duration, Duration)> {
-    let (began, id, messenger, file) =
-        (Instant::now(), MessageId::generate(), from.messenger.clone(), File::open(source)?);
-    let size_bytes = file.metadata()?.len();
-    let sealed =
-        tokio::task::spawn_blocking(move || messenger.seal_file(file, size_bytes)).await??;
-    let attachment =
-        Some(Attachment::File(FileOffer { name: "source".into(), ..FileOffer::default() }));
-    from.messenger
-        .send_file(id, &to.name, NewMessage { attachment, ..NewMessage::default() }, sealed)
-        .await?;
-    delivered(from, id).await?;
-    let (accepted, number) = (Instant::now(), to.messenger.message_by_id(id).await?.number);
-    to.messenger.act_on_file(number, FileAction::Start).await?;
-    loop {
-        match to.messenger.message(number).await?.transfer.context("no offer")?.state {
-            TransferState::Complete => return Ok((began.elapsed(), accepted.elapsed())),
-            TransferState::Waiting | TransferState::Transferring => sleep(CHAT_PAUSE).await,
-            other => anyhow::bail!("the file is {other:?}"),
-        }
-    }
-}
-
 /// Sends messages as long as `work` takes. Returns its result, and the time of each to its receipt.
 async fn chat<T>(
     from: &Person,
@@ -138,7 +112,7 @@ async fn chat<T>(
     let talk = async {
         while !is_over.get() {
             let began = Instant::now();
-            delivered(from, from.messenger.compose(&to.name, "how far is it?".into()).await?)
+            from.delivered(from.messenger.compose(&to.name, "how far is it?".into()).await?)
                 .await?;
             delays.push(began.elapsed());
             sleep(CHAT_PAUSE).await;
@@ -147,13 +121,6 @@ async fn chat<T>(
     };
     let (result, ()) = tokio::try_join!(async { work.await.inspect(|_| is_over.set(true)) }, talk)?;
     Ok((result, delays))
-}
-
-async fn delivered(from: &Person, id: MessageId) -> Result<()> {
-    let stage =
-        from.messenger.wait_for(id, DeliveryStage::Delivered, Duration::from_secs(30)).await?;
-    ensure!(stage >= DeliveryStage::Delivered, "a message is {stage:?}");
-    Ok(())
 }
 
 /// Removes the files of the last turn, and lets the disk come to rest.

@@ -9,6 +9,7 @@
 //! | `! STEP` | a command that must fail |
 //! | `STEP => TEXT` | a command that is repeated until its JSON contains the text |
 //! | `alice online`, `alice offline`, `alice killed` | `telegraph run --peek`, SIGTERM, SIGKILL |
+//! | `alice unreachable` | like `online`, but the announced address has no listener |
 //!
 //! `~/` is the directory of the site, and `#word` the newest message that contains the word. The
 //! profile `alice/laptop` is another device with the password of `alice`.
@@ -70,7 +71,8 @@ impl Site {
                 continue;
             }
             match step.split_once(' ').unwrap() {
-                (name, "online") => self.bring_online(name),
+                (name, "online") => self.bring_online(name, true),
+                (name, "unreachable") => self.bring_online(name, false),
                 (name, "offline") => {
                     assert!(self.online.remove(name).unwrap().terminate().success(), "{step}");
                 }
@@ -120,10 +122,14 @@ impl Site {
         json!({ "status": status, "content": reply[if status < 400 { "message" } else { "type" }] })
     }
 
-    fn bring_online(&mut self, name: &str) {
+    fn bring_online(&mut self, name: &str, is_reachable: bool) {
         let mut arguments = self.arguments(name);
-        let address = free_address().to_string();
-        arguments.extend(["run", "--peek", "--listen", &address].map(String::from));
+        let mut address = free_address();
+        arguments.extend(["run", "--peek", "--listen", &address.to_string()].map(String::from));
+        if !is_reachable {
+            address.set_ip([127, 0, 0, 2].into());
+            arguments.push(format!("--advertise={address}"));
+        }
         let program = self.programs_of(name).path("telegraph");
         let profile = name.replace('/', "-");
         let mut process = Process::new(&program, arguments, self.system.log(&profile));
