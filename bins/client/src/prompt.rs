@@ -181,7 +181,8 @@ impl Prompt {
         let mut health = self.messenger.store_health();
         let mut journal =
             subscription::updates(self.messenger.clone(), self.messenger.last_cursor());
-        let (mut ways, mut ways_due) = (Ways::default(), Instant::now());
+        // The first attempt can fail before the pass for the relays has come.
+        let (mut ways, mut ways_due) = (Ways::default(), Instant::now() + ways::INTERVAL);
         for conversation in self.messenger.conversations().await? {
             self.requests.update(&conversation);
             if conversation.pending > 0 {
