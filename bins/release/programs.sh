@@ -5,6 +5,7 @@
 declare -A programs=(
   [telegraph]=bins/client
   [telegraph-manager]=bins/manager
+  [telegraph-relay]=bins/relay
 )
 
 # Prints a text from a crate's manifest, or else from that of the workspace.

@@ -12,7 +12,7 @@ struct Named {
 
 const EVERYWHERE: &[&str] = &[""];
 
-const NAMED: [Named; 9] = [
+const NAMED: [Named; 10] = [
     Named {
         words: &["target_os", "target_vendor"],
         below: &["bins/", "identity-store/", "peer-messaging/", "proto/", "raft-core/"],
@@ -36,6 +36,12 @@ const NAMED: [Named; 9] = [
             "raft-core/sim/src/system.rs",
         ],
         why: "these crates also build for Windows",
+    },
+    Named {
+        words: &["dial", "connect", "resolve", "UdpSocket", "fs"],
+        below: &["peer-messaging/relay/src/"],
+        allowed: &["peer-messaging/relay/src/tests"],
+        why: "a relay calls no address, and stores nothing",
     },
     Named {
         words: &["unsafe"],

@@ -134,10 +134,8 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
     let stop_wait = settings.stop_wait.map_or(STOP_WAIT, |DurationFlag(time)| time);
     let leader_priority = settings.leader_priority.unwrap_or(0);
     let needs_discovery = settings.discovery_listen.is_some();
-    let config = match &development {
-        Some(development) => development.settings(settings).configure()?,
-        None => settings.configure()?,
-    };
+    let settings = development.as_ref().map_or(settings.clone(), |it| it.settings(settings));
+    let (config, relays) = (settings.clone().configure()?, settings.read_relays()?);
     let listed: Vec<u64> = config.node.members.iter().map(|member| member.id).collect();
     let (manager, failed) = loop {
         let manager = tokio::select! {
@@ -145,6 +143,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
             () = signals.stop() => abandon_start(&config, development),
         };
         manager.node().set_leader_priority(leader_priority);
+        relays.iter().for_each(|relays| manager.set_relays(relays.clone()));
         if let Some(development) = &development {
             development.print_instructions(&manager);
         }
