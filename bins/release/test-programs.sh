@@ -27,6 +27,10 @@ chat() {
   local commands said
   # shellcheck disable=SC2016 # The backticks are Markdown's.
   commands=$(sed -n '/^telegraph-manager certs init/,${/^```/q; p}' README.md)
+  commands+='
+    telegraph-manager certs init --dir relay >/dev/null
+    telegraph-relay serve --key relay/relay.key >&2 &
+    until telegraph-relay health >/dev/null 2>&1; do kill -0 $!; sleep 0.2; done'
   said=$(cd "$(mktemp -d -p "$scratch")" && PATH=$1:$PATH "${isolated[@]}" bash -ec "ip link set lo up; $commands")
   [[ $(tail -n 1 <<<"$said") == *'Hello, Bob'* ]] || fail "no message arrived with the programs in $1: $said"
   echo "a message arrived with the programs in $1"
