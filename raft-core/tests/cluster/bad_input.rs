@@ -38,7 +38,7 @@ struct Row {
     message: fn(&World) -> Vec<u8>,
 }
 
-const ROWS: [Row; 12] = [
+const ROWS: [Row; 13] = [
     Row { rpc: "Hello", for_guests: true, message: |world| world.hello().encode_to_vec() },
     Row { rpc: "Vote", for_guests: false, message: |world| world.vote().encode_to_vec() },
     Row { rpc: "PreVote", for_guests: false, message: |world| world.vote().encode_to_vec() },
@@ -65,6 +65,7 @@ const ROWS: [Row; 12] = [
     },
     Row { rpc: "Propose", for_guests: true, message: |world| world.propose().encode_to_vec() },
     Row { rpc: "ReadIndex", for_guests: true, message: |world| world.read_index().encode_to_vec() },
+    Row { rpc: "Query", for_guests: true, message: |world| world.query().encode_to_vec() },
     Row { rpc: "Promise", for_guests: false, message: |world| world.promise().encode_to_vec() },
     Row { rpc: "Join", for_guests: false, message: |world| world.join().encode_to_vec() },
 ];
@@ -160,6 +161,11 @@ impl World {
 
     fn read_index(&self) -> proto::ReadIndexRequest {
         proto::ReadIndexRequest { caller: self.caller.clone(), deadline_ms: 1000 }
+    }
+
+    fn query(&self) -> proto::QueryRequest {
+        let query = proto::TaggedQuery { tag: 1, payload: "x".into(), ..Default::default() };
+        proto::QueryRequest { caller: self.caller.clone(), queries: vec![query] }
     }
 
     fn promise(&self) -> proto::PromiseRequest {
@@ -312,12 +318,17 @@ async fn a_member_that_knows_of_the_cluster_first_is_not_refused_by_the_others()
     assert_eq!(status.code(), Code::Unavailable, "{status}");
 }
 
+fn path_of(rpc: &str) -> String {
+    let service = if rpc == "Query" { "QueryService" } else { "RaftService" };
+    format!("/telegraph.raft.v1.{service}/{rpc}")
+}
+
 /// Makes a call with the given messages and returns all replies.
 async fn call(channel: &Channel, rpc: &str, messages: Vec<Vec<u8>>) -> Replies {
     let call = async {
         let mut grpc = Grpc::new(channel.clone());
         grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-        let path = format!("/telegraph.raft.v1.RaftService/{rpc}").parse().unwrap();
+        let path = path_of(rpc).parse().unwrap();
         let messages = stream::iter(messages.into_iter().map(Bytes::from));
         let mut replies = grpc.streaming(Request::new(messages), path, Raw).await?.into_inner();
         let mut all = Vec::new();
@@ -527,7 +538,7 @@ async fn calls_that_are_too_long_too_short_or_no_calls_are_ended() {
 /// Sends a body that is not a complete gRPC message, and checks that the call fails.
 async fn answers_no_call(channel: &Channel, rpc: &str, body: &str) {
     let mut channel = channel.clone();
-    let request = http::Request::post(format!("/telegraph.raft.v1.RaftService/{rpc}"))
+    let request = http::Request::post(path_of(rpc))
         .header("content-type", "application/grpc")
         .header("te", "trailers")
         .body(tonic::body::Body::new(body.to_owned()))

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use raft_core::Position;
 use raft_core::error::MachineError;
 use raft_core::membership::ClusterId;
+use raft_core::query::QueryTypes;
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
 
 /// State of the machine. It survives the machine, as a disk would.
@@ -64,6 +65,14 @@ impl OnDiskStateMachine for Journal {
     fn belongs_to(&mut self, lineage: ClusterId) -> Result<(), MachineError> {
         self.0.with(|held| held.lineage = Some(lineage));
         Ok(())
+    }
+
+    fn query_types(&self) -> Option<QueryTypes> {
+        Some(QueryTypes::unchecked())
+    }
+
+    fn answer_query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
+        Ok(Bytes::copy_from_slice(query))
     }
 
     fn records(&self) -> Result<Vec<(Vec<u8>, Vec<u8>)>, MachineError> {
