@@ -217,6 +217,10 @@ impl Planned {
                     return impossible(format!("{new} cannot take its own place"));
                 }
                 if old.is_voter && member.is_voter {
+                    // Both vote between the steps of an earlier attempt at this very change.
+                    if members.changing {
+                        return Err(Status::aborted("a change of the members is under way"));
+                    }
                     let why =
                         "has a vote of its own, and cannot have a second one: remove the other";
                     return impossible(format!("{new} {why}"));
