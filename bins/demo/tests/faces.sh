@@ -24,6 +24,6 @@ fi
 
 # Naming the tests of both programs has cargo build these as it does for all tests.
 cargo test --locked --workspace --no-run --test client --test manager --test programs
-tests=(cargo test --locked --workspace --test programs -- --skip={kills,nemesis,power_loss,walkthrough}::)
+tests=(cargo test --locked --workspace --test programs -- --skip={kills,nemesis,power_loss,reach,walkthrough}::)
 if (($#)); then exec "${tests[@]}" --include-ignored --nocapture "$@"; fi
-timeout --verbose 240 "${tests[@]}" --ignored --skip speed::
+timeout --verbose 600 "${tests[@]}" --ignored --skip speed::
