@@ -62,23 +62,23 @@ async fn a_router_forwards_a_port_only_when_asked_and_until_the_program_ends() {
     shell(NETWORK);
     let site = Site::at(OUTSIDE, Duration::from_secs(3));
     let _manager = site.manager().await;
-    let (alice, bob) = (registered(&site, "alice"), registered(&site, "bob"));
+    let bob = registered(&site, "bob");
     let mapping = || json(&bob.does(&["status", "--json"]))["port_mapping"].clone();
     let run = |flag| Person::start(within("lan", &bob.command(&["run", "--json", flag])));
-    let send = |seconds| {
-        code(
-            &within("wan", &alice.command(&["send", "bob", "hi", "--timeout", seconds]))
-                .output()
-                .unwrap(),
-        )
-    };
     let is_forwarded = || shell("nft list ruleset").contains("dnat");
-    assert_eq!(code(&bob.does(&["accept", "alice"])), 0);
 
     let without_router = run("--port-mapping");
     wait_until("failed", TIMEOUT, || mapping()["state"] == "failed");
     drop(without_router);
-    for (protocol, has_pcp) in [("PCP", "yes"), ("UPnP", "no"), ("NAT-PMP", "yes")] {
+    // Bob would open a way back to an earlier sender, who then needs no mapping.
+    let rounds = [("PCP", "yes", "alice"), ("UPnP", "no", "carol"), ("NAT-PMP", "yes", "dave")];
+    for (protocol, has_pcp, name) in rounds {
+        let sender = registered(&site, name);
+        assert_eq!(code(&bob.does(&["accept", name])), 0);
+        let send = |seconds| {
+            let command = sender.command(&["send", "bob", "hi", "--timeout", seconds]);
+            code(&within("wan", &command).output().unwrap())
+        };
         if protocol == "NAT-PMP" {
             shell(WITHOUT_PCP);
         }
