@@ -14,4 +14,4 @@ fi
 (($#)) || set -- --skip soak
 # A test of one package does not rebuild the programs of others.
 cargo build "${build[@]}" --bin telegraph --bin telegraph-manager --test programs
-cargo test "${build[@]}" --test programs -- --ignored --nocapture --skip={faces,power_loss}:: "$@"
+cargo test "${build[@]}" --test programs -- --ignored --nocapture --skip={faces,power_loss,reach}:: "$@"

@@ -6,4 +6,4 @@ set -euo pipefail
 cd "$(dirname "$0")/../../.."
 # A test of one package does not rebuild the programs of others.
 cargo build --locked --workspace --bin telegraph --bin telegraph-manager --test programs
-cargo test --locked --workspace --test programs -- --ignored --skip={faces,nemesis}:: "$@"
+cargo test --locked --workspace --test programs -- --ignored --skip={faces,nemesis,reach}:: "$@"
