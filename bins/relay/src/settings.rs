@@ -45,6 +45,10 @@ pub(crate) struct Settings {
     #[arg(long, env = "TELEGRAPH_RELAY_MAX_RINGS", value_name = "NUMBER")]
     #[arg(default_value_t = RelayConfig::default().max_rings)]
     max_rings: usize,
+    /// Maximum number of calls that one account makes in a minute.
+    #[arg(long, env = "TELEGRAPH_RELAY_ACCOUNT_CALLS_PER_MINUTE", value_name = "NUMBER")]
+    #[arg(default_value_t = RelayConfig::default().account_calls_per_minute)]
+    account_calls_per_minute: usize,
     /// Bytes a second for all together, such as 50M; 0 for no limit.
     #[arg(long, env = "TELEGRAPH_RELAY_BYTES_PER_SECOND", value_name = "BYTES")]
     #[arg(default_value_t = RelayConfig::default().bytes_per_second, value_parser = bytes)]
@@ -91,6 +95,7 @@ impl Settings {
         config.max_circuits = self.max_circuits;
         config.max_circuits_per_account = self.max_circuits_per_account;
         config.max_rings = self.max_rings;
+        config.account_calls_per_minute = self.account_calls_per_minute;
         config.bytes_per_second = self.bytes_per_second;
         config.account_bytes_per_second = self.account_bytes_per_second;
         config.own_networks.clone_from(&self.own_networks);

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::RelayConfig;
 use crate::metrics::Refusal;
-use crate::pace::Pace;
+use crate::pace::{CallRate, Pace};
 use crate::rings::Rings;
 
 /// Number of accounts that are remembered for each that can be connected.
@@ -20,6 +20,7 @@ const REMEMBERED: usize = 6;
 #[derive(Debug)]
 pub(crate) struct Account {
     pub(crate) circuits: Semaphore,
+    pub(crate) calls: CallRate,
     pub(crate) pace: Pace,
     rings: Mutex<Rings>,
 }
@@ -57,6 +58,7 @@ impl Accounts {
         let login = self.logins.entry(pass.account_id).or_insert_with(|| Login {
             account: Arc::new(Account {
                 circuits: Semaphore::new(config.max_circuits_per_account),
+                calls: CallRate::new(config.account_calls_per_minute),
                 pace: Pace::new(config.account_bytes_per_second),
                 rings: Mutex::default(),
             }),

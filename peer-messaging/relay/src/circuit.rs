@@ -35,7 +35,10 @@ pub(crate) async fn call(
     let callee_id = AccountId::from_slice(callee_id).map_err(|_| Refusal::UNSUPPORTED)?;
     let _share = caller.circuits.try_acquire().map_err(|_| Refusal::ACCOUNT_CIRCUITS)?;
     let callee = state.accounts().get(&callee_id).ok_or(Refusal::AWAY)?;
-    let admit = || state.circuits.admit(from).map(Arc::new).map_err(|_| Refusal::FULL);
+    let admit = || match caller.calls.try_take() {
+        true => state.circuits.admit(from).map(Arc::new).map_err(|_| Refusal::FULL),
+        false => Err(Refusal::ACCOUNT_CALLS),
+    };
     let from = state.circuits.limits().caller(from);
     let ring = Ring {
         ticket: getrandom::u64().map_err(|_| Refusal::FULL)?,

@@ -32,6 +32,9 @@ pub struct RelayConfig {
     /// Unanswered calls to one account: half from one network, a quarter from one caller. Default:
     /// 16, as most are answered within a second.
     pub max_rings: usize,
+    /// Calls of one account in a minute, to people who have a line and may have to answer. Default:
+    /// 240, enough to reach all contacts at a start and fetch an album of pictures.
+    pub account_calls_per_minute: usize,
     /// Bytes a second through all circuits. Default: 50 million, less than half of a gigabit.
     pub bytes_per_second: u64,
     /// Bytes a second that one account sends. Default: 4 million, a home's uplink.
@@ -82,6 +85,7 @@ impl RelayConfig {
             max_circuits: 2048,
             max_circuits_per_account: 64,
             max_rings: 16,
+            account_calls_per_minute: 240,
             bytes_per_second: 50_000_000,
             account_bytes_per_second: 4_000_000,
             own_networks: Vec::new(),
@@ -96,6 +100,7 @@ impl RelayConfig {
             ("max_circuits", self.max_circuits),
             ("max_circuits_per_account", self.max_circuits_per_account),
             ("max_rings", self.max_rings),
+            ("account_calls_per_minute", self.account_calls_per_minute),
         ] {
             if !(1..=MAX_CONNECTIONS).contains(&number) {
                 return Err(RelayError::Config { field, range: "between 1 and 1000000" });

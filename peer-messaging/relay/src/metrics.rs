@@ -16,9 +16,10 @@ impl Refusal {
     pub(crate) const AWAY: Self = Self("away", Outcome::Away);
     pub(crate) const FULL: Self = Self("full", Outcome::Busy);
     pub(crate) const ACCOUNT_CIRCUITS: Self = Self("account_circuits", Outcome::Busy);
+    pub(crate) const ACCOUNT_CALLS: Self = Self("account_calls", Outcome::Busy);
     pub(crate) const RINGS: Self = Self("rings", Outcome::Busy);
 
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::NO_HELLO,
         Self::UNSUPPORTED,
         Self::BAD_PASS,
@@ -27,6 +28,7 @@ impl Refusal {
         Self::AWAY,
         Self::FULL,
         Self::ACCOUNT_CIRCUITS,
+        Self::ACCOUNT_CALLS,
         Self::RINGS,
     ];
 }

@@ -1,5 +1,6 @@
-//! Limits on bytes a second.
+//! Limits on the rates of bytes and calls.
 
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
@@ -43,6 +44,35 @@ impl Pace {
         }
         *free_at = next;
         is_early
+    }
+}
+
+/// Calls in a minute, all of which may come at once.
+#[derive(Debug)]
+pub(crate) struct CallRate {
+    spacing: Duration,
+    /// Time at which all calls so far would have passed at that spacing.
+    free_at: std::sync::Mutex<Instant>,
+}
+
+impl CallRate {
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    pub(crate) fn new(per_minute: usize) -> Self {
+        let spacing = Self::MINUTE / u32::try_from(per_minute).unwrap_or(u32::MAX);
+        Self { spacing, free_at: Instant::now().into() }
+    }
+
+    /// Counts a call, or returns `false` if it is one too many.
+    pub(crate) fn try_take(&self) -> bool {
+        let mut free_at = self.free_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = Instant::now();
+        let next = now.max(*free_at) + self.spacing;
+        let fits = next <= now + Self::MINUTE;
+        if fits {
+            *free_at = next;
+        }
+        fits
     }
 }
 

@@ -59,6 +59,19 @@ async fn a_caller_uses_up_only_its_own_circuits() {
 }
 
 #[tokio::test]
+async fn a_caller_makes_others_answer_only_so_often() {
+    let site = Site::start(|config| config.account_calls_per_minute = 1);
+    assert!(matches!(site.client(1).call(&id(2)).await, Err(Error::Away)));
+    site.circuit(1, 2).await;
+    let _line = site.line(2).await;
+    assert!(matches!(site.client(1).call(&id(2)).await, Err(Error::Busy)));
+    assert_eq!(site.refused("account_calls"), 1);
+    site.circuit(3, 2).await;
+    skip(60).await;
+    site.circuit(1, 2).await;
+}
+
+#[tokio::test]
 async fn only_an_idle_circuit_gives_way_and_only_to_a_call_that_rings() {
     let site = Site::start(|config| config.max_circuits = 8);
     let (mut used, idle) = (site.circuit(1, 3).await, site.circuit(2, 3).await);
