@@ -17,6 +17,18 @@ cd "$(dirname "$0")/../.."
 source bins/release/programs.sh
 umask 022
 
+# Prints the licences of the crates that a program links, with the notices that they bring.
+notices() {
+  local crate number licence
+  cargo tree --locked --package "$(field "${programs[$1]}" name)" --edges normal,no-proc-macro \
+    --prefix none --format '{p} {l}' | grep -v ' ([/*]' | LC_ALL=C sort -u |
+    while read -r crate number licence; do
+      printf '\n==== %s %s: %s\n\n' "$crate" "$number" "$licence"
+      find "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*/"$crate-${number#v}" -type f -regextype egrep \
+        -iregex '.*/(licen[cs]e|copying|notice)[^/]*' ! -name '*.rs' -print0 | LC_ALL=C sort -z | xargs -0r cat
+    done
+}
+
 # Lays a program out in a directory, as it would lie below /usr/local.
 lay_out() {
   local name=$1 tree=$2 pages=$2/share/man/man1 file place
@@ -34,6 +46,7 @@ lay_out() {
   "${program[@]}" completions zsh >"$tree/share/zsh/site-functions/_$name"
   "${program[@]}" completions fish >"$tree/share/fish/vendor_completions.d/$name.fish"
   install -D -m 644 -t "$tree/share/doc/$name" LICENSE-{APACHE,MIT} {README,CHANGELOG}.md
+  notices "$name" | gzip --best --no-name >"$tree/share/doc/$name/THIRD-PARTY.gz"
   while read -r file place; do
     [[ ! -f deploy/systemd/$file ]] || install -D -m 644 "deploy/systemd/$file" "$tree/$place"
   done <<FILES

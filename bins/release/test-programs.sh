@@ -24,16 +24,23 @@ trap 'echo "failed: $BASH_COMMAND" >&2' ERR
 set -E
 
 chat() {
-  local commands said
+  local commands
   # shellcheck disable=SC2016 # The backticks are Markdown's.
   commands=$(sed -n '/^telegraph-manager certs init/,${/^```/q; p}' README.md)
-  commands+='
-    telegraph-manager certs init --dir relay >/dev/null
-    telegraph-relay serve --key relay/relay.key >&2 &
-    until telegraph-relay health >/dev/null 2>&1; do kill -0 $!; sleep 0.2; done'
-  said=$(cd "$(mktemp -d -p "$scratch")" && PATH=$1:$PATH "${isolated[@]}" bash -ec "ip link set lo up; $commands")
-  [[ $(tail -n 1 <<<"$said") == *'Hello, Bob'* ]] || fail "no message arrived with the programs in $1: $said"
-  echo "a message arrived with the programs in $1"
+  deliver "$1" directly "$commands"
+  # Nobody listens at the address that Bob announces.
+  deliver "$1" 'through the relay' "$(head -n 1 <<<"$commands")
+    telegraph-relay serve --key certs/relay.key 2>relay.log &
+    export TELEGRAPH_RELAYS=127.0.0.1 TELEGRAPH_ADVERTISE=127.0.0.1:9
+    $(tail -n +2 <<<"$commands")
+    telegraph-relay metrics | grep '^telegraph_relay_circuits_total [1-9]' >/dev/null"
+}
+
+deliver() {
+  local said
+  said=$(cd "$(mktemp -d -p "$scratch")" && PATH=$1:$PATH "${isolated[@]}" bash -ec "ip link set lo up; $3")
+  [[ $(tail -n 1 <<<"$said") == *'Hello, Bob'* ]] || fail "no message arrived $2 with the programs in $1: $said"
+  echo "a message arrived $2 with the programs in $1"
 }
 
 check_files() {
@@ -41,6 +48,7 @@ check_files() {
   for name in "${!programs[@]}"; do
     "$prefix/bin/$name" --version
     zgrep -qi '^\.TH' "$prefix/share/man/man1/$name.1.gz"
+    zgrep -c 'Tokio Contributors' "$prefix/share/doc/$name/THIRD-PARTY.gz" >/dev/null
     bash -ec "source $prefix/share/bash-completion/completions/$name; complete -p $name" >/dev/null
     for file in "$prefix"/share/{zsh/*/"_$name",fish/*/"$name.fish","doc/$name"/LICENSE-{APACHE,MIT}}; do
       [[ -s $file ]] || fail "$file is missing"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks macOS and Windows as far as Linux can. docs/install.md says what that shows.
 #
-#   bins/release/test-systems.sh macos     type-checks all but tests and benches
+#   bins/release/test-systems.sh macos     type-checks all but tests, simulation and benches
 #   bins/release/test-systems.sh windows   builds the public crates, and runs them under Wine
 #
 # The first needs `rustup target add aarch64-apple-darwin`. The second needs MinGW, Wine, and the
@@ -18,7 +18,7 @@ macos() {
   # Compiling C needs Apple's headers. These settings replace the two build scripts that would.
   crypto=target.$target.aws_lc_$(cargo pkgid aws-lc-sys | sed 's/.*@//; s/\./_/g')
   cargo check --locked --keep-going --target "$target" --workspace --lib --bins --examples \
-    --exclude telegraph-benches --exclude telegraph-compatibility \
+    --exclude telegraph-benches --exclude telegraph-compatibility --exclude raft-core-sim \
     --config "$crypto.rustc-cfg=['universal']" --config "$crypto.include=''" \
     --config "target.$target.mimalloc.include_dir=''"
 }
