@@ -27,6 +27,7 @@ mod memtable;
 mod merge;
 pub(crate) mod message;
 pub(crate) mod outbox;
+mod outbox_index;
 pub(crate) mod peer;
 mod placement;
 mod postings;

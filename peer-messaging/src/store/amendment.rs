@@ -14,10 +14,10 @@ use crate::model::conversation::UpdateKind;
 use crate::model::message::MessageId;
 use crate::store::error::StoreError;
 use crate::store::message::OWN;
-use crate::store::outbox::{Origin, Queued};
+use crate::store::outbox::Origin;
 use crate::store::peer::Peer;
-use crate::store::record::{MessageRow, content_of, decode, with_content};
-use crate::store::table::{Table, WritableRows, pair};
+use crate::store::record::{MessageRow, content_of, decode, id_of, with_content};
+use crate::store::table::WritableRows;
 use crate::store::view::View;
 
 /// Number of control messages that a change of an indexed message counts for, because it rewrites a
@@ -198,11 +198,10 @@ impl<C: WritableRows> View<'_, C> {
     /// Removes all former texts of a message from the outbox. Envelopes keep their numbers, so that
     /// the recipient sees no gap.
     pub(super) fn replace_queued(&self, row: u64, record: &MessageRow) -> Result<(), StoreError> {
-        for Queued { id, sequence, mut entry } in
-            self.queued(record.peer, |it| it.entry.row == row)?
-        {
-            let is_edit =
-                matches!(content_of(&decode(&entry.envelope)?)?.kind, Some(Kind::EditOf(_)));
+        for (sequence, mut entry) in self.queued_for(row, record)? {
+            let envelope = decode(&entry.envelope)?;
+            let id = id_of(&envelope)?;
+            let is_edit = matches!(content_of(&envelope)?.kind, Some(Kind::EditOf(_)));
             let content = if record.is_deleted || is_edit {
                 self.count_pending(record.peer, -i64::from(!entry.is_control))?;
                 entry.is_control = true;
@@ -213,7 +212,7 @@ impl<C: WritableRows> View<'_, C> {
                 record.open()?.1
             };
             entry.envelope = with_content(&entry.envelope, &content)?;
-            self.put_record(Table::Outbox, &pair(record.peer, sequence), &entry)?;
+            self.put_queued(record.peer, sequence, &entry)?;
         }
         Ok(())
     }

@@ -175,6 +175,7 @@ impl<C: WritableRows> View<'_, C> {
             peer.state = ConversationRow {
                 is_superseded: peer.state.is_superseded,
                 is_verified: peer.state.is_verified,
+                has_outbox_index: peer.state.has_outbox_index,
                 ..old.state.clone()
             };
             peer.is_blocked = old.is_blocked;

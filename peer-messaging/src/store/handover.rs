@@ -14,9 +14,9 @@ use crate::model::message::MessageId;
 use crate::store::error::StoreError;
 use crate::store::inbox::{InboxLimits, InboxResult};
 use crate::store::message::{CHUNK, OWN};
-use crate::store::outbox::{Origin, OutboxLimits, Queued};
+use crate::store::outbox::{Origin, OutboxLimits};
 use crate::store::peer::Peer;
-use crate::store::record::{MessageRow, OutboxRow, decode, with_content};
+use crate::store::record::{MessageRow, OutboxRow, decode, id_of, with_content};
 use crate::store::table::{Order, Rows, Table, WritableRows, pair};
 use crate::store::view::View;
 
@@ -164,18 +164,18 @@ impl<C: WritableRows> View<'_, C> {
     /// Takes the repeated texts of a message out of the outbox, when it leaves the history.
     pub(crate) fn stop_handing_on(&self, row: u64, record: &MessageRow) -> Result<(), StoreError> {
         if record.is_outgoing && record.delivered_unix_ms > 0 && !record.is_deleted {
-            let key = pair(record.peer, decode(&record.envelope)?.sequence);
-            let entry = self.record::<OutboxRow>(Table::Outbox, &key)?;
+            let own = decode(&record.envelope)?.sequence;
+            let entry = self.record::<OutboxRow>(Table::Outbox, &pair(record.peer, own))?;
             if entry.is_some_and(|it| it.row == row && it.is_control) {
-                self.rows.remove(Table::Outbox, &key)?;
+                self.remove_queued(record.peer, own)?;
             }
             if record.edited_unix_ms > 0 {
-                let changes =
-                    self.queued(record.peer, |it| it.entry.row == row && it.entry.is_repetition)?;
-                for Queued { id, sequence, mut entry } in changes {
+                let queued = self.queued_for(row, record)?;
+                for (sequence, mut entry) in queued.into_iter().filter(|it| it.1.is_repetition) {
+                    let id = id_of(&decode(&entry.envelope)?)?;
                     let nothing = of_kind(Kind::DeletionOf(id.to_vec()));
                     entry.envelope = with_content(&entry.envelope, &nothing)?;
-                    self.put_record(Table::Outbox, &pair(record.peer, sequence), &entry)?;
+                    self.put_queued(record.peer, sequence, &entry)?;
                 }
             }
         }
@@ -203,7 +203,7 @@ impl<C: WritableRows> View<'_, C> {
                     is_control: true,
                     is_repetition: true,
                 };
-                self.put_record(Table::Outbox, &key, &entry)?;
+                self.put_queued(peer.number, envelope.sequence, &entry)?;
             }
         }
         Ok(())

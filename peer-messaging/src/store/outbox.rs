@@ -216,9 +216,7 @@ impl<C: WritableRows> View<'_, C> {
         let peer = self.set_awaiting(peer, answer.is_request)?;
         let (mut changed, mut settled) = (Vec::new(), 0);
         for (sequence, result) in &answer.results {
-            let key = pair(peer.number, *sequence);
-            let entry = self.record::<OutboxRow>(Table::Outbox, &key)?;
-            self.rows.remove(Table::Outbox, &key)?;
+            let entry = self.remove_queued(peer.number, *sequence)?;
             let Some(OutboxRow { row, is_control: false, .. }) = entry else { continue };
             settled += 1;
             let Some(mut record) = self.message_row(row)? else { continue };
@@ -317,7 +315,7 @@ impl<C: WritableRows> View<'_, C> {
     fn take_outbox(&self, peer: u64) -> Result<Vec<Queued>, StoreError> {
         let all = self.queued(peer, |_| true)?;
         for queued in &all {
-            self.rows.remove(Table::Outbox, &pair(peer, queued.sequence))?;
+            self.remove_queued(peer, queued.sequence)?;
             self.count_pending(peer, -i64::from(!queued.entry.is_control))?;
         }
         Ok(all)
@@ -386,7 +384,7 @@ impl<C: WritableRows> View<'_, C> {
         let entry =
             OutboxRow { envelope: envelope.encode_to_vec(), row, is_control, is_repetition: false };
         if !peer.state.is_self {
-            self.put_record(Table::Outbox, &pair(peer.number, peer.last_sequence), &entry)?;
+            self.push_queued(peer, &entry)?;
             self.count_pending(peer.number, (!entry.is_control).into())?;
         }
         Ok(entry.envelope)

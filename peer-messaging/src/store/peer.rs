@@ -316,6 +316,7 @@ impl<C: WritableRows> View<'_, C> {
             is_verified: false,
             shown_account: Vec::new(),
             is_gone: false,
+            has_outbox_index: false,
             ..old.state.clone()
         };
         old.state.is_superseded = true;

@@ -110,6 +110,9 @@ pub(crate) struct ConversationRow {
     /// Time at which we last reached this person, who cannot call us; 0 if they can.
     #[prost(uint64, tag = "23")]
     pub(crate) way_back_unix_ms: u64,
+    /// Whether all waiting control messages are in [`crate::store::outbox_index`].
+    #[prost(bool, tag = "24")]
+    pub(crate) has_outbox_index: bool,
 }
 
 /// Incoming or outgoing message.

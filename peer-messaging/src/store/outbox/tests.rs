@@ -1,5 +1,7 @@
 //! The outbox and the read receipts within one transaction, without a network or a clock.
 
+mod index;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
