@@ -1,7 +1,8 @@
 //! Renewals and logouts that wait for the worker: the newest update of each account.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use telegraph_proto::account::AccountId;
 use tokio::time::Instant;
@@ -25,6 +26,7 @@ pub(super) struct PresenceUpdate {
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
     newest: Mutex<HashMap<AccountId, PresenceUpdate>>,
+    swept_at: Mutex<Option<Instant>>,
 }
 
 impl Inbox {
@@ -35,7 +37,7 @@ impl Inbox {
         updates: impl IntoIterator<Item = (AccountId, PresenceUpdate)>,
     ) -> usize {
         let mut dropped = 0;
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = self.newest();
         for (account, update) in updates {
             if let Some(known) = newest.get_mut(&account) {
                 if update.received_at >= known.received_at {
@@ -53,24 +55,57 @@ impl Inbox {
 
     /// Takes all updates.
     pub(super) fn take(&self) -> HashMap<AccountId, PresenceUpdate> {
-        std::mem::take(&mut *self.newest.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.newest())
+    }
+
+    /// Takes any `count` updates, and leaves the others untouched.
+    pub(super) fn take_some(&self, count: usize) -> Vec<(AccountId, PresenceUpdate)> {
+        self.newest().extract_if(|_, _| true).take(count).collect()
+    }
+
+    /// Drops the updates that are older than a lease, and returns their number. That reads them
+    /// all, so it happens only as often as clients renew.
+    pub(super) fn sweep(&self, now: Instant, lease: Duration) -> usize {
+        let mut swept_at = self.swept_at.lock().unwrap_or_else(PoisonError::into_inner);
+        if swept_at.is_some_and(|it| now < it + lease / 3) {
+            return 0;
+        }
+        *swept_at = Some(now);
+        self.newest().extract_if(|_, it| it.received_at + lease <= now).count()
+    }
+
+    fn newest(&self) -> MutexGuard<'_, HashMap<AccountId, PresenceUpdate>> {
+        self.newest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
+
+    fn renewed(received_at: Instant) -> PresenceUpdate {
+        PresenceUpdate { received_at, ended_presence_version: None }
+    }
+
+    fn account(number: u64) -> AccountId {
+        AccountId::from_slice(&number.to_be_bytes().repeat(4)).unwrap()
+    }
+
+    #[test]
+    fn a_large_inbox_is_read_three_times_a_lease_however_many_ticks_there_are() {
+        let (inbox, begun, lease) = (Inbox::default(), Instant::now(), Duration::from_secs(15));
+        let at = |tick| begun + Duration::from_millis(tick * 100);
+        inbox.put((0..150_000).map(|number| (account(number), renewed(at(1 + number % 150)))));
+        let batch = inbox.take_some(100);
+        assert_eq!((batch.len(), inbox.newest().len()), (100, 149_900));
+        inbox.put(batch);
+        let swept = (0..=300).map(|tick| inbox.sweep(at(tick), lease));
+        assert_eq!(Vec::from_iter(swept.filter(|it| *it > 0)), [50_000; 3]);
+    }
 
     #[test]
     fn the_newest_notice_of_each_account_waits_and_no_more_than_fit() {
         let (inbox, now) = (Inbox::default(), Instant::now());
-        let renewed = |received_at| PresenceUpdate { received_at, ended_presence_version: None };
-        let account = |number: u64| {
-            let mut bytes = [0; 32];
-            bytes[..8].copy_from_slice(&number.to_be_bytes());
-            AccountId::from_slice(&bytes).unwrap()
-        };
         let left = PresenceUpdate {
             received_at: now + Duration::from_secs(1),
             ended_presence_version: Some(1),

@@ -7,6 +7,7 @@ use identity_store::{Command, IdentityReader, PresenceTransition, Reply, StoreEr
 use raft_core::Node;
 use raft_core::leader::Lead;
 use raft_core::membership::Role;
+use telegraph_proto::account::AccountId;
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, Interval, MissedTickBehavior};
@@ -14,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::presence::error::{FailureReporter, PresenceError};
 use crate::presence::forward;
-use crate::presence::handle::PresenceHandle;
+use crate::presence::handle::{MAX_RENEWALS, PresenceHandle};
 use crate::presence::inbox::PresenceUpdate;
 use crate::presence::leader::Leader;
 
@@ -153,17 +154,34 @@ impl PresenceWorker {
     /// Forwards the received updates. Without a leader, keeps those that are newer than a lease.
     async fn forward_updates(&self, leader: Option<u64>) -> Result<(), PresenceError> {
         let shared = &self.presence.shared;
-        let updates = shared.inbox.take();
+        shared
+            .metrics
+            .renewals
+            .add("dropped", shared.inbox.sweep(Instant::now(), shared.lease) as u64);
+        let Some(leader) = leader else { return Ok(()) };
+        // One batch shows whether the leader answers. Until it does, the rest stays in its place.
+        let first = shared.inbox.take_some(MAX_RENEWALS);
+        let has_more = first.len() == MAX_RENEWALS;
+        self.forward(leader, first).await?;
+        if has_more {
+            self.forward(leader, shared.inbox.take().into_iter().collect()).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends the updates that are newer than a lease, and puts back what does not arrive.
+    async fn forward(
+        &self,
+        leader: u64,
+        updates: Vec<(AccountId, PresenceUpdate)>,
+    ) -> Result<(), PresenceError> {
+        let shared = &self.presence.shared;
         let (now, all) = (Instant::now(), updates.len());
         let is_fresh = |update: &PresenceUpdate| {
             now.saturating_duration_since(update.received_at) < shared.lease
         };
         let renewals: Vec<_> = updates.into_iter().filter(|(_, update)| is_fresh(update)).collect();
         shared.metrics.renewals.add("dropped", (all - renewals.len()) as u64);
-        let Some(leader) = leader else {
-            shared.inbox.put(renewals);
-            return Ok(());
-        };
         let fresh_count = renewals.len();
         let outcome = forward::forward(&self.node, leader, self.deadline, renewals).await;
         let unsent = outcome.as_ref().err().map_or(0, |(unsent, _)| unsent.len());
