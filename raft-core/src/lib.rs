@@ -373,9 +373,11 @@ pub mod leader {
     pub use crate::types::timers::{Timers, WakeUp};
 }
 
-/// Metrics as values, as [`Node::metric_families`] returns them.
+/// Metrics as values, as [`Node::metric_families`] and [`Node::storage_health`] return them.
 pub mod metric {
     pub use raft_core_metrics::{Family, Kind, Series};
+
+    pub use crate::node::health::StorageHealth;
 }
 
 /// Reads by remote clients; see the [guide](guide::queries).

@@ -5,7 +5,7 @@
 //! - `schema.rs`: checks the types of a typed service against the stored data.
 //! - `bootstrap.rs`, `formation.rs`: the first start of a cluster.
 //! - `proposals.rs`, `reads.rs`, `session.rs`, `membership.rs`, `operations.rs`, `backup.rs`,
-//!   `key_limits.rs`, `leadership.rs`, `stop.rs`: methods of [`Node`] by topic.
+//!   `health.rs`, `key_limits.rs`, `leadership.rs`, `stop.rs`: methods of [`Node`] by topic.
 //! - `monitor.rs`: tasks that run as long as the node: membership, addresses, disk, certificate.
 //! - `leading.rs`: the application's tasks and timers on the leader.
 //! - `shutdown.rs`: shutdown, halt, and the end after a fatal error.
@@ -19,6 +19,7 @@ mod bootstrap;
 mod disk_at_start;
 pub(crate) mod environment;
 mod formation;
+pub(crate) mod health;
 mod key_limits;
 mod leadership;
 pub(crate) mod leading;

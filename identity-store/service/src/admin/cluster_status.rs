@@ -10,7 +10,7 @@ use telegraph_proto::admin::{
 };
 use tokio::time::{Instant, timeout};
 
-use crate::admin::observations::{self, sample};
+use crate::admin::observations;
 use crate::clock::unix_ms;
 use crate::edge::operations::checks;
 use crate::edge::state::Edge;
@@ -25,7 +25,7 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
     // The view cannot be read while it is replaced by a snapshot.
     let counts = edge.api.reader.counts().unwrap_or_default();
     let (count, seconds) = edge.metrics.all_requests();
-    let page = node.metrics();
+    let health = node.storage_health();
     ManagerStatus {
         node_id: status.node_id,
         name: node.own_member().name,
@@ -50,15 +50,10 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
             .collect(),
         stop_requested: edge.is_stop_requested(),
         requests: Some(timing(count, seconds)),
-        syncs: syncs(&page),
-        observations: observations::of(node, &page),
+        syncs: Some(timing(health.syncs, health.sync_time.as_secs_f64())),
+        observations: observations::of(node, health),
         lacks_discovery: edge.discovery_addr.is_none(),
     }
-}
-
-fn syncs(page: &str) -> Option<Timing> {
-    let count = sample(page, "raft_wal_sync_seconds_count")?;
-    Some(timing(count, sample(page, "raft_wal_sync_seconds_sum")?))
 }
 
 fn timing(count: u64, seconds: f64) -> Timing {
