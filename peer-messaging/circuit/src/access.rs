@@ -58,6 +58,12 @@ impl Access {
         self.pass.account_id
     }
 
+    /// Returns `true` if both are for the same relays and login, whenever they expire.
+    pub fn is_equivalent(&self, other: &Self) -> bool {
+        let login = |it: &Self| (it.pass.account_id, it.pass.device_id, it.pass.login_unix_ms);
+        self.addresses == other.addresses && self.key == other.key && login(self) == login(other)
+    }
+
     /// Expiry of the pass, in milliseconds since 1970.
     pub fn expires_unix_ms(&self) -> u64 {
         self.pass.expires_unix_ms

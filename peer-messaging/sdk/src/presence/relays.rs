@@ -94,7 +94,8 @@ impl PassKeeper {
 
     fn adopt(&mut self, answer: rest::Relays) {
         let Some(profile) = &self.profile else { return };
-        let expiry = self.held.as_ref().and_then(access).map_or(0, |it| it.expires_unix_ms());
+        let held = self.held.as_ref().and_then(access);
+        let expiry = held.as_ref().map_or(0, Access::expires_unix_ms);
         let Some(new) = access(&answer) else {
             // Other managers may still name the relays.
             if self.held.take_if(|_| expiry < unix_ms()).is_some() {
@@ -102,12 +103,7 @@ impl PassKeeper {
             }
             return;
         };
-        let is_same = |held: &rest::Relays| {
-            held.addresses == answer.addresses && held.public_key == answer.public_key
-        };
-        if self.held.as_ref().is_some_and(is_same)
-            && new.expires_unix_ms().abs_diff(expiry) < RENEWAL_MS
-        {
+        if held.is_some_and(|it| serves_on(&it, &new)) {
             return;
         }
         if let Err(error) = self.messenger.set_relays(Some(new)) {
@@ -134,6 +130,34 @@ impl PassKeeper {
     }
 }
 
+/// Returns `true` if `new` is no reason to open the lines anew.
+fn serves_on(held: &Access, new: &Access) -> bool {
+    held.is_equivalent(new) && new.expires_unix_ms().abs_diff(held.expires_unix_ms()) < RENEWAL_MS
+}
+
 fn access(relays: &rest::Relays) -> Option<Access> {
     Access::new(relays.addresses.clone(), &relays.public_key.0, relays.pass.0.clone()).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use telegraph_circuit::{Pass, RelayKey};
+    use telegraph_proto::account::DeviceId;
+
+    use super::*;
+
+    #[test]
+    fn a_pass_is_replaced_after_a_day_a_login_or_a_move_of_the_relay() {
+        let key = RelayKey::from_secret(&[1; 32]);
+        let access = |relay: &str, login, expiry| {
+            let pass =
+                Pass::new(key.public_key().account_id(), DeviceId::new([1; 16]), login, expiry);
+            Access::new(vec![relay.into()], key.public_key().as_bytes(), key.issue(&pass)).unwrap()
+        };
+        let held = access("a:1", 1, 9);
+        assert!(serves_on(&held, &access("a:1", 1, 8 + RENEWAL_MS)));
+        for new in [access("a:1", 1, 9 + RENEWAL_MS), access("a:1", 2, 9), access("b:1", 1, 9)] {
+            assert!(!serves_on(&held, &new));
+        }
+    }
 }
