@@ -21,4 +21,5 @@ mod read_marks;
 mod safekeeping;
 mod settings;
 mod strangers;
+mod survey;
 mod terminal;

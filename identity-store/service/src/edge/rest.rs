@@ -114,12 +114,20 @@ pub(super) async fn peers(
     success(rest::Peers { peers, next })
 }
 
+/// Reply to `POST /heartbeat`. The released `rest::Heartbeat` takes no further field.
+#[derive(serde::Serialize)]
+pub(super) struct Renewed {
+    #[serde(flatten)]
+    heartbeat: rest::Heartbeat,
+    revision: Option<u64>,
+}
+
 pub(super) async fn heartbeat(
     State(edge): State<Edge>,
     language: Language,
     Authenticated(user): Authenticated,
     JsonBody(request): JsonBody<rest::HeartbeatRequest>,
-) -> HandlerResult<rest::Heartbeat> {
+) -> HandlerResult<Renewed> {
     if request.watch.len() > MAX_USERS {
         return Err(Failure::new(
             ProblemKind::Malformed,
@@ -130,17 +138,19 @@ pub(super) async fn heartbeat(
     let watch: Result<BTreeSet<Username>, Failure> =
         request.watch.iter().map(|name| parse("watch", name)).collect();
     let username = parse("username", &request.username)?;
+    let revision = edge.api.node.reaches_leader().then(|| edge.api.reader.position().index);
     let found = edge.api.heartbeat(&user, &username, &watch?)?;
     edge.api.extend_session(&user).await;
     let lease_ms = u64::try_from(edge.api.presence.lease().as_millis()).unwrap_or(u64::MAX);
-    success(rest::Heartbeat {
+    let heartbeat = rest::Heartbeat {
         text: language.choose("heartbeat received", "heartbeat recibido").into(),
         lease_ms,
         // The lease outlasts two lost heartbeats, if the client repeats them early.
         interval_ms: (lease_ms / 3).max(1),
         watched: found.iter().map(|a| convert::peer(a, &edge.api.reader)).collect(),
         address_sequence: Some(user.owner.address_sequence),
-    })
+    };
+    success(Renewed { heartbeat, revision })
 }
 
 pub(super) async fn leave(

@@ -53,6 +53,10 @@ pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map
         "enum": ["open", "invite", "closed"],
         "description": "Callers who can register at this manager.",
     });
+    schemas["Heartbeat"]["properties"]["revision"] = json!({
+        "type": ["integer", "null"],
+        "description": "While it stays the same, so does `/peers`. Null without a leader.",
+    });
     // Only older managers leave it out.
     schemas["Heartbeat"]["properties"]["address_sequence"]["type"] = "integer".into();
     // Empty without relays.

@@ -11,12 +11,14 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use peer_messaging::conversation::{Subject, Update, UpdateKind};
 use peer_messaging::{Event, Messenger, StoreHealth};
+use telegraph_proto::account::Username;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::event::ClientEvent;
+use telegraph_sdk::managers::pulse::Pulse;
 use telegraph_sdk::session::SessionState;
 use tokio::sync::{Notify, broadcast, watch};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::commands::{Request, Response, perform};
@@ -35,6 +37,8 @@ const TYPING: Duration = Duration::from_secs(5);
 const REQUEST_PAUSE: Duration = Duration::from_secs(60);
 /// Interval at which it is checked whether others can reach this client.
 const REACH_INTERVAL: Duration = Duration::from_secs(2);
+/// Time by which a pulse may be late.
+const PULSE_MARGIN: Duration = Duration::from_secs(2);
 /// Number of arrivals that are kept for a slow listener.
 const ARRIVALS: usize = 32;
 /// Number of conversations whose presence is asked for by name, where too many are online to list.
@@ -186,6 +190,22 @@ impl Online {
 
     /// Asks the managers who is online.
     pub async fn survey(&self) {
+        self.update_survey(None).await;
+    }
+
+    async fn update_survey(&self, pulse: Option<&Pulse>) {
+        let managers = self.client.managers();
+        if !pulse.is_some_and(|it| self.state().survey.follow(it)) {
+            let survey = Survey::take(managers, self.names_of_interest().await, pulse).await;
+            self.state().survey = survey;
+        }
+        let is_partial = self.state().survey.is_partial();
+        let watched = if is_partial { self.names_of_interest().await } else { Vec::new() };
+        managers.watch_for_display(&watched);
+        self.changes.send_replace(());
+    }
+
+    async fn names_of_interest(&self) -> Vec<Username> {
         let (focus, is_partial) = {
             let state = self.state();
             (state.focus.clone(), state.survey.is_partial())
@@ -194,18 +214,31 @@ impl Online {
             if is_partial { self.conversations().await.unwrap_or_default() } else { Vec::new() };
         let recent =
             recent.into_iter().filter(ConversationRow::is_accepted).filter_map(|it| it.username);
-        let names = focus.into_iter().chain(recent.take(RECENT)).collect();
-        let survey = Survey::take(self.client.managers(), names).await;
-        self.state().survey = survey;
-        self.changes.send_replace(());
+        focus.into_iter().chain(recent.take(RECENT)).filter_map(|it| it.parse().ok()).collect()
     }
 
+    /// Follows the heartbeats. Polls only without them: while hidden, in an outage, or with older
+    /// managers.
     async fn keep_surveying(&self) {
+        let (mut pulses, mut pulse) = (self.client.managers().pulses(), None::<Pulse>);
+        let mut overdue = Instant::now();
         loop {
-            if self.changes.receiver_count() > 0 {
-                self.survey().await;
+            match self.changes.receiver_count() {
+                0 => self.client.managers().watch_for_display(&[]),
+                _ => self.update_survey(pulse.as_ref()).await,
             }
-            let _ = timeout(INTERVAL, self.survey_wanted.notified()).await;
+            let next_try = Instant::now() + INTERVAL;
+            let next_try = if self.outage().is_some() { next_try } else { next_try.max(overdue) };
+            pulse = None;
+            tokio::select! {
+                Ok(()) = pulses.changed() => {
+                    pulse.clone_from(&pulses.borrow_and_update());
+                    let interval = pulse.as_ref().map_or(Duration::ZERO, |it| it.interval);
+                    overdue = Instant::now() + interval + PULSE_MARGIN;
+                }
+                () = self.survey_wanted.notified() => {}
+                () = sleep_until(next_try) => {}
+            }
         }
     }
 

@@ -7,6 +7,8 @@ mod distance;
 mod endpoint;
 pub mod error;
 mod presence;
+#[doc(hidden)]
+pub mod pulse;
 mod race;
 mod requests;
 mod search;
@@ -20,6 +22,7 @@ use reqwest::Method;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use telegraph_proto::rest::{self, Secret};
+use tokio::sync::watch;
 
 use crate::directory::managers::body::Body;
 use crate::directory::managers::distance::{Distance, FIRST_SIGN};
@@ -63,6 +66,7 @@ struct Inner {
     search: Search,
     distance: Distance,
     state: Mutex<State>,
+    pulses: watch::Sender<Option<pulse::Pulse>>,
     /// Maximum time for a request, with all its attempts.
     timeout: Duration,
 }
@@ -85,6 +89,8 @@ struct State {
     /// Highest number of voters that any manager has reported for the cluster.
     voters: u32,
     token: Option<Secret>,
+    /// Names whose presence a user interface shows.
+    displayed: Vec<String>,
 }
 
 impl ManagerClient {
@@ -106,10 +112,13 @@ impl ManagerClient {
             cluster: None,
             voters: 0,
             token: None,
+            displayed: Vec::new(),
         });
         let (search, keep_authority) = (Search::new(find), Box::new(keep_authority));
-        let distance = Distance::default();
-        Ok(Self { inner: Arc::new(Inner { keep_authority, search, distance, state, timeout }) })
+        let (distance, pulses) = (Distance::default(), watch::Sender::new(None));
+        Ok(Self {
+            inner: Arc::new(Inner { keep_authority, search, distance, state, pulses, timeout }),
+        })
     }
 
     /// Returns the cluster's description of itself, which is requested only once: its id, its size

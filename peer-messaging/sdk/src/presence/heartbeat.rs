@@ -16,6 +16,7 @@ use crate::account::{Account, SaveError};
 use crate::directory::ManagerDirectory;
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
+use crate::directory::managers::pulse::{MAX_INTERVAL, MAX_WATCHED};
 use crate::error::{ClientError, chain};
 use crate::event::{ClientEvent, EventSender};
 use crate::presence::port_mapping::PortMapper;
@@ -32,17 +33,14 @@ const FIRST_INTERVAL: Duration = Duration::from_secs(2);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for which going offline waits for the managers. Without them, the lease runs out.
 const SIGN_OFF_TIMEOUT: Duration = Duration::from_secs(1);
-/// Bounds of the interval that managers may request.
+/// Shortest interval that managers may request.
 const MIN_INTERVAL: Duration = Duration::from_millis(50);
-const MAX_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of heartbeats from one search for the managers to the next, as a search may need a name
 /// service. This is a minute at the interval that managers request. While they are unreachable,
 /// every attempt includes a search.
 const BEATS_PER_DISCOVERY: u32 = 12;
 /// Interval at which a hidden client checks its session, in milliseconds.
 const HIDDEN_INTERVAL_MS: u64 = 15_000;
-/// Maximum number of names that a heartbeat watches (`rest.rs`).
-const MAX_WATCHED: usize = 100;
 
 /// Everything that is needed to keep the lease.
 #[derive(Debug)]

@@ -7,19 +7,25 @@ use std::time::Duration;
 
 use chrono::DateTime;
 use futures_util::future::join_all;
+use telegraph_proto::account::Username;
 use telegraph_proto::rest::{Peer, Status};
 use telegraph_sdk::managers::ManagerClient;
+use telegraph_sdk::managers::pulse::Pulse;
 use telegraph_sdk::unix_ms;
 
 use crate::response::row::ConversationRow;
 use crate::text::language::t;
 
-/// Pause between two surveys, and time limit for the lists of one: slower ones would be outdated.
+/// Pause between two surveys while no pulses come, and time limit for the lists of one: slower ones
+/// would be outdated.
 pub(super) const INTERVAL: Duration = Duration::from_secs(5);
 /// Age from which a survey says nothing. By the wall clock, which also runs while a machine sleeps.
 const MAX_AGE_MS: u64 = 15_000;
 /// Number of pages of a hundred users that are read.
 const PAGES: usize = 2;
+/// Most pulses from one list to the next, which may have come from a lagging manager. A partial
+/// list waits that long: among that many users, something always changes.
+const PULSES_PER_LIST: u32 = 12;
 
 /// Presence of a user. A hidden one is offline.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -41,6 +47,11 @@ pub struct Outage {
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     taken_unix_ms: u64,
+    /// Time by which pulses are further apart than [`INTERVAL`].
+    longer_ms: u64,
+    /// Revision that the list is known to show, and pulses since it was read.
+    revision: Option<u64>,
+    pulses: u32,
     /// Account and presence, by name.
     users: BTreeMap<String, (String, Availability)>,
     /// Last listed name, if more users are online.
@@ -49,23 +60,47 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    /// Lists who is online, and asks for those of `names` that are not in the list.
-    pub(super) async fn take(managers: &ManagerClient, names: Vec<String>) -> Self {
-        if let Err(answering) = managers.find_current().await {
+    /// Lists who is online, and asks for those of `names` that are not in the list. A pulse
+    /// shows that the preferred manager is current.
+    pub(super) async fn take(
+        managers: &ManagerClient,
+        names: Vec<Username>,
+        pulse: Option<&Pulse>,
+    ) -> Self {
+        if pulse.is_none()
+            && let Err(answering) = managers.find_current().await
+        {
             let next_try_unix_ms = unix_ms() + INTERVAL.as_secs() * 1000;
             return Self {
                 outage: Some(Outage { answering, voters: managers.voters(), next_try_unix_ms }),
                 ..Self::default()
             };
         }
-        tokio::time::timeout(managers.distance().extend(INTERVAL), Self::list(managers, names))
-            .await
-            .ok()
-            .flatten()
-            .unwrap_or_default()
+        let limit = managers.distance().extend(INTERVAL);
+        let Ok(Some(survey)) = tokio::time::timeout(limit, Self::list(managers, names)).await
+        else {
+            return Self::default();
+        };
+        let longer_ms = managers.pulses().borrow().as_ref().map_or(0, longer_ms);
+        Self { revision: pulse.map(|it| it.revision), longer_ms, ..survey }
     }
 
-    async fn list(managers: &ManagerClient, mut names: Vec<String>) -> Option<Self> {
+    /// Brings the survey up to date without a request. Returns `false` if it needs a new list.
+    pub(super) fn follow(&mut self, pulse: &Pulse) -> bool {
+        self.pulses = self.pulses.saturating_add(1);
+        let holds = self.is_fresh()
+            && self.pulses < PULSES_PER_LIST
+            && (self.is_partial() || self.revision == Some(pulse.revision));
+        if holds {
+            if self.is_partial() {
+                self.users.extend(pulse.watched.iter().cloned().map(entry));
+            }
+            (self.taken_unix_ms, self.longer_ms) = (unix_ms(), longer_ms(pulse));
+        }
+        holds
+    }
+
+    async fn list(managers: &ManagerClient, mut names: Vec<Username>) -> Option<Self> {
         let mut survey = Self::default();
         for _ in 0..PAGES {
             let page = managers.peers(survey.listed_until.as_deref()).await.ok()?;
@@ -75,10 +110,8 @@ impl Survey {
                 break;
             }
         }
-        names.retain(|name| !survey.users.contains_key(name));
-        let asked = names
-            .into_iter()
-            .map(|name| async move { managers.user(&name.parse().ok()?).await.ok() });
+        names.retain(|name| !survey.users.contains_key(name.as_str()));
+        let asked = names.iter().map(|name| managers.user(name));
         survey.users.extend(join_all(asked).await.into_iter().flatten().map(entry));
         Some(Self { taken_unix_ms: unix_ms(), ..survey })
     }
@@ -107,8 +140,12 @@ impl Survey {
     }
 
     fn is_fresh(&self) -> bool {
-        unix_ms().abs_diff(self.taken_unix_ms) < MAX_AGE_MS
+        unix_ms().abs_diff(self.taken_unix_ms) < MAX_AGE_MS + self.longer_ms
     }
+}
+
+fn longer_ms(pulse: &Pulse) -> u64 {
+    pulse.interval.saturating_sub(INTERVAL).as_secs() * 1000
 }
 
 fn entry(peer: Peer) -> (String, (String, Availability)) {
@@ -151,7 +188,7 @@ mod tests {
                 taken_unix_ms: unix_ms() - age_ms,
                 users,
                 listed_until: Some("bob".into()),
-                outage: None,
+                ..Survey::default()
             };
             survey.availability(&ConversationRow {
                 username: Some(name.into()),

@@ -8,7 +8,7 @@ use telegraph_proto::account::Username;
 use telegraph_proto::rest;
 
 use crate::directory::managers::ManagerClient;
-use crate::directory::managers::endpoint::{Call, READ_TIMEOUT};
+use crate::directory::managers::endpoint::Call;
 use crate::directory::managers::error::ManagerError;
 
 impl ManagerClient {
@@ -56,16 +56,6 @@ impl ManagerClient {
     pub async fn peers(&self, after: Option<&str>) -> Result<rest::Peers, ManagerError> {
         let mut call = self.authorized(Self::read_call(&["peers"]));
         call.query.extend(after.map(|name| ("after", name.to_owned())));
-        self.call(call).await
-    }
-
-    /// `POST /heartbeat`.
-    pub async fn heartbeat(
-        &self,
-        body: &rest::HeartbeatRequest,
-    ) -> Result<rest::Heartbeat, ManagerError> {
-        let mut call = self.authorized(Self::write_call("heartbeat", body)?);
-        call.timeout = READ_TIMEOUT;
         self.call(call).await
     }
 
