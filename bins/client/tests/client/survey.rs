@@ -1,4 +1,4 @@
-//! What an open page or screen costs the managers.
+//! Load of an open page or screen on the managers.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;

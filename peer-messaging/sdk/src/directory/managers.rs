@@ -6,6 +6,7 @@ mod connection;
 mod distance;
 mod endpoint;
 pub mod error;
+mod heartbeat;
 mod presence;
 #[doc(hidden)]
 pub mod pulse;

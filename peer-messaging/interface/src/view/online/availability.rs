@@ -23,7 +23,7 @@ pub(super) const INTERVAL: Duration = Duration::from_secs(5);
 const MAX_AGE_MS: u64 = 15_000;
 /// Number of pages of a hundred users that are read.
 const PAGES: usize = 2;
-/// Most pulses from one list to the next, which may have come from a lagging manager. A partial
+/// Maximum number of pulses after a list, which may have come from a lagging manager. A partial
 /// list waits that long: among that many users, something always changes.
 const PULSES_PER_LIST: u32 = 12;
 

@@ -17,7 +17,7 @@ fn edit_and_cancel_read_none_of_ten_thousand_other_envelopes() {
     with_outbox(|outbox, view| {
         let (edited, cancelled) = (outbox.send(BOB, "one").0, outbox.send(BOB, "two").0);
         let others = (3..=10_002).map(|sequence| pair(BOB, sequence));
-        // Whoever reads one of these fails.
+        // Reading one of these fails.
         others.clone().for_each(|key| view.rows.put(Table::Outbox, &key, &[0xff]).unwrap());
         let mut bob = outbox.peer(BOB);
         bob.last_sequence = 10_002;

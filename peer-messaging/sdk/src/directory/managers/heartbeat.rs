@@ -1,0 +1,58 @@
+//! Heartbeats, and the pulses that their replies yield.
+
+use std::time::Duration;
+
+use telegraph_proto::account::Username;
+use telegraph_proto::rest;
+use tokio::sync::watch;
+
+use crate::directory::managers::ManagerClient;
+use crate::directory::managers::endpoint::READ_TIMEOUT;
+use crate::directory::managers::error::ManagerError;
+use crate::directory::managers::pulse::{MAX_INTERVAL, MAX_WATCHED, Pulse};
+
+#[derive(serde::Deserialize)]
+struct Renewed {
+    #[serde(flatten)]
+    heartbeat: rest::Heartbeat,
+    /// Absent from older managers.
+    revision: Option<u64>,
+}
+
+impl ManagerClient {
+    /// `POST /heartbeat`.
+    pub async fn heartbeat(
+        &self,
+        body: &rest::HeartbeatRequest,
+    ) -> Result<rest::Heartbeat, ManagerError> {
+        let (mut body, mut added) = (body.clone(), self.state().displayed.clone());
+        added.retain(|name| !body.watch.contains(name));
+        added.truncate(MAX_WATCHED.saturating_sub(body.watch.len()));
+        body.watch.extend_from_slice(&added);
+        let mut call = self.authorized(Self::write_call("heartbeat", &body)?);
+        call.timeout = READ_TIMEOUT;
+        let Renewed { mut heartbeat, revision } = self.call(call).await?;
+        let pulse = revision.map(|revision| Pulse {
+            revision,
+            interval: Duration::from_millis(heartbeat.interval_ms).min(MAX_INTERVAL),
+            watched: heartbeat.watched.iter().take(MAX_WATCHED).cloned().collect(),
+        });
+        if pulse.is_some() || self.inner.pulses.borrow().is_some() {
+            self.inner.pulses.send_replace(pulse);
+        }
+        heartbeat.watched.retain(|peer| !added.contains(&peer.username));
+        Ok(heartbeat)
+    }
+
+    /// Returns the pulses. `None` follows once, when a reply has no revision.
+    #[doc(hidden)]
+    pub fn pulses(&self) -> watch::Receiver<Option<Pulse>> {
+        self.inner.pulses.subscribe()
+    }
+
+    /// Makes heartbeats also watch these users, as far as there is room.
+    #[doc(hidden)]
+    pub fn watch_for_display(&self, names: &[Username]) {
+        self.state().displayed = names.iter().map(Username::to_string).collect();
+    }
+}
