@@ -53,6 +53,8 @@ stage_alerts() {
 stage_features() {
   need_compiler
   cargo clippy --version >/dev/null || missing clippy
+  # The fuzzer is outside the workspace, and no stage builds it.
+  cargo tree --locked --manifest-path bins/fuzz/Cargo.toml >/dev/null
   cargo clippy --locked --workspace --all-targets --all-features -- -D warnings
 }
 
