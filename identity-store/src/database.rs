@@ -5,6 +5,7 @@
 pub(crate) mod memory;
 pub(crate) mod on_disk;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::error::StoreError;
@@ -24,6 +25,11 @@ pub(crate) trait Database: Send + Sync {
 
     /// Deletes a generation. Its handles must not be used any more.
     fn delete(&self, generation: u64) -> Result<(), StoreError>;
+
+    /// Returns the place of the checksums by range, if the database has files.
+    fn ranges_path(&self) -> Option<PathBuf> {
+        None
+    }
 }
 
 /// Tables of a generation.

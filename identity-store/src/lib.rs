@@ -21,8 +21,9 @@
 //!
 //! # The view is never the source of truth
 //!
-//! The source of truth is raft-core's log and its snapshots. At start, the whole view is verified
-//! (`tables/checksum.rs`, `view/audit.rs`). A view that does not open, has lost data, is
+//! The source of truth is raft-core's log and its snapshots. The view is verified
+//! (`tables/checksum.rs`, `view/audit.rs`) at start, or range by range before its first use
+//! (`tables/ranges.rs`, `view/unverified.rs`). A view that does not open, has lost data, is
 //! inconsistent or failed before is set aside for an empty one (`view/data_dir.rs`), and the engine
 //! rebuilds it. `snapshot.rs` defines the contents of a snapshot. It is written from a
 //! point-in-time view of the state while commits continue (`store/snapshot_view.rs`,

@@ -190,6 +190,13 @@ impl IdentityReader {
         self.view.compact(go_on)
     }
 
+    /// Verifies all that [`open_lazily`](crate::IdentityStore::open_lazily) has left, while reads
+    /// and commits continue. Blocks until the end, and calls `go_on` after each few hundred
+    /// records. Returns `false` if that has ended it early.
+    pub fn verify(&self, go_on: impl FnMut() -> bool) -> Result<bool, StoreError> {
+        self.view.verify(go_on)
+    }
+
     /// Returns a SHA-256 over the whole state, without the engine's records. It is the same on all
     /// replicas at the same [`position`]. Commits wait meanwhile, some 10 ms for a thousand
     /// accounts.

@@ -12,7 +12,9 @@ use bytes::Bytes;
 use raft_core::error::MachineError;
 use raft_core::leader::WakeUp;
 use raft_core::membership::ClusterId;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader, SnapshotWriter,
+};
 
 use crate::apply::account_writer::AccountWriter;
 use crate::apply::apply;
@@ -21,12 +23,16 @@ use crate::model::command::Command;
 use crate::reader::IdentityReader;
 use crate::snapshot;
 use crate::store::snapshot_view::SnapshotView;
-use crate::tables::key_values::{KeyValues as _, Sink, WriteBatch};
+use crate::tables::invitations::Invitations;
+use crate::tables::key_values::{KeyValues as _, WriteBatch};
 use crate::tables::keys::{self, Range};
 use crate::tables::lookup::Clock;
 use crate::view::View;
 use crate::view::data_dir::DataDir;
 use crate::view::generation::Replacement;
+
+/// Number of pairs from which a view is too large to verify at once: 4,000 accounts.
+const LAZY_PAIRS: u64 = 8000;
 
 /// The replicated account directory.
 ///
@@ -54,7 +60,25 @@ impl IdentityStore {
         dir: &Path,
         cluster_id: [u8; 16],
     ) -> Result<(IdentityStore, IdentityReader), StoreError> {
-        Ok(IdentityStore::of(View::open(dir)?, cluster_id))
+        Ok(IdentityStore::of(View::open(dir, u64::MAX)?, cluster_id))
+    }
+
+    /// Works like [`IdentityStore::open`], but does not read a large view first. Each part of it is
+    /// verified at its first use. Call [`IdentityReader::verify`] for the rest.
+    ///
+    /// Damage that is found later makes reads and commands fail, until the next opening sets the
+    /// view aside.
+    pub fn open_lazily(
+        dir: &Path,
+        cluster_id: [u8; 16],
+    ) -> Result<(IdentityStore, IdentityReader), StoreError> {
+        Ok(IdentityStore::of(View::open(dir, LAZY_PAIRS)?, cluster_id))
+    }
+
+    /// Returns `true` if a view that was opened lazily has failed before all of it was verified.
+    pub fn has_failed_verification(dir: &Path) -> bool {
+        let has_failed = |dir: DataDir| dir.is_unverified() && matches!(dir.is_suspect(), Ok(true));
+        dir.exists() && DataDir::new(dir).is_ok_and(has_failed)
     }
 
     /// Records that this process is about to end on request, although another of its threads may be
@@ -70,7 +94,7 @@ impl IdentityStore {
         database: Arc<crate::database::memory::MemoryDatabase>,
         cluster_id: [u8; 16],
     ) -> Result<(IdentityStore, IdentityReader), StoreError> {
-        let tree = crate::view::verified(database)?;
+        let tree = crate::view::opening::checked(database, u64::MAX)?;
         Ok(IdentityStore::of(View::of(tree, None)?, cluster_id))
     }
 
@@ -94,9 +118,11 @@ impl IdentityStore {
     fn evaluate(
         &self,
         entries: &[Entry],
+        invitations: &mut Option<Invitations>,
     ) -> Result<(WriteBatch, Vec<Bytes>, Option<Clock>), StoreError> {
         self.view.read(|tree| {
             let mut accounts = AccountWriter::new(tree);
+            accounts.invitations = invitations.take();
             let replies = entries
                 .iter()
                 .map(|entry| Ok(apply(entry, &self.cluster_id, &mut accounts)?.encode()))
@@ -106,24 +132,9 @@ impl IdentityStore {
                 true => None,
                 false => Some(accounts.lookup().clock()?),
             };
+            *invitations = accounts.invitations.take();
             Ok((accounts.into_changes(), replies, clock))
         })
-    }
-
-    /// Fills a new state and replaces the current one with it.
-    fn replace_state(
-        &self,
-        records: &Records,
-        mut fill: impl FnMut(Sink<'_>) -> Result<(), StoreError>,
-    ) -> Result<(), StoreError> {
-        let mut replacement = Replacement::new(self.view.read(|tree| tree.new_generation())?);
-        replacement.load(|insert| {
-            fill(insert)?;
-            let mut changes = WriteBatch::new();
-            put_records(&mut changes, records);
-            changes.into_iter().filter_map(|(key, value)| Some((key, value?))).try_for_each(insert)
-        })?;
-        self.view.replace(replacement)
     }
 }
 
@@ -147,9 +158,12 @@ impl OnDiskStateMachine for IdentityStore {
         entries: &[Entry],
         records: RecordChanges<'_>,
     ) -> Result<Vec<Bytes>, MachineError> {
-        let (mut changes, replies, clock) = self.evaluate(entries).map_err(MachineError::new)?;
+        let mut invitations = self.view.invitations().take();
+        let (mut changes, replies, clock) =
+            self.evaluate(entries, &mut invitations).map_err(MachineError::new)?;
         put_records(&mut changes, &records(&replies));
         self.view.commit(changes, clock).map_err(MachineError::new)?;
+        *self.view.invitations() = invitations;
         Ok(replies)
     }
 
@@ -169,6 +183,8 @@ impl OnDiskStateMachine for IdentityStore {
         let snapshot = SnapshotView::open(&self.view).map_err(MachineError::new)?;
         let (view, cluster_id) = (Arc::clone(&self.view), self.cluster_id);
         Ok(Box::new(move |to| {
+            // The export would do it in one step, for which closing would have to wait.
+            view.verify(|| true).map_err(MachineError::new)?;
             snapshot::export(&snapshot, &cluster_id, to).map_err(MachineError::new)?;
             drop(snapshot);
             // The log may be purged up to this snapshot: from now on a killed process must not
@@ -178,14 +194,19 @@ impl OnDiskStateMachine for IdentityStore {
     }
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
-        let cluster_id = self.cluster_id;
-        let restored =
-            self.replace_state(records, |insert| snapshot::import(insert, &cluster_id, from));
-        restored.map_err(MachineError::new)
+        replace(&self.view, load(&self.view, self.cluster_id, from)?, records)
+    }
+
+    fn snapshot_loader(&mut self) -> Option<SnapshotLoader> {
+        let (view, cluster_id) = (Arc::clone(&self.view), self.cluster_id);
+        Some(Box::new(move |from| {
+            let replacement = load(&view, cluster_id, from)?;
+            Ok(Box::new(move |records| replace(&view, replacement, records)))
+        }))
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {
-        self.replace_state(&[], |_| Ok(())).map_err(MachineError::new)
+        replace(&self.view, self.view.new_replacement().map_err(MachineError::new)?, &[])
     }
 }
 
@@ -199,6 +220,23 @@ impl fmt::Debug for IdentityStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("IdentityStore").finish_non_exhaustive()
     }
+}
+
+/// Fills a new state beside the current one.
+fn load(
+    view: &View,
+    cluster_id: [u8; 16],
+    from: &mut dyn Read,
+) -> Result<Replacement, MachineError> {
+    let mut replacement = view.new_replacement().map_err(MachineError::new)?;
+    let loaded = replacement.load(|insert| snapshot::import(insert, &cluster_id, from));
+    loaded.map(|()| replacement).map_err(MachineError::new)
+}
+
+fn replace(view: &View, replacement: Replacement, records: &Records) -> Result<(), MachineError> {
+    let mut changes = WriteBatch::new();
+    put_records(&mut changes, records);
+    view.replace(replacement, changes).map_err(MachineError::new)
 }
 
 fn put_records(changes: &mut WriteBatch, records: &Records) {

@@ -4,24 +4,23 @@ pub(crate) mod audit;
 pub(crate) mod compaction;
 pub(crate) mod data_dir;
 pub(crate) mod generation;
+pub(crate) mod opening;
 pub(crate) mod pre_images;
 pub(crate) mod presence_feed;
+pub(crate) mod range_log;
 pub(crate) mod session_cache;
 pub(crate) mod tree;
+pub(crate) mod unverified;
 
-use std::any::Any;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use raft_core_disk::FileLock;
 
-use crate::database::Database;
-use crate::database::on_disk::Directory;
 use crate::error::StoreError;
+use crate::tables::invitations::Invitations;
 use crate::tables::key_values::WriteBatch;
 use crate::tables::lookup::{Clock, Lookup};
-use crate::view::audit::Audit;
 use crate::view::compaction::Compaction;
 use crate::view::data_dir::DataDir;
 use crate::view::generation::Replacement;
@@ -33,7 +32,7 @@ use crate::view::tree::{Tree, TreeSnapshot};
 ///
 /// - A read sees the state between two commits or replacements. After a failed commit, it fails.
 /// - The clock is never ahead of the state that a later read sees.
-/// - Lock order: `compacting`, `open_tree`, the tree's compaction, its commits, all others.
+/// - Lock order: `compacting`, `open_tree`, the tree's ranges, compaction and commits, all others.
 pub(crate) struct View {
     /// `None` for a view in memory.
     data_dir: Option<DataDir>,
@@ -42,6 +41,8 @@ pub(crate) struct View {
     presence: Mutex<PresenceFeed>,
     /// Filled only within [`View::read`], so that no commit can overtake an insertion.
     sessions: Mutex<SessionCache>,
+    /// Kept for the writer from one batch to the next.
+    invitations: Mutex<Option<Invitations>>,
     /// Held for a whole compaction.
     compacting: Mutex<()>,
     clock: Mutex<Clock>,
@@ -55,35 +56,11 @@ struct OpenTree {
 }
 
 impl View {
-    /// Opens the view of a directory. A view that does not open, is inconsistent or failed during
-    /// its last use is set aside for an empty one.
-    ///
-    /// A mark on disk exists while the view is being opened. If opening aborts the process, as a
-    /// panic does in release builds, the third start uses an empty view instead of aborting again.
-    pub(crate) fn open(dir: &Path) -> Result<View, StoreError> {
+    /// Opens the view of a directory (`opening.rs`). From `lazy_pairs` on, it may be unverified.
+    pub(crate) fn open(dir: &Path, lazy_pairs: u64) -> Result<View, StoreError> {
         let data_dir = DataDir::new(dir)?;
         let lock = data_dir.lock()?;
-        let mut rebuilds = 0;
-        if data_dir.is_suspect()? {
-            set_aside(&data_dir, "it failed whoever used it last")?;
-            DataDir::end_opening(dir)?;
-            rebuilds += 1;
-        }
-        data_dir.clear_suspect_mark()?;
-        data_dir.begin_opening()?;
-        let tree = match open_verified(&data_dir) {
-            Ok(tree) => tree,
-            Err(error) if error.is_view_fault() => {
-                set_aside(&data_dir, &error.to_string())?;
-                rebuilds += 1;
-                open_verified(&data_dir)?
-            }
-            Err(error) => {
-                DataDir::end_opening(dir)?;
-                return Err(error);
-            }
-        };
-        DataDir::end_opening(dir)?;
+        let (tree, rebuilds) = opening::open(&data_dir, lazy_pairs)?;
         Ok(View { data_dir: Some(data_dir), rebuilds, ..View::of(tree, Some(lock))? })
     }
 
@@ -96,6 +73,7 @@ impl View {
             open_tree,
             presence: Mutex::default(),
             sessions: Mutex::default(),
+            invitations: Mutex::default(),
             compacting: Mutex::default(),
             clock,
             rebuilds: 0,
@@ -140,9 +118,46 @@ impl View {
         })
     }
 
-    /// Replaces the state.
-    pub(crate) fn replace(&self, replacement: Replacement) -> Result<(), StoreError> {
-        let next = replacement.finish()?;
+    /// Verifies the rest of the state for as long as `go_on` agrees. Returns whether all is done.
+    pub(crate) fn verify(&self, mut go_on: impl FnMut() -> bool) -> Result<bool, StoreError> {
+        let step = |tree: &Tree| {
+            let found = opening::caught(|| tree.unverified().verify_next(tree.current().state()))?;
+            Ok((!found).then(|| Arc::clone(tree.unverified())))
+        };
+        let unverified = loop {
+            match self.with_tree(step)? {
+                Some(unverified) => break unverified,
+                None if go_on() => {}
+                None => return Ok(false),
+            }
+        };
+        // Outside of the lock: behind a waiting writer, all readers would wait too.
+        let audited = unverified.finish();
+        self.with_tree(|_| audited.map(|()| self.clear_unverified_mark())).map(|()| true)
+    }
+
+    fn clear_unverified_mark(&self) {
+        if let Some(dir) =
+            self.data_dir.as_ref().filter(|dir| matches!(dir.is_suspect(), Ok(false)))
+        {
+            // If the mark stays, the next start only takes longer.
+            let _ = dir.set_unverified(false);
+        }
+    }
+
+    /// Begins a new state beside the current one, which an error does not make suspect.
+    pub(crate) fn new_replacement(&self) -> Result<Replacement, StoreError> {
+        self.with_tree(|tree| Ok(tree.new_generation()))?.map(Replacement::new)
+    }
+
+    /// Replaces the state, and the engine's records.
+    pub(crate) fn replace(
+        &self,
+        replacement: Replacement,
+        records: WriteBatch,
+    ) -> Result<(), StoreError> {
+        let next = replacement.finish(records)?;
+        *self.invitations() = None;
         let clock = Lookup(next.0.state()).clock()?;
         // Leaves little to flush while readers wait.
         next.0.tables.flush()?;
@@ -174,7 +189,7 @@ impl View {
         let previous = self.with_tree_mut(
             |tree| {
                 let copy = tree.compaction().take().and_then(Compaction::finish);
-                Ok(copy.map(|copy| tree.replace((copy, tree.live_bytes()))))
+                Ok(copy.map(|copy| tree.switch_to(copy)))
             },
             None,
         )?;
@@ -215,6 +230,10 @@ impl View {
 
     pub(crate) fn sessions(&self) -> MutexGuard<'_, SessionCache> {
         self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn invitations(&self) -> MutexGuard<'_, Option<Invitations>> {
+        self.invitations.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Opens a snapshot view of the current state and returns its number.
@@ -287,6 +306,7 @@ impl View {
         if let Err(error) = self.mark_failure(open_tree.tree.flush()) {
             tracing::warn!(%error, "the view of the accounts was not flushed");
         }
+        self.clear_unverified_mark();
     }
 
     /// Marks the view as suspect when `outcome` is an error of the view itself.
@@ -302,31 +322,4 @@ impl View {
     fn lock_clock(&self) -> MutexGuard<'_, Clock> {
         self.clock.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// Opens the tree and verifies all of it.
-fn open_verified(data_dir: &DataDir) -> Result<Tree, StoreError> {
-    let path = data_dir.create_view()?;
-    let tree = catch_unwind(AssertUnwindSafe(|| verified(Arc::new(Directory(path)))));
-    tree.unwrap_or_else(|panic| Err(StoreError::View(panic_message(panic.as_ref()).into())))
-}
-
-/// Opens the tree of a database, if its records and indexes are consistent. Reads it once.
-pub(crate) fn verified(database: Arc<dyn Database>) -> Result<Tree, StoreError> {
-    let mut audit = Audit::default();
-    let tree = Tree::open(database, |key, value| audit.add(key, value))?;
-    audit.finish().map(|()| tree)
-}
-
-fn panic_message(panic: &(dyn Any + Send)) -> String {
-    let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-    let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
-    format!("it panicked: {}", text.unwrap_or_default())
-}
-
-fn set_aside(data_dir: &DataDir, why: &str) -> Result<(), StoreError> {
-    let path = data_dir.set_aside()?;
-    let kept = path.display();
-    tracing::error!(why, %kept, "the view of the accounts is set aside; it will be rebuilt");
-    Ok(())
 }

@@ -178,7 +178,7 @@ impl Engine {
         let offers = SnapshotOffers::new(newest);
         let config = &progress.volume.pace(config, recovered.is_paced, &offers);
         let applier = Applier::new(
-            parts.machine,
+            parts.machine.clone(),
             Some(log.clone()),
             parts.snapshots.clone(),
             offers.clone(),
@@ -207,8 +207,12 @@ impl Engine {
             raft.runtime_config().elect(false);
         }
         let compaction = Compaction::new(offers.clone(), kept, keep);
-        let receiver =
-            Receiver::new(parts.snapshots, config.snapshot_stall_timeout, observer.clone());
+        let receiver = Receiver::new(
+            parts.snapshots,
+            parts.machine,
+            config.snapshot_stall_timeout,
+            observer.clone(),
+        );
         // Equal to the leader lease, after which the other members may elect another leader.
         let heard = LeaderContact::new(config.election_timeout_max);
         let inbound = InboundCalls {

@@ -30,6 +30,16 @@ pub type RecordChanges<'a> = &'a dyn Fn(&[Bytes]) -> Vec<(Vec<u8>, Option<Vec<u8
 /// failed, its error counts instead of the result: a full disk only postpones the snapshot.
 pub type SnapshotWriter = Box<dyn FnOnce(&mut dyn Write) -> Result<(), MachineError> + Send>;
 
+/// Reads an image into a place of its own, on another thread and while the image arrives. It must
+/// not change the state, nor hold anything that other methods wait for: a read may take minutes,
+/// and fails if the transfer does. The image's checksum is verified only afterwards.
+pub type SnapshotLoader =
+    Box<dyn FnOnce(&mut dyn Read) -> Result<LoadedSnapshot, MachineError> + Send>;
+
+/// Does the rest of [`restore`](OnDiskStateMachine::restore) with a loaded image: in its place, on
+/// the same thread and with the same guarantees. Dropped without a call if the image is not needed.
+pub type LoadedSnapshot = Box<dyn FnOnce(&Records) -> Result<(), MachineError> + Send>;
+
 /// Deterministic state machine (Raft paper §2). The same entries in the same order result in the
 /// same state and the same replies on every node, regardless of its clock, locale or hash seed.
 ///
@@ -88,6 +98,13 @@ pub trait OnDiskStateMachine: Send + 'static {
     /// format belongs to the implementation. It must return an error for an image that this build
     /// cannot read, such as one of a newer build.
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError>;
+
+    /// Returns a loader for a snapshot that begins to arrive, so that a large state is ready
+    /// sooner. Without one, which is the default, or if it fails, `restore` reads the complete
+    /// file. One loader runs at a time, and none unless the disk has room for six such snapshots.
+    fn snapshot_loader(&mut self) -> Option<SnapshotLoader> {
+        None
+    }
 
     /// Removes the state and all records.
     fn reset(&mut self) -> Result<(), MachineError>;

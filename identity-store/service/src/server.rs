@@ -48,6 +48,7 @@ use crate::server::start::{bind_discovery, prepare};
 use crate::server::tasks::Tasks;
 use crate::storage::compaction::Compactor;
 use crate::storage::data_dir;
+use crate::storage::verification;
 use crate::telemetry::metrics::Metrics;
 
 const LOG: &str = "telegraph_manager::server";
@@ -89,13 +90,13 @@ impl Manager {
     ///
     /// If a later step fails, everything that was started is stopped again.
     pub async fn bind(config: ManagerConfig) -> Result<Self, ManagerError> {
-        Self::start(config, true).await
+        start::mending_view(config, |config| Self::start(config, true)).await
     }
 
     /// Works like [`Manager::bind`], but only warns if the address for discovery is taken. Its
     /// default port is also that of mDNS.
     pub async fn bind_with_optional_discovery(config: ManagerConfig) -> Result<Self, ManagerError> {
-        Self::start(config, false).await
+        start::mending_view(config, |config| Self::start(config, false)).await
     }
 
     async fn start(config: ManagerConfig, needs_discovery: bool) -> Result<Self, ManagerError> {
@@ -344,7 +345,7 @@ impl Manager {
     }
 }
 
-/// Starts the compaction of the view, and the socket for the owner.
+/// Starts verification and compaction of the view, and the socket for the owner.
 fn start_administration(
     config: &ManagerConfig,
     edge: &Edge,
@@ -358,6 +359,7 @@ fn start_administration(
         Arc::clone(&edge.metrics),
         stop.clone(),
     );
+    tasks.spawn_fallible("verification", verification::run(edge.api.reader.clone(), stop.clone()));
     tasks.spawn("compaction", compactor.clone().run());
     admin.attach(edge.clone(), compactor, config.node.data_dir.clone());
     match socket::listen(&config.node.data_dir) {

@@ -2,3 +2,4 @@
 
 pub(crate) mod compaction;
 pub mod data_dir;
+pub(crate) mod verification;

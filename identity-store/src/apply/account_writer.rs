@@ -3,9 +3,10 @@
 use crate::error::StoreError;
 use crate::model::account::{Account, AccountRecord, Tombstone};
 use crate::model::session::{MAX_STORED_SESSIONS, Session};
+use crate::tables::invitations::Invitations;
 use crate::tables::key_values::{KeyValues, WriteBatch};
 use crate::tables::keys::{self, Range};
-use crate::tables::lookup::{Clock, Counts, Lookup, decode_expiry, encode_clock, encode_counts};
+use crate::tables::lookup::{Clock, Counts, Lookup, encode_clock, encode_counts};
 use crate::tables::overlay::Overlay;
 use crate::tables::record::{encode_account_record, encode_session};
 
@@ -20,11 +21,20 @@ pub(crate) struct AccountWriter<'a> {
     /// Rest of the expiry index: this batch has removed the sessions before it, and new sessions
     /// expire later.
     unexpired: Range,
+    /// Invitations after the accepted changes; read when they are first needed.
+    pub(crate) invitations: Option<Invitations>,
+    /// Pending changes of invitations: keys and expiries.
+    invited: Vec<(Vec<u8>, Option<u64>)>,
 }
 
 impl<'a> AccountWriter<'a> {
     pub(crate) fn new(base: &'a dyn KeyValues) -> AccountWriter<'a> {
-        AccountWriter { overlay: Overlay::new(base), unexpired: Range::of(keys::EXPIRY) }
+        AccountWriter {
+            overlay: Overlay::new(base),
+            unexpired: Range::of(keys::EXPIRY),
+            invitations: None,
+            invited: Vec::new(),
+        }
     }
 
     pub(crate) fn lookup(&self) -> Lookup<'_> {
@@ -34,11 +44,16 @@ impl<'a> AccountWriter<'a> {
     /// Accepts the changes made since the last call.
     pub(crate) fn accept(&mut self) {
         self.overlay.accept();
+        let changed = self.invited.drain(..);
+        if let Some(invitations) = &mut self.invitations {
+            changed.for_each(|(key, expiry)| invitations.set(key, expiry));
+        }
     }
 
     /// Discards the changes made since the last call of [`accept`](AccountWriter::accept).
     pub(crate) fn discard(&mut self) {
         self.overlay.discard();
+        self.invited.clear();
     }
 
     /// Returns the accepted changes.
@@ -167,10 +182,12 @@ impl<'a> AccountWriter<'a> {
 
     pub(crate) fn put_invitation(&mut self, code_hash: &[u8; 32], expires_unix_ms: u64) {
         self.overlay.put(keys::invitation(code_hash), expires_unix_ms.to_be_bytes().into());
+        self.invited.push((keys::invitation(code_hash), Some(expires_unix_ms)));
     }
 
     pub(crate) fn remove_invitation(&mut self, code_hash: &[u8; 32]) {
         self.overlay.remove(keys::invitation(code_hash));
+        self.invited.push((keys::invitation(code_hash), None));
     }
 
     /// Deletes the expired invitations, and returns the number of the others.
@@ -178,12 +195,12 @@ impl<'a> AccountWriter<'a> {
         &mut self,
         now_unix_ms: u64,
     ) -> Result<usize, StoreError> {
-        let mut open = 0;
-        for (key, expiry) in self.overlay.range(&Range::of(keys::INVITATION), usize::MAX)? {
-            match now_unix_ms < decode_expiry(&expiry)? {
-                true => open += 1,
-                false => self.overlay.remove(key),
-            }
+        assert!(self.invited.is_empty(), "a command does this first");
+        let all = self.invitations.take().map_or_else(|| Invitations::read(&self.overlay), Ok)?;
+        let (expired, open) = self.invitations.insert(all).expired(now_unix_ms);
+        for key in expired {
+            self.overlay.remove(key.clone());
+            self.invited.push((key, None));
         }
         Ok(open)
     }

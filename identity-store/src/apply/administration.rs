@@ -8,7 +8,7 @@ use crate::model::command::AdminAction;
 use crate::model::reply::{RejectionReason, Reply};
 use crate::model::session::SessionEnd;
 
-/// Maximum number of open invitations. Each new one reads them all, to remove the expired.
+/// Maximum number of open invitations.
 const MAX_INVITATIONS: usize = 10_000;
 
 pub(super) fn administer(

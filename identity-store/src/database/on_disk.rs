@@ -95,6 +95,10 @@ impl Database for Directory {
     fn delete(&self, generation: u64) -> Result<(), StoreError> {
         fs::remove_dir_all(self.0.join(generation.to_string())).map_err(io_error)
     }
+
+    fn ranges_path(&self) -> Option<PathBuf> {
+        Some(self.0.join("ranges"))
+    }
 }
 
 impl Tables for sled::Db {

@@ -6,6 +6,7 @@ mod compaction;
 mod crash;
 mod damage;
 mod failed_commit;
+mod lazy;
 mod machine_suite;
 mod snapshot_view;
 

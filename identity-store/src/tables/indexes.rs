@@ -18,12 +18,17 @@ use crate::tables::record::{
 #[derive(Default)]
 pub(crate) struct Indexes {
     now_unix_ms: u64,
-    /// Accounts that are not deleted, in order, with their active devices.
+    /// Accounts that are not deleted, with their active devices.
     accounts: Vec<(AccountId, Option<DeviceId>)>,
     /// All names, and whether their owners are online.
     names: Vec<(Username, AccountId, bool)>,
     sessions: Vec<SessionKeys>,
+    /// Sessions whose accounts, or the clock, may still come.
+    doubtful: Vec<Claim>,
 }
+
+/// Account and device of a session, and the log time up to which it is live.
+type Claim = (AccountId, DeviceId, u64);
 
 struct SessionKeys {
     account_id: AccountId,
@@ -33,7 +38,7 @@ struct SessionKeys {
 }
 
 impl Indexes {
-    /// Adds the next pair of the state. They must come in the order of their keys.
+    /// Adds a pair of the state. Sessions take more memory unless the keys come in order.
     pub(crate) fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
         match key {
             [keys::CLOCK] => decode_clock(value).map(|clock| self.now_unix_ms = clock.time_unix_ms),
@@ -48,7 +53,9 @@ impl Indexes {
     }
 
     /// Passes all derived pairs to `emit`, in the order of their keys.
-    pub(crate) fn finish(self, emit: Sink<'_>) -> Result<(), StoreError> {
+    pub(crate) fn finish(mut self, emit: Sink<'_>) -> Result<(), StoreError> {
+        self.accounts.sort_unstable_by_key(|(id, _)| *id);
+        self.doubtful.iter().try_for_each(|claim| self.check_owner(*claim))?;
         let Indexes { accounts, mut names, mut sessions, .. } = self;
         let mut counts =
             Counts { accounts: accounts.len() as u64, online: 0, sessions: sessions.len() as u64 };
@@ -100,19 +107,27 @@ impl Indexes {
         let session = decode_session(value)?;
         ensure(encode_session(&session) == value, "a session has an unknown form")?;
         ensure(key == session.token_hash, "a session is not where it belongs")?;
-        let owner = self.accounts.binary_search_by(|(id, _)| id.cmp(&session.account_id));
-        let owner = owner.map_err(|_| StoreError::Damaged("a session is of no account"))?;
         self.sessions.push(SessionKeys {
             account_id: session.account_id,
             session_id: session.session_id,
             token_hash: session.token_hash,
             expires_unix_ms: session.expires_unix_ms,
         });
-        let is_active = self.accounts[owner].1 == Some(session.device_id);
-        ensure(
-            is_active || !session.is_live(self.now_unix_ms),
-            "a live session of an inactive device",
-        )
+        let live_until = if session.ended.is_none() { session.expires_unix_ms } else { 0 };
+        let claim = (session.account_id, session.device_id, live_until);
+        if self.check_owner(claim).is_err() {
+            self.doubtful.push(claim);
+        }
+        Ok(())
+    }
+
+    /// May fail without cause while accounts are missing or out of order, but never passes so.
+    fn check_owner(&self, (account, device, live_until): Claim) -> Result<(), StoreError> {
+        let owner = self.accounts.get(self.accounts.partition_point(|(id, _)| *id < account));
+        let owner = owner.filter(|(id, _)| *id == account);
+        let (_, active) = owner.ok_or(StoreError::Damaged("a session is of no account"))?;
+        let is_allowed = *active == Some(device) || live_until <= self.now_unix_ms;
+        ensure(is_allowed, "a live session of an inactive device")
     }
 }
 

@@ -5,12 +5,12 @@ use crate::tables::checksum::Checksum;
 use crate::tables::indexes::Indexes;
 use crate::tables::keys;
 
-/// Check of all pairs of a view, in the order of their keys. Methods fail with
+/// Check of all pairs of a view, in any order. Methods fail with
 /// [`StoreError::Damaged`] when a record is malformed or an invariant of `AccountWriter` does not
 /// hold.
 ///
 /// Damage in rarely read records would stay unnoticed until it has spread. A view is therefore
-/// verified once before it is used.
+/// verified once at each start.
 #[derive(Default)]
 pub(crate) struct Audit {
     expected: Indexes,
@@ -22,7 +22,7 @@ impl Audit {
     pub(crate) fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
         match key {
             [keys::ENGINE_RECORD, ..] | [keys::CHECKSUM] => {}
-            [keys::USERNAME..=u8::MAX, ..] => self.found.add(key, value),
+            [keys::USERNAME..=u8::MAX, ..] => self.found += Checksum::of(key, Some(value)),
             _ => self.expected.add(key, value)?,
         }
         Ok(())
@@ -31,7 +31,7 @@ impl Audit {
     pub(crate) fn finish(self) -> Result<(), StoreError> {
         let mut expected = Checksum::default();
         self.expected.finish(&mut |(key, value)| {
-            expected.add(&key, &value);
+            expected += Checksum::of(&key, Some(&value));
             Ok(())
         })?;
         if self.found == expected { Ok(()) } else { Err(StoreError::Damaged("its indexes")) }

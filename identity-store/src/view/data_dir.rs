@@ -2,10 +2,11 @@
 //!
 //! | name | content |
 //! |---|---|
-//! | `view` | the view: its generations by number, and `current`, which names one |
+//! | `view` | the view: its generations by number; `current`, which names one; `ranges` |
 //! | `view.lock` | locked while a store has the view open |
 //! | `view.suspect` | present after a failure |
 //! | `view.opening` | its length is the number of openings in a row that have not ended |
+//! | `view.unverified` | present while a view is in use before all of it is verified |
 //! | `view.corrupt-N` | a view that was set aside, kept for analysis |
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -25,6 +26,8 @@ const MAX_OPENINGS: u64 = 2;
 
 /// Name of the file that counts them.
 const OPENING: &str = "view.opening";
+
+const UNVERIFIED: &str = "view.unverified";
 
 /// The data directory of a store.
 #[derive(Debug, Clone)]
@@ -90,6 +93,23 @@ impl DataDir {
     /// Forgets the openings of the view in `dir`.
     pub(crate) fn end_opening(dir: &Path) -> Result<(), StoreError> {
         remove_mark(&dir.join(OPENING))
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.dir
+    }
+
+    /// Returns `true` if the last user of the view has neither verified it nor closed it in health.
+    pub(crate) fn is_unverified(&self) -> bool {
+        self.dir.join(UNVERIFIED).exists()
+    }
+
+    pub(crate) fn set_unverified(&self, is_unverified: bool) -> Result<(), StoreError> {
+        let path = self.dir.join(UNVERIFIED);
+        match is_unverified {
+            true => File::create(path).map(drop).map_err(StoreError::Directory),
+            false => remove_mark(&path),
+        }
     }
 
     /// Marks the view as suspect, so that the next start sets it aside.

@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::database::{Database, Table, Tables};
 use crate::error::StoreError;
 use crate::tables::checksum::Checksum;
-use crate::tables::key_values::{Sink, pair_bytes};
+use crate::tables::key_values::{Sink, WriteBatch};
+use crate::tables::ranges::Ranges;
 
 const LOG: &str = "identity_store::generation";
 
@@ -66,32 +67,36 @@ impl Drop for Files {
 /// A generation that is being filled, and has no readers yet.
 pub(crate) struct Replacement {
     generation: Generation,
-    checksum: Checksum,
-    live_bytes: u64,
+    ranges: Ranges,
 }
 
 impl Replacement {
     pub(crate) fn new(generation: Generation) -> Replacement {
-        Replacement { generation, checksum: Checksum::default(), live_bytes: 0 }
+        Replacement { generation, ranges: Ranges::default() }
     }
 
-    /// Adds the pairs that `source` emits. Each key must come only once.
+    /// Adds the pairs that `source` emits, which must be in the order of their keys.
     pub(crate) fn load(
         &mut self,
         mut source: impl FnMut(Sink<'_>) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         self.generation.state().load(&mut |insert| {
             source(&mut |(key, value)| {
-                self.checksum.add(&key, &value);
-                self.live_bytes += pair_bytes(&key, Some(&value));
+                self.ranges.push(&key, &value);
                 insert((key, value))
             })
         })
     }
 
-    /// Returns the complete generation, and the size of its keys and values in bytes.
-    pub(crate) fn finish(self) -> Result<(Generation, u64), StoreError> {
-        self.generation.state().insert(self.checksum.to_pair())?;
-        Ok((self.generation, self.live_bytes))
+    /// Adds pairs with new keys, and returns the complete generation with its checksums.
+    pub(crate) fn finish(mut self, added: WriteBatch) -> Result<(Generation, Ranges), StoreError> {
+        let (state, mut differences) = (self.generation.state(), Vec::new());
+        for (key, value) in added.into_iter().filter_map(|(key, value)| Some((key, value?))) {
+            differences.push((key.clone(), Checksum::of(&key, Some(&value))));
+            state.insert((key, value))?;
+        }
+        self.ranges.follow(state, differences)?;
+        state.insert(self.ranges.total().to_pair())?;
+        Ok((self.generation, self.ranges))
     }
 }

@@ -11,12 +11,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
 use crate::database::{Database, Table};
 use crate::error::StoreError;
-use crate::tables::checksum::{add_checksum, verify};
-use crate::tables::key_values::{KeyValues, Pair, WriteBatch, pair_bytes};
-use crate::tables::keys::{self, Range};
+use crate::tables::checksum::{Checksum, LOST, stored_hash};
+use crate::tables::key_values::{KeyValues, Pair, WriteBatch};
+use crate::tables::keys::Range;
+use crate::tables::ranges::Ranges;
 use crate::view::compaction::Compaction;
 use crate::view::generation::{Generation, Replacement};
 use crate::view::pre_images::PreImages;
+use crate::view::range_log::{self, RangeLog};
+use crate::view::unverified::Unverified;
 
 const LOG: &str = "identity_store::tree";
 
@@ -27,6 +30,9 @@ const PRE_IMAGE_BYTES: usize = 64 << 20;
 const ABSENT: u8 = 0;
 const PRESENT: u8 = 1;
 
+/// An ended compaction and the previous generation, to be dropped outside of locks.
+type Replaced = (Option<Compaction>, Arc<Generation>);
+
 /// The state on disk.
 pub(crate) struct Tree {
     db: Arc<dyn Database>,
@@ -34,6 +40,9 @@ pub(crate) struct Tree {
     last_generation: AtomicU64,
     /// Size of all keys and values.
     live_bytes: AtomicU64,
+    /// Locked by the writer alone.
+    ranges: Mutex<(Ranges, RangeLog)>,
+    unverified: Arc<Unverified>,
     /// Write-locked while the state changes. `true` once a commit has failed or panicked: sled
     /// shows a part of it until it is opened again.
     commits: RwLock<bool>,
@@ -54,6 +63,7 @@ pub(crate) struct TreeSnapshot {
     /// Pre-images that did not fit into `pre_images`.
     spilled: Arc<dyn Table>,
     generation: Arc<Generation>,
+    unverified: Arc<Unverified>,
 }
 
 impl Tree {
@@ -63,23 +73,34 @@ impl Tree {
     /// or [`StoreError::Damaged`] if it is damaged. May also panic, which is sled's response to
     /// some kinds of damage.
     ///
-    /// sled silently treats a file that it does not recognize as empty. A state without a checksum
-    /// therefore counts as damaged.
+    /// A state of at least `lazy_pairs` whose ranges are known is not read now (`unverified.rs`).
     pub(crate) fn open(
         db: Arc<dyn Database>,
+        lazy_pairs: u64,
         inspect: impl FnMut(&[u8], &[u8]) -> Result<(), StoreError>,
     ) -> Result<Tree, StoreError> {
         let number = db.recover()?;
         let mut current = Generation::open(&db, number.unwrap_or(0), number.is_some())?;
         if number.is_none() {
-            (current, _) = Replacement::new(current).finish()?;
+            (current, _) = Replacement::new(current).finish(WriteBatch::new())?;
             current.make_current(None)?;
         }
-        current.state().get(&keys::checksum())?.ok_or(StoreError::Damaged("it lost everything"))?;
+        let hash = stored_hash(current.state())?;
         current.tables.delete_scratch()?;
+        let known = db.ranges_path().and_then(|path| range_log::find(&path, hash));
+        let (unverified, ranges) = match known.filter(|it| it.total().pairs >= lazy_pairs) {
+            Some(ranges) => (Unverified::all(&ranges), ranges),
+            None => (Unverified::default(), Ranges::scan(current.state(), &Range::all(), inspect)?),
+        };
+        if ranges.total().hash != hash {
+            return Err(LOST);
+        }
+        let log = RangeLog::create(db.ranges_path(), &ranges);
         Ok(Tree {
             db,
-            live_bytes: verify(current.state(), inspect)?.into(),
+            live_bytes: ranges.total().bytes.into(),
+            ranges: Mutex::new((ranges, log)),
+            unverified: Arc::new(unverified),
             current: Arc::new(current),
             last_generation: number.unwrap_or(0).into(),
             commits: RwLock::default(),
@@ -105,12 +126,21 @@ impl Tree {
     ) -> Result<(), StoreError> {
         let snapshot =
             self.snapshot.as_ref().filter(|it| Arc::ptr_eq(&it.generation, &self.current));
-        let added: u64 = changes.iter().map(|(key, value)| pair_bytes(key, value.as_deref())).sum();
-        let (mut to_disk, mut live_bytes) = (WriteBatch::new(), self.live_bytes() + added);
-        add_checksum(self, &mut changes, |key, before| {
-            live_bytes = live_bytes.saturating_sub(pair_bytes(key, before));
-            snapshot.map_or(Ok(()), |snapshot| snapshot.save_pre_image(key, before, &mut to_disk))
-        })?;
+        let (ranges, log) = &mut *self.ranges.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut to_disk, mut differences) = (WriteBatch::new(), Vec::new());
+        let mut total = ranges.total();
+        for (key, value) in &changes {
+            let before = self.get(key)?;
+            if let Some(snapshot) = snapshot {
+                snapshot.save_pre_image(key, before.as_deref(), &mut to_disk)?;
+            }
+            let mut difference = Checksum::of(key, value.as_deref());
+            difference -= Checksum::of(key, before.as_deref());
+            total += difference;
+            differences.push((key.clone(), difference));
+        }
+        let (key, hash) = total.to_pair();
+        changes.insert(key, Some(hash));
         if let Some(snapshot) = snapshot.filter(|_| !to_disk.is_empty()) {
             snapshot.spilled.commit(to_disk)?;
         }
@@ -120,12 +150,20 @@ impl Tree {
             tracing::warn!(target: LOG, %error, "the compaction of the accounts is given up");
             *compaction = None;
         }
-        self.live_bytes.store(live_bytes, Ordering::Relaxed);
+        self.live_bytes.store(total.bytes, Ordering::Relaxed);
         let mut is_torn = self.commits.write().unwrap_or_else(PoisonError::into_inner);
         let was_torn = std::mem::replace(&mut *is_torn, true);
         self.current.state().commit(changes)?;
         committed();
         *is_torn = was_torn;
+        drop((is_torn, compaction));
+        let refuse_reads =
+            |_: &_| *self.commits.write().unwrap_or_else(PoisonError::into_inner) = true;
+        log.append(ranges.follow(self.current.state(), differences).inspect_err(refuse_reads)?);
+        if log.is_full() {
+            self.flush()?;
+            *log = RangeLog::create(self.db.ranges_path(), ranges);
+        }
         Ok(())
     }
 
@@ -145,7 +183,8 @@ impl Tree {
         let number = self.snapshots_opened;
         self.snapshots_opened = number.wrapping_add(1);
         let pre_images = Mutex::new(PreImages::new(self.pre_image_bytes));
-        self.snapshot = Some(TreeSnapshot { number, pre_images, spilled, generation });
+        let unverified = Arc::clone(&self.unverified);
+        self.snapshot = Some(TreeSnapshot { number, pre_images, spilled, generation, unverified });
         Ok(number)
     }
 
@@ -169,6 +208,10 @@ impl Tree {
         };
         snapshot.generation.tables.delete_scratch()?;
         Ok(Some(snapshot.generation))
+    }
+
+    pub(crate) fn unverified(&self) -> &Arc<Unverified> {
+        &self.unverified
     }
 
     pub(crate) fn current(&self) -> Arc<Generation> {
@@ -195,14 +238,21 @@ impl Tree {
         )
     }
 
-    /// Replaces the state with one of that size, and ends a compaction. Returns that and the
-    /// previous generation, to be dropped outside of locks.
+    /// Replaces the state, and ends a compaction.
     pub(crate) fn replace(
         &mut self,
-        (next, live_bytes): (Generation, u64),
-    ) -> Result<(Option<Compaction>, Arc<Generation>), StoreError> {
+        (next, ranges): (Generation, Ranges),
+    ) -> Result<Replaced, StoreError> {
+        let replaced = self.switch_to(next)?;
+        let log = RangeLog::create(self.db.ranges_path(), &ranges);
+        self.live_bytes = ranges.total().bytes.into();
+        (self.ranges, self.unverified) = (Mutex::new((ranges, log)), Arc::default());
+        Ok(replaced)
+    }
+
+    /// Continues with a copy of the state, and ends a compaction.
+    pub(crate) fn switch_to(&mut self, next: Generation) -> Result<Replaced, StoreError> {
         next.make_current(Some(&self.current))?;
-        self.live_bytes = live_bytes.into();
         let abandoned = self.compaction().take();
         Ok((abandoned, std::mem::replace(&mut self.current, Arc::new(next))))
     }
@@ -220,11 +270,14 @@ impl Tree {
 
 impl KeyValues for Tree {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        self.unverified.verify(self.current.state(), key, key)?;
         self.current.state().get(key)
     }
 
     fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
-        self.current.state().range(range, limit)
+        let page = self.current.state().range(range, limit)?;
+        let last = last_of_full_page(&page, limit).unwrap_or(&range.to);
+        self.unverified.verify(self.current.state(), &range.from, last).map(|()| page)
     }
 }
 
@@ -259,6 +312,8 @@ impl TreeSnapshot {
     /// Commits may continue meanwhile. The pre-image of a key is saved before the key changes, so
     /// reading the pre-images after the state finds every value that the state has lost.
     pub(crate) fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
+        while self.unverified.verify_next(self.generation.state())? {}
+        self.unverified.finish()?;
         self.pre_images().advance_to(&range.from);
         let mut found = Vec::new();
         let mut rest = range.clone();

@@ -8,7 +8,9 @@ use bytes::Bytes;
 use identity_store::{IdentityReader, IdentityStore, MemoryDatabase, Reply};
 use raft_core::error::MachineError;
 use raft_core::membership::{ClusterId, NodeId};
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader, SnapshotWriter,
+};
 
 use crate::alarms::Alarms;
 use crate::bugs::Bug;
@@ -177,17 +179,35 @@ impl OnDiskStateMachine for Directory {
     }
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
-        let (mut length, mut ledger) = ([0; 8], Vec::new());
-        from.read_exact(&mut length)?;
-        from.take(u64::from_be_bytes(length)).read_to_end(&mut ledger)?;
+        let ledger = read_ledger(from)?;
         self.store.restore(from, records)?;
         self.all.compare(self.ledger.id());
         self.ledger.restore(&mut ledger.as_slice(), &[])
     }
 
+    fn snapshot_loader(&mut self) -> Option<SnapshotLoader> {
+        let store = self.store.snapshot_loader()?;
+        let (mut ledger, all) = (self.ledger.clone(), self.all.clone());
+        Some(Box::new(move |from| {
+            let (image, store) = (read_ledger(from)?, store(from)?);
+            Ok(Box::new(move |records| {
+                store(records)?;
+                all.compare(ledger.id());
+                ledger.restore(&mut image.as_slice(), &[])
+            }))
+        }))
+    }
+
     fn reset(&mut self) -> Result<(), MachineError> {
         self.store.reset().and_then(|()| self.ledger.reset())
     }
+}
+
+fn read_ledger(from: &mut dyn Read) -> Result<Vec<u8>, MachineError> {
+    let (mut length, mut ledger) = ([0; 8], Vec::new());
+    from.read_exact(&mut length)?;
+    from.take(u64::from_be_bytes(length)).read_to_end(&mut ledger)?;
+    Ok(ledger)
 }
 
 fn is_refused(request: &Entry, reply: &[u8]) -> bool {

@@ -6,6 +6,7 @@ pub(crate) mod engine_records;
 pub(crate) mod follow;
 pub(crate) mod history;
 pub(crate) mod machine;
+pub(crate) mod preload;
 pub(crate) mod progress;
 pub(crate) mod recovery;
 pub(crate) mod sessions;
@@ -282,15 +283,20 @@ pub(crate) async fn restore(
     file: &SnapshotFile,
     engine_records: EngineRecords,
 ) -> io::Result<Result<EngineState, MachineError>> {
-    let file = file.clone();
+    let (loaded, file) = (machine.preload.take(&file.meta).await, file.clone());
     machine
         .run(move |machine| {
-            file.verify()?;
+            if loaded.is_none() {
+                file.verify()?;
+            }
             let mut body = file.body_from(0)?;
             let sessions = Sessions::load(&mut body, file.meta.session_bytes)?;
             let skipped = Skipped::after(engine_records.applied.map(position).unwrap_or_default());
             let engine_state = EngineState { records: engine_records, sessions, skipped };
-            machine.restore(&mut body, &engine_state.to_records())?;
+            match loaded {
+                Some(install) => install(&engine_state.to_records())?,
+                None => machine.restore(&mut body, &engine_state.to_records())?,
+            }
             Ok(engine_state)
         })
         .await

@@ -7,3 +7,7 @@ pub const ENTRY_BYTES: usize = 1 << 20;
 /// Clients hold further commands back, and members reject numbers beyond it. All members must agree
 /// on the value: it is part of the log's format.
 pub const SESSION_WINDOW: u64 = 1024;
+
+/// Maximum size of a reply that a session keeps for a repeated command, in bytes: 2 KiB. It is part
+/// of the log's format.
+pub const SESSION_REPLY_BYTES: usize = 2048;

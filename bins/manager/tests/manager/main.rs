@@ -11,6 +11,7 @@ mod credentials;
 mod faults;
 mod grpc;
 mod harness;
+mod large_view;
 mod log_time;
 mod observed;
 mod presence;

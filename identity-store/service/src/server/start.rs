@@ -32,6 +32,18 @@ pub(super) struct Prepared {
     _starting: DropGuard,
 }
 
+/// Starts once more, with a new view, if replaying the log has met damage in the old one.
+pub(super) async fn mending_view<T, F: Future<Output = Result<T, ManagerError>>>(
+    config: ManagerConfig,
+    start: impl Fn(ManagerConfig) -> F,
+) -> Result<T, ManagerError> {
+    let view = config.node.data_dir.join(data_dir::VIEW);
+    match Box::pin(start(config.clone())).await {
+        Err(_) if IdentityStore::has_failed_verification(&view) => Box::pin(start(config)).await,
+        started => started,
+    }
+}
+
 pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerError> {
     let (node, cost, threads) = (config.node.clone(), config.bcrypt_cost, config.password_threads);
     // A manager that is starting does not hold the lock of the directory yet, and keeps its socket.
@@ -48,7 +60,7 @@ pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerE
             tokio::spawn(socket::serve(listener, AdminHandle::default(), started.clone()));
         }
         let starting = started.drop_guard();
-        let (store, reader) = IdentityStore::open(&directory.join(data_dir::VIEW), lineage)?;
+        let (store, reader) = IdentityStore::open_lazily(&directory.join(data_dir::VIEW), lineage)?;
         let passwords = PasswordHasher::new(cost, threads).map_err(internal)?;
         Ok(Prepared { store: store.ticking(TICK_INTERVAL), reader, passwords, _starting: starting })
     });

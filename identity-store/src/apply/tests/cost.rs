@@ -34,3 +34,19 @@ fn a_login_reads_each_session_once_and_no_future_expiry() {
     let reads = |prefix| state.1.borrow().iter().filter(|read| **read == prefix).count();
     assert_eq!([keys::SESSION, keys::EXPIRY].map(reads), [2, 0]);
 }
+
+#[test]
+fn only_the_first_invitation_reads_the_others() {
+    use crate::model::command::{AdminAction, Command};
+    for open in [1000, 9900_u16] {
+        let key = |n: u16| keys::invitation(&[n.to_be_bytes(); 16].concat().try_into().unwrap());
+        let stored = (0..open).map(|n| (key(n), (u64::from(n) * 100).to_be_bytes().to_vec()));
+        let state = Recording(stored.collect(), RefCell::default());
+        let mut accounts = AccountWriter::new(&state);
+        let invite = |n| AdminAction::Invite { code_hash: [n; 32], lifetime_ms: 1000 };
+        for entry in entries(&Vec::from_iter((100..150).map(invite).map(Command::Administer))) {
+            assert_eq!(apply(&entry, &CLUSTER, &mut accounts).unwrap(), Reply::Done);
+        }
+        assert_eq!(state.1.borrow().len(), usize::from(open));
+    }
+}

@@ -100,3 +100,31 @@ fn a_session_in_memory_follows_every_change_of_it_and_of_its_account() {
     administer(&mut store, AdminAction::Delete(dave.id()));
     assert_eq!(owner("d3"), None);
 }
+
+#[test]
+fn the_index_of_invitations_follows_batches_refusals_and_restores() {
+    use crate::model::command::AdminAction::{Invite, RevokeInvitation};
+    let dir = tempfile::tempdir().unwrap();
+    let ((mut store, _), mut twin) = (open(dir.path()), MemoryState::new());
+    let (mut dice, mut saved) = (crate::tests::fixtures::TestRng(2), None);
+    for index in 1..300 {
+        let (code_hash, lifetime_ms) = ([dice.below(20) as u8; 32], 1000 * dice.below(30) as u64);
+        let action = match dice.one_in(4) {
+            true => RevokeInvitation(code_hash),
+            false => Invite { code_hash, lifetime_ms },
+        };
+        let batch = [entry(index, 1000 * index, Command::Administer(action).encode())];
+        store.apply(&batch, &|_| Vec::new()).unwrap();
+        // The twin reads all invitations each time.
+        apply_batch(&mut twin, &batch);
+        assert_eq!(store.view.read(|tree| Ok(contents(tree))).unwrap(), contents(&twin));
+        if index % 50 == 0
+            && let Some((image, earlier)) = saved.replace((image_of(&mut store), twin.clone()))
+        {
+            let loaded = store.snapshot_loader().unwrap()(&mut image.as_slice()).unwrap();
+            assert!(store.view.invitations().is_some());
+            loaded(&[]).unwrap();
+            twin = earlier;
+        }
+    }
+}

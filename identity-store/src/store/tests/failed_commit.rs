@@ -74,7 +74,7 @@ impl Database for Tearing {
 
 #[test]
 fn half_a_commit_reaches_no_reader_and_no_snapshot() {
-    let tree = crate::view::verified(Arc::new(Tearing::default())).unwrap();
+    let tree = crate::view::opening::checked(Arc::new(Tearing::default()), u64::MAX).unwrap();
     let (mut store, reader) = IdentityStore::of(View::of(tree, None).unwrap(), CLUSTER);
     reader.digest().unwrap();
     let entries = entries(&sample_commands());

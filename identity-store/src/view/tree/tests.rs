@@ -5,18 +5,18 @@ use super::*;
 use crate::database::on_disk::Directory;
 
 fn open(dir: &Path) -> Result<Tree, StoreError> {
-    Tree::open(Arc::new(Directory(dir.to_owned())), |_, _| Ok(()))
+    Tree::open(Arc::new(Directory(dir.to_owned())), u64::MAX, |_, _| Ok(()))
 }
 
 fn change(key: &[u8], value: &[u8]) -> WriteBatch {
     BTreeMap::from([(key.to_vec(), Some(value.to_vec()))])
 }
 
-fn replacement(tree: &Tree, pairs: WriteBatch) -> (Generation, u64) {
+fn replacement(tree: &Tree, pairs: WriteBatch) -> (Generation, Ranges) {
     let mut replacement = Replacement::new(tree.new_generation().unwrap());
     let mut pairs = pairs.into_iter().map(|(key, value)| (key, value.unwrap()));
     replacement.load(|insert| pairs.try_for_each(insert)).unwrap();
-    replacement.finish().unwrap()
+    replacement.finish(WriteBatch::new()).unwrap()
 }
 
 fn generations(dir: &Path) -> usize {
@@ -101,11 +101,9 @@ fn a_write_that_was_lost_on_its_own_is_noticed() {
     tree.commit(change(&[2], b"first")).unwrap();
     tree.commit(change(&[3], b"second")).unwrap();
     tree.commit(change(&[2], b"third")).unwrap();
-    verify(&tree, |_, _| Ok(())).unwrap();
     tree.current.state().commit(change(&[2], b"first")).unwrap();
-    assert!(matches!(verify(&tree, |_, _| Ok(())), Err(StoreError::Damaged(_))));
-    tree.current.state().commit(change(&[2], b"third")).unwrap();
-    verify(&tree, |_, _| Ok(())).unwrap();
+    drop(tree);
+    assert!(matches!(open(dir.path()), Err(StoreError::Damaged(_))));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 
 use crate::identity::cluster_line::NO_CLUSTER;
 use crate::state_machine::{
-    Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+    Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader, SnapshotWriter,
 };
 use crate::types::timers::WakeUp;
 
@@ -83,6 +83,12 @@ where
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
         self.pass_lineage()?;
         self.machine.restore(from, records)
+    }
+
+    fn snapshot_loader(&mut self) -> Option<SnapshotLoader> {
+        // `restore` reports a failure.
+        self.pass_lineage().ok()?;
+        self.machine.snapshot_loader()
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {

@@ -16,6 +16,7 @@ use std::{fmt, io};
 use tokio::sync::{mpsc, oneshot};
 use tracing::{Instrument as _, Span};
 
+use crate::consensus::apply::preload::Preload;
 use crate::runtime::blocking::{is_simulated, spawn_blocking};
 use crate::state_machine::OnDiskStateMachine;
 
@@ -36,6 +37,7 @@ type Slot = Option<Box<dyn OnDiskStateMachine>>;
 #[derive(Clone)]
 pub(crate) struct Machine {
     shared: Arc<Shared>,
+    pub(crate) preload: Preload,
 }
 
 struct Shared {
@@ -72,6 +74,8 @@ impl Machine {
             let (mut slot, is_open) = (lock(&owned), job.is_some());
             match job.filter(|_| !stop.load(Ordering::Acquire)) {
                 Some(job) => drop(perform(&mut slot, job)),
+                // A loader may use the machine's files until the queue is closed.
+                None if is_open => {}
                 None => *slot = None,
             }
             is_open
@@ -87,7 +91,7 @@ impl Machine {
         };
         let (jobs, worker) = (Mutex::new(Some(jobs)), Mutex::new(Some(worker)));
         let shared = Shared { slot, inline_entries: AtomicUsize::new(0), jobs, halted, worker };
-        Ok(Machine { shared: Arc::new(shared) })
+        Ok(Machine { shared: Arc::new(shared), preload: Preload::new() })
     }
 
     /// Runs a job and returns its result. Fails if the machine has stopped or panicked.
@@ -120,6 +124,7 @@ impl Machine {
         if let Ok(mut slot) = self.shared.slot.try_lock()
             && slot.as_ref().is_some_and(|machine| machine.applies_inline())
             && lock(&self.shared.jobs).is_some()
+            && !self.shared.halted.load(Ordering::Acquire)
         {
             inline_entries.fetch_add(entries, Ordering::Relaxed);
             return perform(&mut slot, job);
@@ -139,6 +144,7 @@ impl Machine {
         if halting {
             self.shared.halted.store(true, Ordering::Release);
         }
+        self.preload.close().await;
         drop(lock(&self.shared.jobs).take());
         let worker = lock(&self.shared.worker).take();
         let panicked = match worker {

@@ -15,6 +15,8 @@ use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 use tonic::Status;
 
 use crate::consensus::apply::Raft;
+use crate::consensus::apply::machine::Machine;
+use crate::consensus::apply::preload::Feed;
 use crate::consensus::apply::sessions::Sessions;
 use crate::consensus::apply::sessions::snapshot::TABLES_MAX_BYTES;
 use crate::consensus::apply::snapshot_build::openraft_snapshot;
@@ -34,10 +36,15 @@ use crate::telemetry::observer::Observer;
 /// arrives in each.
 const CHUNK_STALLS: u32 = 16;
 
+/// Free space, as a multiple of a snapshot, from which it is loaded while it arrives. A loader that
+/// took the room of the file would end the transfer, again and again.
+const PRELOAD_ROOM: u64 = 6;
+
 /// Receives snapshots, one at a time.
 #[derive(Debug)]
 pub(crate) struct Receiver {
     snapshots: SnapshotDir,
+    machine: Machine,
     /// Time without a chunk after which a transfer gives way to another one.
     stall: Duration,
     /// Notified when a transfer is refused because another one runs.
@@ -51,9 +58,14 @@ pub(crate) struct Receiver {
 
 impl Receiver {
     /// Creates a receiver that stores snapshots in the given directory.
-    pub(crate) fn new(snapshots: SnapshotDir, stall: Duration, observer: Observer) -> Receiver {
+    pub(crate) fn new(
+        snapshots: SnapshotDir,
+        machine: Machine,
+        stall: Duration,
+        observer: Observer,
+    ) -> Receiver {
         let (delayed, busy) = (AtomicBool::default(), Arc::default());
-        Receiver { snapshots, stall, wanted: Notify::new(), observer, delayed, busy }
+        Receiver { snapshots, machine, stall, wanted: Notify::new(), observer, delayed, busy }
     }
 
     /// Releases the directory for its next owner.
@@ -98,13 +110,20 @@ impl Receiver {
         }
         let busy = Arc::clone(&self.busy).try_lock_owned().map_err(|_| self.another())?;
         let snapshots = self.snapshots.clone();
-        let incoming = self.stored(move || PartialSnapshot::resume(&snapshots, &meta)).await?;
+        let resume = move || {
+            PartialSnapshot::resume(&snapshots, &meta).map(|it| (it.has_room_for(PRELOAD_ROOM), it))
+        };
+        let (has_room, incoming) = self.stored(resume).await?;
         if incoming.received() > 0 {
             self.observer.metrics.resumed_in.one();
             let offset_bytes = incoming.received();
             self.observer.events.emit(Event::SnapshotResumed { member: from, offset_bytes });
         }
-        let incoming = self.receive(incoming, first, rest).await?;
+        let is_roomy = has_room && !self.delayed.load(Ordering::Relaxed);
+        let (machine, (meta, body)) = (is_roomy.then(|| self.machine.clone()), incoming.follow());
+        let loader = async move { machine?.run(|it| it.snapshot_loader()).await.ok()? };
+        let feed = self.machine.preload.start(loader, meta, body);
+        let incoming = self.receive(incoming, &feed, first, rest).await?;
         let file = self
             .stored(move || {
                 let file = incoming.finish()?;
@@ -116,7 +135,10 @@ impl Receiver {
         self.delayed.store(false, Ordering::Relaxed);
         let snapshot = openraft_snapshot(file)?;
         let raft = raft.clone();
-        let install = async move { raft.install_full_snapshot(vote, snapshot).await };
+        let install = async move {
+            let _feed = feed;
+            raft.install_full_snapshot(vote, snapshot).await
+        };
         let installed = to_the_end(busy, install).await?.map_err(stopped)?;
         Ok(proto::SnapshotReply { vote: Some(wire_vote(&installed.vote)) })
     }
@@ -124,6 +146,7 @@ impl Receiver {
     async fn receive(
         &self,
         mut incoming: PartialSnapshot,
+        feed: &Feed,
         first: proto::SnapshotChunk,
         mut rest: impl Stream<Item = Result<proto::SnapshotChunk, Status>> + Send + Unpin,
     ) -> Result<PartialSnapshot, Status> {
@@ -135,6 +158,7 @@ impl Receiver {
                 Ok(incoming)
             };
             incoming = self.stored(append).await?;
+            feed.report(incoming.received());
             let next = tokio::select! {
                 biased;
                 next = rest.next() => next,

@@ -108,6 +108,18 @@ impl PartialSnapshot {
         self.received
     }
 
+    /// Returns the head, and a reader of the body that also sees later chunks.
+    pub(crate) fn follow(&self) -> (SnapshotMeta, FileReader) {
+        (self.meta.clone(), FileReader::new(Arc::clone(&self.file), self.body))
+    }
+
+    /// Returns `true` if the disk has room for this many times the body, or does not say.
+    pub(crate) fn has_room_for(&self, copies: u64) -> bool {
+        let needed = self.meta.length.saturating_mul(copies).saturating_add(LEFT_FREE_BYTES);
+        let space = self.disk.space(self.path.parent().unwrap_or(Path::new(".")));
+        space.map_or(true, |space| space.free_bytes >= needed)
+    }
+
     /// Appends a chunk. Fails if the chunk does not continue the received part, does not match its
     /// checksum, or exceeds the announced length. Fails with an error for which [`is_full`] is true
     /// if there is no room for the rest.

@@ -1,7 +1,7 @@
 //! Limits of the session table. They are part of the format: replicas with different limits would
 //! make different decisions about the same entries.
 
-use raft_core_types::limits::SESSION_WINDOW;
+use raft_core_types::limits::{SESSION_REPLY_BYTES, SESSION_WINDOW};
 
 /// Limits of a session table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub(crate) const LIMITS: Limits = Limits {
     sessions: 131_072,
     window: SESSION_WINDOW,
     replies: 262_144,
-    reply_bytes: 2048,
+    reply_bytes: SESSION_REPLY_BYTES,
     lifetime_ms: 24 * 60 * 60 * 1000,
     idle_ms: 5 * 60 * 1000,
 };
