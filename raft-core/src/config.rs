@@ -88,8 +88,8 @@ pub struct Config {
     /// Maximum size of the entries in one append request, in bytes; default 1 MiB. A single larger
     /// entry is still sent.
     pub max_append_bytes: usize,
-    /// Maximum number of append requests in flight to one member; default 8. A few are enough to
-    /// keep the network busy while the member syncs its disk. Each may hold `max_append_bytes`.
+    /// Maximum number of append requests in flight to one member; default 128, so that commands
+    /// seldom wait for a distant member's replies. None is sent while 16 MiB are in flight.
     pub append_window: usize,
     /// Maximum number of commands that this node has proposed as leader and that are not applied
     /// yet, even if their callers no longer wait; default 16,384. Further ones fail with
@@ -180,7 +180,7 @@ impl Default for Config {
             snapshot_stall_timeout: Duration::from_secs(10),
             max_entry_bytes: ENTRY_BYTES,
             max_append_bytes: 1 << 20,
-            append_window: 8,
+            append_window: 128,
             max_pending_proposals: 16_384,
             max_pending_bytes: 128 << 20,
             readable_version: 1,

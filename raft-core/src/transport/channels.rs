@@ -24,11 +24,11 @@ use crate::runtime::tasks::TaskSet;
 use crate::transport::socket::Socket;
 use crate::transport::{AnyConnection, CurrentCredentials, Transport};
 
-/// Flow-control window of a stream, in bytes: a full window of appends.
-pub(crate) const STREAM_WINDOW_BYTES: u32 = 4 << 20;
+/// Flow-control window of a stream, in bytes: a gigabit link at a round trip of 100 ms.
+pub(crate) const STREAM_WINDOW_BYTES: u32 = 16 << 20;
 
-/// Flow-control window of a connection, in bytes: appends plus a snapshot.
-pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
+/// Flow-control window of a connection, in bytes: a few full streams hold up no other.
+pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 4 * STREAM_WINDOW_BYTES;
 
 /// Maximum size of a message between members, in bytes: an append of the highest configurable size,
 /// or with a single entry of the maximum size, plus framing.

@@ -138,3 +138,21 @@ fn advice_that_is_followed_is_valid_and_ends() {
         assert!(config.validate().is_err());
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn each_of_many_independent_writers_waits_for_one_round_trip() {
+    let (cluster, round_trip) = (prepared(|_| {}), Duration::from_millis(100));
+    start(&cluster, &[1, 2, 3], round_trip).await;
+    cluster.agree().await;
+    let leader = &cluster.node(cluster.leader().await);
+    // A new leader first opens its streams.
+    keeps_its_leader(&cluster, round_trip).await;
+    let writers = (0..100).map(|writer| async move {
+        sleep(round_trip * writer / 50).await;
+        let began = Instant::now();
+        leader.propose("load", round_trip * 10).await.unwrap();
+        began.elapsed()
+    });
+    let times = join_all(writers).await;
+    assert!(times.iter().all(|time| *time < round_trip * 7 / 5), "{times:?}");
+}

@@ -106,3 +106,17 @@ async fn a_large_command_is_forwarded_and_committed_over_narrow_links_without_an
     write(&cluster, leader % 3 + 1, 1, 750_000).await;
     assert_eq!(cluster.agree().await.term, term);
 }
+
+#[tokio::test(start_paused = true)]
+async fn at_most_16_mib_wait_for_a_slow_member() {
+    let (cluster, leader) = formed().await;
+    let slow = leader % 3 + 1;
+    cluster.network().set_bandwidth(&format!("node-{slow}"), MEGABIT);
+    write(&cluster, leader, 24, 1 << 20).await;
+    let sent = metric(&cluster.node(leader), &format!("raft_appends_under_way{{peer=\"{slow}\"}}"));
+    // Each entry may be followed by the notice of its commit.
+    assert!((16..=32).contains(&sent), "{sent} requests");
+    write(&cluster, leader, 2, 1 << 20).await;
+    let name = format!("raft_appends_under_way{{peer=\"{slow}\"}}");
+    assert!(metric(&cluster.node(leader), &name) <= sent);
+}

@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::sync::atomic::Ordering;
 
 use futures_util::Stream;
+use futures_util::future::{Fuse, FusedFuture as _, FutureExt as _};
 use futures_util::stream::{self, StreamExt as _};
 use openraft::RPCTypes;
 use openraft::base::BoxStream;
@@ -20,6 +21,7 @@ use crate::consensus::replication::commit_delay::CommitDelay;
 use crate::consensus::replication::peer::{CallError, PeerClient};
 use crate::consensus::types::{LogId, TypeConfig, position};
 use crate::runtime::planted::PlantedBug;
+use crate::transport::channels::STREAM_WINDOW_BYTES;
 
 /// Size of entries from which a request may keep a narrow link busy for long, in bytes.
 const LARGE_BYTES: usize = 8 << 10;
@@ -95,7 +97,11 @@ where
 }
 
 fn is_large(request: &Request) -> bool {
-    request.entries.iter().map(|entry| entry.encoded.len()).sum::<usize>() >= LARGE_BYTES
+    bytes_of(request) >= LARGE_BYTES
+}
+
+fn bytes_of(request: &Request) -> usize {
+    request.entries.iter().map(|entry| entry.encoded.len()).sum()
 }
 
 /// Returns the last entry of a request that the member has already. openraft's search for the end
@@ -156,9 +162,9 @@ struct AppendPipeline<'p, S> {
     /// `None` once it has ended.
     input: Option<CommitDelay<S>>,
     open: AppendStream,
-    /// Times at which the pending requests were passed to the connection, oldest first, and whether
-    /// each is large.
-    under_way: VecDeque<(Instant, bool)>,
+    /// Times at which the pending requests were passed to the connection, oldest first, and the
+    /// bytes of their entries.
+    under_way: VecDeque<(Instant, usize)>,
     window: usize,
     peer: &'p PeerClient,
     _sending: Option<MutexGuard<'p, ()>>,
@@ -166,7 +172,7 @@ struct AppendPipeline<'p, S> {
 
 impl<S> AppendPipeline<'_, S> {
     fn sent(&mut self, request: &Request) {
-        self.under_way.push_back((Instant::now(), is_large(request)));
+        self.under_way.push_back((Instant::now(), bytes_of(request)));
         self.peer.metrics.under_way.set(self.under_way.len() as u64);
     }
 
@@ -187,27 +193,31 @@ impl<S> Drop for AppendPipeline<'_, S> {
 
 impl<S: Stream<Item = Request> + Send + Unpin> AppendPipeline<'_, S> {
     async fn next_answer(&mut self) -> Result<Option<AppendResult<TypeConfig>>, CallError> {
+        // Later requests give the oldest one no more time.
+        let (peer, mut stalled) = (self.peer, pin!(Fuse::terminated()));
         loop {
             if self.under_way.is_empty() && self.input.is_none() {
                 return Ok(None);
             }
             assert!(self.under_way.len() <= self.window, "the window is kept");
-            let has_room = self.under_way.len() < self.window;
+            let bytes: usize = self.under_way.iter().map(|(_, bytes)| bytes).sum();
+            let has_room =
+                self.under_way.len() < self.window && bytes < STREAM_WINDOW_BYTES as usize;
             let next_input = async {
                 match &mut self.input {
                     Some(input) if has_room => input.next().await,
                     _ => pending().await,
                 }
             };
-            let stalled = async {
-                let limits = &self.peer.outbound;
-                let stall = match self.under_way.front() {
-                    None => pending().await,
-                    Some((_, true)) => limits.transfer_stall.max(limits.append_stall),
-                    Some((_, false)) => limits.append_stall,
+            if stalled.is_terminated()
+                && let Some((_, bytes)) = self.under_way.front()
+            {
+                let stall = match bytes {
+                    LARGE_BYTES.. => peer.outbound.transfer_stall.max(peer.outbound.append_stall),
+                    _ => peer.outbound.append_stall,
                 };
-                self.peer.unless_stalled(stall, RPCTypes::AppendEntries, pending()).await
-            };
+                stalled.set(peer.unless_stalled(stall, RPCTypes::AppendEntries, pending()).fuse());
+            }
             tokio::select! {
                 reply = self.open.reply(self.peer) => {
                     let reply = reply?;
@@ -221,7 +231,7 @@ impl<S: Stream<Item = Request> + Send + Unpin> AppendPipeline<'_, S> {
                     }
                     None => self.input = None,
                 },
-                late = stalled => return late,
+                late = &mut stalled => return late,
             }
         }
     }
