@@ -250,6 +250,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
             appended(append_reply::Result::Conflict(proto::Conflict {
                 expected: at(1),
                 last_log: at(0),
+                is_empty: false,
             })),
         ),
         of("Append", 6, appended(append_reply::Result::HigherVote(vote().unwrap_or_default()))),

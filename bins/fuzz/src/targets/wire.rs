@@ -36,7 +36,11 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     seeds.extend([append(), next].map(|it| seed(1, [it.encode_to_vec()])));
     for result in [
         append_reply::Result::Matched(proto::Matched { position: at(1) }),
-        append_reply::Result::Conflict(proto::Conflict { expected: at(1), last_log: at(0) }),
+        append_reply::Result::Conflict(proto::Conflict {
+            expected: at(1),
+            last_log: at(0),
+            is_empty: false,
+        }),
         append_reply::Result::HigherVote(vote().unwrap_or_default()),
     ] {
         let reply = proto::AppendReply { result: Some(result), ..Default::default() };

@@ -293,8 +293,13 @@ fn wire_answer(answer: AppendResult<TypeConfig>) -> Reply {
     match answer {
         Ok(matched) => Reply::Matched(proto::Matched { position: matched.map(wire_log_id) }),
         Err(AppendError::Conflict { log_id: expected, hint }) => {
+            let is_empty = hint.as_ref().is_some_and(|hint| hint.log_ids.is_empty());
             let last_log = hint.and_then(|hint| hint.log_ids.last().copied()).map(wire_log_id);
-            Reply::Conflict(proto::Conflict { expected: Some(wire_log_id(expected)), last_log })
+            Reply::Conflict(proto::Conflict {
+                expected: Some(wire_log_id(expected)),
+                last_log,
+                is_empty,
+            })
         }
         Err(AppendError::HigherVote(vote)) => Reply::HigherVote(wire_vote(&vote)),
     }

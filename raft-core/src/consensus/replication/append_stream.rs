@@ -189,8 +189,9 @@ pub(crate) fn read_reply(reply: proto::AppendReply) -> Result<AppendResult<TypeC
         Some(Reply::Matched(matched)) => Ok(read_log_id_option(matched.position)?),
         Some(Reply::Conflict(conflict)) => {
             let expected = conflict.expected.ok_or_else(|| missing("the conflict's place"))?;
-            let hint =
-                read_log_id_option(conflict.last_log)?.map(|last| ConflictHint::new(vec![last]));
+            let last = read_log_id_option(conflict.last_log)?;
+            let hint = (last.is_some() || conflict.is_empty)
+                .then(|| ConflictHint::new(Vec::from_iter(last)));
             Err(AppendError::Conflict { log_id: read_log_id(expected)?, hint })
         }
         Some(Reply::HigherVote(vote)) => Err(AppendError::HigherVote(read_vote(Some(vote))?)),
@@ -208,6 +209,18 @@ mod tests {
 
     use super::*;
     use crate::consensus::types::log_id;
+
+    #[test]
+    fn an_empty_log_is_a_hint_and_the_silence_of_an_older_program_is_none() {
+        let log_id = log_id(Position { term: 1, index: 9 });
+        for (is_empty, hint) in [(true, Some(ConflictHint::new(vec![]))), (false, None)] {
+            let expected = Some(wire_log_id(log_id));
+            let result =
+                Some(Reply::Conflict(proto::Conflict { expected, last_log: None, is_empty }));
+            let read = read_reply(proto::AppendReply { result, ..Default::default() });
+            assert_eq!(read, Ok(Err(AppendError::Conflict { log_id, hint })));
+        }
+    }
 
     #[test]
     fn a_reply_must_name_an_end_of_its_request() {

@@ -16,6 +16,9 @@ use crate::storage::snapshot::file::{SnapshotFile, checksum_of, damaged, encode_
 /// pointers, because the node stops if it cannot write those.
 const LEFT_FREE_BYTES: u64 = 1 << 20;
 
+/// Number of bytes between two syncs, so that the disk works while the network does.
+const SYNC_BYTES: u64 = 4 << 20;
+
 /// Partially received snapshot.
 ///
 /// - The file contains the head and then `received` bytes with the CRC32C `checksum`.
@@ -138,6 +141,10 @@ impl PartialSnapshot {
         let at = self.body.saturating_add(self.received);
         let written = self.check_room().and_then(|()| self.file.write_at(data, at));
         give_room_back(&*self.disk, &self.path, written)?;
+        if after / SYNC_BYTES > self.received / SYNC_BYTES {
+            // After a failed sync, the file may read well and still not be on the disk.
+            self.file.sync_data().inspect_err(|_| _ = self.disk.remove(&self.path))?;
+        }
         self.checksum = crc32c::crc32c_append(self.checksum, data);
         self.received = after;
         Ok(())
