@@ -16,11 +16,15 @@ use tokio::time::{Instant, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
+use crate::error::ReadError;
 use crate::reads::queries::{QueryRunner, ReadyQuery};
 use crate::server::{DEADLINE_MAX, Service, first_message, remote, requested_timeout};
 use crate::telemetry::metrics::Rpc;
 
 type Replies = mpsc::Sender<Result<QueryReply, Status>>;
+
+/// Queries that waited together, and the outcome.
+type Waited = (Vec<ReadyQuery>, Result<(), ReadError>);
 
 /// Member's side of a stream. Answers are computed only when the connection has room for them.
 struct Answering {
@@ -29,7 +33,7 @@ struct Answering {
     /// This stream's share of the node's places.
     window: Arc<Semaphore>,
     /// Queries that wait for their level.
-    waiting: FuturesUnordered<BoxFuture<'static, Result<ReadyQuery, TaggedAnswer>>>,
+    waiting: FuturesUnordered<BoxFuture<'static, Waited>>,
     ready: VecDeque<ReadyQuery>,
     /// Refusals to send. No message is read while there are any.
     refused: Vec<TaggedAnswer>,
@@ -111,15 +115,16 @@ impl Answering {
             return Err(Status::invalid_argument("too many queries in one message"));
         }
         let now = Instant::now();
+        // Neighbours with the same level and patience wait as one.
+        let mut groups: Vec<(_, Vec<ReadyQuery>)> = Vec::new();
         for TaggedQuery { tag, payload, deadline_ms, wait_ms, level } in request.queries {
             if payload.len() > QUERY_BYTES {
                 return Err(Status::invalid_argument("a query is larger than 64 KiB"));
             }
-            let not_now = move |why| TaggedAnswer { tag, result: Some(Outcome::NotNow(why)) };
             let taken = [&self.window, &self.runner.places]
                 .map(|free| Arc::clone(free).try_acquire_many_owned(places(payload.len())));
             let [Ok(own), Ok(shared)] = taken else {
-                self.refused.push(not_now("too many queries are under way".into()));
+                self.refused.push(not_now(tag, "too many queries are under way".into()));
                 continue;
             };
             let deadline = now + requested_timeout(deadline_ms);
@@ -127,19 +132,26 @@ impl Answering {
             // A slice would keep the whole message in memory.
             let payload = Bytes::copy_from_slice(&payload);
             let query = ReadyQuery { tag, payload, deadline, _places: [own, shared] };
+            match groups.last_mut() {
+                Some((wait, group)) if *wait == (level, until) => group.push(query),
+                _ => groups.push(((level, until), vec![query])),
+            }
+        }
+        for ((level, until), group) in groups {
             let reads = self.service.reads.clone();
             self.waiting.push(Box::pin(async move {
-                let reached = reads.read(read_level(level), until).await;
-                reached.map(|_| query).map_err(|error| not_now(error.to_string()))
+                (group, reads.read(read_level(level), until).await.map(drop))
             }));
         }
         Ok(())
     }
 
-    fn sort(&mut self, waited: Result<ReadyQuery, TaggedAnswer>) {
-        match waited {
-            Ok(query) => self.ready.push_back(query),
-            Err(refusal) => self.refused.push(refusal),
+    fn sort(&mut self, (group, reached): Waited) {
+        match reached {
+            Ok(()) => self.ready.extend(group),
+            Err(why) => {
+                self.refused.extend(group.iter().map(|it| not_now(it.tag, why.to_string())))
+            }
         }
     }
 
@@ -158,4 +170,8 @@ impl Answering {
         }
         Ok(QueryReply { answers })
     }
+}
+
+fn not_now(tag: u64, why: String) -> TaggedAnswer {
+    TaggedAnswer { tag, result: Some(Outcome::NotNow(why)) }
 }
