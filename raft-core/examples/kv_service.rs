@@ -45,13 +45,15 @@
 //! curl -i -X DELETE -H 'Idempotency-Key: 1' 127.0.0.1:8002/kv/colour   # 204, and not 404
 //! ```
 //!
+//! `raft-core-client` can also query keys, and propose many changes in one command.
+//!
 //! Exit code 4 means that the process must not be restarted, because it runs from a copy of its
 //! data. Configure the supervisor accordingly (`RestartPreventExitStatus=4` in a systemd unit).
 //!
 //! All members must be up once to form the cluster; afterwards, two of three suffice. In
 //! production, replace `--plaintext` by `--ca`, `--cert`, `--key` and `--server-name`.
 //!
-//! The files: `change.rs` defines the replicated commands, `store.rs` the state machine,
+//! The files: `command.rs` defines the replicated commands, `store.rs` the state machine,
 //! `recent.rs` its changes that are not on disk yet, `callers.rs` the connection limits, `http.rs`
 //! the HTTP interface, and `settings.rs` the command line.
 

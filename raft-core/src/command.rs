@@ -1,5 +1,6 @@
-//! Sessions, which apply each command once, and subscriptions to applied commands.
+//! Sessions, which apply each command once; packs; and subscriptions to applied commands.
 
+pub use raft_core_rpc::packer::Packer;
 pub use raft_core_types::id::{InvalidId, SessionId};
 pub use raft_core_types::key::IdempotencyKey;
 pub use raft_core_types::{codec, schema};

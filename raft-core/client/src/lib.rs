@@ -104,6 +104,7 @@ pub use config::ClientConfig;
 #[doc(hidden)]
 pub use deprecated::*;
 pub use error::ConnectError;
+pub use raft_core_rpc::packer::Packer;
 pub use raft_core_rpc::tls::TlsError;
 pub use raft_core_types::answer::{Answer, ReplyError};
 pub use raft_core_types::applied::Applied;

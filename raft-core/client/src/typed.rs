@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use raft_core_rpc::packer::Packer;
 use raft_core_types::answer::Answer;
 use raft_core_types::command::Command;
 use raft_core_types::error::CommandError;
@@ -128,6 +129,27 @@ impl<C: Serialize, R: DeserializeOwned> TypedSession<C, R> {
     #[must_use]
     pub fn session(&self) -> &Session {
         &self.session
+    }
+}
+
+impl<O, R> TypedClient<Vec<O>, Vec<R>>
+where
+    O: Serialize + Send + Sync + 'static,
+    R: DeserializeOwned + Send + 'static,
+{
+    /// Opens a packer, with a session of its own, for a service whose commands are lists of
+    /// operations with a reply for each. `timeout` is that of this call and of each operation;
+    /// [`Packer::new`] explains `reply_bytes`.
+    pub async fn open_packer(
+        &self,
+        reply_bytes: usize,
+        timeout: Duration,
+    ) -> Result<Packer<O, R>, CommandError> {
+        let session = self.open_session(timeout).await?;
+        Ok(Packer::new(reply_bytes, timeout, move |pack, left| {
+            let session = session.clone();
+            async move { session.propose(&pack, left).await }
+        }))
     }
 }
 

@@ -2,7 +2,15 @@
 
 use bytes::Bytes;
 use raft_core::command::codec::{self, Undecodable, Unencodable};
+use raft_core::state_machine::Entry;
 use serde::{Deserialize, Serialize, Serializer};
+
+/// Version of the commands that are a list of changes. Their reply has a byte for each.
+pub(crate) const PACK_VERSION: u32 = 2;
+
+/// Value of a key, as the answer to a query. Clients read it as a `Vec<u8>`.
+#[derive(Serialize)]
+pub(crate) struct Value<'a>(#[serde(serialize_with = "as_bytes")] pub(crate) &'a [u8]);
 
 /// A command. It borrows its contents, so that they are copied only once, into the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +36,19 @@ impl<'a> KvCommand<'a> {
     pub(crate) fn decode(bytes: &'a [u8]) -> Result<KvCommand<'a>, Undecodable> {
         codec::decode(bytes)
     }
+}
+
+/// Passes the changes of an entry to `make`, and returns its reply.
+pub(crate) fn execute<E>(
+    entry: &Entry,
+    mut make: impl FnMut(KvCommand<'_>) -> Result<Outcome, E>,
+) -> Result<Bytes, E> {
+    let reply = match entry.version {
+        PACK_VERSION => codec::decode::<Vec<KvCommand<'_>>>(&entry.payload)
+            .map(|pack| pack.into_iter().map(|change| Ok(make(change)? as u8)).collect()),
+        _ => KvCommand::decode(&entry.payload).map(|change| make(change).map(Outcome::encode)),
+    };
+    reply.unwrap_or(Ok(Outcome::Refused.encode()))
 }
 
 fn as_bytes<S: Serializer>(value: &&[u8], to: S) -> Result<S::Ok, S::Error> {

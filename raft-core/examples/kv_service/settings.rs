@@ -10,6 +10,8 @@ use clap::{ArgAction, Parser};
 use raft_core::membership::{ClusterId, Member, NodeId};
 use raft_core::{Node, NodeBuilder, Tls};
 
+use super::command::PACK_VERSION;
+
 /// A small replicated key-value service.
 #[derive(Debug, Parser)]
 pub(crate) struct Settings {
@@ -31,7 +33,7 @@ pub(crate) struct Settings {
     /// Address at which calls of other members are accepted, if it is not the one in the list.
     #[arg(long)]
     pub(crate) listen: Option<SocketAddr>,
-    /// A snapshot, which is a copy of everything, is written after so many changes, and as many are
+    /// A snapshot, which is a copy of everything, is written after so many entries, and as many are
     /// kept in the log behind it.
     #[arg(long, default_value = "1000000")]
     pub(crate) snapshot_after: u64,
@@ -71,6 +73,7 @@ impl Settings {
                 config.keep_entries = self.snapshot_after;
                 // The log of a million changes of some 300 bytes.
                 config.spare_segments = 24;
+                config.readable_version = PACK_VERSION;
                 config.cluster_id = self.join;
                 // Short, because users of the example wait for the result.
                 config.promote_after = Duration::from_secs(2);

@@ -15,14 +15,16 @@ use std::sync::mpsc::{self, Receiver};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use raft_core::command::codec;
 use raft_core::error::MachineError;
+use raft_core::query::QueryTypes;
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
 use redb::{
     Database, DatabaseError, ReadTransaction, ReadableDatabase as _, ReadableTable as _,
     StorageError, TableDefinition, WriteTransaction,
 };
 
-use super::command::{KvCommand, Outcome};
+use super::command::{KvCommand, Outcome, Value, execute};
 use super::recent::{Changes, Layers, Recent};
 
 const PAIRS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("pairs");
@@ -120,12 +122,7 @@ impl Store {
         let mut layers = self.reader.recent.write();
         // The lock keeps the layers unchanged, so a single view of the file is sufficient.
         let file = self.reader.database.begin_read()?.open_table(PAIRS)?;
-        let mut replies = Vec::with_capacity(entries.len());
-        for entry in entries {
-            let Ok(change) = KvCommand::decode(&entry.payload) else {
-                replies.push(Outcome::Refused.encode());
-                continue;
-            };
+        let mut make = |change: KvCommand<'_>| -> Result<Outcome, redb::Error> {
             let (key, left) = match change {
                 KvCommand::Put { key, value } => (key.as_bytes(), Some(value)),
                 KvCommand::Delete { key } => (key.as_bytes(), None),
@@ -134,8 +131,10 @@ impl Store {
                 Some(known) => known,
                 None => file.get(key)?.is_some(),
             };
-            replies.push(if known { Outcome::Known } else { Outcome::New }.encode());
-        }
+            Ok(if known { Outcome::Known } else { Outcome::New })
+        };
+        let replies = entries.iter().map(|entry| execute(entry, &mut make));
+        let replies = replies.collect::<Result<Vec<_>, _>>()?;
         layers.incoming.record(records(&replies));
         let incoming = &layers.incoming;
         let full = incoming.bytes() >= self.gather_bytes || incoming.count() >= GATHER_CHANGES;
@@ -254,6 +253,16 @@ impl OnDiskStateMachine for Store {
         // Changes must not be written without the records that belong to them.
         self.failed |= changed.is_err();
         changed.map_err(failed)
+    }
+
+    fn query_types(&self) -> Option<QueryTypes> {
+        Some(QueryTypes::of::<String, Option<Vec<u8>>>())
+    }
+
+    fn answer_query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
+        let key = codec::decode(query).map_err(MachineError::new)?;
+        let value = self.reader.get(key).map_err(failed)?;
+        codec::encode(&value.as_deref().map(Value)).map(Bytes::from).map_err(MachineError::new)
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {

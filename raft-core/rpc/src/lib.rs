@@ -7,6 +7,7 @@
 //!
 //! - [`propose`]: proposing a command, or many at a time.
 //! - [`session`]: commands that are applied once, however often they are sent.
+//! - [`packer`]: operations of many callers in one command.
 //! - [`propose_stream`]: the stream to one member; [`reply`]: the replies on it.
 //! - [`keepalive`], [`receipts`]: the difference between a dead connection and a slow one.
 //! - [`status`]: meaning of failed calls.
@@ -21,6 +22,7 @@
 pub mod certificate;
 mod deprecated;
 pub mod keepalive;
+pub mod packer;
 pub mod propose;
 pub mod propose_stream;
 #[doc(hidden)]

@@ -5,6 +5,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
+use raft_core_rpc::packer::Packer;
 use raft_core_types::answer::Answer;
 use raft_core_types::applied::Applied;
 use raft_core_types::codec::{self, Unencodable};
@@ -12,6 +13,7 @@ use raft_core_types::command::Command;
 use raft_core_types::error::{CommandError, ProposeError};
 use raft_core_types::id::SessionId;
 use raft_core_types::key::IdempotencyKey;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::node::session::Session;
@@ -125,6 +127,28 @@ impl<M: StateMachine> TypedSession<M> {
     #[must_use]
     pub fn session(&self) -> &Session {
         &self.session
+    }
+}
+
+impl<M, O, R> TypedNode<M>
+where
+    M: StateMachine<Command = Vec<O>, Reply = Vec<R>>,
+    O: Serialize + Send + Sync + 'static,
+    R: Send + 'static,
+{
+    /// Opens a packer, with a session of its own, for a service whose commands are lists of
+    /// operations with a reply for each. `timeout` is that of this call and of each operation;
+    /// [`Packer::new`] explains `reply_bytes`.
+    pub async fn open_packer(
+        &self,
+        reply_bytes: usize,
+        timeout: Duration,
+    ) -> Result<Packer<O, R>, CommandError> {
+        let session = self.open_session(timeout).await?;
+        Ok(Packer::new(reply_bytes, timeout, move |pack, left| {
+            let session = session.clone();
+            async move { session.propose(&pack, left).await }
+        }))
     }
 }
 

@@ -198,3 +198,18 @@ fn snapshots_that_queue_behind_a_write_each_have_their_own_state() {
         assert_eq!(value(&reader, "key-4999").unwrap(), "old");
     }
 }
+
+#[test]
+fn a_pack_is_applied_in_order_or_refused_whole_and_a_query_finds_its_value() {
+    use raft_core::command::codec::{decode, encode};
+    let directory = tempfile::tempdir().unwrap();
+    let (mut store, _) = open(&directory);
+    let changes = vec![KvCommand::Delete { key: "k" }, KvCommand::Put { key: "k", value: b"v" }];
+    let pack = Bytes::from(encode(&changes).unwrap());
+    let packs = [pack.clone(), pack.clone(), pack.slice(..5)]
+        .map(|it| Entry::new(Position::default(), 1000, crate::command::PACK_VERSION, it));
+    assert_eq!(store.apply(&packs, &recording("3")).unwrap(), [&[0, 0][..], &[1, 0], &[2]]);
+    for (key, value) in [("k", Some(b"v".to_vec())), ("other", None)] {
+        assert_eq!(decode(&store.answer_query(&encode(key).unwrap()).unwrap()), Ok(value));
+    }
+}

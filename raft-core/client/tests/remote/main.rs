@@ -6,6 +6,7 @@ mod calls;
 mod distance;
 mod examples;
 mod names;
+mod packing;
 mod queries;
 mod real_member;
 mod tls;
