@@ -16,8 +16,8 @@ use bytes::Bytes;
 use criterion::{Criterion, SamplingMode, Throughput};
 use raft_core::{Node, NodeBuilder};
 use telegraph_benches::{
-    Bound, Cluster, Counter, Disk, Plan, SAMPLES, Samples, Summary, Timings, at_once, is_measured,
-    median, propose, round_trips, start_counter_in_memory,
+    Bound, Cluster, Counter, Disk, Link, Plan, ROUND_TRIPS, SAMPLES, Samples, Summary, Timings,
+    at_once, is_measured, median, propose, round_trips, start_counter_in_memory,
 };
 use tokio::runtime::Runtime;
 
@@ -79,6 +79,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     inline(&mut bench)?;
     members(&mut bench)?;
     plaintext(&mut bench)?;
+    ROUND_TRIPS.into_iter().try_for_each(|round_trip| apart(&mut bench, round_trip))?;
     keys(&mut bench, Duration::from_secs(if is_measured() { 10 } else { 0 }))?;
     let summary = bench.summary;
     criterion.final_summary();
@@ -204,7 +205,7 @@ fn inline(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
             let proposing = propose(cluster.leader(), users, rounds, of(COMMAND_BYTES));
             bench.runtime.block_on(proposing).per_second()
         };
-        let turns = 0..if is_measured() { 10 * TURNS } else { 1 };
+        let turns = 0..if is_measured() { 3 * TURNS } else { 1 };
         let gains: Vec<f64> = turns.map(|_| rate(&inline) / rate(&threaded)).collect();
         let what = format!("{users} at once, applied inline against on a thread");
         bench.summary.target(&what, median(&gains).unwrap_or_default(), Bound::AtLeast(1.0));
@@ -228,6 +229,45 @@ fn plaintext(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
     let plan = Plan { encrypted: false, ..Plan::default() };
     let cluster = bench.runtime.block_on(durable(plan))?;
     measure(bench, cluster.leader(), Case { group: "commands without TLS", ..BASE });
+    bench.runtime.block_on(cluster.shutdown());
+    Ok(())
+}
+
+/// Measures distant members against a bare round trip over the same link, plus a sync.
+fn apart(bench: &mut Bench<'_>, round_trip: Duration) -> Result<(), Box<dyn Error>> {
+    /// Commands of each user in an iteration, so that users do not only start all at once.
+    const ROUNDS: u64 = 3;
+    let start = async |config, _| NodeBuilder::from(config).start_on_disk(Counter::default()).await;
+    let cluster = Cluster::start_apart(Path::new(DIRECTORY), Plan::default(), round_trip, start);
+    let cluster = bench.runtime.block_on(Box::pin(cluster))?;
+    let mut bare = Vec::new();
+    for _ in 0..TURNS {
+        let there_and_back = Link::copy(round_trip, COMMAND_BYTES as u64)?;
+        bare.push(there_and_back + bench.disk.append_each(&[7; COMMAND_BYTES], 1)?.elapsed());
+    }
+    let least = Timings::new(bare.iter().sum(), bare).p50();
+    let mut group = bench.criterion.benchmark_group(format!("members {round_trip:?} apart"));
+    group.sampling_mode(SamplingMode::Flat).sample_size(SAMPLES);
+    group.warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(3));
+    for (users, name) in [(1, "1 user"), (1024, "1,024 users")] {
+        let mut all = Samples::default();
+        group.throughput(Throughput::Elements(users * ROUNDS)).bench_function(name, |bencher| {
+            bencher.iter_custom(|times| {
+                let proposing = propose(cluster.leader(), users, times * ROUNDS, of(COMMAND_BYTES));
+                all.add(bench.runtime.block_on(proposing))
+            });
+        });
+        let (all, limit) = (all.all(), users as f64 / least.as_secs_f64());
+        let what = format!("{round_trip:?} apart, {name}");
+        bench.summary.figure(&what, &all, Some(limit));
+        let (against, seen, bound) = match users {
+            _ if all.is_empty() => continue,
+            1 => ("p50 against the limit", all.p50().div_duration_f64(least), Bound::AtMost(1.1)),
+            _ => ("of it unless CPU-bound", all.per_second() / limit, Bound::AtLeast(0.8)),
+        };
+        bench.summary.target(&format!("{what}, {against}"), seen, bound);
+    }
+    group.finish();
     bench.runtime.block_on(cluster.shutdown());
     Ok(())
 }

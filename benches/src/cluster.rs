@@ -2,11 +2,14 @@
 
 pub(crate) mod counter;
 pub(crate) mod echo;
+pub(crate) mod link;
 pub(crate) mod load;
 
 use std::error::Error;
+use std::io;
+use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raft_core::error::StartError;
@@ -21,6 +24,7 @@ use tonic::service::Routes;
 use tonic::transport::Channel;
 
 use crate::cluster::counter::Counter;
+use crate::cluster::link::Link;
 
 /// Timeout of the first election, which normally takes half a second. A machine that exceeds it is
 /// unsuitable for measurements.
@@ -56,6 +60,8 @@ pub struct Cluster {
     tls: Tls,
     members: Vec<Member>,
     directory: TempDir,
+    round_trip: Duration,
+    links: Mutex<Vec<Link>>,
 }
 
 impl Cluster {
@@ -80,14 +86,28 @@ impl Cluster {
         plan: Plan,
         start: impl AsyncFn(Config, Routes) -> Result<Node, StartError>,
     ) -> Result<Cluster, Box<dyn Error>> {
+        Box::pin(Cluster::start_apart(parent, plan, Duration::ZERO, start)).await
+    }
+
+    /// The same, with a [`Link`] in front of each member and newcomer unless `round_trip` is zero.
+    pub async fn start_apart(
+        parent: &Path,
+        plan: Plan,
+        round_trip: Duration,
+        start: impl AsyncFn(Config, Routes) -> Result<Node, StartError>,
+    ) -> Result<Cluster, Box<dyn Error>> {
         let directory = tempfile::tempdir_in(parent)?;
         let certificates = Files::of(&directory.path().join("certs"));
         certificates.initialise(&[])?;
         let tls = Tls { files: None, ..certificates.read()? };
-        let members = (1..=plan.members).map(new_member).collect();
-        let mut cluster = Cluster { nodes: Vec::new(), leader: 0, plan, tls, members, directory };
-        for member in &cluster.members {
-            let config = cluster.config(member, &cluster.members)?;
+        let (nodes, members, links) = Default::default();
+        let mut cluster =
+            Cluster { nodes, leader: 0, plan, tls, members, directory, round_trip, links };
+        let all = (1..=plan.members).map(|id| cluster.new_member(id));
+        let all = all.collect::<io::Result<Vec<_>>>()?;
+        cluster.members.extend(all.iter().map(|(member, _)| member.clone()));
+        for (member, listen) in &all {
+            let config = cluster.config(member, *listen, &cluster.members);
             cluster.nodes.push(start(config, echo::service()).await?);
         }
         for node in &cluster.nodes {
@@ -126,9 +146,9 @@ impl Cluster {
         id: NodeId,
         machine: impl OnDiskStateMachine,
     ) -> Result<(Node, Member), Box<dyn Error>> {
-        let member = new_member(id);
+        let (member, listen) = self.new_member(id)?;
         let known = [self.members.as_slice(), std::slice::from_ref(&member)].concat();
-        let mut config = self.config(&member, &known)?;
+        let mut config = self.config(&member, listen, &known);
         config.cluster_id = Some(cluster_id(&self.members));
         let builder = NodeBuilder::from(config).services(echo::service());
         Ok((builder.start_on_disk(machine).await?, member))
@@ -141,11 +161,21 @@ impl Cluster {
         }
     }
 
-    fn config(&self, member: &Member, members: &[Member]) -> Result<Config, Box<dyn Error>> {
+    /// Returns a member, and the address at which it listens.
+    fn new_member(&self, id: NodeId) -> io::Result<(Member, SocketAddr)> {
+        let listen = free_address();
+        let link = (!self.round_trip.is_zero()).then(|| Link::to(listen, self.round_trip));
+        let link = link.transpose()?;
+        let member = Member::new(id, link.as_ref().map_or(listen, Link::address).to_string());
+        self.links.lock().unwrap_or_else(PoisonError::into_inner).extend(link);
+        Ok((member, listen))
+    }
+
+    fn config(&self, member: &Member, listen: SocketAddr, members: &[Member]) -> Config {
         let mut config = Config {
             node_id: member.id,
             data_dir: self.directory.path().join(member.id.to_string()),
-            listen: member.address.parse()?,
+            listen,
             members: members.to_vec(),
             tls: self.plan.encrypted.then(|| self.tls.clone()),
             allow_plaintext: !self.plan.encrypted,
@@ -157,7 +187,7 @@ impl Cluster {
             config.snapshot_after_entries = NEVER;
             config.snapshot_after_bytes = NEVER;
         }
-        Ok(config)
+        config
     }
 }
 
@@ -177,10 +207,6 @@ pub async fn start_counter_in_memory(config: Config, services: Routes) -> Result
     let environment = Environment { logs, ..Environment::default() };
     let builder = NodeBuilder::from(config).services(services).environment(environment);
     builder.start_on_disk(Counter::default()).await
-}
-
-fn new_member(id: NodeId) -> Member {
-    Member::new(id, free_address().to_string())
 }
 
 async fn leader(nodes: &[Node]) -> Result<usize, Box<dyn Error>> {

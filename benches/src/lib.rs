@@ -36,6 +36,7 @@ use mimalloc::MiMalloc;
 pub use circumstances::{Circumstances, Machine, commit};
 pub use cluster::counter::Counter;
 pub use cluster::echo::round_trips;
+pub use cluster::link::{Link, ROUND_TRIPS};
 pub use cluster::load::propose;
 pub use cluster::{Cluster, Plan, start_counter_in_memory};
 pub use corpus::Corpus;

@@ -1,7 +1,7 @@
 //! A state machine that does almost no work.
 
 use std::collections::BTreeMap;
-use std::io::Read;
+use std::io::{self, Read};
 
 use bytes::Bytes;
 use raft_core::error::MachineError;
@@ -13,6 +13,7 @@ pub struct Counter {
     count: u64,
     records: BTreeMap<Vec<u8>, Vec<u8>>,
     applies_inline: bool,
+    padding_bytes: u64,
 }
 
 impl Counter {
@@ -20,6 +21,12 @@ impl Counter {
     #[must_use]
     pub fn inline() -> Counter {
         Counter { applies_inline: true, ..Counter::default() }
+    }
+
+    /// Creates a counter whose snapshots end in this many further bytes.
+    #[must_use]
+    pub fn padded(padding_bytes: u64) -> Counter {
+        Counter { padding_bytes, ..Counter::default() }
     }
 
     fn keep(&mut self, records: &Records) {
@@ -49,8 +56,9 @@ impl OnDiskStateMachine for Counter {
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
-        let count = self.count;
-        Ok(Box::new(move |to| Ok(to.write_all(&count.to_be_bytes())?)))
+        let padding = io::repeat(7).take(self.padding_bytes);
+        let mut image = io::Cursor::new(self.count.to_be_bytes()).chain(padding);
+        Ok(Box::new(move |to| Ok(io::copy(&mut image, to).map(drop)?)))
     }
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {

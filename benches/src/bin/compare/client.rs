@@ -7,11 +7,38 @@ use bytes::Bytes;
 use raft_core::Node;
 use tokio::time::timeout;
 
-use crate::keys::{KEY_BYTES, VALUE_BYTES};
+use crate::keys::{Draw, KEY_BYTES, VALUE_BYTES};
 use crate::{etcd, kv_service};
 
 /// Timeout of a call, longer than any relevant duration.
 const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Number of writes in a bulk call: the most that a transaction of etcd takes by default.
+const BULK: u64 = 128;
+
+/// Operations of the callers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mix {
+    Writes,
+    Reads,
+    /// Nine reads per write.
+    Mixed,
+    /// Single writes, which raft-core's client packs.
+    Packed,
+    /// Reads, which raft-core's client sends on its stream.
+    Queries,
+    /// Many writes in one transaction or command.
+    Bulk,
+    /// Many writes in one transaction, or in one call of `propose_batch`.
+    Batch,
+}
+
+impl Mix {
+    /// Returns the number of operations in a call.
+    pub(crate) fn operations(self) -> u64 {
+        if matches!(self, Mix::Bulk | Mix::Batch) { BULK } else { 1 }
+    }
+}
 
 /// A client of one of the systems, or a substitute for one. Cheap to clone; clones share
 /// connections.
@@ -24,6 +51,31 @@ pub(crate) enum Client {
 }
 
 impl Client {
+    /// Makes the next call of a caller. Returns whether it has written.
+    pub(crate) async fn call(
+        &self,
+        mix: Mix,
+        turn: usize,
+        draw: &mut Draw,
+    ) -> anyhow::Result<bool> {
+        let reads =
+            matches!(mix, Mix::Reads | Mix::Queries) || (mix == Mix::Mixed && draw.below(10) > 0);
+        match (self, mix) {
+            (Client::KvService(it), Mix::Queries) => found(it.query(draw.key()).await?)?,
+            (Client::KvService(it), Mix::Packed) => {
+                it.put_packed((draw.key(), draw.value())).await?
+            }
+            (Client::KvService(it), Mix::Bulk) => it.put_all(draw.pairs(BULK)).await?,
+            (Client::KvService(it), Mix::Batch) => it.put_batch(draw.pairs(BULK)).await?,
+            (Client::Etcd(it), Mix::Bulk | Mix::Batch) => {
+                timeout(TIMEOUT, it.put_all(turn, draw.pairs(BULK))).await??;
+            }
+            _ if reads => self.get(turn, draw.key()).await?,
+            _ => self.put(turn, draw.key(), draw.value()).await?,
+        }
+        Ok(!reads)
+    }
+
     /// Writes a value and waits for its acknowledgement. Calls with a different `turn` may use
     /// another connection.
     pub(crate) async fn put(&self, turn: usize, key: String, value: Bytes) -> anyhow::Result<()> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use serde::Serialize;
-use telegraph_benches::{Process, signal};
+use telegraph_benches::{Link, Process, signal};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -51,6 +51,7 @@ pub(crate) struct Lead {
 pub(crate) struct Cluster {
     members: Vec<Process>,
     ways: Ways,
+    _links: Vec<Link>,
     /// Removes the data when dropped, after the members.
     _directory: TempDir,
 }
@@ -62,12 +63,23 @@ impl Cluster {
         program: Program,
         tls: bool,
     ) -> anyhow::Result<Cluster> {
+        Cluster::start_apart(setup, program, tls, Duration::ZERO).await
+    }
+
+    /// The same, with a round trip between the members.
+    pub(crate) async fn start_apart(
+        setup: &Setup,
+        program: Program,
+        tls: bool,
+        round_trip: Duration,
+    ) -> anyhow::Result<Cluster> {
         // Writes of earlier members must not slow down the new ones.
         rustix::fs::sync();
         let prefix = format!("{program}-");
         let directory = tempfile::Builder::new().prefix(&prefix).tempdir_in(&setup.directory)?;
         let credentials = tls.then(|| setup.credentials.clone());
-        let ways = Ways::new(program, credentials, setup.connections);
+        let mut ways = Ways::new(program, credentials, setup.connections);
+        let _links = ways.move_apart(round_trip)?;
         let path = match program {
             Program::Etcd => &setup.etcd,
             Program::KvService => &setup.kv_service,
@@ -78,7 +90,7 @@ impl Cluster {
             Process::unattended(path, ways.arguments(index, &data), log)
         };
         let members = (0..MEMBERS).map(member).collect();
-        let mut cluster = Cluster { members, ways, _directory: directory };
+        let mut cluster = Cluster { members, ways, _links, _directory: directory };
         cluster.start_all()?;
         cluster.ready().await?;
         Ok(cluster)

@@ -8,10 +8,10 @@ use anyhow::{Context as _, anyhow};
 use telegraph_benches::{Cluster, Plan as Shape, start_counter_in_memory};
 use tokio::runtime::Runtime;
 
-use crate::client::Client;
+use crate::client::{Client, Mix};
 use crate::cluster::Setup;
 use crate::figures::Row;
-use crate::load::{self, Load, Mix};
+use crate::load::{self, Load};
 use crate::report::{Report, progress};
 use crate::system::System;
 

@@ -23,7 +23,7 @@ mod generated {
 
 use generated::kv_client::KvClient;
 use generated::maintenance_client::MaintenanceClient;
-use generated::{PutRequest, RangeRequest, StatusRequest};
+use generated::{PutRequest, RangeRequest, RequestOp, StatusRequest, TxnRequest};
 
 /// Quota in bytes: room for a million entries with all their older versions.
 const QUOTA_BYTES: u64 = 16 << 30;
@@ -59,7 +59,7 @@ pub(crate) fn arguments(
     let cluster: Vec<String> = all
         .iter()
         .enumerate()
-        .map(|(index, address)| format!("member-{index}={scheme}://{}", address.peer))
+        .map(|(index, address)| format!("member-{index}={scheme}://{}", address.advertised))
         .collect();
     let client = format!("{scheme}://{}", all[index].client);
     let peer = format!("{scheme}://{}", all[index].peer);
@@ -72,8 +72,8 @@ pub(crate) fn arguments(
     flag("data-dir", directory.into());
     flag("listen-client-urls", client.clone().into());
     flag("advertise-client-urls", client.into());
-    flag("listen-peer-urls", peer.clone().into());
-    flag("initial-advertise-peer-urls", peer.into());
+    flag("listen-peer-urls", peer.into());
+    flag("initial-advertise-peer-urls", format!("{scheme}://{}", all[index].advertised).into());
     flag("initial-cluster", cluster.join(",").into());
     flag("initial-cluster-state", "new".into());
     flag("quota-backend-bytes", QUOTA_BYTES.to_string().into());
@@ -133,6 +133,18 @@ impl Client {
     /// Writes through the connection selected by `turn`.
     pub(crate) async fn put(&self, turn: usize, key: String, value: Bytes) -> anyhow::Result<()> {
         self.service(turn).put(PutRequest { key: key.into(), value }).await?;
+        Ok(())
+    }
+
+    /// Writes different keys in one transaction.
+    pub(crate) async fn put_all(
+        &self,
+        turn: usize,
+        pairs: Vec<(String, Bytes)>,
+    ) -> anyhow::Result<()> {
+        let puts = pairs.into_iter().map(|(key, value)| PutRequest { key: key.into(), value });
+        let success = puts.map(|put| RequestOp { request_put: Some(put) }).collect();
+        ensure!(self.service(turn).txn(TxnRequest { success }).await?.into_inner().succeeded);
         Ok(())
     }
 

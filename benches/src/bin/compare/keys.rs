@@ -60,6 +60,12 @@ impl Draw {
         key(number)
     }
 
+    /// Returns values for different keys, one from each of `count` equal parts of all keys.
+    pub(crate) fn pairs(&mut self, count: u64) -> Vec<(String, Bytes)> {
+        let width = (self.keys.count / count).max(1);
+        (0..count).map(|part| (key(part * width + self.below(width)), self.value())).collect()
+    }
+
     pub(crate) fn value(&mut self) -> Bytes {
         let from = self.below((POOL_BYTES - VALUE_BYTES) as u64) as usize;
         self.keys.pool.slice(from..from + VALUE_BYTES)

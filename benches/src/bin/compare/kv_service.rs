@@ -1,7 +1,7 @@
 //! raft-core's example kv_service: its build, the start of its members, and calls to them.
 //!
 //! Writes go through the remote client, whose callers share one long-lived stream to the leader.
-//! Reads use the example's own HTTP/2 interface, which has no TLS.
+//! Reads use the example's own HTTP/2 interface, which has no TLS, or typed queries.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -14,13 +14,14 @@ use http::{Request, StatusCode};
 use http_body_util::{BodyExt as _, Empty};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use raft_core_client::ClientConfig;
+use raft_core_client::query::{QueryClient, ReadLevel};
+use raft_core_client::{Answer, ClientConfig, CommandError, Packer, codec};
 use raft_core_discovery::Discovery;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize, Serializer};
 use telegraph_service::certs::SERVER_NAME;
 use tokio::net::TcpStream;
 
-use crate::command::{KvCommand, Outcome};
+use crate::command::{KvCommand, Outcome, PACK_VERSION};
 use crate::credentials::Credentials;
 use crate::system::{Address, Status};
 
@@ -76,7 +77,7 @@ pub(crate) fn arguments(
     let members: Vec<String> = all
         .iter()
         .enumerate()
-        .map(|(index, address)| format!("{}={}", index + 1, address.peer))
+        .map(|(index, address)| format!("{}={}", index + 1, address.advertised))
         .collect();
     let mut arguments: Vec<OsString> = vec![
         "--id".into(),
@@ -85,6 +86,8 @@ pub(crate) fn arguments(
         directory.into(),
         "--http".into(),
         all[index].client.clone().into(),
+        "--listen".into(),
+        all[index].peer.clone().into(),
         "--members".into(),
         members.join(",").into(),
     ];
@@ -113,17 +116,48 @@ type Connection = SendRequest<Empty<Bytes>>;
 pub(crate) struct Client {
     writes: raft_core_client::Client,
     reads: Vec<Connection>,
+    queries: QueryClient<String, Option<Vec<u8>>>,
+    packer: Option<Packer<Put, u8>>,
+}
+
+/// A change that owns its key and value.
+struct Put((String, Bytes));
+
+impl Serialize for Put {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let Put((key, value)) = self;
+        KvCommand::Put { key, value }.serialize(to)
+    }
+}
+
+fn pack(puts: &[Put]) -> Result<raft_core_client::Command, CommandError> {
+    Ok(raft_core_client::Command::new(codec::encode(puts)?).with_version(PACK_VERSION))
+}
+
+fn understood(reply: &[u8]) -> anyhow::Result<()> {
+    match Outcome::decode(reply) {
+        Some(Outcome::New | Outcome::Known) => Ok(()),
+        Some(Outcome::Refused) | None => bail!("the change was not understood"),
+    }
 }
 
 impl Client {
-    /// Creates a load client that knows all members and reads from the leader.
+    /// Creates a load client that calls the leader.
     pub(crate) async fn to_leader(
         all: &[Address],
         leader: usize,
         connections: usize,
         credentials: Option<&Credentials>,
     ) -> anyhow::Result<Client> {
-        let mut client = Client::to_all(all, credentials).await?;
+        let mut client = Client::to_all(&all[leader..=leader], credentials).await?;
+        let session = client.writes.open_session(TIMEOUT).await?;
+        client.packer = Some(Packer::new(1, TIMEOUT, move |puts, left| {
+            let (session, command) = (session.clone(), pack(&puts));
+            async move {
+                let applied = session.propose(command?, left).await?;
+                Ok(Answer { position: applied.position, value: applied.reply.into() })
+            }
+        }));
         for _ in 0..connections {
             client.reads.push(connect(&all[leader].client).await?);
         }
@@ -142,16 +176,38 @@ impl Client {
             ..ClientConfig::default()
         };
         let writes = raft_core_client::Client::connect(config, TIMEOUT).await?;
-        Ok(Client { writes, reads: Vec::new() })
+        let queries = QueryClient::new(writes.clone());
+        Ok(Client { writes, reads: Vec::new(), queries, packer: None })
     }
 
     pub(crate) async fn put(&self, key: &str, value: &[u8]) -> anyhow::Result<()> {
         let command = KvCommand::Put { key, value }.encode()?;
-        let applied = self.writes.propose(command, TIMEOUT).await?;
-        match Outcome::decode(&applied.reply) {
-            Some(Outcome::New | Outcome::Known) => Ok(()),
-            Some(Outcome::Refused) | None => bail!("the change was not understood"),
-        }
+        understood(&self.writes.propose(command, TIMEOUT).await?.reply)
+    }
+
+    /// Writes in one entry with other callers, exactly once.
+    pub(crate) async fn put_packed(&self, pair: (String, Bytes)) -> anyhow::Result<()> {
+        let packer = self.packer.as_ref().context("only a load client packs")?;
+        understood(&[packer.propose(Put(pair)).await?.value])
+    }
+
+    /// Writes all pairs with one command.
+    pub(crate) async fn put_all(&self, pairs: Vec<(String, Bytes)>) -> anyhow::Result<()> {
+        let command = pack(&Vec::from_iter(pairs.into_iter().map(Put)))?;
+        self.writes.propose(command, TIMEOUT).await?.reply.chunks(1).try_for_each(understood)
+    }
+
+    /// Writes each pair with a command of its own.
+    pub(crate) async fn put_batch(&self, pairs: Vec<(String, Bytes)>) -> anyhow::Result<()> {
+        let commands = pairs.into_iter().map(|pair| codec::encode(&Put(pair)));
+        let commands: Vec<_> = commands.collect::<Result<_, _>>()?;
+        let outcomes = self.writes.propose_batch(commands, TIMEOUT).await;
+        outcomes.into_iter().try_for_each(|outcome| understood(&outcome?.reply))
+    }
+
+    /// Reads linearizably by a typed query.
+    pub(crate) async fn query(&self, key: String) -> anyhow::Result<Option<Bytes>> {
+        Ok(self.queries.query(&key, ReadLevel::Linearizable, TIMEOUT).await?.value.map(Bytes::from))
     }
 
     /// Reads linearizably through the connection selected by `turn`.

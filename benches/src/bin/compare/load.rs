@@ -10,21 +10,12 @@ use telegraph_benches::{Histogram, Usage, forget_peak};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-use crate::client::Client;
+use crate::client::{Client, Mix};
 use crate::disk;
 use crate::keys::{Draw, Keys, key};
 
 /// Number of callers that fill a cluster: enough for the full speed of both systems.
 const FILLERS: u64 = 512;
-
-/// Operations of the callers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mix {
-    Writes,
-    Reads,
-    /// Nine reads per write.
-    Mixed,
-}
 
 /// Parameters of one measurement.
 #[derive(Clone, Copy, Debug)]
@@ -111,7 +102,11 @@ pub(crate) async fn run(
     measured.cpu_s = after.cpu_s - before.cpu_s;
     measured.generator_cpu_s = own_after.cpu_s - own_before.cpu_s;
     measured.peak_bytes = after.peak_bytes;
-    measured.all_writes = counts.all_writes.load(Relaxed);
+    let in_a_call = load.mix.operations();
+    measured.operations *= in_a_call;
+    measured.writes *= in_a_call;
+    measured.ops_per_s *= in_a_call as f64;
+    measured.all_writes = counts.all_writes.load(Relaxed) * in_a_call;
     let user_bytes = measured.all_writes as f64 * client.bytes_a_write() as f64;
     measured.disk_bytes_per_user_byte = disk_before
         .zip(disk::written_bytes()?)
@@ -122,21 +117,12 @@ pub(crate) async fn run(
 
 async fn call(client: Client, mut draw: Draw, mix: Mix, turn: usize, counts: Arc<LoadCounts>) {
     loop {
-        let writes = match mix {
-            Mix::Writes => true,
-            Mix::Reads => false,
-            Mix::Mixed => draw.below(10) == 0,
-        };
-        let (key, value) = (draw.key(), draw.value());
         let started = Instant::now();
         if started >= counts.until {
             return;
         }
-        let outcome = match writes {
-            true => client.put(turn, key, value).await,
-            false => client.get(turn, key).await,
-        };
-        counts.note(started, writes, outcome);
+        let outcome = client.call(mix, turn, &mut draw).await;
+        counts.note(started, matches!(outcome, Ok(true)), outcome.map(drop));
     }
 }
 

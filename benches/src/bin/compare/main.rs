@@ -96,7 +96,8 @@ fn main() -> anyhow::Result<()> {
 
 async fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let plan = &setup.plan;
-    let plain = [Part::Write, Part::Read, Part::Mixed, Part::Idle];
+    let plain =
+        [Part::Write, Part::Read, Part::Mixed, Part::Idle, Part::Query, Part::Packed, Part::Bulk];
     let plain = plain.into_iter().any(|part| plan.has(part));
     for round in (1..=plan.rounds).filter(|_| plain) {
         for program in Program::BOTH {
@@ -113,6 +114,9 @@ async fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
         for durable in [true, false] {
             embedded::run(setup, durable, round, report).await?;
         }
+    }
+    for round in (1..=plan.rounds).filter(|_| plan.has(Part::Distance)) {
+        round::apart(setup, round, report).await?;
     }
     for round in (1..=plan.steady_rounds).filter(|_| plan.has(Part::Steady)) {
         for program in Program::BOTH {

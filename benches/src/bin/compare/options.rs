@@ -24,7 +24,8 @@ pub(crate) struct Options {
     /// Number of turns of each system [default: 3, or 1 with --quick and for `steady`].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub(crate) rounds: Option<u32>,
-    /// Numbers of callers that each wait for a reply. There is one measurement for each number.
+    /// Numbers of callers that each wait for a reply. There is one measurement for each number;
+    /// `bulk` takes those up to 64, and `distance` the least and the greatest.
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) clients: Vec<u32>,
     /// Duration of each measurement after its warm-up, in seconds [default: 3, or 0.5 with --quick;
@@ -70,6 +71,14 @@ pub(crate) enum Part {
     Write,
     /// Linearizable reads.
     Read,
+    /// Linearizable reads; those of kv_service as typed queries on one stream.
+    Query,
+    /// Single writes; those of kv_service through a `Packer`.
+    Packed,
+    /// Calls with 128 writes: transactions against one command, and against `propose_batch`.
+    Bulk,
+    /// Single writes at round trips of 2, 20 and 100 ms between the members.
+    Distance,
     /// Nine reads per write.
     Mixed,
     /// Single writes over mutual TLS.
@@ -96,6 +105,8 @@ pub(crate) struct Plan {
     pub(crate) write_clients: Vec<u32>,
     pub(crate) read_clients: Vec<u32>,
     pub(crate) mixed_clients: Vec<u32>,
+    pub(crate) bulk_clients: Vec<u32>,
+    pub(crate) distant_clients: Vec<u32>,
     pub(crate) tls_clients: Vec<u32>,
     pub(crate) embedded_clients: Vec<u32>,
     pub(crate) steady_clients: Vec<u32>,
@@ -149,6 +160,9 @@ impl Options {
             write_clients: clients(&[1, 64, 256]),
             read_clients: clients(&[64]),
             mixed_clients: clients(&[64]),
+            // More would exceed the commands that a leader admits.
+            bulk_clients: clients(&[1]).into_iter().filter(|clients| *clients <= 64).collect(),
+            distant_clients: ends(clients(&[64])),
             tls_clients: clients(&[64]),
             embedded_clients: many(),
             steady_clients: many(),
@@ -202,6 +216,13 @@ impl Plan {
         let (kills, rounds) = (self.kills, self.kill_rounds.min(self.kills));
         (0..rounds).map(move |round| kills / rounds + u32::from(round < kills % rounds))
     }
+}
+
+/// Returns the least and the greatest of the numbers.
+fn ends(all: Vec<u32>) -> Vec<u32> {
+    let mut ends = Vec::from_iter(all.iter().min().into_iter().chain(all.iter().max()).copied());
+    ends.dedup();
+    ends
 }
 
 fn seconds(text: &str) -> Result<Duration, String> {

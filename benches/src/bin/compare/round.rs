@@ -1,12 +1,12 @@
 //! One turn of one system, with and without load.
 
-use telegraph_benches::Usage;
+use telegraph_benches::{ROUND_TRIPS, Usage};
 use tokio::time::sleep;
 
-use crate::client::Client;
+use crate::client::{Client, Mix};
 use crate::cluster::{Cluster, Setup};
 use crate::figures::Row;
-use crate::load::{self, Load, Mix};
+use crate::load::{self, Load};
 use crate::options::Part;
 use crate::report::{Report, progress};
 use crate::system::{Program, System};
@@ -33,19 +33,26 @@ pub(crate) async fn plain(
     }
     let workloads = [
         (Part::Read, Mix::Reads, "read", &plan.read_clients),
+        (Part::Query, Mix::Queries, "query", &plan.read_clients),
         (Part::Write, Mix::Writes, "write", &plan.write_clients),
         (Part::Mixed, Mix::Mixed, "mixed", &plan.mixed_clients),
+        (Part::Packed, Mix::Packed, "packed", &plan.write_clients),
+        (Part::Bulk, Mix::Batch, "batch", &plan.bulk_clients),
+        (Part::Bulk, Mix::Bulk, "bulk", &plan.bulk_clients),
     ];
     if !workloads.iter().any(|(part, ..)| plan.has(*part)) {
         return Ok(());
     }
     let mut turn = Turn::begin(&mut cluster, setup, program, false, round).await?;
+    turn.trace(report).await?;
     for (_, mix, name, clients) in workloads.into_iter().filter(|(part, ..)| plan.has(*part)) {
         for clients in clients {
             turn.measure(mix, name, *clients, report).await?;
         }
+        // Followers may still be applying.
+        cluster.ready().await?;
     }
-    turn.trace(report).await
+    Ok(())
 }
 
 /// Measures the writes of a new cluster with TLS.
@@ -61,6 +68,31 @@ pub(crate) async fn over_tls(
         turn.measure(Mix::Writes, "write", *clients, report).await?;
     }
     turn.trace(report).await
+}
+
+/// Measures the writes of new, empty clusters whose members are far apart.
+pub(crate) async fn apart(setup: &Setup, round: u32, report: &mut Report) -> anyhow::Result<()> {
+    let names = ["2 ms apart", "20 ms apart", "100 ms apart"];
+    for (round_trip, name) in ROUND_TRIPS.into_iter().zip(names) {
+        for program in Program::BOTH {
+            let mut cluster = Cluster::start_apart(setup, program, false, round_trip).await?;
+            let (client, processes) = (cluster.client().await?, cluster.processes());
+            let number = u64::from(round) << 16;
+            let mut turn = Turn { client, processes, setup, program, tls: false, round, number };
+            let lead = cluster.lead().await?;
+            for clients in &setup.plan.distant_clients {
+                let mut load = turn.load(Mix::Writes, *clients);
+                // Replies come in waves, one for each round trip.
+                load.window = load.window.max(round_trip * 50);
+                report.rows.push(turn.run(name, &load).await?);
+            }
+            anyhow::ensure!(
+                cluster.lead().await? == lead,
+                "{program}, {name}: there was an election"
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Measures the reference for three members in one process: the writes of a new cluster without
@@ -99,7 +131,7 @@ pub(crate) async fn steady(
     Ok(())
 }
 
-/// A cluster that contains all keys, and a client of it.
+/// A cluster, and a client of it.
 struct Turn<'a> {
     client: Client,
     processes: Vec<u32>,
@@ -151,7 +183,7 @@ impl<'a> Turn<'a> {
         let clients = load.clients;
         let measured = load::run(&self.client, &self.setup.keys, load, &self.processes).await?;
         progress(&format!(
-            "round {}, {:10} {workload:5} x {clients:<4} {:>9.0}/s{}",
+            "round {}, {:10} {workload:6} x {clients:<4} {:>9.0}/s{}",
             self.round,
             self.program,
             measured.ops_per_s,

@@ -29,6 +29,8 @@ pub(crate) enum System {
 pub(crate) struct Address {
     pub(crate) client: String,
     pub(crate) peer: String,
+    /// Address at which the other members reach `peer`.
+    pub(crate) advertised: String,
 }
 
 /// Status of a member.

@@ -1,9 +1,12 @@
 //! Access to the members of a cluster: their addresses and credentials.
 
 use std::ffi::OsString;
+use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 use bytes::Bytes;
+use telegraph_benches::Link;
 use telegraph_service::testing::free_address;
 
 use crate::client::Client;
@@ -32,8 +35,21 @@ impl Ways {
         connections: usize,
     ) -> Ways {
         let free = || free_address().to_string();
-        let addresses = std::array::from_fn(|_| Address { client: free(), peer: free() });
+        let addresses = std::array::from_fn(|_| {
+            let peer = free();
+            Address { client: free(), advertised: peer.clone(), peer }
+        });
         Ways { program, addresses, credentials, connections }
+    }
+
+    /// Makes the members reach each other through proxies. Clients stay next to the leader.
+    pub(crate) fn move_apart(&mut self, round_trip: Duration) -> io::Result<Vec<Link>> {
+        let link = |address: &mut Address| {
+            let link = Link::to(address.peer.parse().map_err(io::Error::other)?, round_trip)?;
+            address.advertised = link.address().to_string();
+            Ok(link)
+        };
+        self.addresses.iter_mut().filter(|_| !round_trip.is_zero()).map(link).collect()
     }
 
     /// Returns the arguments with which member `index` is started.

@@ -92,7 +92,11 @@ impl Chart {
         drawn: &[Figure],
     ) -> anyhow::Result<Chart> {
         let mut panels = Vec::new();
-        for (workload, title) in WORKLOADS {
+        let mut workloads = WORKLOADS;
+        if !figures.curve("etcd", "query", |row| row.ops_per_s)?.is_empty() {
+            workloads[1] = ("query", "linearizable reads (typed queries)");
+        }
+        for (workload, title) in workloads {
             let mut curves = Vec::new();
             for (system, mark) in SYSTEMS {
                 for figure in drawn {

@@ -6,10 +6,12 @@
 //!    same number of clients into one point.
 //! 2. `chart.rs` selects the content: throughput in one chart, latency in the other.
 //! 3. `drawing.rs` draws the charts. The same figures always produce the same bytes.
+//! 4. On request, `page.rs` writes the tables of the performance page.
 
 mod chart;
 mod drawing;
 mod figures;
+mod page;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,11 +29,19 @@ struct Options {
     figures: PathBuf,
     /// Directory for `throughput.svg` and `latency.svg`.
     directory: PathBuf,
+    /// Markdown file in which to replace the tables after the line `<!-- compare -->`.
+    #[arg(long, value_name = "FILE")]
+    page: Option<PathBuf>,
 }
 
 fn main() -> anyhow::Result<()> {
     let options = Options::parse();
-    run(&options.figures, &options.directory)
+    run(&options.figures, &options.directory)?;
+    let Some(path) = options.page else { return Ok(()) };
+    let file = || path.display().to_string();
+    let before = fs::read_to_string(&path).with_context(file)?;
+    let after = page::updated(&before, &fs::read_to_string(options.figures)?).with_context(file)?;
+    fs::write(&path, after).with_context(file)
 }
 
 /// Draws both charts before it writes the first one.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use identity_store::IdentityStore;
 use raft_core::{Config, Event};
-use telegraph_benches::{Cluster, Plan, Population, propose, start_accounts};
+use telegraph_benches::{Cluster, Plan, Population, Usage, forget_peak, propose, start_accounts};
 use tokio::time::timeout;
 
 use crate::growth::{Figures, Step};
@@ -20,7 +20,11 @@ const DEADLINE: Duration = Duration::from_secs(900);
 const USERS: u64 = 100;
 
 /// Measures a member with this number of accounts, of which a tenth logs in after the snapshot.
-pub(crate) async fn measure(parent: &Path, accounts: u64) -> Result<Figures, Box<dyn Error>> {
+pub(crate) async fn measure(
+    parent: &Path,
+    accounts: u64,
+    deletes: bool,
+) -> Result<Figures, Box<dyn Error>> {
     let directory = tempfile::tempdir_in(parent)?;
     let (view, data_dir) = (directory.path().join("view"), directory.path().join("raft"));
     let plan = Plan { members: 1, encrypted: false, snapshots: false };
@@ -41,12 +45,20 @@ pub(crate) async fn measure(parent: &Path, accounts: u64) -> Result<Figures, Box
     }
     figures.extend(Box::pin(join(&cluster, &directory.path().join("joined"), accounts)).await?);
     let address = leader.status().voters.remove(0).address;
+    // The files of a running member, as the system has them, are what a kill leaves.
+    let killed = tempfile::tempdir_in(parent)?;
+    let mut copy = Command::new("cp");
+    assert!(copy.arg("-a").args([&view, &data_dir]).arg(killed.path()).status()?.success());
     leader.shutdown().await?;
     drop((leader, cluster));
-    let stopped = serde_json::to_string(&Stopped { view, data_dir, address, accounts })?;
-    let mut restart = Command::new(std::env::current_exe()?);
-    let output = restart.args(["--restart", &stopped]).stderr(Stdio::inherit()).output()?;
-    figures.extend(serde_json::from_slice::<Figures>(&output.stdout)?);
+    for (left, after, deletes) in [(killed, "a kill", false), (directory, "a stop", deletes)] {
+        let (view, data_dir) = (left.path().join("view"), left.path().join("raft"));
+        let (address, after) = (address.clone(), after.to_owned());
+        let stopped = Stopped { view, data_dir, address, accounts, after, deletes };
+        let mut restart = Command::new(std::env::current_exe()?);
+        restart.args(["--restart", &serde_json::to_string(&stopped)?]).stderr(Stdio::inherit());
+        figures.extend(serde_json::from_slice::<Figures>(&restart.output()?.stdout)?);
+    }
     Ok(figures)
 }
 
@@ -55,6 +67,8 @@ async fn join(cluster: &Cluster, view: &Path, accounts: u64) -> Result<Figures, 
     let (store, reader) = IdentityStore::open(view, [0; 16])?;
     let (newcomer, member) = Box::pin(cluster.newcomer(2, store)).await?;
     let (mut events, last) = (newcomer.events(), cluster.leader().applied());
+    let this = [std::process::id()];
+    forget_peak(&this)?;
     let step = Step::begin()?;
     cluster.leader().add_learner(member, DEADLINE).await?;
     let (bytes, took) = loop {
@@ -71,6 +85,7 @@ async fn join(cluster: &Cluster, view: &Path, accounts: u64) -> Result<Figures, 
     let installed = vec![
         ("snapshot, MB".into(), bytes as f64 / 1e6),
         ("snapshot installed, s".into(), took.as_secs_f64()),
+        ("peak memory of both members, MB".into(), Usage::of(&this)?.peak_bytes as f64 / 1e6),
     ];
     Ok([installed, caught_up].concat())
 }

@@ -114,7 +114,7 @@ impl Growth {
 /// Returns the exponent of the growth from the middle size to the largest. Fixed costs would hide
 /// it among the small ones. There is none if either value is 0.
 fn exponent(curve: &Curve) -> Option<f64> {
-    let (middle, last) = curve.get(curve.len() / 2).zip(curve.last())?;
+    let (middle, last) = curve.get(curve.len().saturating_sub(1) / 2).zip(curve.last())?;
     Some((last.1 / middle.1).log(last.0 / middle.0)).filter(|exponent| exponent.is_finite())
 }
 

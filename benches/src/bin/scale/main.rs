@@ -39,6 +39,9 @@ struct Options {
     /// Measure only the log.
     #[arg(long)]
     only_log: bool,
+    /// Measure only snapshots, a new member and restarts, at the largest size and a tenth of it.
+    #[arg(long, conflicts_with_all = ["only_log", "typed"])]
+    only_recovery: bool,
     /// Draw the results into this SVG file.
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
@@ -74,11 +77,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
     }
     let mut growth = Growth::default();
     let sizes = SIZES.map(|hundredths| options.accounts * hundredths / 100);
-    let logs = log::measure(&parent, &sizes.map(|accounts| accounts * ENTRIES))?;
+    let (sizes, logs) = match options.only_recovery {
+        true => (vec![options.accounts / 10, options.accounts], vec![Vec::new(); 2]),
+        false => (sizes.into(), log::measure(&parent, &sizes.map(|accounts| accounts * ENTRIES))?),
+    };
     for round in 1..=options.rounds {
-        for (accounts, mut figures) in sizes.into_iter().zip(logs.clone()) {
+        for (accounts, mut figures) in sizes.iter().copied().zip(logs.clone()) {
             if !options.only_log {
-                figures.extend(Box::pin(accounts::measure(&parent, accounts)).await?);
+                let measuring = accounts::measure(&parent, accounts, !options.only_recovery);
+                figures.extend(Box::pin(measuring).await?);
             }
             writeln!(io::stderr(), "round {round}, {accounts} accounts: {figures:.2?}")?;
             growth.add(accounts, figures);

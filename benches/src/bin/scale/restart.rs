@@ -5,7 +5,7 @@ use std::error::Error;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use identity_store::IdentityStore;
 use raft_core::membership::{Member, cluster_id};
@@ -19,16 +19,20 @@ use crate::growth::{Figures, Step};
 /// Number of accounts that are read before the memory is measured again.
 const READS: u64 = 100_000;
 
-/// The only voter of a cluster, after a regular stop.
+/// The only voter of a cluster, which has ended.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Stopped {
     pub(crate) view: PathBuf,
     pub(crate) data_dir: PathBuf,
     pub(crate) address: String,
     pub(crate) accounts: u64,
+    /// Way in which it has ended, for the names of figures.
+    pub(crate) after: String,
+    /// Whether half of the accounts are deleted at the end.
+    pub(crate) deletes: bool,
 }
 
-/// Starts the member as after a reboot, and afterwards deletes half of its accounts.
+/// Starts the member as after a reboot.
 pub(crate) async fn measure(stopped: &Stopped) -> Result<Figures, Box<dyn Error>> {
     let members = vec![Member::new(1, stopped.address.clone())];
     let (id, data_dir) = (*cluster_id(&members).as_bytes(), stopped.data_dir.clone());
@@ -39,15 +43,19 @@ pub(crate) async fn measure(stopped: &Stopped) -> Result<Figures, Box<dyn Error>
     let memory = || Usage::of(&[std::process::id()]).map(|usage| megabytes(usage.resident_bytes));
     evict(&stopped.view)?;
     evict(&stopped.data_dir)?;
-    let step = Step::begin()?;
-    let (store, reader) = IdentityStore::open(&stopped.view, id)?;
+    let (step, began) = (Step::begin()?, Instant::now());
+    let (store, reader) = IdentityStore::open_lazily(&stopped.view, id)?;
+    let opened = began.elapsed().as_secs_f64() * 1e3;
     let node = NodeBuilder::from(config).start_on_disk(store).await?;
     node.wait_for_read(ReadLevel::Linearizable, Duration::from_secs(900)).await?;
     let read = |person| -> Result<_, Box<dyn Error>> {
         Ok(reader.account(&Population::account_id(person))?.ok_or("an account is missing")?)
     };
     read(0)?;
-    let mut figures = step.end("restart from the disk to the first answer")?;
+    let mut figures = step.end(&format!("first answer after {}", stopped.after))?;
+    figures.push(("opening the view for that, ms".into(), opened));
+    reader.verify(|| true)?;
+    figures.push(("all verified, ms from the start".into(), began.elapsed().as_secs_f64() * 1e3));
     figures.push(("memory then, MB".into(), memory()?));
     (0..READS).try_for_each(|number| read(number * 7919 % stopped.accounts).map(drop))?;
     figures.push(("memory after 100,000 reads, MB".into(), memory()?));
@@ -56,8 +64,11 @@ pub(crate) async fn measure(stopped: &Stopped) -> Result<Figures, Box<dyn Error>
     drop((node, reader));
 
     let step = Step::begin()?;
-    let (mut store, reader) = IdentityStore::open(&stopped.view, id)?;
+    let (mut store, reader) = IdentityStore::open_lazily(&stopped.view, id)?;
     figures.extend(step.end("view opened again")?);
+    if !stopped.deletes {
+        return Ok(figures);
+    }
     let full = reader.size()?;
     Population::delete(&mut store, stopped.accounts / 2)?;
     let half = reader.size()?;
