@@ -6,6 +6,10 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 profile=${PROFILE:-dist} page=docs/performance.md
 programs=${PROGRAMS:-${CARGO_TARGET_DIR:-target}/$profile}
+for table in compare scale; do
+  [[ $(sed -n "/^<!-- $table -->/,/^<!-- end -->/p" "$page") == *'<!-- end -->' ]] ||
+    { echo "$page lacks the lines around the table of $table" >&2; exit 1; }
+done
 [[ -v PROGRAMS ]] || cargo build --locked --profile "$profile" --package={raft-core,telegraph-benches} \
   --example kv_service --bin={compare,plot,scale}
 run=$programs/headline
@@ -16,7 +20,7 @@ mkdir -p "$run"
 "$programs/plot" "$run/compare.json" "$run" --page "$page"
 cp "$run"/{compare.txt,latency.svg,throughput.svg} benches/results
 
-"$programs/scale" --svg "$run/scale.svg" | tee "$run/scale.txt"
+"$programs/scale" --only-recovery --svg "$run/scale.svg" | tee "$run/scale.txt"
 cp "$run"/scale.{svg,txt} benches/results
 # The page leaves out what each step computes and reads.
 grep -vE '^\| (.* for that|from the disk),' "$run/scale.txt" >"$run/table"
