@@ -306,7 +306,10 @@ impl View {
         if let Err(error) = self.mark_failure(open_tree.tree.flush()) {
             tracing::warn!(%error, "the view of the accounts was not flushed");
         }
-        self.clear_unverified_mark();
+        // The panic may be sled's response to damage.
+        if !std::thread::panicking() {
+            self.clear_unverified_mark();
+        }
     }
 
     /// Marks the view as suspect when `outcome` is an error of the view itself.

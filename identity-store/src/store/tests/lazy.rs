@@ -155,3 +155,12 @@ fn after_a_process_that_died_before_all_was_verified_the_next_reads_all_first() 
         dir = left;
     }
 }
+
+#[test]
+fn after_a_panic_the_next_start_reads_all_first() {
+    let (dir, _) = crowded();
+    let (store, _) = lazily(&dir);
+    assert!(is_pending(&store));
+    let applying = std::thread::spawn(move || panic!("as sled may, while it has {store:?}"));
+    assert!(applying.join().is_err() && !is_pending(&lazily(&dir).0));
+}
