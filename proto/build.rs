@@ -5,10 +5,11 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-const FILES: [(&str, &str); 5] = [
+const FILES: [(&str, &str); 6] = [
     ("CARGO_FEATURE_ADMIN", "telegraph/admin.proto"),
     ("CARGO_FEATURE_RAFT", "telegraph/raft.proto"),
     ("CARGO_FEATURE_IDENTITY", "telegraph/identity.proto"),
+    ("CARGO_FEATURE_IDENTITY", "telegraph/trust.proto"),
     ("CARGO_FEATURE_PEER", "telegraph/peer.proto"),
     ("CARGO_FEATURE_RELAY", "telegraph/relay.proto"),
 ];

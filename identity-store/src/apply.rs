@@ -14,16 +14,18 @@ mod password;
 mod presence;
 mod register;
 mod session;
+mod trust;
 
 use raft_core::state_machine::Entry;
 
 use crate::apply::account_writer::AccountWriter;
-use crate::apply::checks::ApplyError;
+use crate::apply::checks::{ApplyError, rejected};
 use crate::apply::context::Context;
 use crate::apply::session::Login;
 use crate::error::StoreError;
 use crate::model::command::{COMMAND_VERSION, Command};
-use crate::model::reply::Reply;
+use crate::model::reply::{RejectionReason, Reply};
+use crate::model::trust_command::TrustCommand;
 use crate::tables::lookup::Clock;
 
 /// Number of expired sessions that each command deletes. A command creates at most one session, so
@@ -44,12 +46,17 @@ pub(crate) fn apply(
     }
     accounts.set_clock(Clock { position: entry.position, time_unix_ms: entry.time_unix_ms });
     accounts.remove_expired_sessions(entry.time_unix_ms, EXPIRED_PER_COMMAND)?;
+    accounts.erase_overdue(entry.time_unix_ms, EXPIRED_PER_COMMAND)?;
     accounts.accept();
     let context =
         Context { term: entry.position.term, now_unix_ms: entry.time_unix_ms, cluster_id };
-    let outcome = Command::decode(&entry.payload)
-        .map_err(ApplyError::from)
-        .and_then(|command| execute(command, context, accounts));
+    let newer = (entry.version >= TrustCommand::VERSION).then_some(&entry.payload[..]);
+    let outcome = match newer.and_then(TrustCommand::decode) {
+        Some(command) => trust::execute(command, context, accounts),
+        None => Command::decode(&entry.payload)
+            .map_err(ApplyError::from)
+            .and_then(|command| execute(command, context, accounts)),
+    };
     match outcome {
         Ok(reply) => {
             accounts.accept();
@@ -117,11 +124,16 @@ fn execute(
             let (hash, token) = (&password_hash, Some(&token_hash));
             password::change(context, accounts, &statement, hash, token, sealed_keys)
         }
+        Command::ResetPassword { .. } if accounts.lookup().key_log()?.is_some() => {
+            Err(rejected(RejectionReason::BadStatement, "a recovery needs the proof of its code"))
+        }
         Command::ResetPassword { statement, password_hash, sealed_keys } => {
             password::change(context, accounts, &statement, &password_hash, None, sealed_keys)
         }
         Command::Administer(action) => administration::administer(context, accounts, action),
-        Command::DeleteAccount { statement } => delete::delete(context, accounts, &statement),
+        Command::DeleteAccount { statement } => {
+            delete::delete(context, accounts, &statement, false)
+        }
         Command::ExtendSession { account_id, token_hash, lifetime_ms } => {
             session::extend(context, accounts, &account_id, &token_hash, lifetime_ms)
         }

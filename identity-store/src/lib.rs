@@ -62,6 +62,8 @@ pub use model::command::{
 pub use model::password_hash::PasswordHash;
 pub use model::reply::{MalformedReply, Rejection, RejectionReason, Reply};
 pub use model::session::{Session, SessionEnd};
+pub use model::trust_command::{RECOVERABLE_MS, TrustCommand};
+pub use reader::trust::KeyLogPage;
 pub use reader::{IdentityReader, ViewSize};
 pub use store::IdentityStore;
 pub use tables::lookup::Counts;

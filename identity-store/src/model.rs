@@ -5,3 +5,4 @@ pub(crate) mod command;
 pub(crate) mod password_hash;
 pub(crate) mod reply;
 pub(crate) mod session;
+pub(crate) mod trust_command;

@@ -1,5 +1,7 @@
 //! Concurrent reads of the accounts.
 
+pub(crate) mod trust;
+
 use std::fmt;
 use std::sync::Arc;
 

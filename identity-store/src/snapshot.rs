@@ -26,8 +26,8 @@ const FORMAT: u32 = 1;
 const PAIR: u8 = 1;
 const END: u8 = 0;
 
-/// Maximum length of a key of the state, in bytes: a prefix and a hash.
-const MAX_KEY: usize = 33;
+/// Maximum length of a key of the state, in bytes: a prefix, a time and a hash.
+const MAX_KEY: usize = 41;
 /// Maximum size of a value, in bytes. The largest account is below 16 KiB.
 const MAX_VALUE: usize = 64 << 10;
 /// Writes a snapshot of a state that does not change meanwhile. Equal states have equal snapshots.

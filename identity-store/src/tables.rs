@@ -10,3 +10,4 @@ pub(crate) mod lookup;
 pub(crate) mod overlay;
 pub(crate) mod ranges;
 pub(crate) mod record;
+pub(crate) mod trust;

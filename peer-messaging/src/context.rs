@@ -1,5 +1,6 @@
 //! State that the parts of a messenger share.
 
+mod pinning;
 mod way_back;
 
 use std::fmt;
@@ -37,7 +38,9 @@ pub(crate) struct MessengerContext {
     pub(crate) sender: Sender,
     pub(crate) cluster_id: [u8; 16],
     pub(crate) events: Events,
-    directory: Arc<dyn Directory>,
+    pub(crate) directory: Arc<dyn Directory>,
+    /// Notified when a conversation has followed to a new key.
+    pub(crate) rekeyed: Notify,
     address_statement: Mutex<Option<SignedStatement>>,
     /// Addresses of a duplicate: another messenger with our own key, which has connected.
     duplicate: Mutex<Option<Vec<SocketAddr>>>,
@@ -88,6 +91,7 @@ impl MessengerContext {
             duplicate: Mutex::default(),
             progress: Progress::default(),
             files_changed: Notify::new(),
+            rekeyed: Notify::new(),
             returned: broadcast::Sender::new(64),
             blocks: watch::Sender::default(),
             paths: Paths::default(),
@@ -137,39 +141,6 @@ impl MessengerContext {
         }
 
         Ok(contact)
-    }
-
-    /// Pins the key of a user, unless the name is pinned already.
-    pub(crate) async fn store_contact(
-        &self,
-        mut contact: Contact,
-    ) -> Result<PinResult, LookupError> {
-        contact.addresses.retain(|address| is_dialable(*address));
-        let (account_id, username) = (contact.account_id, contact.username.clone());
-        let new_account_id = contact.account_id;
-        self.paths.record_presence(account_id, contact.is_online);
-        let is_self = account_id == self.sender.account_id;
-        let pin = self.store.write(move |view| {
-            if is_self {
-                let mut own = view.peer_with_key(&contact.public_key)?;
-                own.state.is_self = true;
-                view.put_peer(&own)?;
-            }
-            view.pin_contact(&contact)
-        });
-        let result = pin.await?;
-        match &result {
-            PinResult::Pinned { is_newly_named: true, .. } => {
-                self.events.send(&Event::ContactNamed { account_id, username });
-            }
-            PinResult::KeyChanged { is_new_key: true, .. } => {
-                tracing::warn!(%username, "the directory names another key than the pinned one");
-                self.progress.recheck();
-                self.events.send(&Event::ContactHeld { username, new_account_id });
-            }
-            PinResult::Pinned { .. } | PinResult::KeyChanged { .. } => {}
-        }
-        Ok(result)
     }
 
     /// Returns our own signed address statement.

@@ -74,6 +74,14 @@ impl Delivery {
         }
     }
 
+    /// Delivers the messages that have moved to a contact's new key. Runs without end.
+    pub(crate) async fn follow_new_keys(self) {
+        loop {
+            self.registry.context.rekeyed.notified().await;
+            self.catch_up().await;
+        }
+    }
+
     /// Retries all pending deliveries at once, and announces our address, after an absence of ours.
     pub(crate) async fn catch_up(&self) {
         _ = self.registry.context.returned.send(None);

@@ -77,7 +77,7 @@ pub use messenger::history::Cursor;
 pub use model::content;
 pub use model::content::MAX_TEXT_BYTES;
 pub use model::conversation;
-pub use model::directory::{Contact, Directory, DirectoryError};
+pub use model::directory::{Confirmation, Contact, Directory, DirectoryError, PinnedKey};
 pub use model::event::{Event, EventStream};
 pub use model::file;
 pub use model::link;

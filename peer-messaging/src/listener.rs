@@ -151,7 +151,7 @@ impl Listener {
             Err(error) => return tracing::debug!(%error, "nobody is let in now"),
         };
         if let Some((peer, waits)) = found {
-            if peer.is_blocked {
+            if peer.is_shut_out() {
                 // The caller's first call fails, which its messenger takes for an unreachable peer.
                 return;
             }
@@ -201,13 +201,13 @@ impl Listener {
         }
     }
 
-    /// Returns when a user is blocked.
+    /// Returns when a user is blocked, or has replaced this key.
     async fn blocked(&self, account: AccountId) {
         let mut blocks = self.context.blocks.subscribe();
         let peer = || self.context.store.read_now(|view| view.peer_of(&account));
-        while !matches!(peer(), Ok(Some(peer)) if peer.is_blocked) && blocks.changed().await.is_ok()
-        {
-        }
+        while !matches!(peer(), Ok(Some(peer)) if peer.is_shut_out())
+            && blocks.changed().await.is_ok()
+        {}
     }
 
     async fn serve(

@@ -77,7 +77,13 @@ impl Messenger {
     ) -> Result<Self, MessengerError> {
         config.validate().map_err(MessengerError::Config)?;
         let sender = Sender { account_id: key.account_id(), device_id };
-        store.write(move |view| view.claim(sender, cluster_id)).await?;
+        let (own, former) = (key.public_key(), store.former_keys.clone());
+        let claim = store.write(move |view| {
+            view.inherit(sender, &former)?;
+            view.claim(sender, cluster_id)?;
+            view.retire_own(sender, &own, &former)
+        });
+        claim.await?;
         let address = config.listen;
         let listen = |source| MessengerError::Listen { address, source };
         let bind = || limited_listener(raft_core_net::listen(address)?, config.connections);
@@ -103,6 +109,7 @@ impl Messenger {
         tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
         let transfers = transfer::run(context.clone(), delivery.clone(), tasks.clone());
         tasks.spawn(stop.clone().run_until_cancelled_owned(transfers));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(delivery.clone().follow_new_keys()));
         let (ended, follow) = (stop.clone(), delivery.clone().follow_store());
         tasks.spawn(async move { ended.run_until_cancelled(follow).await });
         let end = [stop.clone().drop_guard(), kill.clone().drop_guard()];
@@ -171,7 +178,7 @@ impl Messenger {
         let Ok(connection) = connected else { return false };
         let (mut client, address) = (connection.client.clone(), context.address_statement());
         let request =
-            KnockRequest { protocol_version: PROTOCOL_VERSION, address, has_accepted: false };
+            KnockRequest { protocol_version: PROTOCOL_VERSION, address, ..KnockRequest::default() };
         // In TLS 1.3, a rejection by the server is visible only at the first call.
         matches!(timeout(context.config.call_timeout, client.knock(request)).await, Ok(Ok(_)))
     }

@@ -40,6 +40,7 @@ mod sealer;
 pub(crate) mod simulated_file;
 mod space;
 pub(crate) mod stranger;
+mod succession;
 pub(crate) mod table;
 mod unsent;
 pub(crate) mod upgrade;
@@ -53,6 +54,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::thread::JoinHandle;
 
+use telegraph_proto::account::PublicKey;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::store::blob::Blobs;
@@ -92,6 +94,7 @@ pub(crate) type ReadView<'a, 'b> = View<'a, Reading<'b>>;
 #[derive(Clone)]
 pub struct Store {
     inner: Arc<Inner>,
+    pub(crate) former_keys: Arc<[PublicKey]>,
 }
 
 struct Inner {
@@ -164,6 +167,7 @@ impl Store {
             .map_err(StoreError::disk)?;
         let (queue, thread) = (Mutex::new(Some(sender)), Mutex::new(Some(thread)));
         Ok(Self {
+            former_keys: Arc::default(),
             inner: Arc::new(Inner {
                 blobs,
                 swept,
@@ -176,6 +180,13 @@ impl Store {
                 thread,
             }),
         })
+    }
+
+    /// Names the keys that the owner has replaced. A messenger with the new key then takes over a
+    /// store of one of them, and refuses them all.
+    #[must_use]
+    pub fn with_former_keys(self, keys: &[PublicKey]) -> Self {
+        Self { former_keys: keys.into(), ..self }
     }
 
     /// Returns a channel with the current and all future health states. It closes with the store.

@@ -10,6 +10,7 @@
 //! | `peer` | [`peer`] | peer-messaging |
 //! | `relay` | [`relay`] | relays, clients |
 //! | `rest` | [`rest`] | managers, clients |
+//! | `roster` | [`roster`] | managers, clients |
 //! | `diagnosis` | [`diagnosis`] | none: explains failed connections to users |
 //!
 //! With the feature `schema`, the bodies in [`rest`] implement `schemars::JsonSchema`.
@@ -35,8 +36,14 @@ pub mod account;
 mod codec;
 #[cfg(feature = "diagnosis")]
 pub mod diagnosis;
+#[cfg(feature = "identity")]
+pub mod handover;
+#[cfg(feature = "identity")]
+pub mod key_log;
 #[cfg(feature = "rest")]
 pub mod rest;
+#[cfg(feature = "roster")]
+pub mod roster;
 #[cfg(feature = "identity")]
 pub mod statement;
 pub mod text;

@@ -6,13 +6,13 @@
 //! and times as milliseconds since 1970.
 
 mod encoding;
+mod keys;
 mod relays;
-
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::rest::encoding::Base64;
+pub use crate::rest::encoding::{Base64, Secret};
+pub use crate::rest::keys::*;
 pub use crate::rest::relays::Relays;
 
 /// Envelope of every successful reply.
@@ -350,18 +350,6 @@ pub struct Problem {
     pub detail: String,
     /// Id of the request in the manager's log.
     pub request_id: String,
-}
-
-/// Text that must never appear in a log.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(inline))]
-#[serde(transparent)]
-pub struct Secret(pub String);
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Secret(…)")
-    }
 }
 
 #[cfg(test)]

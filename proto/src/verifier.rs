@@ -20,6 +20,11 @@ pub fn sealed_key(stored: &[u8]) -> &[u8] {
     stored.get(HEAD_BYTES..).filter(|_| stored[0] == WITH_VERIFIER).unwrap_or(stored)
 }
 
+/// Returns `true` unless an older client has left the sealed key without a verifier.
+pub fn has_verifier(stored: &[u8]) -> bool {
+    stored.first() == Some(&WITH_VERIFIER)
+}
+
 /// Returns `true` if `proof` is that of the code, or if an older client has left no verifier and
 /// there is no former password. The comparison is of hashes of 128 random bits, so its duration
 /// reveals nothing of use.

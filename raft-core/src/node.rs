@@ -214,6 +214,19 @@ impl Node {
         self.running.members.registry.identity().incarnation
     }
 
+    /// Ed25519 public key of this node's data directory, as in its record in the membership.
+    #[must_use]
+    pub fn signing_key(&self) -> [u8; 32] {
+        self.running.signing_key.public().unwrap_or_default()
+    }
+
+    /// Signs a message with the [key](Node::signing_key) of this node. Begin each kind of message
+    /// with a label of its own. Labels that begin with `raft-core/` are reserved.
+    #[must_use]
+    pub fn sign(&self, message: &[u8]) -> [u8; 64] {
+        self.running.signing_key.sign(message)
+    }
+
     /// Returns `true` if `id` is a member with this `incarnation`. The application's own calls
     /// between nodes should carry both and be checked like this, as consensus calls are.
     #[must_use]

@@ -14,10 +14,13 @@ pub(crate) mod authentication;
 pub(crate) mod directory;
 pub(crate) mod error;
 pub(crate) mod group_commit;
+pub(crate) mod key_log;
 mod log_time;
+pub(crate) mod notary;
 pub(crate) mod passwords;
 pub(crate) mod recovery;
 mod relays;
+pub(crate) mod roster;
 pub(crate) mod sessions;
 pub(crate) mod token;
 
@@ -25,7 +28,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use identity_store::{Account, Command, IdentityReader, Reply};
+use identity_store::{Account, Command, IdentityReader, Reply, TrustCommand};
 use ipnet::IpNet;
 use raft_core::{Node, ReadLevel};
 use raft_core_net::{Caller, Limits};
@@ -34,6 +37,7 @@ use tokio::sync::watch;
 
 use crate::api::error::ApiError;
 use crate::api::group_commit::GroupCommit;
+use crate::api::notary::Notary;
 use crate::api::passwords::{Password, PasswordCheck, PasswordHasher};
 use crate::clock::LogTimeEstimate;
 use crate::config::RegistrationPolicy;
@@ -57,6 +61,9 @@ pub(crate) struct Api {
     pub(crate) by_address: Limiter<IpAddr>,
     /// Limit on attempts from one network, with any username.
     pub(crate) by_network: Limiter<IpNet>,
+    /// Limit on large pages of the key log for one network.
+    pub(crate) key_pages: Limiter<IpNet>,
+    pub(crate) notary: Notary,
     pub(crate) registration: RegistrationPolicy,
     pub(crate) relays: watch::Sender<Option<Relays>>,
     pub(crate) presence: PresenceHandle,
@@ -85,6 +92,12 @@ impl Api {
     /// Runs a command whose only successful reply is that it was done.
     async fn propose_expecting_done(&self, command: &Command) -> Result<(), ApiError> {
         self.propose(command).await.and_then(expect_done)
+    }
+
+    /// Runs a command of version 5.
+    async fn propose_trust(&self, command: &TrustCommand) -> Result<(), ApiError> {
+        let command = raft_core::Command::new(command.encode()).with_version(TrustCommand::VERSION);
+        read_reply(&self.node.propose(command, self.deadline).await?.reply).and_then(expect_done)
     }
 
     /// Counts a rate-limited attempt. Fails if the caller's address or network made too many.

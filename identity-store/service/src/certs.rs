@@ -4,6 +4,7 @@
 //! any manager. Keep `ca.key` off the managers. They need only the other three files.
 
 pub(crate) mod names;
+mod roster;
 pub mod rotation;
 pub(crate) mod tls;
 mod writing;
@@ -125,8 +126,8 @@ fn authority_params() -> CertificateParams {
 }
 
 impl Authority {
-    /// Reads an authority from its files. It must have been created by [`generate_authority`].
-    fn read(files: &Files) -> Result<Authority, CertificateError> {
+    /// Reads an authority from `ca` and `ca_key`. A foreign one can only sign rosters.
+    pub fn read(files: &Files) -> Result<Authority, CertificateError> {
         let key = PrivateKeyDer::from_pem_slice(&read(&files.ca_key)?).ok();
         let key = key.and_then(|key| KeyPair::try_from(&key).ok());
         let key = key.ok_or_else(|| unfit(&files.ca_key, "it holds no usable private key"))?;

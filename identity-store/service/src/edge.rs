@@ -6,6 +6,7 @@ pub(crate) mod extract;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 pub(crate) mod grpc;
+mod keys;
 pub(crate) mod language;
 pub(crate) mod listener;
 pub(crate) mod middleware;

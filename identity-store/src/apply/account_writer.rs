@@ -1,5 +1,7 @@
 //! Writes accounts, sessions and their indexes for a batch of commands.
 
+mod trust;
+
 use crate::error::StoreError;
 use crate::model::account::{Account, AccountRecord, Tombstone};
 use crate::model::session::{MAX_STORED_SESSIONS, Session};
@@ -12,7 +14,7 @@ use crate::tables::record::{encode_account_record, encode_session};
 
 /// All accounts and sessions, with the changes that are not stored yet.
 ///
-/// - A username is bound to one account forever.
+/// - A username is bound to one account, until that hands it over.
 /// - The online index contains exactly the accounts that are online.
 /// - Every session has an account that is not deleted, and is indexed by token, id and expiry.
 /// - The counts match the records.
@@ -25,6 +27,8 @@ pub(crate) struct AccountWriter<'a> {
     pub(crate) invitations: Option<Invitations>,
     /// Pending changes of invitations: keys and expiries.
     invited: Vec<(Vec<u8>, Option<u64>)>,
+    /// Log time before which no deleted account is due to be erased; 0 if unknown.
+    next_erasure_unix_ms: u64,
 }
 
 impl<'a> AccountWriter<'a> {
@@ -34,6 +38,7 @@ impl<'a> AccountWriter<'a> {
             unexpired: Range::of(keys::EXPIRY),
             invitations: None,
             invited: Vec::new(),
+            next_erasure_unix_ms: 0,
         }
     }
 
@@ -75,7 +80,7 @@ impl<'a> AccountWriter<'a> {
             assert!(before.username == account.username, "an account keeps its name");
         } else {
             let owner = self.lookup().id_by_name(&account.username)?;
-            assert!(owner.is_none(), "a name is given out once");
+            assert!(owner.is_none_or(|owner| owner == id), "a name is given out once");
             self.overlay.put(keys::username(&account.username), id.as_bytes().to_vec());
             counts.accounts = counts.accounts.saturating_add(1);
         }
@@ -117,6 +122,7 @@ impl<'a> AccountWriter<'a> {
             username: account.username.clone(),
             // 0 marks an account that is not deleted.
             deleted_unix_ms: at_unix_ms.max(1),
+            is_replaced: false,
         };
         self.put_tombstone(tombstone);
         Ok(())

@@ -28,7 +28,7 @@ pub(super) fn administer(
         }
         AdminAction::EndSessions(id) => end_sessions(accounts, existing_account(accounts, &id)?)?,
         AdminAction::Delete(id) => {
-            accounts.delete_account(&existing_account(accounts, &id)?, now_unix_ms)?
+            accounts.erase(&existing_account(accounts, &id)?, now_unix_ms)?
         }
         AdminAction::Invite { code_hash, lifetime_ms } => {
             check_lifetime(lifetime_ms, "an invitation")?;

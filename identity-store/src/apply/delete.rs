@@ -8,11 +8,13 @@ use crate::apply::checks::{ApplyError, account_of_statement, advance_sequence, r
 use crate::apply::context::Context;
 use crate::model::reply::{RejectionReason, Reply};
 
-/// Deletes everything of an account except the reservation of its username and its key.
+/// Deletes an account. Its username and its key stay reserved. Once the key log has begun, that is
+/// final only for a user who has shown the recovery code.
 pub(super) fn delete(
     context: Context<'_>,
     accounts: &mut AccountWriter<'_>,
     statement: &SignedStatement,
+    has_code: bool,
 ) -> Result<Reply, ApplyError> {
     let mut account = account_of_statement(accounts, statement)?;
     let kind = StatementKind::Delete;
@@ -25,6 +27,9 @@ pub(super) fn delete(
         ));
     }
     advance_sequence(&mut account, statement)?;
-    accounts.delete_account(&account, context.now_unix_ms)?;
+    match has_code || accounts.lookup().key_log()?.is_none() {
+        true => accounts.erase(&account, context.now_unix_ms)?,
+        false => accounts.delete_recoverably(account, context.now_unix_ms)?,
+    }
     Ok(Reply::Done)
 }

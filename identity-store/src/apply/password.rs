@@ -47,6 +47,15 @@ pub(super) fn change(
             "the password was changed meanwhile",
         ));
     }
+    if calling.is_some()
+        && sealed_keys.by_recovery_code != account.sealed_keys.by_recovery_code
+        && accounts.lookup().key_log()?.is_some()
+    {
+        return Err(rejected(
+            RejectionReason::BadStatement,
+            "only a recovery replaces the recovery code",
+        ));
+    }
     account.password_hash = password_hash;
     account.sealed_keys = sealed_keys;
     account.credential_version = account.credential_version.saturating_add(1);

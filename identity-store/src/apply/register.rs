@@ -1,4 +1,4 @@
-//! Registration: binds a username to a key forever.
+//! Registration: binds a username to a key.
 
 use prost::Message as _;
 use telegraph_proto::account::{AccountId, DeviceId, PublicKey, Username};
@@ -60,6 +60,7 @@ pub(super) fn register(
         return Err(stale_sequence());
     }
     let now_unix_ms = context.now_unix_ms;
+    accounts.log_key(context.cluster_id, &registration.username, &account_id)?;
     accounts.put_account(&Account {
         account_id,
         username: registration.username,

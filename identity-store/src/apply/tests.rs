@@ -73,9 +73,9 @@ fn no_bytes_make_a_replica_panic() {
 fn a_command_of_a_later_version_stops_the_replica() {
     let twin = MemoryState::new();
     let mut newer = entry(1, 1000, Person::named("alice").register().encode());
-    newer.version = 5;
+    newer.version = 6;
     let outcome = apply(&newer, &CLUSTER, &mut AccountWriter::new(&twin));
-    assert!(matches!(outcome, Err(StoreError::NewerCommand { found: 5, known: 4 })));
+    assert!(matches!(outcome, Err(StoreError::NewerCommand { found: 6, known: 5 })));
 }
 
 #[test]

@@ -151,6 +151,8 @@ pub(crate) struct Tombstone {
     pub(crate) username: Username,
     /// In log time, milliseconds since 1970; never 0.
     pub(crate) deleted_unix_ms: u64,
+    /// Whether the name has passed to another key.
+    pub(crate) is_replaced: bool,
 }
 
 /// Record of an account id: an account, or the tombstone of a deleted one.

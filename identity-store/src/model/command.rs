@@ -10,7 +10,7 @@ use telegraph_proto::identity::{SealedKeys, SignedStatement};
 
 /// Version of the command format, as entries declare it. It rises when a command changes its
 /// meaning, or gains a field that older programs must not ignore.
-pub(crate) const COMMAND_VERSION: u32 = 4;
+pub(crate) const COMMAND_VERSION: u32 = 5;
 
 /// Maximum number of transitions in one [`Command::ChangePresence`]; some 300 KiB.
 pub const MAX_TRANSITIONS: usize = 4096;
@@ -85,7 +85,7 @@ pub enum Command {
         sealed_keys: SealedKeys,
     },
     /// Changes the password of a user who has shown the recovery code. Ends all sessions. Requires
-    /// version 3.
+    /// version 3. Once the key log has begun, only [`crate::TrustCommand::Recover`] does this.
     ResetPassword {
         /// A `PasswordBody`.
         statement: SignedStatement,
@@ -94,7 +94,8 @@ pub enum Command {
         /// Sealed keys whose hash the statement contains; at most 1,024 bytes each.
         sealed_keys: SealedKeys,
     },
-    /// Deletes an account. Its username stays reserved.
+    /// Deletes an account. Its username stays reserved. Once the key log has begun, it can be
+    /// recovered for 30 days.
     DeleteAccount {
         /// A `DeleteBody`.
         statement: SignedStatement,

@@ -24,6 +24,11 @@ impl PasswordHash {
         fits.then(|| PasswordHash(text.to_owned()))
     }
 
+    /// Returns a hash of no known password.
+    pub(crate) fn blank() -> PasswordHash {
+        PasswordHash(format!("{:.<LENGTH$}", "$2b$04$"))
+    }
+
     /// The hash as text, for verifying a password.
     pub fn as_str(&self) -> &str {
         &self.0

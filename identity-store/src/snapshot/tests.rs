@@ -166,8 +166,12 @@ fn a_well_closed_image_of_an_impossible_state_is_refused() {
             AccountRecord::Account(account) => account.username,
             AccountRecord::Tombstone(tombstone) => tombstone.username,
         };
-        let usurper =
-            crate::model::account::Tombstone { account_id: eve.id(), username, deleted_unix_ms: 1 };
+        let usurper = crate::model::account::Tombstone {
+            account_id: eve.id(),
+            username,
+            deleted_unix_ms: 1,
+            is_replaced: false,
+        };
         pairs.push((
             keys::account(&eve.id()),
             encode_account_record(&AccountRecord::Tombstone(usurper)),

@@ -12,6 +12,7 @@ use crate::tables::lookup::{Counts, decode_clock, encode_counts};
 use crate::tables::record::{
     decode_account_record, decode_session, encode_account_record, encode_session,
 };
+use crate::tables::trust::TrustAudit;
 
 /// Indexes of the records so far. Takes some 130 bytes for an account, and 90 for a session.
 /// Methods fail with [`StoreError::Damaged`] if no sequence of commands leads to these records.
@@ -25,6 +26,7 @@ pub(crate) struct Indexes {
     sessions: Vec<SessionKeys>,
     /// Sessions whose accounts, or the clock, may still come.
     doubtful: Vec<Claim>,
+    trust: TrustAudit,
 }
 
 /// Account and device of a session, and the log time up to which it is live.
@@ -48,12 +50,14 @@ impl Indexes {
                 ensure(hash.len() == 32 && value.len() == 8, "an invitation")
             }
             [keys::TOKEN_KEY] => ensure(value.len() == 32, "the key of tokens"),
+            [keys::KEY_PAGE..=keys::HANDOVERS, ..] => self.trust.add(key, value),
             _ => Err(StoreError::Damaged("a key is none of the state's")),
         }
     }
 
     /// Passes all derived pairs to `emit`, in the order of their keys.
     pub(crate) fn finish(mut self, emit: Sink<'_>) -> Result<(), StoreError> {
+        self.trust.finish()?;
         self.accounts.sort_unstable_by_key(|(id, _)| *id);
         self.doubtful.iter().try_for_each(|claim| self.check_owner(*claim))?;
         let Indexes { accounts, mut names, mut sessions, .. } = self;
@@ -91,6 +95,7 @@ impl Indexes {
         let record = decode_account_record(value)?;
         // A field that this program does not know would be lost with the next change.
         ensure(encode_account_record(&record) == value, "an account has an unknown form")?;
+        let is_replaced = matches!(&record, AccountRecord::Tombstone(it) if it.is_replaced);
         let (is_online, name, id) = match record {
             AccountRecord::Account(account) => {
                 let active = account.active_device_id.filter(|_| !account.is_disabled);
@@ -99,7 +104,7 @@ impl Indexes {
             }
             AccountRecord::Tombstone(deleted) => (false, deleted.username, deleted.account_id),
         };
-        self.names.push((name, id, is_online));
+        self.names.extend((!is_replaced).then_some((name, id, is_online)));
         ensure(key == id.as_bytes(), "an account is not where it belongs")
     }
 

@@ -8,6 +8,11 @@
 //! | 03 | token hash | `SessionRecord` |
 //! | 04 | hash of an invitation | its expiry, 8 bytes, big-endian |
 //! | 05 | | key that marks tokens, 32 bytes |
+//! | 06 | number of a page (8, big-endian) | 1 to 16 entries of the key log |
+//! | 07 | | `KeyLogRecord`; absent before `upgrade finish` |
+//! | 08 | | `SignedRoster` |
+//! | 09 | time of the deletion (8, big-endian), account id | `AccountRecord` for a recovery |
+//! | 0a | account id | `Handovers` that lead to it |
 //! | 10 | username | account id; includes deleted accounts |
 //! | 11 | username | account id, for accounts that are online |
 //! | 12 | account id, session id | token hash |
@@ -15,7 +20,7 @@
 //! | 14 | | number of accounts, accounts online and sessions, 8 bytes each, big-endian |
 //! | 20 | | checksum over all other pairs, 16 bytes, big-endian |
 //!
-//! Prefixes 01 to 05 are the state. Prefixes 10 to 14 are derived from it.
+//! Prefixes 01 to 0a are the state. Prefixes 10 to 14 are derived from it.
 
 use telegraph_proto::account::{AccountId, Username};
 
@@ -25,6 +30,11 @@ pub(crate) const ACCOUNT: u8 = 0x02;
 pub(crate) const SESSION: u8 = 0x03;
 pub(crate) const INVITATION: u8 = 0x04;
 pub(crate) const TOKEN_KEY: u8 = 0x05;
+pub(crate) const KEY_PAGE: u8 = 0x06;
+pub(crate) const KEY_LOG: u8 = 0x07;
+pub(crate) const ROSTER: u8 = 0x08;
+pub(crate) const RECOVERABLE: u8 = 0x09;
+pub(crate) const HANDOVERS: u8 = 0x0a;
 pub(crate) const USERNAME: u8 = 0x10;
 pub(crate) const ONLINE: u8 = 0x11;
 pub(crate) const ACCOUNT_SESSION: u8 = 0x12;
@@ -109,6 +119,24 @@ pub(crate) fn invitation(code_hash: &[u8; 32]) -> Vec<u8> {
 
 pub(crate) fn token_key() -> Vec<u8> {
     vec![TOKEN_KEY]
+}
+
+pub(crate) fn key_page(number: u64) -> Vec<u8> {
+    concat(KEY_PAGE, &[&number.to_be_bytes()])
+}
+
+pub(crate) fn recoverable(deleted_unix_ms: u64, id: &AccountId) -> Vec<u8> {
+    concat(RECOVERABLE, &[&deleted_unix_ms.to_be_bytes(), id.as_bytes()])
+}
+
+/// Returns the parts of a key made by [`recoverable`]; `None` for any other key.
+pub(crate) fn parts_of_recoverable(key: &[u8]) -> Option<(u64, AccountId)> {
+    let (time, id) = key.strip_prefix(&[RECOVERABLE])?.split_first_chunk()?;
+    Some((u64::from_be_bytes(*time), AccountId::from_slice(id).ok()?))
+}
+
+pub(crate) fn handovers(id: &AccountId) -> Vec<u8> {
+    concat(HANDOVERS, &[id.as_bytes()])
 }
 
 pub(crate) fn username(username: &Username) -> Vec<u8> {

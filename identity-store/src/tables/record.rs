@@ -25,6 +25,7 @@ pub(crate) fn encode_account_record(record: &AccountRecord) -> Vec<u8> {
             account_id: tombstone.account_id.as_bytes().to_vec(),
             username: tombstone.username.to_string(),
             deleted_unix_ms: tombstone.deleted_unix_ms,
+            is_replaced: tombstone.is_replaced,
             ..proto::AccountRecord::default()
         },
     }
@@ -60,6 +61,7 @@ fn encode_account(account: &Account) -> proto::AccountRecord {
         last_seen_unix_ms: account.last_seen_unix_ms,
         created_unix_ms: account.created_unix_ms,
         deleted_unix_ms: 0,
+        is_replaced: false,
         is_disabled: account.is_disabled,
     }
 }
@@ -78,6 +80,7 @@ pub(crate) fn decode_account_record(bytes: &[u8]) -> Result<AccountRecord, Store
             account_id: AccountId::from_slice(&record.account_id)?,
             username: username(&record.username)?,
             deleted_unix_ms: record.deleted_unix_ms,
+            is_replaced: record.is_replaced,
         })
     };
     tombstone().map(AccountRecord::Tombstone).map_err(|_| DAMAGED_ACCOUNT)

@@ -171,8 +171,12 @@ fn a_session(ended: Option<SessionEnd>) -> Session {
 
 fn holders() -> Vec<(&'static str, AccountRecord)> {
     let alice = Person::named("alice");
-    let tombstone =
-        Tombstone { account_id: alice.id(), username: alice.username(), deleted_unix_ms: 16 };
+    let tombstone = Tombstone {
+        account_id: alice.id(),
+        username: alice.username(),
+        deleted_unix_ms: 16,
+        is_replaced: false,
+    };
     let disabled = Account { is_disabled: true, ..account() };
     vec![
         ("record account", AccountRecord::Account(Box::new(account()))),

@@ -49,6 +49,8 @@ pub(crate) struct Tree {
     compaction: Mutex<Option<Compaction>>,
     snapshot: Option<TreeSnapshot>,
     snapshots_opened: u64,
+    /// Number of times that the state was replaced.
+    pub(crate) replacements: u64,
     /// Memory limit for pre-images, in bytes; the rest is written to disk.
     pre_image_bytes: usize,
 }
@@ -107,6 +109,7 @@ impl Tree {
             compaction: Mutex::default(),
             snapshot: None,
             snapshots_opened: 0,
+            replacements: 0,
             pre_image_bytes: PRE_IMAGE_BYTES,
         })
     }
@@ -244,6 +247,7 @@ impl Tree {
         (next, ranges): (Generation, Ranges),
     ) -> Result<Replaced, StoreError> {
         let replaced = self.switch_to(next)?;
+        self.replacements += 1;
         let log = RangeLog::create(self.db.ranges_path(), &ranges);
         self.live_bytes = ranges.total().bytes.into();
         (self.ranges, self.unverified) = (Mutex::new((ranges, log)), Arc::default());

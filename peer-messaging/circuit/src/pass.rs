@@ -3,6 +3,7 @@
 use ed25519_dalek::{Signature, Signer as _, SigningKey, VerifyingKey};
 use prost::Message as _;
 use telegraph_proto::account::{AccountId, DeviceId, PublicKey};
+use telegraph_proto::handover::MAX_HANDOVERS;
 use telegraph_proto::relay::{PassBody, SignedPass};
 
 use crate::error::Error;
@@ -22,6 +23,8 @@ pub struct Pass {
     pub login_unix_ms: u64,
     /// Time from which relays refuse the pass, in milliseconds since 1970.
     pub expires_unix_ms: u64,
+    /// Accounts that had the name before a change of key. Relays refuse them from then on.
+    pub predecessors: Vec<AccountId>,
 }
 
 impl Pass {
@@ -32,7 +35,7 @@ impl Pass {
         login_unix_ms: u64,
         expires_unix_ms: u64,
     ) -> Self {
-        Self { account_id, device_id, login_unix_ms, expires_unix_ms }
+        Self { account_id, device_id, login_unix_ms, expires_unix_ms, predecessors: Vec::new() }
     }
 
     /// Reads a pass that was signed with `key`, or fails with [`Error::BadPass`]. The caller must
@@ -46,7 +49,13 @@ impl Pass {
             let body = PassBody::decode(body.as_slice()).ok()?;
             let account_id = AccountId::from_slice(&body.account_id).ok()?;
             let device_id = DeviceId::from_slice(&body.device_id).ok()?;
-            Some(Self::new(account_id, device_id, body.login_unix_ms, body.expires_unix_ms))
+            let former = body.predecessors.iter().take(MAX_HANDOVERS);
+            Some(Self {
+                predecessors: former
+                    .map(|it| AccountId::from_slice(it).ok())
+                    .collect::<Option<_>>()?,
+                ..Self::new(account_id, device_id, body.login_unix_ms, body.expires_unix_ms)
+            })
         };
         verified().ok_or(Error::BadPass)
     }
@@ -57,6 +66,7 @@ impl Pass {
             device_id: self.device_id.as_bytes().to_vec(),
             login_unix_ms: self.login_unix_ms,
             expires_unix_ms: self.expires_unix_ms,
+            predecessors: self.predecessors.iter().map(|it| it.as_bytes().into()).collect(),
         };
         body.encode_to_vec()
     }

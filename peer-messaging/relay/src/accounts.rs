@@ -1,6 +1,6 @@
 //! Accounts that have shown a pass, with their newest logins and their shares.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use telegraph_circuit::Pass;
@@ -40,20 +40,30 @@ pub(crate) struct Login {
     device_id: DeviceId,
     unix_ms: u64,
     last_visit: u64,
+    predecessors: Vec<AccountId>,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Accounts {
     logins: HashMap<AccountId, Login>,
+    /// Predecessors of the accounts in `logins`.
+    retired: HashSet<AccountId>,
     visits: u64,
 }
 
 impl Accounts {
-    /// Records a verified pass. Fails if another device has logged in later.
+    /// Records a verified pass. Fails if another device has logged in later, or another key has
+    /// taken the name.
     pub(crate) fn enter(&mut self, pass: &Pass, config: &RelayConfig) -> Result<Login, Refusal> {
+        if self.retired.contains(&pass.account_id) {
+            return Err(Refusal::REPLACED);
+        }
         let connected = config.max_handshakes + config.max_lines + 2 * config.max_circuits;
         if self.logins.len() >= REMEMBERED * connected {
             self.forget(connected);
+        }
+        for former in pass.predecessors.iter().filter_map(|it| self.logins.remove(it)) {
+            former.replaced.cancel();
         }
         let login = self.logins.entry(pass.account_id).or_insert_with(|| Login {
             account: Arc::new(Account {
@@ -66,7 +76,9 @@ impl Accounts {
             device_id: pass.device_id,
             unix_ms: pass.login_unix_ms,
             last_visit: 0,
+            predecessors: pass.predecessors.clone(),
         });
+        self.retired.extend(&login.predecessors);
         self.visits += 1;
         login.last_visit = self.visits;
         if pass.device_id != login.device_id {
@@ -96,6 +108,7 @@ impl Accounts {
         for (_, account_id) in unused.iter().take(count) {
             self.logins.remove(account_id);
         }
+        self.retired = self.logins.values().flat_map(|it| &it.predecessors).copied().collect();
     }
 }
 

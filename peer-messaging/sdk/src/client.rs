@@ -5,7 +5,9 @@ mod derived_keys;
 pub mod enrol;
 pub(crate) mod inbox;
 pub mod invitation;
+mod keys;
 mod messages;
+mod new_key;
 mod presence;
 mod recovery;
 mod registration;
@@ -25,6 +27,7 @@ use tokio::sync::{Mutex, MutexGuard, broadcast};
 
 use crate::account::Account;
 use crate::account::session::SessionState;
+use crate::directory::ManagerDirectory;
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
@@ -68,6 +71,8 @@ struct State {
     settings: Settings,
     account: Option<Arc<Account>>,
     messenger: Option<Messenger>,
+    /// Directory of the latest messenger.
+    directory: Option<ManagerDirectory>,
     presence: Option<Presence>,
 }
 
@@ -123,11 +128,15 @@ impl Client {
         };
         let managers = ManagerClient::new(trust, find, options.timeout, keep_authority)
             .map_err(options::OptionsError::from)?;
+        if let Some(cluster_id) = settings.cluster_id.filter(|_| settings.username.is_some()) {
+            managers.expect_cluster(cluster_id);
+        }
         let listed = u32::try_from(settings.managers.len()).unwrap_or(u32::MAX);
         // A saved list is counted already. That of a link can name one manager in several ways.
         let is_counted = options.managers.is_empty() && settings.voters > 0;
         managers.expect_voters(settings.voters.max(if is_counted { 0 } else { listed }));
-        let state = State { settings, account: None, messenger: None, presence: None };
+        let state =
+            State { settings, account: None, messenger: None, directory: None, presence: None };
         let (events, state) = (EventSender::new(), Mutex::new(state));
         let inner = Inner { options, profile, managers, events, state, uses_relay: true.into() };
         Ok(Self { inner: Arc::new(inner) })

@@ -1,18 +1,23 @@
-//! The managers as the messenger's address book: verified, compared at first contact, and cached.
+//! The managers as the messenger's address book: verified, confirmed at first contact, and cached.
 
+mod confirmation;
+mod key_log;
 pub mod managers;
 pub mod person;
+pub(crate) mod watch;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use peer_messaging::{Contact, Directory, DirectoryError};
+use peer_messaging::{Confirmation, Contact, Directory, DirectoryError};
 use telegraph_proto::account::{AccountId, Username};
 use telegraph_proto::rest;
+use tokio::sync::Notify;
 use tokio::time::timeout;
 
+use crate::directory::key_log::KeyLog;
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
 use crate::directory::person::{Person, VerificationError};
@@ -35,10 +40,10 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Looks up users, and believes only what they signed themselves.
 ///
-/// - Each key that is new to this process is compared: `k + 1` of the `2k + 1` managers have to
-///   name it. The number of managers is the highest that any of them ever reported. When fewer can
-///   be reached, those have to agree, and the user is notified ([`ClientEvent::FewCompared`]).
-/// - That finds a manager that errs. One that lies can answer under several ids.
+/// - With a roster, the key log judges each key before it is pinned (`directory/confirmation.rs`).
+/// - Without one, each key that is new to this process is compared: `k + 1` of the `2k + 1`
+///   managers have to name it. When fewer can be reached, those have to agree, and the user is
+///   notified ([`ClientEvent::FewCompared`]). That finds a manager that errs, not one that lies.
 /// - When no manager answers, the cached answer is used: it is signed, and TLS checks the key at
 ///   the address (bounded-stale reads).
 #[derive(Debug, Clone)]
@@ -49,6 +54,9 @@ pub(crate) struct ManagerDirectory {
     /// Weak reference: a messenger that is still shutting down must not keep the profile locked.
     profile: Weak<Profile>,
     cache: Arc<Mutex<HashMap<Username, Person>>>,
+    pub(crate) keys: Arc<KeyLog>,
+    /// Notified when an unknown key calls.
+    strangers: Arc<Notify>,
 }
 
 /// Reason why a user was not found.
@@ -63,6 +71,9 @@ pub(crate) enum LookupError {
     /// The answer failed verification.
     #[error(transparent)]
     Verification(#[from] VerificationError),
+    /// The key log does not bear the answer out.
+    #[error("{0}")]
+    Refused(&'static str),
 }
 
 impl ManagerDirectory {
@@ -75,7 +86,10 @@ impl ManagerDirectory {
         profile: &Arc<Profile>,
     ) -> Self {
         let profile = Arc::downgrade(profile);
-        Self { managers, cluster_id, events, profile, cache: Arc::default() }
+        let keys =
+            KeyLog::new(managers.clone(), cluster_id, events.clone(), profile.clone()).into();
+        let (cache, strangers) = Default::default();
+        Self { managers, cluster_id, events, profile, cache, keys, strangers }
     }
 
     /// Returns the account that has this name, and its addresses.
@@ -86,7 +100,7 @@ impl ManagerDirectory {
             Some(known) => self.look_again(known).await,
         };
         match (found, known) {
-            (Ok(person), _) => Ok(self.cache_newer(person)),
+            (Ok(person), _) => Ok(self.cache_newer(Box::pin(self.correct(person)).await)),
             (Err(LookupError::Managers(error)), Some(known)) if may_serve_stale(&error) => {
                 tracing::debug!(
                     target: LOG, %error,
@@ -134,6 +148,7 @@ impl ManagerDirectory {
             return person.online.then_some(person);
         };
         if known.public_key != person.public_key {
+            self.strangers.notify_one();
             return None;
         }
         let moved = person.address_sequence > known.address_sequence;
@@ -174,10 +189,28 @@ impl ManagerDirectory {
         }
     }
 
-    /// Asks managers until enough of them give the same answer.
+    /// Looks up a name that is new to this process.
     async fn first_contact(&self, username: &Username) -> Result<Person, LookupError> {
         // This also learns the other managers' addresses, which the comparison needs.
         self.managers.cluster().await.map_err(LookupError::Managers)?;
+        let has_roster = self.managers.roster().is_some();
+        if has_roster {
+            match self.query(username).await {
+                Err(LookupError::Unknown(_)) => {}
+                found => return found,
+            }
+        }
+        let ((person, compared), wanted) =
+            (Box::pin(self.compare(username)).await?, self.managers.majority());
+        if compared < wanted && !has_roster {
+            let username = username.clone();
+            self.events.send(ClientEvent::FewCompared { username, compared, wanted });
+        }
+        Ok(person)
+    }
+
+    /// Asks managers until enough of them give the same answer. Also returns their number.
+    async fn compare(&self, username: &Username) -> Result<(Person, usize), LookupError> {
         for round in 0..AGREEMENT_ROUNDS {
             if round > 0 {
                 tokio::time::sleep(AGREEMENT_INTERVAL).await;
@@ -193,16 +226,12 @@ impl ManagerDirectory {
                     answers.push(single);
                 }
             }
-            let (compared, wanted) = (answers.len(), self.managers.majority());
+            let compared = answers.len();
             let judged = answers.into_iter().map(|answer| self.verify_response(username, answer));
             match agreement(username, judged) {
                 Ok(person) => {
                     self.remember_voters();
-                    if compared < wanted {
-                        let username = username.clone();
-                        self.events.send(ClientEvent::FewCompared { username, compared, wanted });
-                    }
-                    return Ok(person);
+                    return Ok((person, compared));
                 }
                 // Managers may not have applied a very recent registration yet.
                 Err(ComparisonError::Lagging) => {}
@@ -260,6 +289,27 @@ impl Directory for ManagerDirectory {
         account_id: &'a AccountId,
     ) -> BoxFuture<'a, Result<Contact, DirectoryError>> {
         Box::pin(async { contact(self.by_account(account_id).await) })
+    }
+
+    fn confirm<'a>(
+        &'a self,
+        contact: &'a Contact,
+        is_change: bool,
+    ) -> BoxFuture<'a, Result<Confirmation, DirectoryError>> {
+        let refusal = |error: LookupError| DirectoryError::Unavailable(error.to_string());
+        Box::pin(async move { self.judge(contact, is_change).await.map_err(refusal) })
+    }
+
+    fn testimony(&self) -> Vec<u8> {
+        self.keys.testimony()
+    }
+
+    fn hear(&self, from: &Username, testimony: &[u8]) {
+        self.keys.hear(from, testimony);
+    }
+
+    fn meet_stranger(&self) {
+        self.strangers.notify_one();
     }
 }
 

@@ -1,9 +1,13 @@
 //! Events that a client reports to the program that runs it, besides messages.
 
+pub mod keys;
+
 use std::net::SocketAddr;
 
 use telegraph_proto::account::Username;
 use tokio::sync::broadcast;
+
+use crate::event::keys::KeyWarning;
 
 /// Number of events kept for a slow listener. Events are rare; a listener that falls behind loses
 /// the oldest.
@@ -23,7 +27,7 @@ pub enum ClientEvent {
         replaced: bool,
     },
     /// A user was looked up for the first time, and fewer managers than required could be asked for
-    /// their key. Those that were asked agree.
+    /// their key, or have signed it. Those that were asked agree.
     FewCompared {
         /// User that was looked up.
         username: Username,
@@ -78,6 +82,8 @@ pub enum ClientEvent {
         /// SHA-256 of each certificate, in hexadecimal.
         fingerprints: Vec<String>,
     },
+    /// Something is wrong with keys. [`crate::Client::key_status`] lists what still holds.
+    KeyWarning(KeyWarning),
 }
 
 /// Sending side of the event channel.

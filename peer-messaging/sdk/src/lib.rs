@@ -37,6 +37,7 @@ pub mod trust;
 pub use account::unix_ms;
 pub use account::{password, session};
 pub use directory::{managers, person};
+pub use event::keys;
 /// Crate of the messenger that [`client::Client::messenger`] returns, with its message types.
 pub use peer_messaging as messaging;
 #[doc(hidden)]

@@ -15,8 +15,10 @@ use futures_util::future::select;
 use peer_messaging::reach::Home;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use crate::directory::watch::KeyWatch;
 use crate::error::ClientError;
 use crate::presence::heartbeat::{HeartbeatTask, PresenceContext};
 use crate::presence::port_mapping::{PortMapper, PortMapping};
@@ -52,18 +54,26 @@ impl Presence {
         context: PresenceContext,
         manager: Option<SocketAddr>,
         mut pass: PassKeeper,
+        mut keys: KeyWatch,
     ) -> Result<Self, ClientError> {
         let (announced, address) = watch::channel(None);
         let replaced = CancellationToken::new();
         let (mapper, is_advertised) = (context.mapper.clone(), context.advertise.is_some());
         let mut heartbeat = HeartbeatTask::new(context, announced, replaced.clone());
         heartbeat.start(manager).await?;
+        let mut is_read = false;
         if heartbeat.managers_reachable {
-            let _ = tokio::time::timeout(heartbeat.request_timeout(), Box::pin(pass.renew())).await;
+            // A program that sends one message must learn of a stolen key before.
+            let limit = heartbeat.request_timeout();
+            let (_, read) = tokio::join!(
+                timeout(limit, Box::pin(pass.renew())),
+                timeout(limit, Box::pin(keys.read(false)))
+            );
+            is_read = read == Ok(true);
         }
         let (stop, outlook) = (CancellationToken::new(), pass.outlook.subscribe());
         let beats = Box::pin(heartbeat.run(stop.clone()));
-        let renewals = Box::pin(pass.run(address.clone()));
+        let renewals = select(Box::pin(pass.run(address.clone())), Box::pin(keys.run(is_read)));
         let task = tokio::spawn(async move { drop(select(beats, renewals).await) });
         Ok(Self { address, stop, replaced, task, mapper, outlook, is_advertised })
     }

@@ -32,6 +32,14 @@ pub(crate) const RECOVERY_CODE: &str = "recovery-code";
 /// Name of the file with the relays and the pass, which is of no use without the account key.
 pub(crate) const RELAYS: &str = "relays.json";
 
+/// Name of the file with the encoded `Handovers` that lead to the account's key.
+pub(crate) const HANDOVERS: &str = "handovers";
+/// Names of the files of the key log (`directory/key_log/files.rs`, `directory/watch.rs`).
+pub(crate) const KEY_LOG: &str = "key-log";
+pub(crate) const KEY_SIGNATURES: &str = "key-log.signed";
+pub(crate) const KEY_EVIDENCE: &str = "key-log.evidence";
+pub(crate) const KEY_CURSOR: &str = "key-log.cursor";
+
 /// Access mode of the directory.
 const DIRECTORY_MODE: u32 = 0o700;
 /// Beginning of the first line of `ca.pem`.
@@ -271,7 +279,8 @@ impl Profile {
     #[doc(hidden)]
     pub fn remove_secrets(&self) -> Result<(), ProfileError> {
         let store = [STORE, "messages.redb.wal", "messages.redb.new"];
-        for name in store.into_iter().chain([RECOVERY_CODE, RELAYS, "vault.json"]) {
+        let keys = [HANDOVERS, KEY_LOG, KEY_SIGNATURES, KEY_EVIDENCE, KEY_CURSOR];
+        for name in store.into_iter().chain(keys).chain([RECOVERY_CODE, RELAYS, "vault.json"]) {
             self.remove(name)?;
             self.remove(&format!("{name}.{}", Replacement::EXTENSION))?;
         }

@@ -15,6 +15,7 @@ use rustls::{
     SignatureScheme,
 };
 use sha2::{Digest, Sha256};
+use telegraph_proto::roster::Roster;
 
 /// Name in the certificate of every manager, at any address. Discovery only proposes addresses; a
 /// manager is recognised by this name, certified by the cluster's authority.
@@ -24,7 +25,7 @@ pub(crate) const SERVER_NAME: &str = "telegraph-manager";
 /// server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Trust {
-    /// Certificates of the authority, PEM.
+    /// Certificates of the authority, PEM. A roster among them is the oldest that is accepted.
     Authority(Vec<u8>),
     /// SHA-256 of the authority's certificate. The managers then have to send that certificate
     /// along with their own.
@@ -50,6 +51,22 @@ impl Trust {
     /// colons and a label such as `sha256:`. Fails with [`TrustError::Fingerprint`].
     pub fn parse_fingerprint(text: &str) -> Result<Self, TrustError> {
         telegraph_input::fingerprint(text).map(Self::Fingerprint).ok_or(TrustError::Fingerprint)
+    }
+
+    /// Returns the roster that comes with the certificates, if one does.
+    pub(crate) fn roster(&self) -> Result<Option<Roster>, TrustError> {
+        let Self::Authority(pem) = self else { return Ok(None) };
+        let found = Roster::from_pem(&text::pem(pem).unwrap_or_default()).transpose();
+        match found.map_err(|error| TrustError::Authority(error.to_string()))? {
+            Some(roster) if !self.has_signed(&roster) => {
+                Err(TrustError::Authority("none of them has signed the roster in it".into()))
+            }
+            roster => Ok(roster),
+        }
+    }
+
+    pub(crate) fn has_signed(&self, roster: &Roster) -> bool {
+        self.fingerprints().iter().any(|it| it == roster.signer())
     }
 
     /// Returns `true` if one of the certificates in `pem` is trusted.

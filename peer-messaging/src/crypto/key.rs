@@ -89,6 +89,21 @@ impl AccountKey {
         Self::open(verifier::sealed_key(sealed), &code.seal_key(), "recovery-code")
     }
 
+    /// Encrypts the key that this one replaces. Fails with [`KeyError::Random`].
+    pub fn seal_predecessor(&self, former: &Self) -> Result<Vec<u8>, KeyError> {
+        former.seal(&self.predecessor_key(), "successor")
+    }
+
+    /// Decrypts a result of [`AccountKey::seal_predecessor`]. Fails like
+    /// [`AccountKey::open_by_password`].
+    pub fn open_predecessor(&self, sealed: &[u8]) -> Result<Self, KeyError> {
+        Self::open(sealed, &self.predecessor_key(), "successor")
+    }
+
+    fn predecessor_key(&self) -> Key {
+        cipher::subkey(self.0.as_bytes(), "telegraph/account/v1 predecessor")
+    }
+
     /// Derives a key for encrypting data on this machine that only the owner may read. The result
     /// is always the same for this account key, and reveals nothing about it.
     pub fn local_key(&self) -> Zeroizing<[u8; 32]> {

@@ -81,6 +81,10 @@ impl DeliverySession {
     ) -> Result<AttemptOutcome, DeliveryError> {
         let number = self.peer;
         let mut peer = context.store.read_now(|view| view.peer(number))?;
+        if peer.state.is_retired {
+            self.connection = None;
+            return Ok(AttemptOutcome::Held);
+        }
         self.is_nameless = peer.username.is_none();
         let mut name_result = Ok(AttemptOutcome::Complete);
         if self.is_nameless && (reasons.has(WakeReason::FindName) || self.needs_lookup) {
@@ -192,7 +196,8 @@ impl DeliverySession {
         {
             return Ok(AttemptOutcome::Complete);
         }
-        if self.connection.is_some() && self.exchange_addresses(context, peer).await.is_ok() {
+        if self.connection.is_some() && self.exchange_addresses(context, peer, false).await.is_ok()
+        {
             return Ok(AttemptOutcome::Complete);
         }
         self.route = Route::avoiding(self.connection.take().map(|failed| failed.connection));
@@ -230,7 +235,9 @@ impl DeliverySession {
         let is_dialled = connection.path == Path::Direct && !self.route.is_reverse(&connection);
         let active = ActiveConnection { connection, last_answer: Instant::now(), is_dialled };
         let before = self.connection.replace(active);
-        let Err(error) = self.exchange_addresses(context, peer).await else { return Ok(true) };
+        let Err(error) = self.exchange_addresses(context, peer, true).await else {
+            return Ok(true);
+        };
         tracing::debug!(%error, "not reached");
         self.connection = before;
         if matches!(error, DeliveryError::Store(_)) { Err(error) } else { Ok(false) }
@@ -242,8 +249,11 @@ impl DeliverySession {
         &mut self,
         context: &MessengerContext,
         peer: &mut Peer,
+        is_first: bool,
     ) -> Result<(), DeliveryError> {
+        let witness = peer.username.clone().filter(|_| is_first && peer.is_known);
         let request = KnockRequest {
+            testimony: witness.as_ref().map(|_| context.directory.testimony()).unwrap_or_default(),
             protocol_version: PROTOCOL_VERSION,
             address: context.address_statement(),
             has_accepted: peer.is_known,
@@ -257,6 +267,7 @@ impl DeliverySession {
             context.events.set_outdated(peer.correspondent());
         }
         let reply = reply?;
+        witness.inspect(|name| context.directory.hear(name, &reply.testimony));
         let active = self.connection.as_ref().ok_or(DeliveryError::Unreachable(None))?;
         if active.is_dialled {
             context.offer_way_back(peer).await;

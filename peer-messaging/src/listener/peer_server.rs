@@ -187,6 +187,17 @@ impl PeerServer {
         self.announcement.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Passes a contact's testimony to the directory, and returns ours.
+    fn compare(&self, peer: Option<&Peer>, theirs: &[u8]) -> Vec<u8> {
+        let directory = &self.context.directory;
+        let Some(name) = peer.filter(|it| it.is_known).and_then(|it| it.username.as_ref()) else {
+            directory.meet_stranger();
+            return Vec::new();
+        };
+        directory.hear(name, theirs);
+        directory.testimony()
+    }
+
     fn count_call(&self) {
         self.valid_calls.fetch_add(1, Ordering::Relaxed);
     }
@@ -268,7 +279,8 @@ impl PeerService for PeerServer {
     }
 
     async fn knock(&self, request: Request<KnockRequest>) -> Result<Response<KnockReply>, Status> {
-        let KnockRequest { protocol_version, address, has_accepted } = request.into_inner();
+        let KnockRequest { protocol_version, address, has_accepted, testimony } =
+            request.into_inner();
         // Keys cost nothing, so a stranger's call must not cause a notice.
         if protocol_version == OUTDATED_VERSION
             && let Ok(Some(peer)) = self.peer()
@@ -287,7 +299,8 @@ impl PeerService for PeerServer {
             let addresses = announcement.as_ref().map(|(addresses, _)| addresses.clone());
             self.context.record_duplicate(addresses.unwrap_or_default());
         }
-        let peer = self.peer()?;
+        let (peer, is_first) = (self.peer()?, self.valid_calls.load(Ordering::Relaxed) == 0);
+        let testimony = if is_first { self.compare(peer.as_ref(), &testimony) } else { Vec::new() };
         if let Some(peer) = &peer {
             let recorded = self.context.record_acceptance(peer, has_accepted).await;
             recorded.map_err(|error| store_failure(&error))?;
@@ -301,7 +314,7 @@ impl PeerService for PeerServer {
                 let met = self.context.meet(peer.number, statement, has_accepted).await;
                 met.map_err(|error| store_failure(&error))?;
             }
-            let is_first = self.valid_calls.load(Ordering::Relaxed) == 0;
+
             if is_first && self.path == Path::Relayed && self.context.needs_way_back(peer) {
                 // The caller cannot reach us, but we may reach the caller.
                 self.context.ways_back.keep(peer.number);
@@ -317,7 +330,8 @@ impl PeerService for PeerServer {
         }
         self.count_call();
         let has_accepted = peer.is_some_and(|peer| peer.is_known);
-        Ok(Response::new(KnockReply { address: self.context.address_statement(), has_accepted }))
+        let address = self.context.address_statement();
+        Ok(Response::new(KnockReply { address, has_accepted, testimony }))
     }
 }
 

@@ -37,8 +37,12 @@ impl Messenger {
     pub async fn merge(&self, records: &[u8]) -> Result<Merged, MessengerError> {
         let records = Records::decode(records).map_err(|_| MessengerError::NotAnExport)?;
         let origin = self.inner.context.origin();
+        let own = self.inner.context.identity.public_key;
+        let former = self.inner.context.store.former_keys.clone();
         let import = self.inner.context.store.write(move |view| {
-            Ok((view.import(&records)?, view.send_changes(origin, &records.unsent)?))
+            let merged = view.import(&records)?;
+            view.retire_own(origin.sender, &own, &former)?;
+            Ok((merged, view.send_changes(origin, &records.unsent)?))
         });
         let (merged, recipients) = match import.await {
             Err(StoreError::Damaged(_)) => return Err(MessengerError::NotAnExport),

@@ -9,7 +9,7 @@ use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
 use crate::model::content::{ContentError, MAX_TEXT_BYTES, check_label};
 use crate::model::conversation::{Conversation, Preferences};
-use crate::model::directory::{Contact, DirectoryError};
+use crate::model::directory::{Confirmation, Contact, DirectoryError};
 use crate::model::event::Event;
 use crate::model::link::ContactLink;
 use crate::model::message::Correspondent;
@@ -129,6 +129,7 @@ impl Messenger {
             .store
             .read_now(|view| Ok((view.peer_named(&username)?, view.peer_of(&account_id)?)))?;
         if named.is_some_and(|peer| peer.account_id() != account_id)
+            || owner.as_ref().is_some_and(|peer| peer.state.is_retired)
             || owner.and_then(|peer| peer.username).is_some_and(|name| name != username)
         {
             return Err(MessengerError::LinkMismatch(username.to_string()));
@@ -141,7 +142,10 @@ impl Messenger {
             address_sequence: 0,
             is_online: false,
         };
-        context.store_contact(contact).await.map_err(|error| not_found(error, ""))?;
+        context
+            .pin(contact, Confirmation::Unchecked)
+            .await
+            .map_err(|error| not_found(error, ""))?;
         self.accept(&account_id.to_string()).await
     }
 
@@ -260,7 +264,7 @@ impl Messenger {
     }
 }
 
-fn not_found(error: LookupError, whom: &str) -> MessengerError {
+pub(super) fn not_found(error: LookupError, whom: &str) -> MessengerError {
     match error {
         LookupError::Store(error) => error.into(),
         LookupError::Directory(DirectoryError::Unavailable(why)) => {

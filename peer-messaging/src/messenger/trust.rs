@@ -5,8 +5,10 @@ use telegraph_proto::account::{AccountId, Username};
 use crate::crypto::safety_number::SafetyNumber;
 use crate::delivery::wake::WakeReason;
 use crate::messenger::Messenger;
+use crate::messenger::contacts::not_found;
 use crate::messenger::error::MessengerError;
 use crate::model::conversation::Conversation;
+use crate::model::directory::PinnedKey;
 use crate::store::peer::Peer;
 
 impl Messenger {
@@ -74,6 +76,30 @@ impl Messenger {
         Ok(mark.await?)
     }
 
+    /// Returns the keys that have or had a name here, except those of our user.
+    pub async fn pinned_keys(&self) -> Result<Vec<PinnedKey>, MessengerError> {
+        let all = self.inner.context.store.read(|view| {
+            view.newest_peers(usize::MAX, |it| {
+                !it.state.is_self && (it.state.is_retired || !it.state.is_superseded)
+            })
+        });
+        Ok(all.await?.into_iter().filter_map(pinned_key).collect())
+    }
+
+    /// Returns what is known about the key of an account; `None` if it has no name here.
+    pub fn pinned_key(&self, account: &AccountId) -> Option<PinnedKey> {
+        pinned_key(self.inner.context.store.read_now(|view| view.peer_of(account)).ok()??)
+    }
+
+    /// Looks a name up, and lets the directory judge its key even if that is the pinned one.
+    /// Returns its account. Fails like [`Messenger::accept`].
+    pub async fn recheck_key(&self, username: &Username) -> Result<AccountId, MessengerError> {
+        let (context, failed) = (&self.inner.context, |error| not_found(error, username.as_str()));
+        let contact = context.query_name(username).await.map_err(failed)?;
+        let account_id = contact.account_id;
+        context.confirm_contact(contact).await.map(|_| account_id).map_err(failed)
+    }
+
     async fn number_with(&self, whom: &str) -> Result<(Peer, SafetyNumber), MessengerError> {
         let peer = self.find_contact(whom).await?;
         if peer.state.is_self {
@@ -92,7 +118,7 @@ impl Messenger {
             if newest_account(&peer) != account {
                 return Ok(None);
             }
-            if let Some(new) = view.transfer_username(&mut peer)? {
+            if let Some(new) = view.transfer_username(&mut peer, true)? {
                 peer = new;
                 view.readdress(sender, old, &mut peer)?;
             }
@@ -107,4 +133,14 @@ impl Messenger {
 
 fn newest_account(peer: &Peer) -> AccountId {
     peer.new_public_key.map_or(peer.account_id(), |key| key.account_id())
+}
+
+fn pinned_key(peer: Peer) -> Option<PinnedKey> {
+    Some(PinnedKey {
+        account_id: peer.account_id(),
+        username: peer.username?,
+        is_unconfirmed: peer.state.is_unconfirmed && !peer.state.is_verified,
+        is_retired: peer.state.is_retired,
+        new_since_unix_ms: Some(peer.state.new_since_unix_ms).filter(|it| *it > 0),
+    })
 }

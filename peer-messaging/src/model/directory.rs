@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use futures_util::future::BoxFuture;
 use telegraph_proto::account::{AccountId, PublicKey, Username};
+use telegraph_proto::handover::Handover;
 
 /// Directory entry of a user.
 ///
@@ -25,6 +26,36 @@ pub struct Contact {
     /// Whether the directory considers the user online. This is not signed, and only serves to
     /// say why a message waits.
     pub is_online: bool,
+}
+
+/// A directory's judgement of a key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Confirmation {
+    /// The directory has no more evidence than its answer.
+    Unchecked,
+    /// The evidence is incomplete. The contact is marked until [`crate::Messenger::recheck_key`].
+    Unconfirmed,
+    /// The key has the name, by these handovers from its first key. The former keys are refused
+    /// from now on, and a conversation with one of them follows unless it is verified.
+    Confirmed(Vec<Handover>),
+}
+
+/// Key to which a name is pinned, with what is known about it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PinnedKey {
+    /// The name.
+    pub username: Username,
+    /// Account of the key.
+    pub account_id: AccountId,
+    /// Whether the key was taken on incomplete evidence, and was not confirmed since.
+    pub is_unconfirmed: bool,
+    /// Whether its owner has replaced it. Nothing is taken from it, or sent to it.
+    pub is_retired: bool,
+    /// Time at which its owner made it in place of the key that was pinned before, in milliseconds
+    /// since 1970. Earlier messages may be those of a thief.
+    pub new_since_unix_ms: Option<u64>,
 }
 
 /// Error of a failed lookup.
@@ -58,4 +89,25 @@ pub trait Directory: Send + Sync + 'static {
         &'a self,
         account_id: &'a AccountId,
     ) -> BoxFuture<'a, Result<Contact, DirectoryError>>;
+
+    /// Judges the key of an answer before it is pinned, or if another is (`_is_change`). After an
+    /// error, the answer is ignored.
+    fn confirm<'a>(
+        &'a self,
+        _contact: &'a Contact,
+        _is_change: bool,
+    ) -> BoxFuture<'a, Result<Confirmation, DirectoryError>> {
+        Box::pin(async { Ok(Confirmation::Unchecked) })
+    }
+
+    /// Returns evidence of what this directory has seen, for [`Directory::hear`] at a contact.
+    fn testimony(&self) -> Vec<u8> {
+        Vec::new()
+    }
+
+    /// Takes a contact's testimony, which is not verified. Called once for each connection.
+    fn hear(&self, _from: &Username, _testimony: &[u8]) {}
+
+    /// Reports a call by an unknown key, which may be the new one of a contact.
+    fn meet_stranger(&self) {}
 }

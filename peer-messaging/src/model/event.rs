@@ -77,6 +77,14 @@ pub enum Event {
         /// Contact whose account is gone.
         with: Correspondent,
     },
+    /// A contact has replaced their key, and the conversation has followed.
+    #[non_exhaustive]
+    ContactRekeyed {
+        /// The contact, with the new account.
+        with: Correspondent,
+        /// See [`crate::PinnedKey::new_since_unix_ms`].
+        since_unix_ms: u64,
+    },
 }
 
 /// Events since the call of [`crate::Messenger::events`], in order.

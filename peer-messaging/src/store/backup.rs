@@ -105,14 +105,24 @@ impl Store {
 }
 
 impl<C: WritableRows> View<'_, C> {
+    /// Returns the ids of the owner's account, device and cluster; nothing in a new store.
+    pub(crate) fn owner(&self) -> Result<Vec<u8>, StoreError> {
+        let Some(sealed) = self.rows.get(Table::Meta, OWNER)? else { return Ok(Vec::new()) };
+        Ok(self.sealer.open(Table::Meta, OWNER, &sealed)?.to_vec())
+    }
+
+    pub(crate) fn set_owner(&self, owner: &[u8]) -> Result<(), StoreError> {
+        self.rows.put(Table::Meta, OWNER, &self.sealer.seal(Table::Meta, OWNER, owner)?)
+    }
+
     /// Assigns a new store to a device, or a restored one to another device of its account. Fails
     /// with [`StoreError::Foreign`] if it has another owner.
     pub(crate) fn claim(&self, sender: Sender, cluster_id: [u8; 16]) -> Result<(), StoreError> {
         let account = sender.account_id.as_bytes().as_slice();
         let owner = [account, sender.device_id.as_bytes(), &cluster_id].concat();
-        if let Some(sealed) = self.rows.get(Table::Meta, OWNER)? {
-            let found = self.sealer.open(Table::Meta, OWNER, &sealed)?;
-            if *found == owner {
+        let found = self.owner()?;
+        if !found.is_empty() {
+            if found == owner {
                 return Ok(());
             }
             if self.rows.get(Table::Meta, RESTORED)?.is_none()
@@ -134,6 +144,6 @@ impl<C: WritableRows> View<'_, C> {
                 self.restart_sequence(sender, peer, 0, &[])?;
             }
         }
-        self.rows.put(Table::Meta, OWNER, &self.sealer.seal(Table::Meta, OWNER, &owner)?)
+        self.set_owner(&owner)
     }
 }

@@ -181,6 +181,7 @@ impl<C: WritableRows> View<'_, C> {
             peer.is_blocked = old.is_blocked;
             peer.new_public_key = peer.new_public_key.or(old.new_public_key);
         }
+        peer.state.is_retired = here.is_retired || old.state.is_retired;
         merge_state(&mut peer.state, here, &old.state);
         if old.is_known {
             self.make_known(&mut peer)?;
@@ -268,6 +269,7 @@ impl<C: WritableRows> View<'_, C> {
         }
         if let (Some(device), Ok(id)) =
             (&old.device, DeviceId::from_slice(&envelope.from_device_id))
+            && self.owner()?.starts_with(&envelope.to_account_id)
             && let key = self.device_key(peer.number, &id)
             && self
                 .record::<DeviceRow>(Table::Devices, &key)?

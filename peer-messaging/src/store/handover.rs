@@ -194,6 +194,7 @@ impl<C: WritableRows> View<'_, C> {
                 && is_recent(origin, record.delivered_unix_ms)
                 && (record.read_unix_ms == 0 || record.delivered_unix_ms > since_unix_ms)
                 && envelope.from_device_id == origin.sender.device_id.as_bytes()
+                && envelope.from_account_id == origin.sender.account_id.as_bytes()
                 && envelope.sequence <= peer.last_sequence
                 && self.rows.get(Table::Outbox, &key)?.is_none()
             {

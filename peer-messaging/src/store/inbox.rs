@@ -98,7 +98,8 @@ impl<C: WritableRows> View<'_, C> {
         let (mut result, mut added) = (InboxResult::default(), MessageQuota::default());
         for checked in envelopes {
             let (id_key, cost) = (self.id_key(peer.number, checked.id), cost(checked));
-            if let Some(row) = self.number(Table::Ids, &id_key)? {
+            let former = self.came_before(&peer, checked.id)?.then_some(0);
+            if let Some(row) = self.number(Table::Ids, &id_key)?.or(former) {
                 // Format 1 has recorded another link, and a restored sender has other numbers.
                 if matches!(checked.sequence.checked_sub(device.received_up_to), Some(0 | 1)) {
                     device.received_up_to = checked.sequence;

@@ -51,7 +51,7 @@ impl<R: Rows> View<'_, R> {
             sequence: envelope.sequence,
             has_gap: record.has_gap,
             transfer: offer.map(|it| it.transfer()),
-            is_of_former_key: peer.state.is_superseded,
+            is_of_former_key: peer.state.is_superseded && !peer.state.is_self,
             is_repeated: record.is_showing && record.is_unread(),
             kind: match content.kind {
                 _ if record.is_deleted => MessageKind::Deleted,

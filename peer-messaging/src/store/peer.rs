@@ -90,13 +90,18 @@ impl Peer {
     /// Returns `true` if nothing may be sent to this person, because they are blocked or have a new
     /// key.
     pub(crate) fn is_held(&self) -> bool {
-        self.is_blocked || self.new_public_key.is_some() || self.state.is_superseded
+        self.is_refused() || self.new_public_key.is_some()
     }
 
     /// Returns `true` if nothing is taken from this key. A replaced one must not write under the
     /// name.
     pub(crate) fn is_refused(&self) -> bool {
-        self.is_blocked || self.state.is_superseded
+        self.is_shut_out() || self.state.is_superseded
+    }
+
+    /// Returns `true` if this key gets no connection.
+    pub(crate) fn is_shut_out(&self) -> bool {
+        self.is_blocked || self.state.is_retired
     }
 
     /// Returns `true` if the person is known and not blocked.
@@ -300,13 +305,20 @@ impl<C: WritableRows> View<'_, C> {
 
     /// Transfers the username of `old` to the peer with its new key, and returns that peer. `old`
     /// remains, with its messages. Returns `None` if there is no new key.
-    pub(crate) fn transfer_username(&self, old: &mut Peer) -> Result<Option<Peer>, StoreError> {
+    pub(crate) fn transfer_username(
+        &self,
+        old: &mut Peer,
+        accepts: bool,
+    ) -> Result<Option<Peer>, StoreError> {
         let (Some(key), Some(name)) = (old.new_public_key.take(), old.username.clone()) else {
             return Ok(None);
         };
         let mut new = self.peer_with_key(&key)?;
         self.set_username(&mut new, &name)?;
-        self.make_known(&mut new)?;
+        self.drop_repetitions(old, &new)?;
+        if accepts {
+            self.make_known(&mut new)?;
+        }
         new.predecessor = old.number;
         new.is_blocked |= old.is_blocked;
         // The choices of our user stay with the name.
@@ -317,6 +329,9 @@ impl<C: WritableRows> View<'_, C> {
             shown_account: Vec::new(),
             is_gone: false,
             has_outbox_index: false,
+            is_unconfirmed: false,
+            is_retired: new.state.is_retired,
+            new_since_unix_ms: new.state.new_since_unix_ms,
             ..old.state.clone()
         };
         old.state.is_superseded = true;

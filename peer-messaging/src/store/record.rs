@@ -113,6 +113,13 @@ pub(crate) struct ConversationRow {
     /// Whether all waiting control messages are in [`crate::store::outbox_index`].
     #[prost(bool, tag = "24")]
     pub(crate) has_outbox_index: bool,
+    /// See [`crate::PinnedKey`] for these three; 0 stands for no time.
+    #[prost(bool, tag = "25")]
+    pub(crate) is_unconfirmed: bool,
+    #[prost(bool, tag = "26")]
+    pub(crate) is_retired: bool,
+    #[prost(uint64, tag = "27")]
+    pub(crate) new_since_unix_ms: u64,
 }
 
 /// Incoming or outgoing message.

@@ -84,8 +84,12 @@ async fn a_million_generated_envelopes_are_taken_or_refused_and_the_store_stays_
             Err(status) => assert_eq!(status.code(), tonic::Code::InvalidArgument),
         }
         let address = Some(alice.address_statement(([127, 0, 0, 1], 9).into(), 0));
-        let knock =
-            KnockRequest { protocol_version: PROTOCOL_VERSION, address, has_accepted: true };
+        let knock = KnockRequest {
+            protocol_version: PROTOCOL_VERSION,
+            address,
+            has_accepted: true,
+            testimony: Vec::new(),
+        };
         let (mut knock, mut read) = (knock.encode_to_vec(), golden("read-receipt"));
         mutate(&mut seed, &mut knock, &contents);
         mutate(&mut seed, &mut read, &contents);

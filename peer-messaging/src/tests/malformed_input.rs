@@ -218,8 +218,12 @@ async fn a_knock_moves_nobody_but_the_caller() {
     let wrong_cluster = mallory.key.sign([4; 16], StatementKind::Address, 99, &body);
     let wrongs = [stolen, damaged, wrong_kind, wrong_cluster, SignedStatement::default()];
     for address in wrongs.map(Some) {
-        let request =
-            KnockRequest { protocol_version: PROTOCOL_VERSION, address, has_accepted: true };
+        let request = KnockRequest {
+            protocol_version: PROTOCOL_VERSION,
+            address,
+            has_accepted: true,
+            testimony: Vec::new(),
+        };
         let status = mallory.client.knock(request).await.unwrap_err();
         assert_eq!(status.code(), Code::InvalidArgument);
     }

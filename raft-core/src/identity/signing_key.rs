@@ -32,6 +32,10 @@ impl SigningKey {
         Ok(SigningKey(pair))
     }
 
+    pub(crate) fn sign(&self, message: &[u8]) -> [u8; 64] {
+        self.0.sign(message).as_ref().try_into().expect("an Ed25519 signature has 64 bytes")
+    }
+
     /// Returns the public key, which is registered in the membership.
     pub(crate) fn public(&self) -> Option<[u8; 32]> {
         self.0.public_key().as_ref().try_into().ok()

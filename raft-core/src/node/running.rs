@@ -14,6 +14,7 @@ use crate::config::Config;
 use crate::consensus::Engine;
 use crate::consensus::apply::machine::Machine;
 use crate::formation::state::FormationState;
+use crate::identity::signing_key::SigningKey;
 use crate::identity::text_file::DataFiles;
 use crate::membership::client::MemberClient;
 use crate::node::leading::task::Leading;
@@ -46,6 +47,8 @@ pub(crate) struct Running {
     pub(crate) leading: Leading,
     /// Serves reads.
     pub(crate) reads: Reads,
+    /// Key with which the application signs as this node.
+    pub(crate) signing_key: SigningKey,
     /// Files of the data directory.
     pub(crate) files: DataFiles,
     /// Log, for its metrics.

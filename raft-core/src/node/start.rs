@@ -239,6 +239,7 @@ fn open(
         forward,
         leading,
         reads,
+        signing_key: storage.signing_key,
         files,
         log: storage.log,
         observer,

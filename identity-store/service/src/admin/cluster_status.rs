@@ -25,7 +25,7 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
     // The view cannot be read while it is replaced by a snapshot.
     let counts = edge.api.reader.counts().unwrap_or_default();
     let (count, seconds) = edge.metrics.all_requests();
-    let health = node.storage_health();
+    let (health, roster) = (node.storage_health(), edge.api.roster_health());
     ManagerStatus {
         node_id: status.node_id,
         name: node.own_member().name,
@@ -51,7 +51,10 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
         stop_requested: edge.is_stop_requested(),
         requests: Some(timing(count, seconds)),
         syncs: Some(timing(health.syncs, health.sync_time.as_secs_f64())),
-        observations: observations::of(node, health),
+        observations: observations::of(&edge.api, health, &roster),
+        signing_key: node.signing_key().into(),
+        roster_size: roster.size as u32,
+        confirms_keys: roster.confirms,
         lacks_discovery: edge.discovery_addr.is_none(),
     }
 }

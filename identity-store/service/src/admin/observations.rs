@@ -1,13 +1,42 @@
-//! Measurements of a manager's disk and network, judged against its timing.
+//! Measurements of a manager's disk and network, judged against its timing, and of its key log.
 
 use raft_core::Node;
+use raft_core::membership::Role;
 use raft_core::metric::StorageHealth;
 use telegraph_proto::admin::Check;
+use telegraph_proto::key_log::MAX_ENTRIES;
 
+use crate::api::Api;
+use crate::api::roster::RosterHealth;
 use crate::telemetry::troubleshooting::advice_on_distance;
 
-pub(super) fn of(node: &Node, health: StorageHealth) -> Vec<Check> {
-    distance(node).into_iter().chain(alarms(health)).collect()
+const RENEW: &str = "run `telegraph-manager roster renew`";
+const UNFINISHED: &str = "keys are neither confirmed nor changed yet: once all managers are \
+                          updated for good, run `telegraph-manager upgrade finish`";
+const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.head is damaged: \
+                        a leader may have been broken into. See docs/roster.md";
+
+pub(super) fn of(api: &Api, health: StorageHealth, roster: &RosterHealth) -> Vec<Check> {
+    distance(&api.node).into_iter().chain(alarms(health)).chain(trust(api, roster)).collect()
+}
+
+fn trust(api: &Api, roster: &RosterHealth) -> Option<Check> {
+    let log = api.reader.key_log(0, 0).ok()?.unwrap_or_default();
+    let (name, detail) = match &roster.outdated {
+        _ if api.notary.standing().has_diverged => ("key-log", DIVERGED.into()),
+        // The rest is the same at all managers.
+        _ if api.node.status().role != Role::Leader => return None,
+        _ if !log.is_filled && !api.is_new().ok()? => ("upgrade", UNFINISHED.into()),
+        _ if roster.size == 0 => {
+            ("roster", format!("there is none, so one manager can pass for all: {RENEW}"))
+        }
+        Some(why) => ("roster", format!("{why}: {RENEW}")),
+        None if log.size > MAX_ENTRIES / 2 => {
+            ("key-log", format!("it has {} entries, and clients read {MAX_ENTRIES}", log.size))
+        }
+        None => return None,
+    };
+    Some(Check { name: name.into(), is_met: false, detail })
 }
 
 fn distance(node: &Node) -> Option<Check> {

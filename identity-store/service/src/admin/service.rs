@@ -1,5 +1,7 @@
 //! The gRPC service for administration.
 
+mod trust;
+
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use hyper_util::rt::TokioIo;
 use raft_core_net::{accept_with, connect_local, listen_local};
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
+use telegraph_proto::admin::trust_service_client::TrustServiceClient;
 use tokio::net::UnixListener;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
@@ -57,6 +58,15 @@ impl AdminError {
 
 /// Connects to the manager that runs with a data directory.
 pub async fn connect(data_dir: &Path) -> Result<AdminServiceClient<Channel>, AdminError> {
+    channel(data_dir).await.map(AdminServiceClient::new)
+}
+
+/// Works like [`connect`], for the key log and the roster.
+pub async fn connect_trust(data_dir: &Path) -> Result<TrustServiceClient<Channel>, AdminError> {
+    channel(data_dir).await.map(TrustServiceClient::new)
+}
+
+async fn channel(data_dir: &Path) -> Result<Channel, AdminError> {
     let path = data_dir.join(SOCKET);
     let failed = |source| AdminError {
         directory: data_dir.into(),
@@ -71,8 +81,7 @@ pub async fn connect(data_dir: &Path) -> Result<AdminServiceClient<Channel>, Adm
     });
     // The address is not used, but a request must have one.
     let channel = Endpoint::from_static("http://manager").connect_with_connector(connector).await;
-    let channel = channel.map_err(|error| failed(io::Error::other(error)))?;
-    Ok(AdminServiceClient::new(channel))
+    channel.map_err(|error| failed(io::Error::other(error)))
 }
 
 /// Listens in the data directory, which this process holds alone.
@@ -92,7 +101,7 @@ pub(crate) async fn serve(listener: UnixListener, admin: AdminHandle, stop: Canc
             }
         }
     };
-    let server = Server::builder().add_service(admin.for_owner());
+    let server = Server::builder().add_service(admin.for_owner()).add_service(admin.for_trust());
     let serving =
         server.serve_with_incoming_shutdown(ReceiverStream::new(accepted), stop.cancelled());
     tokio::select! {

@@ -2,13 +2,14 @@
 
 use std::net::IpAddr;
 
-use identity_store::{Account, Command, Reply};
+use identity_store::{Account, Command, Reply, TrustCommand};
 use telegraph_proto::account::{AccountId, DeviceId, PublicKey, Username};
 use telegraph_proto::identity::{
-    DeleteBody, PasswordBody, RegisterBody, SealedKeys, SignedStatement, StatementKind,
+    DeleteBody, EraseAccount, PasswordBody, RegisterBody, SealedKeys, SignedStatement,
+    StatementKind,
 };
 use telegraph_proto::rest::Secret;
-use telegraph_proto::statement;
+use telegraph_proto::{statement, verifier};
 
 use crate::api::administration::invitation_hash;
 use crate::api::authentication::AuthenticatedUser;
@@ -71,6 +72,7 @@ impl Api {
             is_registered => is_registered?,
         };
         let password_hash = self.passwords.hash(request.password, &caller).await?;
+        Box::pin(self.finish_if_new()).await?;
         let command = Command::Register {
             statement: request.statement,
             password_hash,
@@ -107,7 +109,7 @@ impl Api {
     }
 
     /// Verifies that the signed statement matches the request.
-    fn verify_registration(&self, request: &Registration) -> Result<(), ApiError> {
+    pub(super) fn verify_registration(&self, request: &Registration) -> Result<(), ApiError> {
         let body: RegisterBody = statement::verify(
             &request.statement,
             self.node.lineage_id().as_bytes(),
@@ -188,16 +190,19 @@ impl Api {
 
     /// Deletes the caller's account. `user` is the result of authentication, which fails when the
     /// request is repeated because its answer was lost: the account's sessions ended with it.
+    /// With the proof of the recovery code, the deletion is final.
     pub(crate) async fn delete_account(
         &self,
         user: Result<AuthenticatedUser, ApiError>,
         password: Password,
+        proof: Option<Secret>,
         statement: SignedStatement,
         from: IpAddr,
     ) -> Result<(), ApiError> {
         let account_id = AccountId::from_slice(&statement.account_id).ok();
+        let is_final = proof.is_some();
         let deleted = match user {
-            Ok(user) => self.delete_account_now(&user, password, statement, from).await,
+            Ok(user) => self.delete_account_now(&user, password, proof, statement, from).await,
             Err(error) => Err(error),
         };
         match deleted {
@@ -208,7 +213,9 @@ impl Api {
             ) => {
                 // Limited, because callers without a session learn which accounts were deleted.
                 self.count_attempt(&self.caller_limits.caller(from))?;
-                let is_deleted = account_id.map_or(Ok(false), |id| self.reader.is_deleted(&id))?;
+                let Some(id) = account_id else { return Err(error) };
+                let is_deleted = self.reader.is_deleted(&id)?
+                    && !(is_final && self.reader.recoverable_account(&id)?.is_some());
                 if is_deleted { Ok(()) } else { Err(error) }
             }
             deleted => deleted,
@@ -219,6 +226,7 @@ impl Api {
         &self,
         user: &AuthenticatedUser,
         password: Password,
+        proof: Option<Secret>,
         statement: SignedStatement,
         from: IpAddr,
     ) -> Result<(), ApiError> {
@@ -236,7 +244,16 @@ impl Api {
             return Err(ApiError::StaleSequence);
         }
         self.check_password(&account.username, password, Some(account), from).await?;
-        self.propose_expecting_done(&Command::DeleteAccount { statement }).await?;
+        if proof.as_ref().is_some_and(|proof| !admits(account, proof)) {
+            return Err(ApiError::Forbidden("that is not the account's recovery code"));
+        }
+        match proof {
+            Some(Secret(proof)) if self.has_key_log()? => {
+                let erase = EraseAccount { proof, statement: Some(statement) };
+                self.propose_trust(&TrustCommand::Erase(erase.into())).await?;
+            }
+            _ => self.propose_expecting_done(&Command::DeleteAccount { statement }).await?,
+        }
         tracing::debug!(target: LOG, account = account.account_id.short(), "account deleted");
         Ok(())
     }
@@ -244,4 +261,9 @@ impl Api {
 
 fn statement_mismatch() -> ApiError {
     ApiError::BadStatement("the statement says otherwise than the request".into())
+}
+
+/// Returns `true` if `proof` is that of the account's recovery code.
+pub(super) fn admits(account: &Account, proof: &Secret) -> bool {
+    verifier::admits(&account.sealed_keys.by_recovery_code, account.credential_version, &proof.0)
 }

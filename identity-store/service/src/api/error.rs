@@ -85,6 +85,9 @@ pub(crate) enum ApiError {
     /// Some managers do not support this command yet; nothing was done.
     #[error("the managers are being updated to a version that can do this; nothing was done")]
     Updating,
+    /// The key log has not begun, or lacks older accounts; nothing was done.
+    #[error("the operator has yet to run `telegraph-manager upgrade finish`; nothing was done")]
+    Unfinished,
     /// The view is closed or has failed, and the manager is about to stop. Of all actions, only a
     /// login reads the view after its change, and a login may be repeated.
     #[error("this manager cannot read its accounts just now: ask another one")]

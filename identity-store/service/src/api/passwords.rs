@@ -49,6 +49,7 @@ pub(crate) enum HashError {
 }
 
 /// Password within bcrypt's limits: 1 to 71 bytes, without NUL. Never printed, and wiped after use.
+#[derive(Clone)]
 pub(crate) struct Password(Zeroizing<String>);
 
 impl Password {

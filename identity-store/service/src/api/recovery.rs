@@ -1,17 +1,20 @@
-//! Recovery of an account whose password is forgotten. It needs the proof of the recovery code, and
-//! a signature by the key that the code opens.
+//! Recovery of an account whose password is forgotten or stolen. It needs the proof of the recovery
+//! code, and a signature by the key that the code opens.
 
 use std::net::IpAddr;
 
-use identity_store::{Account, Command};
-use telegraph_proto::account::{AccountId, Username};
-use telegraph_proto::identity::{SealedKeys, SignedStatement};
-use telegraph_proto::rest::Secret;
-use telegraph_proto::verifier;
+use identity_store::{Account, Command, TrustCommand};
+use telegraph_proto::account::{AccountId, DeviceId, Username};
+use telegraph_proto::handover::Handover;
+use telegraph_proto::identity::{
+    ChangeKey, Recover, Register, ResetPassword, SealedKeys, SignedStatement,
+};
+use telegraph_proto::rest::{SAME_PASSWORD, Secret};
 
 use crate::api::Api;
+use crate::api::accounts::{Registration, admits};
 use crate::api::error::ApiError;
-use crate::api::passwords::Password;
+use crate::api::passwords::{Password, PasswordCheck};
 
 const LOG: &str = "telegraph_manager::api::recovery";
 
@@ -35,7 +38,8 @@ impl Api {
     ) -> Result<Account, ApiError> {
         self.count_attempt(&self.caller_limits.caller(from))?;
         self.barrier().await?;
-        let account = self.reader.account_by_name(username)?;
+        let account = self.reader.id_by_name(username)?;
+        let account = account.map_or(Ok(None), |id| self.reader.recoverable_account(&id))?;
         let account = account.filter(|it| admits(it, proof)).ok_or(ApiError::WrongCredentials)?;
         if account.is_disabled { Err(ApiError::AccountDisabled) } else { Ok(account) }
     }
@@ -49,7 +53,7 @@ impl Api {
         self.count_attempt(&caller)?;
         let current = async || {
             self.barrier().await?;
-            self.reader.account(&id)?.ok_or(ApiError::WrongCredentials)
+            self.reader.recoverable_account(&id)?.ok_or(ApiError::WrongCredentials)
         };
         let account = current().await?;
         // Keys are sealed anew for each change, so those of the account show which was the last.
@@ -66,17 +70,85 @@ impl Api {
             return Err(ApiError::StaleCredential);
         }
         let password_hash = self.passwords.hash(password, &caller).await?;
-        let command =
-            Command::ResetPassword { statement, password_hash, sealed_keys: sealed_keys.clone() };
-        match self.propose_expecting_done(&command).await {
-            Err(ApiError::StaleCredential) if current().await?.sealed_keys == sealed_keys => Ok(()),
+        let keys = sealed_keys.clone();
+        let outcome = if self.has_key_log()? {
+            let reset = ResetPassword {
+                statement: Some(statement),
+                password_hash,
+                sealed_keys: Some(keys),
+            };
+            let recover = Recover { proof: proof.0, reset: Some(reset) };
+            self.propose_trust(&TrustCommand::Recover(recover.into())).await
+        } else {
+            let command = Command::ResetPassword { statement, password_hash, sealed_keys: keys };
+            self.propose_expecting_done(&command).await
+        };
+        match outcome {
+            Err(ApiError::StaleCredential | ApiError::BadStatement(_))
+                if current().await?.sealed_keys == sealed_keys =>
+            {
+                Ok(())
+            }
             done => done.inspect(
                 |()| tracing::debug!(target: LOG, account = id.short(), "account recovered"),
             ),
         }
     }
-}
 
-fn admits(account: &Account, proof: &Secret) -> bool {
-    verifier::admits(&account.sealed_keys.by_recovery_code, account.credential_version, &proof.0)
+    /// Passes a name to the new key that `request` registers. Repeating that is not an error.
+    pub(crate) async fn change_key(
+        &self,
+        request: Recovery,
+        signed: SignedStatement,
+        device_id: DeviceId,
+        from: IpAddr,
+    ) -> Result<(), ApiError> {
+        let Recovery { proof, password, sealed_keys, statement } = request;
+        let caller = self.caller_limits.caller(from);
+        self.count_attempt(&caller)?;
+        let Handover { username, old_key, new_key: public_key, .. } =
+            Handover::verify(&signed, self.node.lineage_id().as_bytes())?;
+        let new = Registration {
+            username,
+            password,
+            public_key,
+            sealed_keys,
+            statement,
+            device_id,
+            invitation: None,
+        };
+        self.verify_registration(&new)?;
+        let is_done = async || {
+            self.barrier().await?;
+            Ok::<_, ApiError>(
+                self.reader.handovers(&public_key.account_id())?.statements.contains(&signed),
+            )
+        };
+        if is_done().await? {
+            return Ok(());
+        }
+        self.is_upgraded()?.then_some(()).ok_or(ApiError::Unfinished)?;
+        let old = self.reader.recoverable_account(&old_key.account_id())?;
+        let old = old.filter(|it| admits(it, &proof)).ok_or(ApiError::WrongCredentials)?;
+        let tried =
+            self.passwords.verify(new.password.clone(), Some(old.password_hash.as_str()), &caller);
+        if !matches!(tried.await?, PasswordCheck::Wrong) {
+            return Err(ApiError::Forbidden(SAME_PASSWORD));
+        }
+        let register = Register {
+            statement: Some(new.statement),
+            password_hash: self.passwords.hash(new.password, &caller).await?,
+            device_id: device_id.as_bytes().into(),
+            sealed_keys: Some(new.sealed_keys),
+            invitation_hash: Vec::new(),
+        };
+        let change =
+            ChangeKey { proof: proof.0, handover: Some(signed.clone()), register: Some(register) };
+        match self.propose_trust(&TrustCommand::ChangeKey(change.into())).await {
+            Err(ApiError::UnknownUser) => {
+                is_done().await?.then_some(()).ok_or(ApiError::WrongCredentials)
+            }
+            done => done,
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! Passes for the relays.
 
 use telegraph_circuit::Pass;
+use telegraph_proto::account::AccountId;
 
 use crate::api::Api;
 use crate::api::authentication::AuthenticatedUser;
@@ -19,8 +20,11 @@ impl Api {
         let (session, _) = self.session_and_account(user)?;
         // Relays know only their clocks, and not log time.
         let expires = clock::unix_ms().saturating_add(PASS_LIFETIME_MS);
-        let pass =
+        let mut pass =
             Pass::new(session.account_id, session.device_id, session.created_unix_ms, expires);
+        let handovers = self.reader.handovers(&session.account_id)?.statements;
+        pass.predecessors
+            .extend(handovers.iter().flat_map(|it| AccountId::from_slice(&it.account_id)));
         let signed = relays.key.issue(&pass);
         Ok(Some((relays, signed)))
     }

@@ -14,7 +14,7 @@ use telegraph_proto::rest;
 use tokio::time::{sleep, timeout};
 
 use crate::api::error::ApiError;
-use crate::certs;
+
 use crate::config::RegistrationPolicy;
 use crate::edge::connection::{Connection, Purpose};
 use crate::edge::language::Language;
@@ -133,6 +133,8 @@ pub(super) struct Described {
     #[serde(flatten)]
     cluster: rest::Cluster,
     registration: &'static str,
+    key_log: bool,
+    roster: rest::Base64,
 }
 
 pub(super) async fn cluster(
@@ -159,16 +161,16 @@ pub(super) async fn cluster(
         managers: members.iter().map(|member| member.service_address.clone()).collect(),
         version: if shows_version { env!("CARGO_PKG_VERSION") } else { "" }.into(),
         instance_id: edge.api.node.cluster_id().to_string(),
-        authorities: edge.api.node.watch_tls().borrow().as_ref().map_or_else(String::new, |tls| {
-            certs::certificates_in(&String::from_utf8_lossy(&tls.ca_pem))
-        }),
+        authorities: edge.api.authorities(),
     };
     let registration = match edge.api.registration {
         RegistrationPolicy::Open => "open",
         RegistrationPolicy::Invite => "invite",
         RegistrationPolicy::Closed => "closed",
     };
-    success(Described { cluster, registration })
+    let roster =
+        rest::Base64(edge.api.reader.roster().map_err(ApiError::from)?.unwrap_or_default());
+    success(Described { cluster, registration, key_log: edge.api.has_key_log()?, roster })
 }
 
 pub(super) async fn metrics(State(edge): State<Edge>) -> Result<Response, Failure> {
@@ -245,7 +247,25 @@ pub(crate) fn render(edge: &Edge) -> Result<String, ApiError> {
     ] {
         page.counter(name, "", help, value);
     }
+    expose_trust(edge, &mut page)?;
     Ok(api.node.metrics() + &page.finish())
+}
+
+fn expose_trust(edge: &Edge, page: &mut Page) -> Result<(), ApiError> {
+    let (log, roster) =
+        (edge.api.reader.key_log(0, 0)?.unwrap_or_default(), edge.api.roster_health());
+    let has_diverged = edge.api.notary.standing().has_diverged;
+    for (name, help, value) in [
+        ("upgrade_finished", "1 if the key log has all accounts.", log.is_filled.into()),
+        ("key_log_entries", "Entries of the key log.", log.size),
+        ("key_log_diverged", "1 if it contradicts this manager's past.", has_diverged.into()),
+        ("roster_managers", "Managers on the roster; 0 without one.", roster.size as u64),
+        ("roster_confirming", "1 for a voter on the roster that signs.", roster.confirms.into()),
+        ("roster_outdated", "1 if a new roster is needed.", roster.outdated.is_some().into()),
+    ] {
+        page.gauge(name, "", help, value);
+    }
+    Ok(())
 }
 
 pub(super) async fn openapi(State(edge): State<Edge>) -> Response {

@@ -207,7 +207,7 @@ impl From<ApiError> for Failure {
             ApiError::OutcomeUnknown => ProblemKind::OutcomeUnknown,
             ApiError::Overloaded => ProblemKind::Overloaded,
             ApiError::LowDisk => ProblemKind::LowDisk,
-            ApiError::Updating => ProblemKind::Updating,
+            ApiError::Updating | ApiError::Unfinished => ProblemKind::Updating,
             ApiError::Unreadable(error) => {
                 tracing::warn!(target: LOG, %error, "a request finds the view unreadable");
                 ProblemKind::Overloaded

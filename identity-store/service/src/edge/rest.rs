@@ -7,12 +7,14 @@ use std::net::SocketAddr;
 use axum::Json;
 use axum::extract::{ConnectInfo, FromRequestParts, State};
 use axum::http::request::Parts;
+use prost::Message as _;
 use serde::Deserialize;
 use telegraph_proto::account::Username;
 use telegraph_proto::rest;
 
 use crate::api::authentication::AuthenticatedUser;
 use crate::api::directory::MAX_USERS;
+use crate::api::error::ApiError;
 use crate::edge::convert;
 use crate::edge::extract::{BearerToken, JsonBody, Key, PathParams, QueryParams, parse};
 use crate::edge::language::Language;
@@ -40,7 +42,7 @@ impl FromRequestParts<Edge> for Authenticated {
     }
 }
 
-type RemoteAddress = ConnectInfo<SocketAddr>;
+pub(super) type RemoteAddress = ConnectInfo<SocketAddr>;
 
 pub(super) async fn register(
     State(edge): State<Edge>,
@@ -51,16 +53,29 @@ pub(super) async fn register(
     success(rest::Registered { account_id: account_id.to_string() })
 }
 
+/// Reply to `POST /login`. The released `rest::LoggedIn` takes no further field.
+#[derive(serde::Serialize)]
+pub(super) struct Admitted {
+    #[serde(flatten)]
+    logged_in: rest::LoggedIn,
+    handovers: rest::Base64,
+}
+
 pub(super) async fn login(
     State(edge): State<Edge>,
     language: Language,
     ConnectInfo(from): RemoteAddress,
     Key(key): Key,
     JsonBody(request): JsonBody<rest::LoginRequest>,
-) -> HandlerResult<rest::LoggedIn> {
+) -> HandlerResult<Admitted> {
     let new_session = edge.api.login(convert::login(request, from.ip(), key)?).await?;
     let text = language.choose("logged in", "Login exitoso");
-    success(convert::logged_in(text, new_session, &edge.api.reader))
+    let handovers = edge.api.reader.handovers(&new_session.account.account_id);
+    let handovers = rest::Base64(handovers.map_err(ApiError::from)?.encode_to_vec());
+    success(Admitted {
+        logged_in: convert::logged_in(text, new_session, &edge.api.reader),
+        handovers,
+    })
 }
 
 pub(super) async fn logout(
@@ -225,20 +240,32 @@ pub(super) async fn delete_account(
     State(edge): State<Edge>,
     language: Language,
     ConnectInfo(from): RemoteAddress,
-    BearerToken(token): BearerToken,
+    token: BearerToken,
     body: Result<JsonBody<rest::DeleteRequest>, Failure>,
 ) -> HandlerResult<&'static str> {
+    delete(&edge, language, from, token, body.map(|JsonBody(it)| (it.password, None, it.statement)))
+        .await
+}
+
+/// Deletes an account. `body` has the password, any proof of the code, and the statement.
+pub(super) async fn delete(
+    edge: &Edge,
+    language: Language,
+    from: SocketAddr,
+    BearerToken(token): BearerToken,
+    body: Result<(rest::Secret, Option<rest::Secret>, rest::Base64), Failure>,
+) -> HandlerResult<&'static str> {
     let user = edge.api.authenticate(token).await;
-    let parsed = body.and_then(|JsonBody(request)| {
-        let password = convert::password("password", request.password)?;
-        Ok((password, convert::statement("statement", &request.statement)?))
+    let parsed = body.and_then(|(password, proof, statement)| {
+        let password = convert::password("password", password)?;
+        Ok((password, proof, convert::statement("statement", &statement)?))
     });
-    let (password, statement) = match parsed {
+    let (password, proof, statement) = match parsed {
         Ok(parsed) => parsed,
         // As at all routes, a missing session comes before a malformed body.
         Err(failure) => return Err(user.err().map_or(failure, Failure::from)),
     };
-    edge.api.delete_account(user, password, statement, from.ip()).await?;
+    edge.api.delete_account(user, password, proof, statement, from.ip()).await?;
     success(language.choose("account deleted", "cuenta eliminada"))
 }
 

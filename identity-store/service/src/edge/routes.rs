@@ -6,12 +6,12 @@ use axum::routing::{delete, get, post, put};
 use crate::edge::problem::ProblemKind::{
     AccountDisabled, BadStatement, Forbidden, InvitationNeeded, KeyInUse, Malformed, NoLeader,
     NotFound, OutcomeUnknown, StaleCredential, StaleSequence, TooManyRequests, TooManySessions,
-    UnknownUser, UsernameRetired, UsernameTaken, WrongCredentials,
+    UnknownUser, Updating, UsernameRetired, UsernameTaken, WrongCredentials,
 };
 use crate::edge::route::Access::{Open, Session};
 use crate::edge::route::Route;
 use crate::edge::schema::ValueFormat;
-use crate::edge::{operations, rest, schema};
+use crate::edge::{keys, operations, rest, schema};
 
 /// Returns all routes.
 pub fn routes() -> &'static [Route] {
@@ -175,7 +175,7 @@ const ROUTES: &[Route] = &[
         method: "DELETE",
         path: "/account",
         access: Session,
-        summary: "Deletes the caller's account; the name is not given out again.",
+        summary: "Deletes the account. After `upgrade finish`, it is recoverable for 30 days.",
         request: Some(&schema::DELETE),
         query: &[],
         reply: "sentence",
@@ -236,6 +236,77 @@ const ROUTES: &[Route] = &[
             OutcomeUnknown,
         ],
         handler: || post(rest::recover),
+    },
+    Route {
+        method: "POST",
+        path: "/recovery/new-key",
+        access: Open,
+        summary: "Passes the name to a new key, with a new password and recovery code.",
+        request: Some(&schema::NEW_KEY),
+        query: &[],
+        reply: "sentence",
+        specific_problems: &[
+            WrongCredentials,
+            Forbidden,
+            TooManyRequests,
+            AccountDisabled,
+            BadStatement,
+            KeyInUse,
+            NoLeader,
+            OutcomeUnknown,
+        ],
+        handler: || post(keys::change),
+    },
+    Route {
+        method: "POST",
+        path: "/account/erase",
+        access: Session,
+        summary: "Deletes the caller's account beyond recovery.",
+        request: Some(&schema::ERASE),
+        query: &[],
+        reply: "sentence",
+        specific_problems: &[
+            WrongCredentials,
+            Forbidden,
+            TooManyRequests,
+            BadStatement,
+            StaleSequence,
+            OutcomeUnknown,
+        ],
+        handler: || post(keys::erase),
+    },
+    Route {
+        method: "GET",
+        path: "/keys",
+        access: Session,
+        summary: "Up to 4,096 entries of the key log: ?from=INDEX.",
+        request: None,
+        query: &[("from", ValueFormat::Index)],
+        reply: "KeyPage",
+        specific_problems: &[Malformed, TooManyRequests, Updating],
+        handler: || get(keys::page),
+    },
+    Route {
+        method: "GET",
+        path: "/keys/checkpoint",
+        access: Session,
+        summary: "This manager's signed head of the key log, and the roster.",
+        request: None,
+        query: &[],
+        reply: "KeyCheckpoint",
+        specific_problems: &[Forbidden, Updating],
+        handler: || get(keys::checkpoint),
+    },
+    Route {
+        method: "GET",
+        path: "/handovers/{account_id}",
+        access: Session,
+        summary: "The statements by which a name has passed to this account.",
+        request: None,
+        query: &[],
+        reply: "KeyHistory",
+        specific_problems: &[Malformed],
+        handler: || get(keys::handovers),
     },
     Route {
         method: "GET",

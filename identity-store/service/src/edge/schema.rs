@@ -30,6 +30,8 @@ pub(super) const RECONNECT: Schema = body::<rest::ReconnectRequest>("ReconnectRe
 pub(super) const PASSWORD_CHANGE: Schema = body::<rest::PasswordRequest>("PasswordRequest");
 pub(super) const RECOVERY_KEY: Schema = body::<rest::RecoveryKeyRequest>("RecoveryKeyRequest");
 pub(super) const RECOVERY: Schema = body::<rest::RecoveryRequest>("RecoveryRequest");
+pub(super) const NEW_KEY: Schema = body::<rest::NewKeyRequest>("NewKeyRequest");
+pub(super) const ERASE: Schema = body::<rest::EraseRequest>("EraseRequest");
 pub(super) const DELETE: Schema = body::<rest::DeleteRequest>("DeleteRequest");
 
 /// Returns the schemas of these requests and of all replies, by the names of their types.
@@ -44,7 +46,7 @@ pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map
     let mut written = settings.for_serialize().into_generator();
     written.subschema_for::<(rest::Registered, rest::LoggedIn, rest::Peers, rest::Heartbeat)>();
     written.subschema_for::<(rest::RecoveryKey, rest::Session, rest::Cluster, rest::Problem)>();
-    written.subschema_for::<rest::Relays>();
+    written.subschema_for::<(rest::Relays, rest::KeyPage, rest::KeyCheckpoint, rest::KeyHistory)>();
     let mut schemas = read.take_definitions(false);
     schemas.extend(written.take_definitions(false));
     let objects = schemas.values_mut().filter_map(|it| it["properties"].as_object_mut());
@@ -57,6 +59,14 @@ pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map
         "type": ["integer", "null"],
         "description": "While it stays the same, so does `/peers`. Null without a leader.",
     });
+    schemas["Cluster"]["properties"]["key_log"] = json!({
+        "type": "boolean",
+        "description": "Whether the key log has begun, and the rules that come with it.",
+    });
+    schemas["Cluster"]["properties"]["roster"] =
+        schemas["KeyCheckpoint"]["properties"]["roster"].clone();
+    schemas["LoggedIn"]["properties"]["handovers"] =
+        schemas["KeyHistory"]["properties"]["handovers"].clone();
     // Only older managers leave it out.
     schemas["Heartbeat"]["properties"]["address_sequence"]["type"] = "integer".into();
     // Empty without relays.
@@ -96,6 +106,7 @@ pub(super) enum ValueFormat {
     Ip,
     Port,
     Limit,
+    Index,
     Token,
     Time,
     Text,
@@ -120,7 +131,9 @@ impl ValueFormat {
             "password" | "old_password" | "new_password" | "proof" => Self::Password,
             "public_key" => Self::Key,
             "sealed_by_password" | "sealed_by_recovery_code" => Self::SealedKey,
-            "statement" | "address_statement" | "register_statement" => Self::Statement,
+            "statement" | "handover" | "address_statement" | "register_statement" => {
+                Self::Statement
+            }
             "ip" | "seen_ip" => Self::Ip,
             "port" => Self::Port,
             "token" => Self::Token,
@@ -175,6 +188,7 @@ impl ValueFormat {
             }),
             ValueFormat::Port => json!({ "type": "integer", "minimum": 1, "maximum": 65535 }),
             ValueFormat::Limit => json!({ "type": "integer", "minimum": 1, "maximum": MAX_USERS }),
+            ValueFormat::Index => json!({ "type": "integer", "minimum": 0, "maximum": u64::MAX }),
             ValueFormat::Token => text("^tg_[A-Za-z0-9_-]{43,64}$"),
             ValueFormat::Time => json!({ "type": "string", "format": "date-time" }),
             ValueFormat::Text => json!({ "type": "string" }),

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use crate::admin::Act;
 use crate::clock::unix_ms;
 use crate::config::ManagerConfig;
-use crate::storage::data_dir::{BACKED_UP, REMOVED, SOCKET, VIEW};
+use crate::storage::data_dir::{BACKED_UP, KEY_LOG_HEAD, REMOVED, SOCKET, VIEW};
 
 /// Maximum time to wait for another manager: two dead name servers, and a far host. One that is
 /// overlooked would go on as a second cluster.
@@ -84,7 +84,7 @@ pub async fn running_others(config: &ManagerConfig) -> Vec<String> {
 /// Turns the data of one manager into a new cluster. Blocks. Call it only if [`running_others`]
 /// finds none.
 pub fn from_survivor(wanted: &Restore, warn: fn(&str)) -> anyhow::Result<Recovered> {
-    let mut recovered = recover_only(wanted, &[VIEW, SOCKET, REMOVED, BACKED_UP])?;
+    let mut recovered = recover_only(wanted, &[VIEW, KEY_LOG_HEAD, SOCKET, REMOVED, BACKED_UP])?;
     // It goes on in the new cluster.
     recovered.left.retain(|path| !path.ends_with("audit.log"));
     record(&wanted.data_dir, "recover", String::new(), warn);

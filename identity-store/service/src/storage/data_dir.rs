@@ -3,6 +3,7 @@
 //! | name | content |
 //! |---|---|
 //! | `view` | the view of the accounts |
+//! | `key-log.head` | the newest `SignedCheckpoint` of this manager |
 //! | `admin.sock` | the socket for an operator's commands |
 //! | `admin.removed` | empty; the manager has ended because it was removed |
 //! | `admin.backed-up` | empty; its time is that of the last `backup` of the running manager |
@@ -19,6 +20,7 @@ use raft_core::offline::rejoin;
 const LOG: &str = "telegraph_manager::data_dir";
 
 pub(crate) const VIEW: &str = "view";
+pub(crate) const KEY_LOG_HEAD: &str = "key-log.head";
 pub(crate) const SOCKET: &str = "admin.sock";
 pub(crate) const REMOVED: &str = "admin.removed";
 pub(crate) const BACKED_UP: &str = "admin.backed-up";
@@ -26,7 +28,7 @@ pub(crate) const BACKED_UP: &str = "admin.backed-up";
 /// Sets the data of a stopped manager aside that [was replaced](raft_core::Node::is_replaced), so
 /// that it joins its cluster again at the next start.
 pub fn set_aside(data_dir: &Path) -> Result<(), OfflineError> {
-    let kept = rejoin::set_aside(data_dir, &[VIEW])?;
+    let kept = rejoin::set_aside(data_dir, &[VIEW, KEY_LOG_HEAD])?;
     tracing::warn!(
         target: LOG,
         kept = %kept.display(),

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use futures_util::future::join_all;
+use raft_core::ReadLevel;
 use raft_core::membership::Role;
 use tokio::task::JoinSet;
 
@@ -26,14 +27,29 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts `count` managers, and waits until each is ready. Fails after two minutes.
+    /// Starts `count` managers, and waits until each has the roster. Fails after two minutes.
     pub async fn start(count: usize) -> Result<Self> {
         ensure!(count > 0, "a cluster needs at least one manager");
         let plan = Plan::new(count as u64, Ipv4Addr::LOCALHOST, tempfile::tempdir()?)?;
         let cluster = Self::launch(plan).await?;
         let ready = join_all(cluster.running().map(Manager::wait_until_ready));
         tokio::time::timeout(TIMEOUT, ready).await.context("the managers are not ready")?;
+        cluster.sign_roster().await?;
         Ok(cluster)
+    }
+
+    #[doc(hidden)]
+    pub async fn sign_roster(&self) -> Result<()> {
+        let (first, deadline) =
+            (self.running().next().context("no manager runs")?, Instant::now() + TIMEOUT);
+        while let Err(error) = Box::pin(first.renew_roster(&self.plan.authority)).await {
+            ensure!(Instant::now() < deadline, "the managers take no roster: {error}");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        for manager in self.running() {
+            manager.node().wait_for_read(ReadLevel::Linearizable, TIMEOUT).await?;
+        }
+        Ok(())
     }
 
     #[doc(hidden)]

@@ -1,10 +1,10 @@
 //! Password changes, logout, and deletion of the account.
 
 use hkdf::Hkdf;
-use peer_messaging::Derived;
+use peer_messaging::{Derived, RecoveryCode};
 use sha2::Sha256;
 use telegraph_proto::identity::{DeleteBody, PasswordBody, SealedKeys, StatementKind};
-use telegraph_proto::rest::{Base64, DeleteRequest, PasswordRequest, Secret};
+use telegraph_proto::rest::{Base64, DeleteRequest, EraseRequest, PasswordRequest, Secret};
 use telegraph_proto::statement::sealed_keys_hash;
 
 use crate::account::password::Password;
@@ -101,9 +101,30 @@ impl Client {
         Ok(())
     }
 
-    /// Deletes the account permanently, with all its data in this profile. The name stays taken.
+    /// Deletes the account, with all its data in this profile. The name stays taken. With a
+    /// [key log](Client::has_key_log), [`Client::recover`] brings name and key back for 30 days.
     /// Fails with [`ClientError::WrongPassword`] without any change.
     pub async fn delete_account(&self, password: &Password) -> Result<(), ClientError> {
+        self.delete(password, None).await
+    }
+
+    /// Works like [`Client::delete_account`], but is final at once. Also fails with
+    /// [`ClientError::WrongRecoveryCode`].
+    pub async fn erase_account(
+        &self,
+        password: &Password,
+        code: &RecoveryCode,
+    ) -> Result<(), ClientError> {
+        let username = self.state().await.account()?.username.clone();
+        self.open_by_code(&username, code).await?;
+        self.delete(password, Some(code)).await
+    }
+
+    async fn delete(
+        &self,
+        password: &Password,
+        code: Option<&RecoveryCode>,
+    ) -> Result<(), ClientError> {
         let account = self.state().await.account()?.clone();
         let vault = self.profile().vault()?;
         let derived = keys_for_vault(vault.as_ref(), password, &account.username).await?;
@@ -114,7 +135,16 @@ impl Client {
             password: Secret(derived.auth.to_string()),
             statement: Base64::statement(&account.sign(StatementKind::Delete, &body)?),
         };
-        match self.managers().delete_account(&request).await {
+        let deleted = match code {
+            Some(code) if self.has_key_log().await? => {
+                let mut erase = EraseRequest::default();
+                (erase.password, erase.statement) = (request.password, request.statement);
+                erase.proof = Secret(code.proof().to_string());
+                self.managers().erase_account(&erase).await
+            }
+            _ => self.managers().delete_account(&request).await,
+        };
+        match deleted {
             Ok(()) => {}
             Err(ManagerError::WrongCredentials(_)) => return Err(ClientError::WrongPassword),
             Err(error) => return Err(error.into()),

@@ -1,11 +1,13 @@
 //! Registration, login, and the account's keys.
 
+mod opening;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use peer_messaging::{AccountKey, Derived, RecoveryCode};
 use telegraph_proto::account::Username;
-use telegraph_proto::rest::{Base64, LoggedIn, LoginRequest, Secret};
+use telegraph_proto::rest::{Base64, LoginRequest, Secret};
 use zeroize::Zeroizing;
 
 use crate::account::password::Password;
@@ -15,7 +17,7 @@ use crate::client::presence::disconnect;
 use crate::client::registration::registration;
 use crate::client::{Client, State};
 use crate::directory::managers::error::ManagerError;
-use crate::directory::person::Person;
+
 use crate::error::ClientError;
 use crate::profile::settings::parse_cluster_id;
 use crate::profile::vault::{Key, Vault, VaultError};
@@ -114,7 +116,7 @@ impl Client {
             port: None,
             address_statement: None,
         };
-        let mut reply = self.managers().login(&request).await;
+        let mut reply = self.managers().login_with_handovers(&request).await;
         let mut renewed = None;
         let mut forms = password.earlier_forms();
         while let Err(ManagerError::WrongCredentials(_)) = &reply
@@ -122,18 +124,16 @@ impl Client {
         {
             let earlier = derive_from(&form, &username).await?;
             request.password = Secret(earlier.auth.to_string());
-            reply = self.managers().login(&request).await;
+            reply = self.managers().login_with_handovers(&request).await;
             renewed.get_or_insert(std::mem::replace(&mut derived, earlier));
         }
         // Earlier versions could no longer log in with a file whose mark was dropped.
         let renewed = renewed.filter(|_| password.bare() == password.expose());
-        let reply = reply?;
+        let (reply, handovers) = reply?;
         let token = reply.token.clone();
         let sequence = reply.account.sequence;
-        let account = match self.profile().vault()? {
-            Some(vault) => self.reopen(&state, cluster_id, &username, &derived, vault, &reply)?,
-            None => self.restore(&state, cluster_id, &username, &derived, &reply)?,
-        };
+        let account =
+            self.open_after_login(&state, cluster_id, &username, &derived, &reply, &handovers)?;
         account.raise_sequence(sequence);
         account.confirm()?;
         account.set_token(self.managers(), Some(token))?;
@@ -262,49 +262,6 @@ impl Client {
         Ok(self.account(state, cluster_id, username, key, data_key, vault))
     }
 
-    /// Opens an existing profile after a login. If the managers accept the password and the vault
-    /// does not, the password was changed on another device. It then opens the account's key from
-    /// the reply, and this key opens the vault.
-    fn reopen(
-        &self,
-        state: &State,
-        cluster_id: [u8; 16],
-        username: &Username,
-        derived: &Derived,
-        mut vault: Vault,
-        reply: &LoggedIn,
-    ) -> Result<Account, ClientError> {
-        // A code that was used must no longer open this profile.
-        vault.sealed_by_recovery_code = reply.account.sealed_by_recovery_code.clone();
-        if vault.open_by_password(&derived.store_key).is_ok() {
-            return self.open_vault(state, cluster_id, username, derived, vault);
-        }
-        let key = own_key(cluster_id, username, derived, reply)?;
-        let data_key = vault.open_by_account(&key.local_key())?;
-        let sealed = reply.account.sealed_by_password.clone();
-        vault.reseal(&derived.store_key, &data_key, sealed)?;
-        Ok(self.account(state, cluster_id, username, key, data_key, vault))
-    }
-
-    /// Creates the vault of a new profile after its first login.
-    fn restore(
-        &self,
-        state: &State,
-        cluster_id: [u8; 16],
-        username: &Username,
-        derived: &Derived,
-        reply: &LoggedIn,
-    ) -> Result<Account, ClientError> {
-        let key = own_key(cluster_id, username, derived, reply)?;
-        let (vault, data_key) = Vault::create(
-            &derived.store_key,
-            &key.local_key(),
-            reply.account.sealed_by_password.clone(),
-            reply.account.sealed_by_recovery_code.clone(),
-        )?;
-        Ok(self.account(state, cluster_id, username, key, data_key, vault))
-    }
-
     fn account(
         &self,
         state: &State,
@@ -325,7 +282,9 @@ impl Client {
         let cluster = self.managers().cluster().await?;
         let found = parse_cluster_id(&cluster.cluster_id)
             .map_err(|e| ManagerError::Malformed(e.to_string()))?;
-        match state.settings.cluster_id {
+        let signed =
+            self.managers().roster().and_then(|it| it.body().cluster_id[..].try_into().ok());
+        match signed.filter(|it| *it != found).or(state.settings.cluster_id) {
             Some(expected) if expected != found => Err(ManagerError::WrongCluster {
                 expected: hex::encode(expected),
                 found: hex::encode(found),
@@ -333,6 +292,7 @@ impl Client {
             .into()),
             _ => {
                 state.settings.cluster_id = Some(found);
+                self.managers().expect_cluster(found);
                 Ok(found)
             }
         }
@@ -363,23 +323,6 @@ pub(super) fn profile_username(
         (None, Some(given)) => Ok(given.clone()),
         (None, None) => Err(ClientError::NoAccount),
     }
-}
-
-/// Opens the account's key from the reply to a login. It must be the key with which the name is
-/// registered.
-fn own_key(
-    cluster_id: [u8; 16],
-    username: &Username,
-    derived: &Derived,
-    reply: &LoggedIn,
-) -> Result<AccountKey, ClientError> {
-    let sealed = &reply.account.sealed_by_password.0;
-    let key = AccountKey::open_by_password(sealed, &derived.seal_key)?;
-    let person = Person::verify(&reply.account.public, &cluster_id)?.expect_name(username)?;
-    if person.account_id != key.account_id() {
-        return Err(ManagerError::Malformed("the key is not the account's".into()).into());
-    }
-    Ok(key)
 }
 
 /// Returns the name of a device for the list of sessions: printable, and not too long.

@@ -16,6 +16,7 @@ use raft_core_discovery::Discovery;
 use telegraph_input::Host;
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
+use telegraph_proto::roster::Roster;
 
 use crate::account::password::Password;
 use crate::client::Client;
@@ -50,18 +51,26 @@ impl Client {
     ) -> Result<Invitation, ClientError> {
         let inviter = self.link().await?;
         let code = code.map(|it| Secret(it.0.trim().into())).filter(|it| !it.0.is_empty());
-        let policy = self.managers().registration_policy().await;
+        let policy = self.managers().describe().await.map(|it| it.registration);
         check_code(code.as_ref(), &policy.unwrap_or_default())?;
         let managers = self.addresses_for_others(addresses).await?;
         let fingerprints = self.managers().fingerprints().into_iter().take(MAX_ENTRIES);
         let fingerprints =
             fingerprints.filter_map(|it| telegraph_input::fingerprint(&it)).collect();
-        Ok(Invitation { inviter, managers, fingerprints, voters: self.managers().voters(), code })
+        let roster_version = self.managers().roster().map_or(0, |it| it.body().version);
+        Ok(Invitation {
+            roster_version,
+            inviter,
+            managers,
+            fingerprints,
+            voters: self.managers().voters(),
+            code,
+        })
     }
 
     /// Works like [`Client::register`], with the code of the link. If no account comes of it, the
     /// profile's files are as before. A used link gives [`ManagerError::Refused`] of the kind
-    /// `invitation-needed`.
+    /// `invitation-needed`, and managers without the link's roster one of the kind `roster-withheld`.
     pub async fn register_by_link(
         &self,
         username: &Username,
@@ -82,7 +91,10 @@ impl Client {
             others.retain(|it| !settings.managers.contains(it));
             settings.managers.extend(others);
         }
-        let outcome = self.register_invited(username, password, invitation.code.clone()).await;
+        let outcome = match self.require_roster(invitation).await {
+            Ok(()) => self.register_invited(username, password, invitation.code.clone()).await,
+            Err(error) => Err(error),
+        };
         if is_new && !Profile::has_account(self.directory()) {
             for (name, content) in before {
                 content.map_or_else(|| profile.remove(name), |it| profile.write(name, &it))?;
@@ -104,10 +116,34 @@ impl Client {
         {
             return Err(ComposeError::Blocked(inviter.username.to_string()).into());
         }
-        if self.managers().user(&inviter.username).await?.account_id != id {
+        self.require_roster(invitation).await?;
+        let needs_confirmation =
+            self.managers().roster().is_some() && !messenger.is_known(&inviter.username);
+        if self.managers().user(&inviter.username).await?.account_id != id
+            || (needs_confirmation
+                && messenger.recheck_key(&inviter.username).await?.to_string() != id)
+        {
             return Err(LinkMismatch(inviter.username.to_string()).into());
         }
         Ok(messenger.add_contact(inviter).await?)
+    }
+
+    /// Fails unless some manager has the link's roster or a newer one, by one of its authorities.
+    async fn require_roster(&self, link: &Invitation) -> Result<(), ClientError> {
+        // An account that has a roster may have outlived the link's authorities.
+        let is_own = Profile::has_account(self.directory()) && self.managers().roster().is_some();
+        let is_enough = |it: &Roster| {
+            it.body().version >= link.roster_version
+                && (is_own
+                    || link.fingerprints.iter().any(|given| hex::encode(given) == it.signer()))
+        };
+        if link.roster_version == 0
+            || Box::pin(self.managers().find_roster(&link.inviter.cluster_id, is_enough)).await?
+        {
+            return Ok(());
+        }
+        let detail = "the managers do not show the roster that the link names".into();
+        Err(ManagerError::Refused { kind: "roster-withheld".into(), detail }.into())
     }
 
     /// Returns the addresses for a link, those first that more people can reach.

@@ -56,6 +56,8 @@ impl Client {
         let manager = self.manager_address(&state.settings).await;
         let Options { hidden, port_mapping, .. } = *self.options();
         let is_mapped = port_mapping && !hidden && advertise.is_none();
+        let keys = self.key_watch(&account, &directory, &messenger)?;
+        state.directory = Some(directory.clone());
         let context = PresenceContext {
             is_hidden: hidden,
             mapper: PortMapper::start(
@@ -69,7 +71,7 @@ impl Client {
             messenger: messenger.clone(),
             events: self.inner.events.clone(),
         };
-        match Box::pin(Presence::start(context, manager, pass)).await {
+        match Box::pin(Presence::start(context, manager, pass, keys)).await {
             Ok(presence) => {
                 let address = presence.address().unwrap_or(messenger.local_addr());
                 state.messenger = Some(messenger);
@@ -100,6 +102,7 @@ impl Client {
             settings: old.settings.clone(),
             account: old.account.take(),
             messenger: None,
+            directory: None,
             presence: None,
         };
         let (profile, managers) = (self.profile().clone(), self.managers().clone());
@@ -162,8 +165,9 @@ impl Client {
             return Ok(messenger.clone());
         }
         let account = state.account()?.clone();
-        let (messenger, ..) =
+        let (messenger, directory, _) =
             self.open_messenger(&account, (Ipv4Addr::LOCALHOST, 0).into()).await?;
+        state.directory = Some(directory);
         state.messenger = Some(messenger.clone());
         Ok(messenger)
     }
@@ -184,6 +188,7 @@ impl Client {
         // Opening may repair a store that was not closed, so it runs off the async threads.
         let store = tokio::task::spawn_blocking(move || Store::open(&path, key)).await;
         let store = store.map_err(|_| ClientError::Stopped)??;
+        let store = store.with_former_keys(&self.former_keys(account)?);
         let Options { accept_all, hidden, read_receipts, typing, .. } = *self.options();
         let mut config = MessengerConfig {
             accept_all,

@@ -21,10 +21,13 @@ const LOG: &str = "telegraph_client::client::recovery";
 /// File of an unfinished recovery: random bytes that lead from the old code to the new one.
 const SALT: &str = "recovery-salt";
 
+/// File of an unfinished change of key: the id of the account that it ends.
+pub(super) const RETIRING: &str = "recovery-retiring";
+
 impl Client {
     /// Sets a new password by the recovery code, ends all sessions, and returns the code that
     /// replaces it. The key stays, so contacts notice nothing, and [`Client::login`] opens the
-    /// messages of every old profile.
+    /// messages of every old profile. This also revives an account for 30 days after its deletion.
     ///
     /// Until [`Client::finish_recovery`], repeating the call in this profile returns the same code,
     /// regardless of where it was interrupted. Fails with [`ClientError::WrongRecoveryCode`], and
@@ -40,12 +43,7 @@ impl Client {
         let (username, cluster_id) =
             (profile_username(&state, username)?, self.cluster_id(&mut state).await?);
         let new = code.successor(&self.recovery_salt()?);
-        let (valid, (key, account)) = match self.open_by_code(&username, code).await {
-            Err(ClientError::WrongRecoveryCode) => {
-                (&new, self.open_by_code(&username, &new).await?)
-            }
-            opened => (code, opened?),
-        };
+        let (valid, key, account) = self.open_by_either(&username, code, &new).await?;
         let derived = derive_keys(password, &username).await?;
         let keys = SealedKeys {
             by_password: key.seal_by_password(&derived.seal_key)?,
@@ -70,16 +68,22 @@ impl Client {
             statement: Base64::statement(&statement),
         };
         self.managers().recover(&request).await?;
+        Ok(self.recovered(&key, &new))
+    }
+
+    pub(super) fn recovered(&self, key: &AccountKey, new: &RecoveryCode) -> Enrolled {
         let recovered = Enrolled { recovery_code: new.to_string().into() };
-        if let Err(error) = self.seal_code(&key, &recovered) {
+        if let Err(error) = self.seal_code(key, &recovered) {
             tracing::debug!(target: LOG, %error, "only the caller has the new code");
         }
-        Ok(recovered)
+        recovered
     }
 
     /// Records that the user has the new code. The old one then leads nowhere.
     pub fn finish_recovery(&self) -> Result<(), ClientError> {
-        Ok([SALT, RECOVERY_CODE].into_iter().try_for_each(|it| self.profile().remove(it))?)
+        Ok([RETIRING, SALT, RECOVERY_CODE]
+            .into_iter()
+            .try_for_each(|it| self.profile().remove(it))?)
     }
 
     /// Keeps a new code, sealed, until [`Client::finish_recovery`].
@@ -102,7 +106,21 @@ impl Client {
         Ok(code.map(|it| String::from_utf8_lossy(&it).into_owned().into()))
     }
 
-    async fn open_by_code(
+    /// Opens the key by the user's code, or by its successor after an interruption.
+    pub(super) async fn open_by_either<'a>(
+        &self,
+        username: &Username,
+        code: &'a RecoveryCode,
+        next: &'a RecoveryCode,
+    ) -> Result<(&'a RecoveryCode, AccountKey, RecoveryKey), ClientError> {
+        let (valid, (key, account)) = match self.open_by_code(username, code).await {
+            Err(ClientError::WrongRecoveryCode) => (next, self.open_by_code(username, next).await?),
+            opened => (code, opened?),
+        };
+        Ok((valid, key, account))
+    }
+
+    pub(super) async fn open_by_code(
         &self,
         username: &Username,
         code: &RecoveryCode,
@@ -119,7 +137,7 @@ impl Client {
         Ok((key.map_err(|_| ClientError::WrongRecoveryCode)?, reply))
     }
 
-    fn recovery_salt(&self) -> Result<[u8; 32], ClientError> {
+    pub(super) fn recovery_salt(&self) -> Result<[u8; 32], ClientError> {
         if let Some(Ok(salt)) = self.profile().read(SALT)?.map(TryInto::try_into) {
             return Ok(salt);
         }

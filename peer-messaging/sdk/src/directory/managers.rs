@@ -7,11 +7,13 @@ mod distance;
 mod endpoint;
 pub mod error;
 mod heartbeat;
+pub(crate) mod keys;
 mod presence;
 #[doc(hidden)]
 pub mod pulse;
 mod race;
 mod requests;
+mod roster;
 mod search;
 
 use std::ops::ControlFlow::{self, Break};
@@ -23,6 +25,7 @@ use reqwest::Method;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use telegraph_proto::rest::{self, Secret};
+use telegraph_proto::roster::Roster;
 use tokio::sync::watch;
 
 use crate::directory::managers::body::Body;
@@ -80,7 +83,13 @@ impl std::fmt::Debug for Inner {
 
 #[derive(Debug)]
 struct State {
+    /// Ends with the roster, if there is one, so that both are saved together.
     trust: Trust,
+    /// Trust with which this client began.
+    first_trust: Trust,
+    roster: Option<Arc<Roster>>,
+    /// Cluster of the profile's account.
+    cluster_id: Option<[u8; 16]>,
     /// Fingerprints of newly trusted authorities that the user has not seen yet.
     new_authorities: Vec<String>,
     tls: rustls::ClientConfig,
@@ -106,6 +115,9 @@ impl ManagerClient {
     ) -> Result<Self, TrustError> {
         let tls = trust.client_config()?;
         let state = Mutex::new(State {
+            roster: trust.roster()?.map(Arc::new),
+            first_trust: trust.clone(),
+            cluster_id: None,
             trust,
             new_authorities: Vec::new(),
             tls,
@@ -128,8 +140,7 @@ impl ManagerClient {
         if let Some(known) = self.state().cluster.clone() {
             return Ok(known);
         }
-        let cluster: rest::Cluster = self.call(Self::read_call(&["cluster"])).await?;
-        self.set_cluster(&cluster);
+        let cluster = self.describe().await?.cluster;
         self.inner.search.remember(self.addresses()).await;
         Ok(cluster)
     }
@@ -137,9 +148,8 @@ impl ManagerClient {
     /// Requests the cluster's description again. Managers that joined since then can replace those
     /// that have left.
     pub async fn refresh_cluster(&self) -> Result<rest::Cluster, ManagerError> {
-        let cluster: rest::Cluster = self.call(Self::read_call(&["cluster"])).await?;
         let before = self.addresses().len();
-        self.set_cluster(&cluster);
+        let cluster = self.describe().await?.cluster;
         if self.addresses().len() > before {
             self.inner.search.remember(self.addresses()).await;
         }
@@ -280,36 +290,6 @@ impl ManagerClient {
     /// Returns the fingerprints of the trusted authorities.
     pub(crate) fn fingerprints(&self) -> Vec<String> {
         self.state().trust.fingerprints()
-    }
-
-    /// Trusts the authorities that a trusted manager names, instead of those so far, if they have
-    /// one in common. All connections are made anew.
-    fn adopt_authorities(&self, pem: &str) {
-        let named = Trust::Authority(pem.as_bytes().to_vec());
-        let mut state = self.state();
-        if pem.is_empty() || state.trust == named || !state.trust.overlaps(pem.as_bytes()) {
-            return;
-        }
-        let Ok(tls) = named.client_config() else { return };
-        let renewed = |known: &Arc<Endpoint>| {
-            Endpoint::new(&known.address, &tls, self.distance()).map(Arc::new)
-        };
-        state.endpoints = state.endpoints.iter().filter_map(renewed).collect();
-        let mut seen = state.trust.fingerprints();
-        seen.retain(|it| !state.new_authorities.contains(it));
-        state.new_authorities = named.fingerprints();
-        state.new_authorities.retain(|it| !seen.contains(it));
-        (state.trust, state.tls) = (named, tls);
-        drop(state);
-        (self.inner.keep_authority)(pem.as_bytes());
-    }
-
-    /// Saves the cluster's description of itself.
-    fn set_cluster(&self, cluster: &rest::Cluster) {
-        self.adopt_authorities(&cluster.authorities);
-        self.state().cluster = Some(cluster.clone());
-        self.expect_voters(cluster.voters);
-        self.add_endpoints(&cluster.managers);
     }
 
     fn add_endpoints(&self, addresses: &[String]) -> bool {

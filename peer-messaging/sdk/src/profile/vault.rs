@@ -120,6 +120,16 @@ impl Vault {
         Ok(())
     }
 
+    /// Lets another key of the account open the vault, in place of the one before.
+    pub(crate) fn rekey(
+        &mut self,
+        account_key: &[u8; 32],
+        data_key: &Key,
+    ) -> Result<(), VaultError> {
+        self.data_key_by_account = seal(account_key, "data-key/account", data_key.as_slice())?;
+        Ok(())
+    }
+
     /// Returns the session's token, if there is a session.
     pub(crate) fn token(&self, data_key: &Key) -> Result<Option<Secret>, VaultError> {
         let Some(sealed) = &self.token else { return Ok(None) };

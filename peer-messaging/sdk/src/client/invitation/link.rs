@@ -40,6 +40,8 @@ pub struct Invitation {
     /// Number of managers. One of them can have several of the addresses.
     pub(super) voters: u32,
     pub(super) code: Option<Secret>,
+    /// Least version of the roster; 0 if the inviter has none.
+    pub(super) roster_version: u64,
 }
 
 /// Error of a text without a whole invitation link.
@@ -65,6 +67,8 @@ struct Fields {
     voters: u32,
     #[prost(string, optional, tag = "7")]
     code: Option<String>,
+    #[prost(uint64, tag = "8")]
+    roster_version: u64,
 }
 
 impl Invitation {
@@ -92,8 +96,16 @@ impl Invitation {
     }
 
     fn check(fields: Fields) -> Option<Self> {
-        let Fields { username, public_key, cluster_id, managers, fingerprints, voters, code } =
-            fields;
+        let Fields {
+            username,
+            public_key,
+            cluster_id,
+            managers,
+            fingerprints,
+            voters,
+            code,
+            roster_version,
+        } = fields;
         let counts = [managers.len(), fingerprints.len()];
         let is_sound = counts.iter().all(|it| (1..=MAX_ENTRIES).contains(it))
             && managers.iter().all(|it| is_address(it))
@@ -105,7 +117,14 @@ impl Invitation {
         };
         let fingerprints =
             fingerprints.into_iter().map(|it| it.try_into().ok()).collect::<Option<_>>()?;
-        is_sound.then_some(Self { inviter, managers, fingerprints, voters, code: code.map(Secret) })
+        is_sound.then_some(Self {
+            inviter,
+            managers,
+            fingerprints,
+            voters,
+            code: code.map(Secret),
+            roster_version,
+        })
     }
 
     fn fields(&self) -> Fields {
@@ -116,6 +135,7 @@ impl Invitation {
             managers: self.managers.clone(),
             fingerprints: self.fingerprints.iter().map(Vec::from).collect(),
             voters: self.voters,
+            roster_version: self.roster_version,
             code: self.code.clone().map(|it| it.0),
         }
     }
@@ -179,6 +199,7 @@ mod tests {
     fn invitation() -> Invitation {
         let key = ed25519_dalek::SigningKey::from_bytes(&[0; 32]).verifying_key();
         Invitation {
+            roster_version: 0,
             inviter: ContactLink {
                 username: "alice".parse().unwrap(),
                 public_key: PublicKey::from_slice(key.as_bytes()).unwrap(),

@@ -20,27 +20,30 @@ impl ManagerClient {
         Ok(())
     }
 
-    /// `GET /cluster`. Returns `open`, `invite` or `closed`; nothing from an older manager.
-    pub(crate) async fn registration_policy(&self) -> Result<String, ManagerError> {
-        #[derive(serde::Deserialize)]
-        struct Described {
-            #[serde(flatten)]
-            cluster: rest::Cluster,
-            #[serde(default)]
-            registration: String,
-        }
-        let described: Described = self.call(Self::read_call(&["cluster"])).await?;
-        self.set_cluster(&described.cluster);
-        Ok(described.registration)
-    }
-
     /// `POST /login`.
     pub async fn login(&self, body: &rest::LoginRequest) -> Result<rest::LoggedIn, ManagerError> {
+        Ok(self.login_with_handovers(body).await?.0)
+    }
+
+    /// `POST /login`. Also returns the encoded handovers that lead to the account.
+    pub(crate) async fn login_with_handovers(
+        &self,
+        body: &rest::LoginRequest,
+    ) -> Result<(rest::LoggedIn, Vec<u8>), ManagerError> {
+        #[derive(serde::Deserialize)]
+        struct Admitted {
+            #[serde(flatten)]
+            logged_in: rest::LoggedIn,
+            #[serde(default)]
+            handovers: rest::Base64,
+        }
         let mut key = [0; 16];
         let filled = getrandom::fill(&mut key);
         filled.map_err(|error| ManagerError::Unavailable(error.to_string()))?;
         let key = Some(hex::encode(key));
-        self.call(Call { key, is_final: true, ..Self::write_call("login", body)? }).await
+        let reply: Admitted =
+            self.call(Call { key, is_final: true, ..Self::write_call("login", body)? }).await?;
+        Ok((reply.logged_in, reply.handovers.0))
     }
 
     /// `POST /logout`. A session that is already over is a success.

@@ -1,0 +1,128 @@
+//! The key log: its beginning, which ends the way back to older programs, and its pages.
+
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use identity_store::{KeyLogPage, TrustCommand};
+use raft_core::membership::{MemberRecord, Role};
+use telegraph_proto::key_log::{Checkpoint, PAGE};
+use tokio::time::sleep;
+
+use crate::api::Api;
+use crate::api::error::ApiError;
+use crate::limits::limiter::LoginLimit;
+
+const LOG: &str = "telegraph_manager::api::key_log";
+
+/// Large pages for one network: 8 MiB at once, and then 2 MiB a second.
+pub(crate) const PAGE_LIMIT: LoginLimit =
+    LoginLimit { burst: 64, refill: Duration::from_micros(62_500) };
+
+/// Number of entries up to which a page costs no more than any other reply.
+const SMALL_PAGE: u64 = 256;
+
+/// Time for managers that have just started to record their versions and keys.
+const RECORD_TIME: Duration = Duration::from_secs(3);
+
+impl Api {
+    /// Returns `true` if the rules of version 5 hold.
+    pub(crate) fn has_key_log(&self) -> Result<bool, ApiError> {
+        Ok(self.reader.key_log(0, 0)?.is_some())
+    }
+
+    /// Returns `true` if the key log has all accounts.
+    pub(crate) fn is_upgraded(&self) -> Result<bool, ApiError> {
+        Ok(self.reader.key_log(0, 0)?.is_some_and(|it| it.is_filled))
+    }
+
+    /// Returns `true` if there never was an account.
+    pub(crate) fn is_new(&self) -> Result<bool, ApiError> {
+        Ok(self.reader.usernames(None, 1)?.is_empty())
+    }
+
+    /// Begins the key log and fills it. Refuses while any member is not known to read it.
+    pub(crate) async fn finish_upgrade(&self) -> Result<(), ApiError> {
+        self.barrier().await?;
+        if !self.has_key_log()? {
+            let old = self.members_lacking(|it| it.readable_version >= TrustCommand::VERSION).await;
+            if !old.is_empty() {
+                let why =
+                    format!("not known to run this version: {old}. Update or remove them first");
+                return Err(ApiError::Malformed(why));
+            }
+        }
+        while !self.is_upgraded()? {
+            self.propose_trust(&TrustCommand::FillKeyLog).await?;
+            self.barrier().await?;
+        }
+        Ok(())
+    }
+
+    /// Finishes the upgrade of a cluster without accounts, unless it has older members.
+    pub(super) async fn finish_if_new(&self) -> Result<(), ApiError> {
+        let is_old = |it: &MemberRecord| (1..TrustCommand::VERSION).contains(&it.readable_version);
+        if self.has_key_log()? || !self.is_new()? || self.node.members().iter().any(is_old) {
+            return Ok(());
+        }
+        // A manager that is catching up has no accounts either.
+        self.barrier().await?;
+        if !self.is_new()? {
+            return Ok(());
+        }
+        match self.finish_upgrade().await {
+            Err(ApiError::Malformed(_) | ApiError::Updating) => Ok(()),
+            Err(ApiError::OutcomeUnknown) => Err(ApiError::NoLeader),
+            done => done,
+        }
+    }
+
+    /// As leader, completes a filling that was interrupted. Returns once the log is filled.
+    pub(crate) async fn resume_filling(&self) {
+        while !self.is_upgraded().unwrap_or(false) {
+            sleep(RECORD_TIME).await;
+            if self.node.status().role == Role::Leader
+                && self.reader.key_log(0, 0).is_ok_and(|log| log.is_some_and(|it| !it.is_filled))
+                && let Err(error) = self.finish_upgrade().await
+            {
+                tracing::debug!(target: LOG, %error, "the key log is not filled yet");
+            }
+        }
+    }
+
+    /// Names the members that still lack something after a short wait.
+    pub(super) async fn members_lacking(&self, has: impl Fn(&MemberRecord) -> bool) -> String {
+        let end = Instant::now() + RECORD_TIME;
+        while Instant::now() < end && !self.node.members().iter().all(&has) {
+            sleep(Duration::from_millis(20)).await;
+        }
+        Vec::from_iter(self.node.members().iter().filter(|it| !has(it)).map(name)).join(", ")
+    }
+
+    /// Returns the entries from an index on.
+    pub(crate) fn key_page(&self, index: u64, from: IpAddr) -> Result<KeyLogPage, ApiError> {
+        let read = |limit| self.reader.key_log(index, limit)?.ok_or(ApiError::Unfinished);
+        let caller = self.caller_limits.caller(from);
+        if caller.is_limited && read(0)?.size.saturating_sub(index) > SMALL_PAGE {
+            let taken = self.key_pages.take(&caller.network, Instant::now());
+            taken.map_err(|wait| ApiError::TooManyAttempts { wait })?;
+        }
+        read(PAGE)
+    }
+
+    /// Returns this manager's newest checkpoint. Needs no leader.
+    pub(crate) async fn checkpoint(&self) -> Result<Checkpoint, ApiError> {
+        let size = self.reader.key_log(0, 0)?.ok_or(ApiError::Unfinished)?.size;
+        let standing = self.notary.standing_at(size).await;
+        standing.checkpoint.ok_or(match standing.has_diverged {
+            true => ApiError::Forbidden("the key log contradicts what this manager has signed"),
+            false => ApiError::Overloaded,
+        })
+    }
+}
+
+pub(super) fn name(record: &MemberRecord) -> String {
+    match record.member.name.as_str() {
+        "" => record.member.id.to_string(),
+        name => name.into(),
+    }
+}

@@ -1,0 +1,46 @@
+//! The key log and the roster of a running manager.
+
+use telegraph_proto::identity::RosterBody;
+use telegraph_proto::roster::Roster;
+use tokio_util::sync::CancellationToken;
+
+use crate::certs::Authority;
+use crate::edge::state::Edge;
+use crate::server::Manager;
+use crate::server::tasks::Tasks;
+use crate::storage::data_dir::KEY_LOG_HEAD;
+
+impl Manager {
+    /// Begins the key log, and waits until it has all accounts. Older programs cannot run
+    /// afterwards. Fails while a member runs one, and without a leader.
+    pub async fn finish_upgrade(&self) -> anyhow::Result<()> {
+        Ok(self.edge.api.finish_upgrade().await?)
+    }
+
+    /// Returns the voters' keys as this manager knows them, for [`Authority::sign_roster`].
+    pub async fn draft_roster(&self) -> anyhow::Result<RosterBody> {
+        Ok(self.edge.api.draft_roster().await?)
+    }
+
+    /// Gives all managers a roster. Fails unless it is newer, of this cluster and of a trusted
+    /// authority; and before [`Manager::finish_upgrade`], if there are accounts.
+    pub async fn set_roster(&self, roster: &Roster) -> anyhow::Result<()> {
+        Ok(self.edge.api.set_roster(roster).await?)
+    }
+
+    /// Drafts, signs and sets a roster.
+    pub async fn renew_roster(&self, authority: &Authority) -> anyhow::Result<Roster> {
+        let roster = authority.sign_roster(self.draft_roster().await?)?;
+        self.set_roster(&roster).await.map(|()| roster)
+    }
+}
+
+pub(super) fn start(edge: &Edge, tasks: &Tasks, stop: &CancellationToken) {
+    let (edge, stop) = (edge.clone(), stop.clone());
+    tasks.spawn_fallible("the key log", async move {
+        let (api, path) = (&edge.api, edge.data_dir.join(KEY_LOG_HEAD));
+        let signing = api.notary.run(api.node.clone(), api.reader.clone(), path, stop.clone());
+        let filling = async { Ok(stop.run_until_cancelled(api.resume_filling()).await) };
+        tokio::try_join!(Box::pin(signing), Box::pin(filling)).map(drop)
+    });
+}

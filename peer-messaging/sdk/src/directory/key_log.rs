@@ -1,0 +1,249 @@
+//! This client's copy of the key log: read from any manager, and believed as far as the managers
+//! on the roster have signed it. All methods are cancel safe.
+
+pub(super) mod chain;
+mod files;
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+
+use prost::Message as _;
+use telegraph_proto::account::Username;
+use telegraph_proto::identity::Testimony;
+use telegraph_proto::key_log::{Checkpoint, Entry, Head, MAX_ENTRIES};
+use telegraph_proto::rest::KeyCheckpoint;
+use telegraph_proto::roster::{MAX_BYTES, MAX_MANAGERS, Roster};
+use tokio::time::timeout;
+
+use crate::directory::key_log::chain::Chain;
+use crate::directory::managers::ManagerClient;
+use crate::directory::managers::keys::Source;
+use crate::event::keys::{KeyStatus, KeyWarning};
+use crate::event::{ClientEvent, EventSender};
+use crate::profile::Profile;
+
+/// Time for which one manager's entries are read before another gets its turn.
+pub(super) const READING_TIME: Duration = Duration::from_secs(60);
+
+/// Copy of the log, and the warnings that came of it. Lock order: `copy`, `warnings`.
+pub(crate) struct KeyLog {
+    managers: ManagerClient,
+    cluster_id: [u8; 16],
+    events: EventSender,
+    profile: Weak<Profile>,
+    /// `None` before its first use.
+    copy: Mutex<Option<Held>>,
+    /// Entries from an index on that no checkpoint covers yet. Locked while they are read.
+    unsigned: tokio::sync::Mutex<(u64, Vec<Entry>)>,
+    warnings: Mutex<BTreeSet<KeyWarning>>,
+}
+
+struct Held {
+    chain: Chain,
+    roster_version: u64,
+    /// Number of entries in the file.
+    written: u64,
+    /// Summary of what was last saved.
+    saved: [u64; 5],
+}
+
+impl KeyLog {
+    pub(super) fn new(
+        managers: ManagerClient,
+        cluster_id: [u8; 16],
+        events: EventSender,
+        profile: Weak<Profile>,
+    ) -> Self {
+        let (copy, unsigned, warnings) = Default::default();
+        Self { managers, cluster_id, events, profile, copy, unsigned, warnings }
+    }
+
+    /// Runs `work` on the chain, and saves what it has changed. Returns `None` without a roster.
+    pub(super) fn with<T>(&self, work: impl FnOnce(&mut Chain, &Roster) -> T) -> Option<T> {
+        let mut copy = self.copy.lock().unwrap_or_else(PoisonError::into_inner);
+        let roster = self.managers.roster().filter(|it| it.body().cluster_id == self.cluster_id)?;
+        let held = copy.get_or_insert_with(|| {
+            let loaded = self.profile.upgrade().and_then(|it| files::load(&it));
+            let (chain, roster_version) = loaded.unwrap_or_default();
+            Held {
+                written: chain.size(),
+                saved: summary(&chain, &roster, roster_version),
+                roster_version,
+                chain,
+            }
+        });
+        if held.roster_version != roster.body().version {
+            self.change_roster(held, &roster);
+        }
+        let result = work(&mut held.chain, &roster);
+        let now = summary(&held.chain, &roster, held.roster_version);
+        if now != held.saved
+            && let Some(profile) = self.profile.upgrade()
+        {
+            held.saved = now;
+            match files::save(&profile, &held.chain, &roster, held.written) {
+                Ok(()) => held.written = held.chain.size(),
+                Err(error) => tracing::debug!(%error, "the key log was not saved"),
+            }
+        }
+        if let Some((_, witness)) = &held.chain.contradiction {
+            self.warn(KeyWarning::Split(witness.clone()), true);
+        }
+        Some(result)
+    }
+
+    fn change_roster(&self, held: &mut Held, roster: &Roster) {
+        let is_restored = held.chain.signed().any(|it| roster.body().instance_id != it.instance_id);
+        // The authority has settled the matter, and our copy may be the false one.
+        if held.chain.contradiction.is_some() && held.roster_version < roster.body().version {
+            held.chain = Chain::default();
+            self.warnings().retain(|it| !matches!(it, KeyWarning::Split(_)));
+        }
+        held.chain.restrict_to(roster);
+        held.written = held.written.min(held.chain.size());
+        held.roster_version = roster.body().version;
+        self.warn(KeyWarning::Restarted, is_restored);
+    }
+
+    /// Reads the managers' checkpoints until a majority has answered and `is_enough` holds, or none
+    /// is left. Returns whether a majority has answered.
+    pub(super) async fn ask_majority(&self, is_enough: impl Fn(&Chain, &Roster) -> bool) -> bool {
+        let (mut answers, mut signers) =
+            (self.managers.get_each(&["keys", "checkpoint"]), BTreeSet::new());
+        let mut has_majority = false;
+        while let Some((source, answer)) = answers.next().await {
+            signers.extend(self.read_up_to(&source, &answer).await);
+            has_majority = self.managers.roster().is_some_and(|it| signers.len() >= it.majority());
+            if has_majority && self.with(|chain, roster| is_enough(chain, roster)) == Some(true) {
+                break;
+            }
+        }
+        has_majority
+    }
+
+    /// Takes one manager's answer, with the entries up to it. Returns its signer, if that counts.
+    pub(super) async fn read_up_to(
+        &self,
+        source: &Source,
+        answer: &KeyCheckpoint,
+    ) -> Option<[u8; 32]> {
+        self.managers.offer_roster(&answer.roster.0, &self.cluster_id);
+        let signed = Checkpoint::verify(&answer.checkpoint.0)?;
+        let is_ahead = self.with_covered(&signed, |chain| chain.size() < signed.head.size)?;
+        self.warn(KeyWarning::TooLarge, signed.head.size > MAX_ENTRIES);
+        if is_ahead && signed.head.size <= MAX_ENTRIES {
+            let mut unsigned = self.unsigned.lock().await;
+            let _ =
+                timeout(READING_TIME, Box::pin(self.download(source, signed, &mut unsigned))).await;
+        }
+        self.with_covered(&signed, |chain| chain.compare(signed, None))?.then_some(signed.signer)
+    }
+
+    async fn download(
+        &self,
+        source: &Source,
+        to: Checkpoint,
+        unsigned: &mut (u64, Vec<Entry>),
+    ) -> Option<()> {
+        let start = self.with(|chain, _| chain.size()).filter(|it| *it < to.head.size)?;
+        if unsigned.0 != start {
+            *unsigned = (start, Vec::new());
+        }
+        self.fill(source, start..to.head.size, &mut unsigned.1).await?;
+        let mut entries = std::mem::take(&mut unsigned.1);
+        if self.with_covered(&to, |chain| chain.extend(&entries, to))? {
+            return Some(());
+        }
+        // Either the entries are false, or that manager has another past. Only all of it shows.
+        entries.clear();
+        self.fill(source, 0..to.head.size, &mut entries).await?;
+        (Head::default().after(&entries) == to.head).then_some(())?;
+        self.with_covered(&to, |chain| match entries.strip_prefix(chain.entries()) {
+            Some(rest) => _ = chain.extend(rest, to),
+            None => _ = chain.contradiction.get_or_insert((to, None)),
+        })
+    }
+
+    /// Completes `entries`, which begin at the start of `range`.
+    async fn fill(
+        &self,
+        source: &Source,
+        range: std::ops::Range<u64>,
+        entries: &mut Vec<Entry>,
+    ) -> Option<()> {
+        let count = (range.end - range.start) as usize;
+        while entries.len() < count {
+            entries
+                .extend(self.managers.key_page(source, range.start + entries.len() as u64).await?);
+        }
+        entries.truncate(count);
+        Some(())
+    }
+
+    fn with_covered<T>(
+        &self,
+        signed: &Checkpoint,
+        work: impl FnOnce(&mut Chain) -> T,
+    ) -> Option<T> {
+        self.with(|chain, roster| roster.covers(signed).then(|| work(chain)))?
+    }
+
+    /// Returns an encoded `Testimony`; nothing without a roster.
+    pub(super) fn testimony(&self) -> Vec<u8> {
+        self.with(|chain, roster| files::testimony(chain, roster).encode_to_vec())
+            .unwrap_or_default()
+    }
+
+    /// Compares a contact's testimony with this copy. What is not signed is ignored.
+    pub(super) fn hear(&self, from: &Username, encoded: &[u8]) {
+        let heard = Some(encoded).filter(|it| it.len() <= 2 * MAX_BYTES).map(Testimony::decode);
+        let Some(Ok(heard)) = heard else { return };
+        self.managers.offer_roster(&heard.roster, &self.cluster_id);
+        self.with(|chain, roster| {
+            let all =
+                heard.checkpoints.iter().take(MAX_MANAGERS).filter_map(|it| Checkpoint::verify(it));
+            for signed in all.filter(|it| roster.covers(it)) {
+                chain.compare(signed, Some(from.clone()));
+            }
+        });
+    }
+
+    /// Records whether a warning holds, and reports it if that is new.
+    pub(super) fn warn(&self, warning: KeyWarning, holds: bool) {
+        if !holds {
+            self.warnings().remove(&warning);
+        } else if self.warnings().insert(warning.clone()) {
+            self.events.send(ClientEvent::KeyWarning(warning));
+        }
+    }
+
+    pub(crate) fn status(&self) -> KeyStatus {
+        let known = self.with(|chain, roster| KeyStatus {
+            roster_version: Some(roster.body().version),
+            is_strict: roster.body().is_strict,
+            confirmed: chain.confirmed(roster),
+            warnings: Vec::new(),
+        });
+        KeyStatus {
+            warnings: self.warnings().iter().cloned().collect(),
+            ..known.unwrap_or_default()
+        }
+    }
+
+    fn warnings(&self) -> MutexGuard<'_, BTreeSet<KeyWarning>> {
+        self.warnings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl std::fmt::Debug for KeyLog {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("KeyLog").finish_non_exhaustive()
+    }
+}
+
+/// Returns the facts whose change is worth a sync. Of the time, that is the hour.
+fn summary(chain: &Chain, roster: &Roster, version: u64) -> [u64; 5] {
+    let hour = chain.signed_unix_ms(roster) / 3_600_000;
+    [version, chain.size(), chain.confirmed(roster), hour, chain.contradiction.is_some().into()]
+}

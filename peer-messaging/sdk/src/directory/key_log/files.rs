@@ -1,0 +1,93 @@
+//! The key log in a profile.
+//!
+//! | file | content |
+//! |---|---|
+//! | `key-log` | the entries; not synced, because the checkpoints reveal any damage |
+//! | `key-log.signed` | [`Saved`] |
+//! | `key-log.evidence` | a `Testimony` of the last contradiction; its last checkpoint is the odd one |
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, Read as _};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+
+use prost::Message as _;
+use telegraph_proto::identity::Testimony;
+use telegraph_proto::key_log::{Checkpoint, Entry, MAX_ENTRIES};
+use telegraph_proto::roster::Roster;
+
+use crate::directory::key_log::chain::Chain;
+use crate::profile::{KEY_EVIDENCE, KEY_LOG, KEY_SIGNATURES, Profile};
+
+const ENTRY_BYTES: u64 = size_of::<Entry>() as u64;
+
+#[derive(prost::Message)]
+struct Saved {
+    #[prost(uint64, tag = "1")]
+    roster_version: u64,
+    /// Number of entries.
+    #[prost(uint64, tag = "2")]
+    size: u64,
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    checkpoints: Vec<Vec<u8>>,
+    #[prost(bytes = "vec", tag = "4")]
+    contradiction: Vec<u8>,
+    /// Contact who has passed that on.
+    #[prost(string, tag = "5")]
+    witness: String,
+}
+
+/// Returns the chain, and the version of its roster. Entries that are lost are read again, and
+/// must then agree with the saved checkpoints.
+pub(super) fn load(profile: &Profile) -> Option<(Chain, u64)> {
+    let saved = Saved::decode(&profile.read(KEY_SIGNATURES).ok()??[..]).ok()?;
+    let checkpoints =
+        Vec::from_iter(saved.checkpoints.iter().filter_map(|it| Checkpoint::verify(it)));
+    let (mut chain, mut bytes) = (Chain::default(), Vec::new());
+    if let Some(last) = checkpoints.iter().find(|it| it.head.size == saved.size)
+        && let Ok(file) = File::open(profile.directory().join(KEY_LOG))
+        && file.take(saved.size.min(MAX_ENTRIES) * ENTRY_BYTES).read_to_end(&mut bytes).is_ok()
+    {
+        chain.extend(bytes.as_chunks().0, *last);
+    }
+    chain.contradiction =
+        Checkpoint::verify(&saved.contradiction).map(|it| (it, saved.witness.parse().ok()));
+    for checkpoint in checkpoints {
+        chain.compare(checkpoint, None);
+    }
+    Some((chain, saved.roster_version))
+}
+
+/// Saves a chain, of which the file has the first `written` entries.
+pub(super) fn save(
+    profile: &Profile,
+    chain: &Chain,
+    roster: &Roster,
+    written: u64,
+) -> io::Result<()> {
+    let mut saved = Saved {
+        roster_version: roster.body().version,
+        size: chain.size(),
+        checkpoints: chain.signed().chain(chain.ahead()).map(Checkpoint::encode).collect(),
+        ..Saved::default()
+    };
+    if let Some((odd, witness)) = &chain.contradiction {
+        saved.contradiction = odd.encode();
+        saved.witness = witness.as_ref().map(ToString::to_string).unwrap_or_default();
+        let mut evidence = testimony(chain, roster);
+        evidence.checkpoints.push(odd.encode());
+        profile.write(KEY_EVIDENCE, &evidence.encode_to_vec()).map_err(io::Error::other)?;
+    }
+    let path = profile.directory().join(KEY_LOG);
+    let file =
+        OpenOptions::new().create(true).write(true).truncate(false).mode(0o600).open(path)?;
+    file.write_all_at(chain.entries()[written as usize..].as_flattened(), written * ENTRY_BYTES)?;
+    file.set_len(chain.size() * ENTRY_BYTES)?;
+    profile.write(KEY_SIGNATURES, &saved.encode_to_vec()).map_err(io::Error::other)
+}
+
+pub(super) fn testimony(chain: &Chain, roster: &Roster) -> Testimony {
+    Testimony {
+        roster: roster.as_bytes().into(),
+        checkpoints: chain.signed().map(Checkpoint::encode).collect(),
+    }
+}

@@ -1,0 +1,169 @@
+//! Watches the key log for our own name and for all pinned ones. The whole log is read, so no
+//! question reveals a contact until its key has changed.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use peer_messaging::{Messenger, MessengerError, PinnedKey};
+use telegraph_proto::account::{AccountId, Username};
+use telegraph_proto::key_log::{Checkpoint, Entry, Tag, key_tag, name_tag, tags};
+use telegraph_proto::roster::Roster;
+use tokio::time::{sleep, timeout};
+
+use crate::account::unix_ms;
+use crate::directory::ManagerDirectory;
+use crate::directory::confirmation::STALE_MS;
+use crate::directory::key_log::READING_TIME;
+use crate::directory::key_log::chain::Chain;
+use crate::directory::managers::keys::Source;
+use crate::event::keys::KeyWarning;
+use crate::profile::KEY_CURSOR;
+
+/// Time between two readings. The managers take turns, so that none can hide an entry for long.
+const INTERVAL: Duration = Duration::from_secs(300);
+
+/// Shortest such time, however many strangers call.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// Watcher for one messenger.
+#[derive(Debug)]
+pub(crate) struct KeyWatch {
+    directory: ManagerDirectory,
+    messenger: Messenger,
+    username: Username,
+    /// Present and former accounts of our user.
+    own: Vec<AccountId>,
+    turn: usize,
+}
+
+/// Pins by the tags of their names.
+type Pins = HashMap<Tag, Vec<PinnedKey>>;
+
+impl KeyWatch {
+    pub(crate) fn new(
+        directory: ManagerDirectory,
+        messenger: Messenger,
+        username: Username,
+        own: Vec<AccountId>,
+    ) -> Self {
+        Self { directory, messenger, username, own, turn: 0 }
+    }
+
+    /// Reads at intervals and when a stranger calls, and soon again after a failure. Never ends.
+    pub(crate) async fn run(mut self, mut is_read: bool) {
+        let mut pause = PAUSE;
+        loop {
+            pause = if is_read { PAUSE } else { INTERVAL.min(pause * 2) };
+            sleep(PAUSE).await;
+            let rest = if is_read { INTERVAL } else { pause } - PAUSE;
+            let _ = timeout(rest, self.directory.strangers.notified()).await;
+            is_read = Box::pin(self.read(false)).await;
+        }
+    }
+
+    /// Reads the new entries, and acts on them. Returns `false` if that should be repeated soon.
+    pub(crate) async fn read(&mut self, asks_majority: bool) -> bool {
+        self.turn += 1;
+        let (managers, keys) = (&self.directory.managers, &self.directory.keys);
+        let answer = managers.checkpoint(self.turn - 1).await;
+        if let Some((source, answer)) = &answer {
+            keys.read_up_to(source, answer).await;
+        }
+        let mut pins = Pins::from([(self.tag(&self.username), Vec::new())]);
+        for pin in self.messenger.pinned_keys().await.unwrap_or_default() {
+            pins.entry(self.tag(&pin.username)).or_default().push(pin);
+        }
+        if managers.roster().is_some() {
+            return Box::pin(self.review(&pins, asks_majority)).await == Some(true)
+                && answer.is_some();
+        }
+        let Some((source, answer)) = answer else { return false };
+        let Some(end) = Checkpoint::verify(&answer.checkpoint.0) else { return false };
+        matches!(
+            timeout(READING_TIME, Box::pin(self.skim(&source, end, &pins))).await,
+            Ok(Some(()))
+        )
+    }
+
+    /// Holds the newest confirmed key of each name against its pin.
+    async fn review(&self, pins: &Pins, asks_majority: bool) -> Option<bool> {
+        let keys = &self.directory.keys;
+        let age_ms =
+            |chain: &Chain, roster: &Roster| unix_ms().saturating_sub(chain.signed_unix_ms(roster));
+        let is_settled = |chain: &Chain, roster: &Roster| {
+            let open = &chain.entries()[chain.confirmed(roster) as usize..];
+            !open.iter().any(|it| pins.contains_key(&tags(it).0))
+        };
+        let is_current = keys.with(|chain, roster| {
+            is_settled(chain, roster) && age_ms(chain, roster) < STALE_MS / 2
+        })?;
+        if (asks_majority || !is_current) && self.directory.managers.cluster().await.is_ok() {
+            keys.ask_majority(is_settled).await;
+        }
+        let (newest, mut is_done) = keys.with(|chain, roster| {
+            // A roster's version is the second of its signature.
+            let roster_age_ms =
+                unix_ms().saturating_sub(roster.body().version.saturating_mul(1000));
+            keys.warn(KeyWarning::Stale, age_ms(chain, roster).min(roster_age_ms) >= STALE_MS);
+            (
+                newest(&chain.entries()[..chain.confirmed(roster) as usize], pins),
+                is_settled(chain, roster),
+            )
+        })?;
+        let own = newest.get(&self.tag(&self.username));
+        keys.warn(KeyWarning::OwnName, own.is_some_and(|key| !self.is_own(key)));
+        for (name, key) in &newest {
+            let Some(first) = pins[name].first() else { continue };
+            let same = pins[name].iter().find(|it| key_tag(&it.account_id) == *key);
+            let mut is_explained = same.is_some();
+            if same.is_none_or(|it| it.is_unconfirmed && !it.is_retired) {
+                let found = self.messenger.recheck_key(&first.username).await;
+                is_explained |= found.is_ok_and(|it| key_tag(&it) == *key);
+            }
+            is_done &= is_explained;
+            keys.warn(KeyWarning::Unexplained(first.username.clone()), !is_explained);
+        }
+        Some(is_done)
+    }
+
+    /// Without a roster, entries prove nothing and are not kept. They only prompt a lookup.
+    async fn skim(&self, source: &Source, end: Checkpoint, pins: &Pins) -> Option<()> {
+        let directory = &self.directory;
+        let saved =
+            directory.profile.upgrade()?.read(KEY_CURSOR).ok().flatten().unwrap_or_default();
+        let saved = saved.strip_prefix(&end.instance_id).and_then(|it| it.try_into().ok());
+        let mut cursor =
+            saved.map(u64::from_be_bytes).filter(|it| *it <= end.head.size).unwrap_or(0);
+        let mut asked = HashSet::new();
+        while cursor < end.head.size {
+            let page = directory.managers.key_page(source, cursor).await?;
+            for (name, key) in newest(&page, pins) {
+                if let Some(pin) = pins[&name].first()
+                    && pins[&name].iter().all(|it| key_tag(&it.account_id) != key)
+                    && asked.insert(name)
+                    && let Err(MessengerError::DirectoryUnavailable(_)) =
+                        self.messenger.recheck_key(&pin.username).await
+                {
+                    return None;
+                }
+            }
+            cursor = end.head.size.min(cursor + page.len() as u64);
+            let saved = [&end.instance_id[..], &cursor.to_be_bytes()].concat();
+            directory.profile.upgrade()?.write(KEY_CURSOR, &saved).ok()?;
+        }
+        Some(())
+    }
+
+    fn is_own(&self, key: &Tag) -> bool {
+        self.own.iter().any(|it| key_tag(it) == *key)
+    }
+
+    fn tag(&self, username: &Username) -> Tag {
+        name_tag(&self.directory.cluster_id, username)
+    }
+}
+
+/// Returns the last key of each pinned name among the entries.
+fn newest(entries: &[Entry], pins: &Pins) -> HashMap<Tag, Tag> {
+    entries.iter().map(tags).filter(|(name, _)| pins.contains_key(name)).collect()
+}
