@@ -6,6 +6,7 @@ mod departure;
 pub(crate) mod error;
 mod followers;
 mod formation;
+mod key_log;
 mod relays;
 mod start;
 pub(crate) mod tasks;
@@ -29,8 +30,9 @@ use tonic_health::server::HealthReporter;
 
 use crate::admin::service::AdminHandle;
 use crate::admin::socket;
+use crate::api::Api;
 use crate::api::group_commit::GroupCommit;
-use crate::api::{Api, key_log};
+use crate::api::key_log::PAGE_LIMIT;
 use crate::certs::tls;
 use crate::clock::LogTimeEstimate;
 use crate::config::{ConfigError, ManagerConfig};
@@ -135,7 +137,7 @@ impl Manager {
             by_name: Limiter::new(config.login_limit),
             by_address: Limiter::new(config.network_limit.half()),
             by_network: Limiter::new(config.network_limit),
-            key_pages: Limiter::new(key_log::PAGE_LIMIT),
+            key_pages: Limiter::new(PAGE_LIMIT),
             notary: Default::default(),
             registration: config.registration,
             relays: watch::Sender::new(None),
@@ -176,7 +178,7 @@ impl Manager {
         );
         let edge = Edge::new(api, config, tracker, discovery_addr, &openapi::document());
         start_administration(config, &edge, admin, &tasks, &stop);
-        trust::start(&edge, &tasks, &stop);
+        key_log::start(&edge, &tasks, &stop);
         let https = HttpsListener::new(edge.clone(), edge::router(edge.clone()), tls);
         let runtime = client_threads.handle.enter();
         tasks.spawn("the door for clients", https.clone().run(clients, Purpose::Clients));

@@ -5,13 +5,13 @@ pub mod session;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use peer_messaging::AccountKey;
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
 use telegraph_proto::rest::{self, Base64, Secret};
 
+pub use crate::directory::clock::unix_ms;
 use crate::directory::managers::ManagerClient;
 use crate::profile::vault::{Key, Vault, VaultError};
 use crate::profile::{Profile, ProfileError, RELAYS};
@@ -223,13 +223,6 @@ impl Account {
         // Each change to the vault is complete before anything can panic.
         self.secrets.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// Returns this machine's clock in milliseconds since 1970. The value is for display: no decision
-/// depends on it.
-pub fn unix_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The managers as the messenger's address book: verified, confirmed at first contact, and cached.
 
+pub(crate) mod clock;
 mod confirmation;
 mod key_log;
 pub mod managers;
@@ -99,8 +100,8 @@ impl ManagerDirectory {
             None => self.first_contact(username).await,
             Some(known) => self.look_again(known).await,
         };
-        match (found, known) {
-            (Ok(person), _) => Ok(self.cache_newer(Box::pin(self.correct(person)).await)),
+        match (Box::pin(self.correct(username, found)).await, known) {
+            (Ok(person), _) => Ok(self.cache_newer(person)),
             (Err(LookupError::Managers(error)), Some(known)) if may_serve_stale(&error) => {
                 tracing::debug!(
                     target: LOG, %error,
@@ -193,7 +194,7 @@ impl ManagerDirectory {
     async fn first_contact(&self, username: &Username) -> Result<Person, LookupError> {
         // This also learns the other managers' addresses, which the comparison needs.
         self.managers.cluster().await.map_err(LookupError::Managers)?;
-        let has_roster = self.managers.roster().is_some();
+        let has_roster = self.keys.with(|_, _| ()).is_some();
         if has_roster {
             match self.query(username).await {
                 Err(LookupError::Unknown(_)) => {}

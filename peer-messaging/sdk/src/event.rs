@@ -82,7 +82,7 @@ pub enum ClientEvent {
         /// SHA-256 of each certificate, in hexadecimal.
         fingerprints: Vec<String>,
     },
-    /// Something is wrong with keys. [`crate::Client::key_status`] lists what still holds.
+    /// A finding about keys. [`crate::Client::key_status`] lists what still holds.
     KeyWarning(KeyWarning),
 }
 

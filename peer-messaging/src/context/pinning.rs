@@ -45,7 +45,7 @@ impl MessengerContext {
         let (account_id, username, sender) =
             (contact.account_id, contact.username.clone(), self.sender);
         self.paths.record_presence(account_id, contact.is_online);
-        let retires = matches!(&judgement, Confirmation::Confirmed(former) if !former.is_empty());
+        let retires = !judgement.handovers().is_empty();
         let pin = self.store.write(move |view| {
             if account_id == sender.account_id {
                 let mut own = view.peer_with_key(&contact.public_key)?;
@@ -72,7 +72,9 @@ impl MessengerContext {
                 self.events.send(&Event::ContactNamed { account_id, username });
             }
             PinResult::KeyChanged { is_new_key: true, .. } => {
-                tracing::warn!(target: LOG, %username, "the directory names another key than the pinned one");
+                tracing::warn!(
+                    target: LOG, %username, "the directory names another key than the pinned one"
+                );
                 self.progress.recheck();
                 self.events.send(&Event::ContactHeld { username, new_account_id: account_id });
             }

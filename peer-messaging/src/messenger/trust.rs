@@ -120,7 +120,8 @@ impl Messenger {
             }
             if let Some(new) = view.transfer_username(&mut peer, true)? {
                 peer = new;
-                view.readdress(sender, old, &mut peer)?;
+                // Control messages concern what the old key has.
+                view.readdress(sender, old, &mut peer, |it| !it.is_control)?;
             }
             if is_verified {
                 view.set_verified(peer.number, true)?;

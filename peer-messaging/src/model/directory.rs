@@ -39,6 +39,18 @@ pub enum Confirmation {
     /// The key has the name, by these handovers from its first key. The former keys are refused
     /// from now on, and a conversation with one of them follows unless it is verified.
     Confirmed(Vec<Handover>),
+    /// The former keys have signed these handovers, and are refused from now on. That may have been
+    /// a thief, so the conversation is held until the user accepts the new key.
+    Replaced(Vec<Handover>),
+}
+
+impl Confirmation {
+    pub(crate) fn handovers(&self) -> &[Handover] {
+        match self {
+            Self::Confirmed(all) | Self::Replaced(all) => all,
+            _ => &[],
+        }
+    }
 }
 
 /// Key to which a name is pinned, with what is known about it.

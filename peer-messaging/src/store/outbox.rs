@@ -249,17 +249,17 @@ impl<C: WritableRows> View<'_, C> {
         self.put_peer(&peer).map(|()| peer.account_id())
     }
 
-    /// Moves the pending messages of `from` to `to`, the peer that now has the username. Ids, texts
-    /// and order stay the same. Control messages and receipts concern what the old key has, and are
-    /// dropped.
+    /// Moves pending envelopes of `from` to `to`, the peer that now has the username. Ids, texts
+    /// and order stay the same. The others, and receipts, are dropped.
     pub(crate) fn readdress(
         &self,
         sender: Sender,
         from: u64,
         to: &mut Peer,
+        is_kept: fn(&OutboxRow) -> bool,
     ) -> Result<(), StoreError> {
         for Queued { entry, .. } in self.take_outbox(from)? {
-            if !entry.is_control {
+            if is_kept(&entry) {
                 self.enqueue_again(sender, to, &entry)?;
             }
         }

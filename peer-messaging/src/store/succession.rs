@@ -1,7 +1,6 @@
 //! Keys that their owners have replaced: those of contacts, and our own.
 
 use telegraph_proto::account::PublicKey;
-use telegraph_proto::handover::Handover;
 
 use crate::model::directory::{Confirmation, Contact};
 use crate::model::envelope::Sender;
@@ -28,10 +27,7 @@ impl<C: WritableRows> View<'_, C> {
         {
             return Ok((PinResult::KeyChanged { peer, is_new_key: false }, false));
         }
-        let has_followed = match judgement {
-            Confirmation::Confirmed(handovers) => self.follow(sender, contact, handovers)?,
-            _ => false,
-        };
+        let has_followed = self.follow(sender, contact, judgement)?;
         let mark = match judgement {
             Confirmation::Confirmed(_) => Some(false),
             Confirmation::Unconfirmed if pinned.is_none() => Some(true),
@@ -54,8 +50,9 @@ impl<C: WritableRows> View<'_, C> {
         &self,
         sender: Sender,
         contact: &Contact,
-        handovers: &[Handover],
+        judgement: &Confirmation,
     ) -> Result<bool, StoreError> {
+        let handovers = judgement.handovers();
         // Our own key ends with its session, and a login.
         for former in handovers.iter().filter(|it| it.old_key.account_id() != sender.account_id) {
             self.retire(&former.old_key)?;
@@ -70,7 +67,7 @@ impl<C: WritableRows> View<'_, C> {
         let mut new = self.peer_with_key(&contact.public_key)?;
         new.state.new_since_unix_ms = handovers.last().map_or(0, |it| it.issued_unix_ms.max(1));
         self.put_peer(&new)?;
-        if old.state.is_verified {
+        if old.state.is_verified || !matches!(judgement, Confirmation::Confirmed(_)) {
             return Ok(false);
         }
         self.release_shared_quota(&mut old)?;
@@ -147,6 +144,7 @@ impl<C: WritableRows> View<'_, C> {
         old.new_public_key = Some(*key);
         let is_known = old.is_known;
         let Some(mut new) = self.transfer_username(&mut old, is_known)? else { return Ok(()) };
-        self.readdress(sender, old.number, &mut new)
+        // The owner still has the history, so edits and deletions find their messages.
+        self.readdress(sender, old.number, &mut new, |it| !it.is_repetition || !it.is_control)
     }
 }

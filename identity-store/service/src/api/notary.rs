@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use identity_store::IdentityReader;
-use raft_core::Node;
+use raft_core::{Node, ReadLevel};
 use raft_core_disk::{RealDisk, read, replace};
 use telegraph_proto::key_log::{Checkpoint, Head, PAGE};
 use tokio::sync::{Notify, watch};
@@ -80,11 +80,17 @@ impl Notary {
                 log.replacements == own.read.0
                     && (before.has_diverged || before.checkpoint.is_some_and(covers))
             });
-            if found.is_none() {
-                self.standing.send_modify(|it| it.checkpoint = None);
+            if found.is_none() && own.past == Some(Head::default()) {
+                self.standing.send_replace(Standing::default());
             } else if !is_current {
-                let outcome;
+                let mut outcome;
                 (outcome, own) = spawn_blocking(move || (own.look(), own)).await?;
+                if let Ok(Standing { checkpoint: None, has_diverged: has_diverged @ false }) =
+                    &mut outcome
+                {
+                    *has_diverged =
+                        stop.run_until_cancelled(own.is_cut_short()).await == Some(true);
+                }
                 self.publish(outcome);
                 stop.run_until_cancelled(sleep(PAUSE)).await;
             }
@@ -96,7 +102,7 @@ impl Notary {
     fn publish(&self, outcome: io::Result<Standing>) {
         match outcome.map(|now| (self.standing.send_replace(now), now)) {
             Ok((before, now)) if now.has_diverged && !before.has_diverged => {
-                tracing::error!(target: LOG, "the key log contradicts what this manager has signed");
+                tracing::error!(target: LOG, "the key log contradicts this manager's past");
             }
             Ok(_) => {}
             Err(error) => tracing::warn!(target: LOG, %error, "new keys are not signed yet"),
@@ -115,12 +121,21 @@ struct Follower {
 }
 
 impl Follower {
+    /// Returns `true` if the log lacks entries of the past, although the view is up to date.
+    async fn is_cut_short(&self) -> bool {
+        let signed = self.past.unwrap_or_default().size;
+        signed > 0
+            && self.node.wait_for_read(ReadLevel::Linearizable, 5 * INTERVAL).await.is_ok()
+            && self.reader.key_log(0, 0).is_ok_and(|log| log.unwrap_or_default().size < signed)
+    }
+
     /// Reads the new entries, and signs their head if it extends the past. Blocks.
     fn look(&mut self) -> io::Result<Standing> {
         let diverged = Standing { checkpoint: None, has_diverged: true };
         let Some(past) = self.past.map_or_else(|| self.load(), |it| Ok(Some(it)))? else {
             return Ok(diverged);
         };
+        self.past = Some(past);
         loop {
             let (state, head) = self.read;
             let missing = past.size.saturating_sub(head.size).min(PAGE as u64) as usize;

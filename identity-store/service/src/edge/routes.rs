@@ -379,8 +379,7 @@ const ROUTES: &[Route] = &[
         method: "GET",
         path: "/metrics",
         access: Open,
-        summary: "Counters and gauges in Prometheus' text format. Not found here if operators have \
-                  a port of their own.",
+        summary: "Counters and gauges for Prometheus. Not found if operators have their own port.",
         request: None,
         query: &[],
         reply: "text",

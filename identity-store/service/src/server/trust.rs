@@ -2,13 +2,9 @@
 
 use telegraph_proto::identity::RosterBody;
 use telegraph_proto::roster::Roster;
-use tokio_util::sync::CancellationToken;
 
 use crate::certs::Authority;
-use crate::edge::state::Edge;
 use crate::server::Manager;
-use crate::server::tasks::Tasks;
-use crate::storage::data_dir::KEY_LOG_HEAD;
 
 impl Manager {
     /// Begins the key log, and waits until it has all accounts. Older programs cannot run
@@ -33,14 +29,4 @@ impl Manager {
         let roster = authority.sign_roster(self.draft_roster().await?)?;
         self.set_roster(&roster).await.map(|()| roster)
     }
-}
-
-pub(super) fn start(edge: &Edge, tasks: &Tasks, stop: &CancellationToken) {
-    let (edge, stop) = (edge.clone(), stop.clone());
-    tasks.spawn_fallible("the key log", async move {
-        let (api, path) = (&edge.api, edge.data_dir.join(KEY_LOG_HEAD));
-        let signing = api.notary.run(api.node.clone(), api.reader.clone(), path, stop.clone());
-        let filling = async { Ok(stop.run_until_cancelled(api.resume_filling()).await) };
-        tokio::try_join!(Box::pin(signing), Box::pin(filling)).map(drop)
-    });
 }

@@ -70,7 +70,7 @@ impl Client {
 
     /// Works like [`Client::register`], with the code of the link. If no account comes of it, the
     /// profile's files are as before. A used link gives [`ManagerError::Refused`] of the kind
-    /// `invitation-needed`, and managers without the link's roster one of the kind `roster-withheld`.
+    /// `invitation-needed`, and managers without the link's roster `roster-withheld`.
     pub async fn register_by_link(
         &self,
         username: &Username,

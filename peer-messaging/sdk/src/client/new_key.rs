@@ -109,7 +109,7 @@ fn request(
         issued_unix_ms: unix_ms(),
     };
     let mut request = NewKeyRequest::default();
-    // The last statement of its key, whatever numbers a thief has used.
+    // The last statement of its key, above all numbers that a thief has used.
     request.handover =
         Base64::statement(&old.sign(cluster_id, StatementKind::Key, u64::MAX, &handover));
     request.statement =

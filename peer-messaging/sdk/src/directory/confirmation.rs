@@ -1,17 +1,20 @@
 //! Judgement of a key by the log. A name's key is its first entry, and then each later one that a
 //! handover leads to.
 
-use peer_messaging::{Confirmation, Contact};
-use telegraph_proto::account::Username;
+use std::collections::HashSet;
+
+use peer_messaging::{Confirmation, Contact, PinnedKey};
+use telegraph_proto::account::{AccountId, Username};
 use telegraph_proto::handover::Handover;
 use telegraph_proto::key_log::{Tag, key_tag, name_tag, tags};
 use telegraph_proto::rest::KeyHistory;
 use telegraph_proto::roster::Roster;
 use tokio::time::{sleep, timeout};
 
-use crate::account::unix_ms;
+use crate::directory::clock::unix_ms;
 use crate::directory::key_log::READING_TIME;
 use crate::directory::key_log::chain::Chain;
+use crate::directory::managers::error::ManagerError;
 use crate::directory::person::{Person, VerificationError};
 use crate::directory::{AGREEMENT_INTERVAL, AGREEMENT_ROUNDS, LookupError, ManagerDirectory};
 use crate::event::ClientEvent;
@@ -23,7 +26,7 @@ const FRESH_MS: u64 = 600_000;
 /// Age from which they confirm no first contact, so that a manager cannot replay them for ever.
 pub(super) const STALE_MS: u64 = 2 * 86_400_000;
 
-/// What the log says about one name.
+/// Keys of one name in the log. A repeated entry does not count: it would bring an old key back.
 struct History {
     keys: Vec<Tag>,
     /// Number of these keys that a majority has signed.
@@ -36,7 +39,9 @@ struct History {
 
 impl History {
     fn of(name: &Tag, chain: &Chain, roster: &Roster) -> Self {
-        let found = (0..).zip(chain.entries()).filter(|(_, entry)| entry.starts_with(name));
+        let mut seen = HashSet::new();
+        let found =
+            (0..).zip(chain.entries()).filter(|(_, it)| it.starts_with(name) && seen.insert(**it));
         let (places, keys): (Vec<u64>, _) = found.map(|(at, entry)| (at, tags(entry).1)).unzip();
         let (confirmed, now) = (chain.confirmed(roster), unix_ms());
         let recent = chain.signed().filter(|it| now.saturating_sub(it.unix_ms) < STALE_MS);
@@ -85,7 +90,7 @@ impl ManagerDirectory {
                         .map(|it| key_tag(&it.old_key.account_id()))
                         .eq(former.iter().copied())
                 };
-                self.handovers(contact, fits).await
+                self.handovers(username, &contact.account_id, fits).await?
             }
         };
         match handovers {
@@ -106,27 +111,45 @@ impl ManagerDirectory {
         }
     }
 
-    /// The lookup has compared the managers. A handover needs all of a majority.
+    /// The lookup has compared the managers, but one of them can pass for all.
     async fn judge_without_roster(
         &self,
         contact: &Contact,
         is_change: bool,
     ) -> Result<Confirmation, LookupError> {
         if is_change
-            && let Some(handovers) = self.handovers(contact, |chain| !chain.is_empty()).await
-            && self.expect_agreement(contact).await? >= self.managers.majority()
+            && let Ok(Some(handovers)) = self
+                .handovers(&contact.username, &contact.account_id, |chain| !chain.is_empty())
+                .await
         {
-            return Ok(Confirmation::Confirmed(handovers));
+            return Ok(Confirmation::Replaced(handovers));
         }
         Ok(Confirmation::Unchecked)
     }
 
+    /// Returns `true` if a name has had other keys before the pinned one.
+    pub(super) async fn has_predecessors(&self, pin: &PinnedKey) -> bool {
+        matches!(
+            self.handovers(&pin.username, &pin.account_id, |it| !it.is_empty()).await,
+            Ok(Some(_))
+        )
+    }
+
     /// Returns the answer of another manager, if the log bears that out and not this one.
-    pub(super) async fn correct(&self, answer: Person) -> Person {
-        let (username, named) = (&answer.username, key_tag(&answer.account_id));
-        let other = |history: History| history.confirmed_key().filter(|it| *it != named);
-        if self.history(username).and_then(other).is_some()
-            && let Some(key) = self.current_history(username, named).await.and_then(other)
+    pub(super) async fn correct(
+        &self,
+        username: &Username,
+        answer: Result<Person, LookupError>,
+    ) -> Result<Person, LookupError> {
+        let named = match &answer {
+            Err(LookupError::Managers(ManagerError::Unavailable(_))) => return answer,
+            Err(_) => None,
+            Ok(person) => Some(key_tag(&person.account_id)),
+        };
+        let other = |history: History| history.confirmed_key().filter(|it| Some(*it) != named);
+        if let Some(known) = self.history(username).and_then(other)
+            && let Some(key) =
+                self.current_history(username, named.unwrap_or(known)).await.and_then(other)
         {
             let check = |peer| {
                 self.verify_response(username, Ok(peer))
@@ -136,7 +159,7 @@ impl ManagerDirectory {
             if let Some(right) =
                 self.managers.get_each(&["users", username.as_str()]).find(check).await
             {
-                return right;
+                return Ok(right);
             }
         }
         answer
@@ -171,22 +194,28 @@ impl ManagerDirectory {
         self.history(username)
     }
 
+    /// Returns `None` if managers answer, but none with handovers that fit.
     async fn handovers(
         &self,
-        to: &Contact,
+        username: &Username,
+        to: &AccountId,
         fits: impl Fn(&[Handover]) -> bool,
-    ) -> Option<Vec<Handover>> {
+    ) -> Result<Option<Vec<Handover>>, LookupError> {
+        let mut is_answered = false;
         let check = |it: KeyHistory| {
-            Handover::verify_chain(&it.handovers.0, &self.cluster_id, &to.username, &to.account_id)
+            is_answered = true;
+            Handover::verify_chain(&it.handovers.0, &self.cluster_id, username, to)
                 .filter(|chain| fits(chain))
         };
-        self.managers.get_each(&["handovers", &to.account_id.to_string()]).find(check).await
+        let found = self.managers.get_each(&["handovers", &to.to_string()]).find(check).await;
+        let away = ManagerError::Unavailable("no answer about a change of key".into());
+        is_answered.then_some(found).ok_or(LookupError::Managers(away))
     }
 
-    /// Returns the number of managers that name this key. Fails if one names another.
-    async fn expect_agreement(&self, contact: &Contact) -> Result<usize, LookupError> {
+    /// Fails if a manager names another key.
+    async fn expect_agreement(&self, contact: &Contact) -> Result<(), LookupError> {
         match Box::pin(self.compare(&contact.username)).await? {
-            (person, compared) if person.account_id == contact.account_id => Ok(compared),
+            (person, _) if person.account_id == contact.account_id => Ok(()),
             _ => Err(VerificationError::ConflictingKeys(contact.username.to_string()).into()),
         }
     }

@@ -4,8 +4,9 @@
 pub(super) mod chain;
 mod files;
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use prost::Message as _;
@@ -14,7 +15,7 @@ use telegraph_proto::identity::Testimony;
 use telegraph_proto::key_log::{Checkpoint, Entry, Head, MAX_ENTRIES};
 use telegraph_proto::rest::KeyCheckpoint;
 use telegraph_proto::roster::{MAX_BYTES, MAX_MANAGERS, Roster};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::directory::key_log::chain::Chain;
 use crate::directory::managers::ManagerClient;
@@ -25,6 +26,9 @@ use crate::profile::Profile;
 
 /// Time for which one manager's entries are read before another gets its turn.
 pub(super) const READING_TIME: Duration = Duration::from_secs(60);
+
+/// Time of a failed reading after which the shortest logs are read first.
+const STALLING_TIME: Duration = Duration::from_secs(2);
 
 /// Copy of the log, and the warnings that came of it. Lock order: `copy`, `warnings`.
 pub(crate) struct KeyLog {
@@ -41,9 +45,10 @@ pub(crate) struct KeyLog {
 
 struct Held {
     chain: Chain,
+    /// Roster by which the chain is judged, and the highest version so far.
+    roster: Option<Arc<Roster>>,
     roster_version: u64,
-    /// Number of entries in the file.
-    written: u64,
+
     /// Summary of what was last saved.
     saved: [u64; 5],
 }
@@ -67,13 +72,14 @@ impl KeyLog {
             let loaded = self.profile.upgrade().and_then(|it| files::load(&it));
             let (chain, roster_version) = loaded.unwrap_or_default();
             Held {
-                written: chain.size(),
+                roster: None,
                 saved: summary(&chain, &roster, roster_version),
                 roster_version,
                 chain,
             }
         });
-        if held.roster_version != roster.body().version {
+        if held.roster.as_ref().is_none_or(|it| !Arc::ptr_eq(it, &roster)) {
+            held.roster = Some(roster.clone());
             self.change_roster(held, &roster);
         }
         let result = work(&mut held.chain, &roster);
@@ -82,8 +88,8 @@ impl KeyLog {
             && let Some(profile) = self.profile.upgrade()
         {
             held.saved = now;
-            match files::save(&profile, &held.chain, &roster, held.written) {
-                Ok(()) => held.written = held.chain.size(),
+            match files::save(&profile, &held.chain, &roster) {
+                Ok(()) => held.chain.written = held.chain.size(),
                 Err(error) => tracing::debug!(%error, "the key log was not saved"),
             }
         }
@@ -101,8 +107,8 @@ impl KeyLog {
             self.warnings().retain(|it| !matches!(it, KeyWarning::Split(_)));
         }
         held.chain.restrict_to(roster);
-        held.written = held.written.min(held.chain.size());
-        held.roster_version = roster.body().version;
+
+        held.roster_version = held.roster_version.max(roster.body().version);
         self.warn(KeyWarning::Restarted, is_restored);
     }
 
@@ -112,8 +118,22 @@ impl KeyLog {
         let (mut answers, mut signers) =
             (self.managers.get_each(&["keys", "checkpoint"]), BTreeSet::new());
         let mut has_majority = false;
-        while let Some((source, answer)) = answers.next().await {
-            signers.extend(self.read_up_to(&source, &answer).await);
+        let mut rest: Vec<(Source, KeyCheckpoint)> = Vec::new();
+        while let Some((source, answer)) = answers.next().await.or_else(|| rest.pop()) {
+            let begun = Instant::now();
+            match self.read_up_to(&source, &answer).await {
+                Some(signer) => _ = signers.insert(signer),
+                // A manager that stalls must not get the next turns too, under other addresses.
+                None if begun.elapsed() > STALLING_TIME => {
+                    while let Some(next) = answers.next().await {
+                        rest.push(next);
+                    }
+                    rest.sort_by_cached_key(|it| {
+                        Reverse(Checkpoint::verify(&it.1.checkpoint.0).map(|it| it.head.size))
+                    });
+                }
+                None => {}
+            }
             has_majority = self.managers.roster().is_some_and(|it| signers.len() >= it.majority());
             if has_majority && self.with(|chain, roster| is_enough(chain, roster)) == Some(true) {
                 break;
@@ -130,9 +150,12 @@ impl KeyLog {
     ) -> Option<[u8; 32]> {
         self.managers.offer_roster(&answer.roster.0, &self.cluster_id);
         let signed = Checkpoint::verify(&answer.checkpoint.0)?;
-        let is_ahead = self.with_covered(&signed, |chain| chain.size() < signed.head.size)?;
-        self.warn(KeyWarning::TooLarge, signed.head.size > MAX_ENTRIES);
-        if is_ahead && signed.head.size <= MAX_ENTRIES {
+        if self.with_covered(&signed, |chain| chain.compare(signed, None))? {
+            return Some(signed.signer);
+        }
+        if signed.head.size > MAX_ENTRIES {
+            self.warn(KeyWarning::TooLarge, true);
+        } else {
             let mut unsigned = self.unsigned.lock().await;
             let _ =
                 timeout(READING_TIME, Box::pin(self.download(source, signed, &mut unsigned))).await;
@@ -146,22 +169,28 @@ impl KeyLog {
         to: Checkpoint,
         unsigned: &mut (u64, Vec<Entry>),
     ) -> Option<()> {
-        let start = self.with(|chain, _| chain.size()).filter(|it| *it < to.head.size)?;
+        let is_open = |chain: &mut Chain, roster: &Roster| {
+            roster.covers(&to) && !chain.compare(to, None) && chain.confirmed(roster) < to.head.size
+        };
+        let start = self.with(|chain, roster| is_open(chain, roster).then(|| chain.size()))??;
         if unsigned.0 != start {
             *unsigned = (start, Vec::new());
         }
-        self.fill(source, start..to.head.size, &mut unsigned.1).await?;
-        let mut entries = std::mem::take(&mut unsigned.1);
-        if self.with_covered(&to, |chain| chain.extend(&entries, to))? {
-            return Some(());
+        if start < to.head.size {
+            self.fill(source, start..to.head.size, &mut unsigned.1).await?;
+            let entries = std::mem::take(&mut unsigned.1);
+            if self.with_covered(&to, |chain| chain.extend(&entries, to))? {
+                return Some(());
+            }
         }
         // Either the entries are false, or that manager has another past. Only all of it shows.
-        entries.clear();
+        let mut entries = Vec::new();
         self.fill(source, 0..to.head.size, &mut entries).await?;
         (Head::default().after(&entries) == to.head).then_some(())?;
-        self.with_covered(&to, |chain| match entries.strip_prefix(chain.entries()) {
-            Some(rest) => _ = chain.extend(rest, to),
-            None => _ = chain.contradiction.get_or_insert((to, None)),
+        self.with(|chain, roster| {
+            if is_open(chain, roster) {
+                chain.adopt(&entries, to, roster);
+            }
         })
     }
 
@@ -242,8 +271,8 @@ impl std::fmt::Debug for KeyLog {
     }
 }
 
-/// Returns the facts whose change is worth a sync. Of the time, that is the hour.
+/// Returns the facts whose change is worth a sync. Of the time, these are five minutes.
 fn summary(chain: &Chain, roster: &Roster, version: u64) -> [u64; 5] {
-    let hour = chain.signed_unix_ms(roster) / 3_600_000;
-    [version, chain.size(), chain.confirmed(roster), hour, chain.contradiction.is_some().into()]
+    let time = chain.signed_unix_ms(roster) / 300_000;
+    [version, chain.size(), chain.confirmed(roster), time, chain.contradiction.is_some().into()]
 }

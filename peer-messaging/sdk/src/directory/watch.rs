@@ -10,8 +10,8 @@ use telegraph_proto::key_log::{Checkpoint, Entry, Tag, key_tag, name_tag, tags};
 use telegraph_proto::roster::Roster;
 use tokio::time::{sleep, timeout};
 
-use crate::account::unix_ms;
 use crate::directory::ManagerDirectory;
+use crate::directory::clock::unix_ms;
 use crate::directory::confirmation::STALE_MS;
 use crate::directory::key_log::READING_TIME;
 use crate::directory::key_log::chain::Chain;
@@ -24,6 +24,10 @@ const INTERVAL: Duration = Duration::from_secs(300);
 
 /// Shortest such time, however many strangers call.
 const PAUSE: Duration = Duration::from_secs(2);
+
+/// Age of the signatures from which all managers are asked, in milliseconds. Turns among five keep
+/// them younger.
+const MAJORITY_MS: u64 = 720_000;
 
 /// Watcher for one messenger.
 #[derive(Debug)]
@@ -95,7 +99,9 @@ impl KeyWatch {
             !open.iter().any(|it| pins.contains_key(&tags(it).0))
         };
         let is_current = keys.with(|chain, roster| {
-            is_settled(chain, roster) && age_ms(chain, roster) < STALE_MS / 2
+            is_settled(chain, roster)
+                && age_ms(chain, roster) < MAJORITY_MS
+                && chain.ahead().count() == 0
         })?;
         if (asks_majority || !is_current) && self.directory.managers.cluster().await.is_ok() {
             keys.ask_majority(is_settled).await;
@@ -134,24 +140,34 @@ impl KeyWatch {
         let saved = saved.strip_prefix(&end.instance_id).and_then(|it| it.try_into().ok());
         let mut cursor =
             saved.map(u64::from_be_bytes).filter(|it| *it <= end.head.size).unwrap_or(0);
-        let mut asked = HashSet::new();
+        let (mut asked, mut is_complete) = (HashSet::new(), true);
         while cursor < end.head.size {
             let page = directory.managers.key_page(source, cursor).await?;
             for (name, key) in newest(&page, pins) {
                 if let Some(pin) = pins[&name].first()
                     && pins[&name].iter().all(|it| key_tag(&it.account_id) != key)
                     && asked.insert(name)
-                    && let Err(MessengerError::DirectoryUnavailable(_)) =
-                        self.messenger.recheck_key(&pin.username).await
+                    && !self.is_followed(pin).await
                 {
-                    return None;
+                    is_complete = false;
                 }
             }
             cursor = end.head.size.min(cursor + page.len() as u64);
             let saved = [&end.instance_id[..], &cursor.to_be_bytes()].concat();
-            directory.profile.upgrade()?.write(KEY_CURSOR, &saved).ok()?;
+            if is_complete {
+                directory.profile.upgrade()?.write(KEY_CURSOR, &saved).ok()?;
+            }
         }
-        Some(())
+        is_complete.then_some(())
+    }
+
+    /// Looks a name up. Returns `true` if its other key is accounted for.
+    async fn is_followed(&self, pin: &PinnedKey) -> bool {
+        match self.messenger.recheck_key(&pin.username).await {
+            Ok(found) if found == pin.account_id => self.directory.has_predecessors(pin).await,
+            Ok(_) => self.messenger.pinned_key(&pin.account_id).is_some_and(|it| it.is_retired),
+            Err(error) => matches!(error, MessengerError::UnknownContact(_)),
+        }
     }
 
     fn is_own(&self, key: &Tag) -> bool {
@@ -163,7 +179,8 @@ impl KeyWatch {
     }
 }
 
-/// Returns the last key of each pinned name among the entries.
+/// Returns the last key of each pinned name among the entries, apart from repeated ones.
 fn newest(entries: &[Entry], pins: &Pins) -> HashMap<Tag, Tag> {
-    entries.iter().map(tags).filter(|(name, _)| pins.contains_key(name)).collect()
+    let mut seen = HashSet::new();
+    entries.iter().map(tags).filter(|it| pins.contains_key(&it.0) && seen.insert(*it)).collect()
 }

@@ -1,4 +1,4 @@
-//! What a client has found out about the managers' key log (`docs/trust.md`).
+//! Findings of a client about the managers' key log (`docs/trust.md`).
 
 use telegraph_proto::account::Username;
 

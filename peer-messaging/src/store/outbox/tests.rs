@@ -228,7 +228,8 @@ fn readdressed_messages_move_to_the_new_conversation_without_their_controls() {
     with_outbox(|outbox, view| {
         let rows = ["one", "two"].map(|words| outbox.send(BOB, words).0);
         outbox.amend(rows[0], &Amendment::React("+".into()));
-        view.readdress(outbox.origin.sender, BOB, &mut outbox.peer(CAROL)).unwrap();
+        view.readdress(outbox.origin.sender, BOB, &mut outbox.peer(CAROL), |it| !it.is_control)
+            .unwrap();
         assert_eq!((outbox.batch(BOB, 0), outbox.batch(CAROL, 0)), (vec![], vec![1, 2]));
         assert_eq!((outbox.conversation(BOB), outbox.conversation(CAROL)), (vec![], rows.into()));
         assert_eq!(outbox.pending(), [0, 2, 2]);

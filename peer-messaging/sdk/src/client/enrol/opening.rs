@@ -37,6 +37,10 @@ impl Client {
             None => Vault::create(&derived.store_key, &key.local_key(), by_password, by_code)?,
             Some(mut vault) => {
                 let data_key = data_key(&vault, &keys)?;
+                if vault.open_by_account(&key.local_key()).is_err() {
+                    // A thief may have driven the former key's numbers beyond what managers accept.
+                    vault.sequence = 0;
+                }
                 vault.reseal(&derived.store_key, &data_key, by_password)?;
                 vault.rekey(&key.local_key(), &data_key)?;
                 // A code that was used must no longer open this profile.

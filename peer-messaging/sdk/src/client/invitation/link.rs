@@ -40,7 +40,7 @@ pub struct Invitation {
     /// Number of managers. One of them can have several of the addresses.
     pub(super) voters: u32,
     pub(super) code: Option<Secret>,
-    /// Least version of the roster; 0 if the inviter has none.
+    /// Lowest version of the roster; 0 if the inviter has none.
     pub(super) roster_version: u64,
 }
 

@@ -24,6 +24,8 @@ pub(crate) struct Chain {
     ahead: BTreeMap<[u8; 32], Witnessed>,
     /// First checkpoint that was no head of these entries.
     pub(crate) contradiction: Option<Witnessed>,
+    /// Number of entries that the profile has.
+    pub(super) written: u64,
 }
 
 impl Chain {
@@ -81,6 +83,24 @@ impl Chain {
         true
     }
 
+    /// Takes the whole log up to a checkpoint. If it contradicts only entries that no majority has
+    /// signed, it replaces them, so that one manager cannot cut this client off from the others.
+    pub(crate) fn adopt(&mut self, entries: &[Entry], to: Checkpoint, roster: &Roster) {
+        let common =
+            self.entries.iter().zip(entries).take_while(|(own, new)| own == new).count() as u64;
+        if common < self.confirmed(roster) {
+            self.contradiction.get_or_insert((to, None));
+            return;
+        }
+        let odd = self.signed().find(|it| it.head.size > common).copied();
+        if let Some(odd) = odd {
+            self.contradiction = Some((odd, self.contradiction.take().and_then(|it| it.1)));
+            self.signed.retain(|_, it| it.head.size <= common);
+            self.truncate(common);
+        }
+        self.extend(&entries[common as usize..], to);
+    }
+
     /// Forgets all that only managers outside of the roster have signed.
     pub(crate) fn restrict_to(&mut self, roster: &Roster) {
         self.signed.retain(|_, it| roster.covers(it));
@@ -111,6 +131,7 @@ impl Chain {
 
     fn truncate(&mut self, size: u64) {
         self.entries.truncate(size as usize);
+        self.written = self.written.min(size);
         self.marks.truncate(size as usize / PAGE);
     }
 }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `key-log` | the entries; not synced, because the checkpoints reveal any damage |
 //! | `key-log.signed` | [`Saved`] |
-//! | `key-log.evidence` | a `Testimony` of the last contradiction; its last checkpoint is the odd one |
+//! | `key-log.evidence` | a `Testimony` that ends with the checkpoint which contradicts it |
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _};
@@ -54,16 +54,12 @@ pub(super) fn load(profile: &Profile) -> Option<(Chain, u64)> {
     for checkpoint in checkpoints {
         chain.compare(checkpoint, None);
     }
+    chain.written = chain.size();
     Some((chain, saved.roster_version))
 }
 
-/// Saves a chain, of which the file has the first `written` entries.
-pub(super) fn save(
-    profile: &Profile,
-    chain: &Chain,
-    roster: &Roster,
-    written: u64,
-) -> io::Result<()> {
+/// Saves a chain.
+pub(super) fn save(profile: &Profile, chain: &Chain, roster: &Roster) -> io::Result<()> {
     let mut saved = Saved {
         roster_version: roster.body().version,
         size: chain.size(),
@@ -77,6 +73,7 @@ pub(super) fn save(
         evidence.checkpoints.push(odd.encode());
         profile.write(KEY_EVIDENCE, &evidence.encode_to_vec()).map_err(io::Error::other)?;
     }
+    let written = chain.written;
     let path = profile.directory().join(KEY_LOG);
     let file =
         OpenOptions::new().create(true).write(true).truncate(false).mode(0o600).open(path)?;

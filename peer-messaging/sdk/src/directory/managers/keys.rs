@@ -32,7 +32,7 @@ impl<T: 'static> Answers<T> {
     }
 
     /// Returns the first answer that `check` accepts.
-    pub(crate) async fn find<U>(mut self, check: impl Fn(T) -> Option<U>) -> Option<U> {
+    pub(crate) async fn find<U>(mut self, mut check: impl FnMut(T) -> Option<U>) -> Option<U> {
         loop {
             if let Some(found) = check(self.next().await?.1) {
                 return Some(found);
@@ -53,7 +53,10 @@ impl ManagerClient {
     pub(super) fn ask_each<T: DeserializeOwned + Send + 'static>(&self, call: Call) -> Answers<T> {
         let ask = |endpoint: Arc<Endpoint>| {
             let call = call.clone();
-            async move { Box::pin(endpoint.attempt(&call)).await.ok().map(|it| (Source(endpoint), it)) }
+            async move {
+                let answer = Box::pin(endpoint.attempt(&call)).await.ok()?;
+                Some((Source(endpoint), answer))
+            }
         };
         Answers(self.endpoints().into_iter().map(ask).collect())
     }
@@ -65,10 +68,10 @@ impl ManagerClient {
         Box::pin(endpoint.attempt(&call)).await.ok().map(|it| (Source(endpoint), it))
     }
 
-    /// `GET /keys`. Waits as long as the manager limits the rate, so callers need a time limit.
+    /// `GET /keys`. Waits some seconds if the manager limits the rate.
     pub(crate) async fn key_page(&self, source: &Source, from: u64) -> Option<Vec<Entry>> {
         let call = Call { query: vec![("from", from.to_string())], ..self.key_call(&["keys"]) };
-        loop {
+        for _ in 0..6 {
             match Box::pin(source.0.attempt::<rest::KeyPage>(&call)).await {
                 Err(AttemptError::Final(ManagerError::TooMany { .. })) => {
                     tokio::time::sleep(jittered(Duration::from_secs(1))).await;
@@ -81,6 +84,7 @@ impl ManagerClient {
                 }
             }
         }
+        None
     }
 
     /// `POST /recovery/new-key`.

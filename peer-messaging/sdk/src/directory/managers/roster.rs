@@ -51,7 +51,7 @@ impl ManagerClient {
         self.state().cluster_id = Some(cluster_id);
     }
 
-    /// Asks all managers until this client has a roster that is good enough. Returns whether it has.
+    /// Asks all managers until this client has a roster that is good enough. Returns if it has.
     pub(crate) async fn find_roster(
         &self,
         cluster_id: &[u8],
@@ -75,11 +75,11 @@ impl ManagerClient {
         }
         let Ok(roster) = Roster::verify(encoded) else { return };
         let (mut state, new) = (self.state(), roster.body());
-        let is_next = state.roster.as_deref().map(Roster::body).is_none_or(|held| {
-            held.cluster_id == new.cluster_id
-                && held.version < new.version
-                && roster.is_signed_by(&held.authorities)
-        });
+        let is_next = state
+            .roster
+            .as_deref()
+            .map(Roster::body)
+            .is_none_or(|held| held.cluster_id == new.cluster_id && held.version < new.version);
         let is_own =
             new.cluster_id == cluster_id && state.cluster_id.is_none_or(|it| it == cluster_id);
         if !(is_next && is_own && state.trust.has_signed(&roster)) {
@@ -98,7 +98,7 @@ impl ManagerClient {
             .collect();
         let pem = format!("{}\n{others}{}", new.authorities.trim_end(), roster.to_pem());
         state.roster = Some(Arc::new(roster));
-        state.new_authorities.clear();
+
         self.set_trust(state, &pem);
     }
 
