@@ -16,6 +16,8 @@ of_stack="label=com.docker.stack.namespace=$stack"
 people="label=org.telegraph.people=$stack"
 # shellcheck source=deploy/relay.sh
 source "$deploy/relay.sh"
+# shellcheck source=deploy/roster.sh
+source "$deploy/roster.sh"
 
 step() { printf '\e[1m── %s\e[0m\n' "$1"; }
 
@@ -178,7 +180,7 @@ bring_online() {
   docker volume create --label "${people#label=}" "$name" >/dev/null
   local settings=(
     --network "$stack" --read-only --cap-drop ALL --label "${people#label=}" --volume "$name:/profile"
-    --volume "$TELEGRAPH_CERTS/ca.pem:/ca.pem:ro" --env TELEGRAPH_CA=/ca.pem
+    --volume "$(clients_ca):/ca.pem:ro" --env TELEGRAPH_CA=/ca.pem
     --volume "$password:/password:ro" --env TELEGRAPH_PASSWORD_FILE=/password
     --env TELEGRAPH_DNS=identity-manager --env "TELEGRAPH_SWEEP=$TELEGRAPH_SUBNET"
   )

@@ -30,8 +30,8 @@ x-manager: &manager
     options: {max-size: 10m, max-file: "3"}
 
 services:
-  # Runs once, and prints the fingerprint by which clients know the managers. Only this container sees
-  # the authority's key.
+  # Runs once, and prints the fingerprint by which clients know the managers. Only this container and
+  # `roster` see the authority's key.
   certificates:
     image: telegraph-manager:${TELEGRAPH_TAG:-latest}
     command: [certs, init, --if-missing, --dir, /certs, --ca-key, /data/ca.key]
@@ -44,6 +44,30 @@ services:
   manager-3: {<<: *manager, hostname: manager-3, volumes: ["data-3:/data", "backups-3:/backups", "certificates:/certs:ro"]}
   manager-4: {<<: *manager, hostname: manager-4, volumes: ["data-4:/data", "backups-4:/backups", "certificates:/certs:ro"]}
   manager-5: {<<: *manager, hostname: manager-5, volumes: ["data-5:/data", "backups-5:/backups", "certificates:/certs:ro"]}
+
+  # Runs at each `up`, and signs the managers' keys if they have changed (docs/roster.md). It asks each
+  # manager at its socket, so that none speaks for another.
+  roster:
+    image: telegraph-manager:${TELEGRAPH_TAG:-latest}
+    entrypoint: [/telegraph-manager, roster, renew, --data-dir, /managers/1,
+      --compare, /managers/2, /managers/3, /managers/4, /managers/5,
+      --dir, /certs, --ca-key, /data/ca.key, --clients-ca, /certs/clients-ca.pem]
+    command: [--unattended, --wait, 10m]
+    depends_on: [manager-1, manager-2, manager-3, manager-4, manager-5]
+    network_mode: none
+    healthcheck: {disable: true}
+    # It can be killed at any point, and ignores SIGTERM as the first process.
+    stop_grace_period: 1s
+    read_only: true
+    cap_drop: [ALL]
+    volumes:
+      - certificates:/certs
+      - authority:/data
+      - data-1:/managers/1:ro
+      - data-2:/managers/2:ro
+      - data-3:/managers/3:ro
+      - data-4:/managers/4:ro
+      - data-5:/managers/5:ro
 
 networks:
   telegraph:

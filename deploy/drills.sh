@@ -8,6 +8,13 @@ single=$deploy/stack-single.yml
 up() {
   has_voters 5 2>/dev/null || deploy "$single"
   wait_until "five voters" has_voters 5
+  [[ -e $TELEGRAPH_CERTS/ca.key.roster ]] || mend_roster 5
+}
+
+# Renews the roster as up.sh does, and waits until all its managers confirm keys.
+mend_roster() {
+  wait_until "a roster" renew_roster --unattended
+  wait_until "$1 managers to confirm" says "$1 of its $1 managers confirm" manager status
 }
 
 scale() { quietly docker service scale --detach "${stack}_manager=$1"; }
@@ -86,6 +93,7 @@ drill_forms_often() {
     seen+=("$(cluster_id)")
   done
   [[ $(printf '%s\n' "${seen[@]}" | sort -u | wc -l) == 20 ]]
+  mend_roster 5
   echo "20 times one new cluster"
 }
 
@@ -97,6 +105,7 @@ drill_waits_for_all() {
   if has_voters 4; then echo "four of five formed a cluster"; return 1; fi
   scale 5
   wait_until "five voters" has_voters 5
+  mend_roster 5
   echo "four wait, and say so; with the fifth there is a cluster"
 }
 
@@ -124,7 +133,9 @@ drill_wiped_volume() {
   scale 5
   wait_until "five voters" has_voters 5
   [[ $(cluster_id) == "$before" ]]
-  echo "$gone lost its volume, and has its place again"
+  wait_until "the request for a roster" says "roster renew" manager status
+  mend_roster 5
+  echo "$gone lost its volume, and has its place again, also on the roster"
 }
 
 has_containers() { [[ $(docker ps --quiet --filter "$of_stack" | wc -l) == "$1" ]]; }
@@ -143,6 +154,7 @@ drill_lost_majority() {
   stopped_manager manager-1 recover --accept-loss
   scale 5
   wait_until "five voters" has_voters 5
+  mend_roster 5
   find_witness
   echo "two of five decided nothing; one of them was recovered, with its accounts"
 }
@@ -158,11 +170,17 @@ drill_grows_and_shrinks() {
     manager member promote "$name"
   done
   has_voters 7
+  local before
+  before=$(containers)
+  "$deploy/up.sh" --no-people
+  wait_until "seven to confirm" says "7 of its 7 managers confirm" manager status
+  [[ $(containers) == "$before" ]]
   # Swarm chooses which two end.
   scale 5
   wait_until "two to end" has_containers 5
   for name in $(manager status | awk '$2 == "away" { print $1 }'); do manager member remove "$name"; done
   wait_until "five voters" has_voters 5
+  mend_roster 5
   echo "five, seven, five"
 }
 
@@ -230,6 +248,7 @@ drill_backup() {
   (cd "$created" && stopped_manager manager-1 restore saved)
   scale 5
   wait_until "five voters" has_voters 5
+  mend_roster 5
   find_witness
   echo "all volumes were lost, and the accounts are back"
 }
@@ -282,6 +301,7 @@ drill_compose() {
   compose up --detach
   compose up --detach
   wait_until "five voters" compose_has_voters
+  compose_has_roster
   local fingerprint
   fingerprint=$(compose logs --no-color certificates | grep --only-matching --extended-regexp '[0-9a-f]{64}' | tail -n 1)
   docker run --rm --network "$stack-compose" --volume "$created/password:/password:ro" "$client_image" \
@@ -291,7 +311,13 @@ drill_compose() {
   compose run --rm certificates certs renew --dir /certs --ca-key /data/ca.key
   compose up --detach --no-deps --force-recreate manager-3
   wait_until "five voters" compose_has_voters
-  echo "five managers without Swarm, known by their fingerprint; two have swapped their addresses"
+  compose run --rm --no-deps -T roster --wait 1m --strict on
+  compose rm --stop --force manager-5 roster
+  docker volume rm "${stack}_data-5"
+  compose up --detach
+  compose_has_roster
+  says "strict    on" compose exec -T manager-1 /telegraph-manager roster show
+  echo "five managers without Swarm, on a roster that follows a lost volume; two have swapped their addresses"
 }
 
 # Gives each of the first two managers the address that the other one had.
@@ -312,6 +338,11 @@ compose() {
   local command=(docker compose)
   "${command[@]}" version >/dev/null 2>&1 || command=(docker-compose)
   TELEGRAPH_SUBNET=10.97.0.0/24 "${command[@]}" --project-name "$stack" --file "$deploy/compose.yml" "$@"
+}
+
+compose_has_roster() {
+  [[ $(docker wait "$(compose ps --all --quiet roster)") == 0 ]] || { compose logs roster; return 1; }
+  wait_until "five to confirm" says "5 of its 5 managers confirm" compose exec -T manager-1 /telegraph-manager status
 }
 
 compose_has_voters() {

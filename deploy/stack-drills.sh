@@ -54,6 +54,7 @@ drill_former_volume() {
   wait_until "five voters" has_voters 5
   [[ $(cluster_id) == "$before" ]]
   is_empty container "$of_stack" --all --filter exited=4
+  mend_roster 5
   echo "$moved came back to its former volume, and has its vote again"
 }
 
@@ -97,6 +98,7 @@ drill_scheduled_backup() {
   stopped_manager manager-1 restore "/backups/$own/${saved##*/}"
   scale 5
   wait_until "five voters" has_voters 5
+  mend_roster 5
   find_witness
   echo "all data volumes were lost, and a scheduled backup brought the accounts back"
 }
@@ -105,6 +107,7 @@ drill_published() {
   local port=18443 printed name
   up
   printed=$("$deploy/up.sh" --no-people --publish "$port")
+  [[ $printed == *"is in force"* ]]
   # A later call keeps the port open.
   "$deploy/up.sh" --no-people
   local outside=(
@@ -138,6 +141,7 @@ drill_relay() {
   # A call without the option keeps the relay.
   "$deploy/up.sh" --no-people
   wait_until "the managers to name it" says "$address accepts" manager doctor
+  wait_until "the roster" says "5 of its 5 managers confirm" manager status
   bring_online "relayed-$RANDOM"
   wait_until "a line" has_line
   "$deploy/up.sh" --no-people --relay off
@@ -155,5 +159,6 @@ drill_compose_relay() {
   trap 'quietly compose --file "$deploy/compose-relay.yml" down --volumes --timeout 0' EXIT
   compose "${file[@]}" up --detach
   wait_until "the relay" says "17444 accepts" compose "${file[@]}" exec -T manager-1 /telegraph-manager doctor
+  compose_has_roster
   echo "a second file adds a relay that accepts the managers' passes"
 }

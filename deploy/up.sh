@@ -41,10 +41,19 @@ done
 
 prepare
 deploy_relay
+signing=--unattended
+if is_empty service "$of_stack"; then
+  rm -f "$TELEGRAPH_CERTS/clients-ca.pem"
+  # Managers that are created just now are believed about those on other hosts.
+  if [[ ! -e $TELEGRAPH_CERTS/ca.key.roster ]] && is_empty volume "$of_stack"; then signing=''; fi
+fi
 step "five managers"
 deploy "$stack_file"
 wait_until "all managers to run this version" is_settled
 wait_until "a leader, and all voters to answer" has_voters '*'
+step "the roster of their keys"
+renew_roster ${signing:+"$signing"} ||
+  echo "The roster is unchanged. To renew it (docs/roster.md): source deploy/common.sh; renew_roster" >&2
 [[ -z $port ]] || publish
 # An election may be under way.
 manager status || wait_until "a leader" has_voters '*'

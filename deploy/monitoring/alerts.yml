@@ -88,3 +88,29 @@ groups:
         annotations:
           summary: Managers refuse requests because there are too many.
           runbook: docs/limits.md
+      - alert: RosterOutdated
+        expr: max(telegraph_roster_outdated) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Voters or CAs have changed. Run `telegraph-manager roster renew`.
+          runbook: docs/roster.md
+      - alert: TooFewConfirm
+        expr: sum(telegraph_roster_confirming) <= max(telegraph_roster_managers > 0) / 2
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No majority of the roster signs, so first contacts are unconfirmed or refused.
+          runbook: docs/roster.md
+      - alert: KeyLogDiverged
+        expr: telegraph_key_log_diverged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The key log contradicts what {{ $labels.instance }} has signed. Suspect a break-in."
+          runbook: docs/roster.md
+      - alert: KeyLogHalfFull
+        expr: max(telegraph_key_log_entries) > 4194304 / 2
+        labels: {severity: warning}
+        annotations:
+          summary: The key log has half of the entries that clients read.
+          runbook: docs/roster.md

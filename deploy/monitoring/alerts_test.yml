@@ -109,3 +109,47 @@ tests:
       - {expr: &fires 'count(ALERTS{alertname="BackupMissing", alertstate="firing"})', eval_time: 23h, exp_samples: []}
       - {expr: *fires, eval_time: 25h, exp_samples: [{labels: '{}', value: 1}]}
       - {expr: *fires, eval_time: 31h, exp_samples: []}
+
+  - name: two of three managers are replaced in turn, and then the roster is renewed
+    interval: 1m
+    input_series:
+      - {series: 'raft_has_leader{instance="a"}', values: '1x60'}
+      - {series: 'telegraph_roster_managers{instance="a"}', values: '3x60'}
+      - {series: 'telegraph_roster_outdated{instance="a"}', values: '0x4 1x39 0x15'}
+      - {series: 'telegraph_roster_confirming{instance="a"}', values: '1x60'}
+      - {series: 'telegraph_roster_confirming{instance="b"}', values: '1x4 0x39 1x15'}
+      - {series: 'telegraph_roster_confirming{instance="c"}', values: '1x29 0x14 1x15'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="RosterOutdated"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="RosterOutdated"}', value: 1}
+          - {labels: '{alertname="TooFewConfirm"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 50m
+        exp_samples: []
+
+  - name: going without a roster is no alarm, unlike a key log that diverges or fills
+    interval: 1m
+    input_series:
+      - {series: 'raft_has_leader{instance="a"}', values: '1x60'}
+      - {series: 'telegraph_roster_managers{instance="a"}', values: '0x60'}
+      - {series: 'telegraph_roster_confirming{instance="a"}', values: '0x60'}
+      - {series: 'telegraph_key_log_diverged{instance="a"}', values: '0x29 1x30'}
+      - {series: 'telegraph_key_log_entries{instance="a"}', values: '2097152x29 2097153x30'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="KeyLogDiverged"}', value: 1}
+          - {labels: '{alertname="KeyLogHalfFull"}', value: 1}

@@ -51,6 +51,8 @@ async fn form_cluster(narrator: &mut Narrator, report: &mut Report) -> Result<Cl
     report.leader_before = cluster.leader().await?;
     let leader = report.leader_before;
     narrator.done(&format!("they found each other and elected manager {leader} as leader"));
+    cluster.sign_roster().await?;
+    narrator.done("their keys are on a signed roster, so that none can pass for another");
     Ok(cluster)
 }
 

@@ -8,6 +8,7 @@ mod doctor;
 mod maintenance;
 mod member;
 mod restore;
+mod roster;
 mod serve;
 mod status;
 
@@ -87,7 +88,8 @@ enum Command {
     /// Show the state of all managers of a cluster.
     Status(status::StatusArgs),
     /// Look for what often goes wrong: certificate, disk, ports, names, leader, distance, clocks,
-    /// limits and relays. Takes the settings of `serve`, and works whether the manager runs or not.
+    /// limits, roster and relays. Takes the settings of `serve`, and works whether the manager runs
+    /// or not.
     Doctor {
         #[command(flatten)]
         target: Box<restore::TargetArgs>,
@@ -98,6 +100,12 @@ enum Command {
     /// List, add, promote, replace and remove managers.
     #[command(subcommand)]
     Member(member::MemberCommand),
+    /// Sign and show the list of the managers' keys, by which clients count them.
+    #[command(subcommand)]
+    Roster(roster::RosterCommand),
+    /// End an upgrade, and with it the way back.
+    #[command(subcommand)]
+    Upgrade(roster::UpgradeCommand),
     /// Write everything that the managers know to a file, from a running or a stopped manager.
     Backup(backup::BackupArgs),
     /// Create the data directory of a manager of a new cluster from a backup. Takes the settings of
@@ -147,6 +155,8 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Status(args) => status::status(&args).await,
         Command::Doctor { target, json } => doctor::run(target.settings.read()?, json).await,
         Command::Member(command) => member::run(command).await,
+        Command::Roster(command) => Box::pin(roster::run(command)).await,
+        Command::Upgrade(command) => roster::upgrade(command).await,
         Command::Backup(args) => backup::run(args).await,
         Command::Restore(args) => restore::from_backup(*args).await,
         Command::Recover(args) => restore::from_survivor(*args).await,

@@ -7,3 +7,4 @@ pub mod events;
 pub mod overview;
 pub mod query;
 pub mod restore;
+pub mod roster;

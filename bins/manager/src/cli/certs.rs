@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use telegraph_service::certs::rotation::RotationStep;
 use telegraph_service::certs::{self, Files};
+use telegraph_service::operator::roster::signer::check_rotation;
 use telegraph_service::relays::create_key_if_missing;
 
 use crate::print;
@@ -46,7 +47,7 @@ pub(crate) enum CertsCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct FilesArgs {
-    /// Directory of the certificate files. `init` never overwrites a file.
+    /// Directory of the certificate files. `certs init` never overwrites a file.
     #[arg(long, value_name = "DIR")]
     dir: PathBuf,
     /// The authority's key, if it is not `ca.key` in that directory.
@@ -55,7 +56,7 @@ pub(crate) struct FilesArgs {
 }
 
 impl FilesArgs {
-    fn files(self) -> Files {
+    pub(crate) fn files(self) -> Files {
         let files = Files::of(&self.dir);
         Files { ca_key: self.ca_key.unwrap_or(files.ca_key), ..files }
     }
@@ -88,13 +89,15 @@ pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
         }
         CertsCommand::Rotate(files) => {
             let files = files.files();
+            check_rotation(&files)?;
             let step = files.rotate()?;
             let (ca, cert, key) = (files.ca.display(), files.cert.display(), files.key.display());
             print::line(&match step {
                 RotationStep::Announced => format!(
-                    "step 1 of 3: copy {ca} to all managers, which take it up in seconds. Clients \
-                     learn it within a minute of being online. Call this again when all were, \
-                     perhaps in some weeks: others will need the file by hand"
+                    "step 1 of 3: copy {ca} to all managers, which take it up in seconds. If they \
+                     have a roster, then run `roster renew`. Clients learn the authority within \
+                     minutes of being online. Call this again when all were, perhaps in some \
+                     weeks: others will need the file by hand"
                 ),
                 RotationStep::Switched => {
                     format!(
@@ -104,8 +107,9 @@ pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
                 }
                 RotationStep::Completed => {
                     format!(
-                        "step 3 of 3: copy {ca} to all managers. The old authority is gone, and \
-                         another call would begin the next rotation"
+                        "step 3 of 3: copy {ca} to all managers, and run `roster renew` if they \
+                         have a roster. The old authority is gone, and another call would begin \
+                         the next rotation"
                     )
                 }
             });

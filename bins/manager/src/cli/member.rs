@@ -115,6 +115,7 @@ async fn make(change: Change, args: &ChangeArgs, done: &str) -> anyhow::Result<E
     let timeout_ms = u32::try_from(args.timeout.0.as_millis()).unwrap_or(u32::MAX);
     let is_new = matches!(change, Change::Add(_));
     let is_waiting = matches!(change, Change::Promote(_) | Change::Replace(_));
+    let is_removal = matches!(change, Change::Remove(_));
     let request =
         ChangeRequest { caller: None, dry_run: args.dry_run, timeout_ms, change: Some(change) };
     let mut manager = args.socket.connect().await?;
@@ -135,6 +136,11 @@ async fn make(change: Change, args: &ChangeArgs, done: &str) -> anyhow::Result<E
                 "next: start it with --node-id {id} --join-cluster {cluster} and the --member of \
                  all managers, itself included; then `member promote {id}`"
             ));
+        }
+        let voters_before = reply.before.unwrap_or_default().voters;
+        let changes_voters = is_waiting || (is_removal && voters_before != after.voters);
+        if changes_voters && !reply.is_unchanged {
+            print::line("next: `roster renew`, so that clients count the present voters");
         }
         if is_refused {
             print::line("This would be refused: the voters left could not decide anything.");

@@ -151,6 +151,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
             never = watch_events(manager.node(), &listed, exit_eventually) => match never {},
             never = systemd::report_readiness(&manager) => match never {},
             never = export_metrics(exporter.as_ref(), &manager) => match never {},
+            never = dev::sign_roster(development.as_ref(), &manager) => match never {},
             reason = manager.join() => Some(reason),
             () = signals.stop() => None,
         };

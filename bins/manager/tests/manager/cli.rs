@@ -6,6 +6,7 @@ mod diagnosing;
 mod fleet;
 mod operating;
 mod relays;
+mod rosters;
 mod starting;
 
 use std::io::{BufRead, BufReader};

@@ -7,7 +7,7 @@ use telegraph_proto::admin::{
     ClusterStatus, DescribeClusterRequest, DescribeManagerRequest, ManagerStatus,
 };
 use tokio::time::timeout;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use crate::admin;
 use crate::telemetry::troubleshooting::{STARTING, WAS_REMOVED};
@@ -39,7 +39,7 @@ pub async fn describe_cluster(data_dir: &Path, limit: Duration) -> anyhow::Resul
 )]
 pub struct NoAnswer(Duration);
 
-async fn within<T>(
+pub(super) async fn within<T>(
     limit: Duration,
     asking: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
@@ -51,6 +51,9 @@ pub fn refusal(status: Status) -> anyhow::Error {
     match status.message() {
         STARTING => NotServing(STARTING).into(),
         WAS_REMOVED => NotServing(WAS_REMOVED).into(),
+        "" if status.code() == Code::Unimplemented => {
+            anyhow::Error::msg("this manager runs an older program: update it first")
+        }
         message => anyhow::Error::msg(message.to_owned()),
     }
 }

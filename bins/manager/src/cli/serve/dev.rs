@@ -1,11 +1,13 @@
 //! `serve --dev`: a single manager for trying things out, which creates everything it needs.
 
+use std::convert::Infallible;
 use std::fs::DirBuilder;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use telegraph_service::certs::{self, CertificateError, Files};
+use telegraph_service::certs::{self, Authority, CertificateError, Files};
 use telegraph_service::relays::create_key_if_missing;
 use telegraph_service::{ConfigError, Manager};
 
@@ -18,12 +20,16 @@ use crate::settings::relays::KEY_FILE;
 
 const LOG: &str = "telegraph_manager::cli::dev";
 
+const ROSTER_PAUSE: Duration = Duration::from_secs(5);
+
 /// Directory of a development manager. Deleted with this value, unless the user chose it.
 #[derive(Debug)]
 pub(crate) struct Development {
     directory: PathBuf,
     is_temporary: bool,
     files: Files,
+    /// `None` if its key was taken away.
+    authority: Option<Authority>,
     fingerprint: String,
     rest_listen: SocketAddr,
 }
@@ -53,7 +59,8 @@ impl Development {
         let loopback = SocketAddr::from((Ipv4Addr::LOCALHOST, 8000));
         let rest_listen = with_known_port(settings.rest_listen.unwrap_or(loopback));
         let rest_listen = rest_listen.map_err(|source| read_error(&directory, source))?;
-        Ok(Self { directory, is_temporary, files, fingerprint, rest_listen })
+        let authority = Authority::read(&files).ok();
+        Ok(Self { directory, is_temporary, files, authority, fingerprint, rest_listen })
     }
 
     /// Returns the given settings, completed with those of a development manager.
@@ -122,6 +129,21 @@ impl Drop for Development {
             tracing::warn!(target: LOG, %error, "the temporary directory is left behind");
         }
     }
+}
+
+/// Gives a development manager a roster. Older accounts delay that until `upgrade finish`.
+pub(super) async fn sign_roster(
+    development: Option<&Development>,
+    manager: &Manager,
+) -> Infallible {
+    if let Some(authority) = development.and_then(|it| it.authority.as_ref()) {
+        manager.wait_until_ready().await;
+        while let Err(error) = Box::pin(manager.renew_roster(authority)).await {
+            tracing::debug!(target: LOG, %error, "there is no new roster yet");
+            tokio::time::sleep(ROSTER_PAUSE).await;
+        }
+    }
+    std::future::pending().await
 }
 
 fn create_temporary_directory() -> Result<PathBuf, SettingsError> {

@@ -117,7 +117,7 @@ impl History {
                 p .current.good[is_ready].bad[!is_ready] role="status" { b { (summary(look)) } }
                 div .current.stack {
                     @match look {
-                        Ok(cluster) => { (members(cluster)) (self.latencies(cluster)) }
+                        Ok(it) => { (members(it)) (self.latencies(it)) (keys(it)) }
                         Err(why) => p { (why) },
                     }
                 }
@@ -206,12 +206,25 @@ fn members(cluster: &ClusterStatus) -> Markup {
                 ". Accounts: " (status.accounts) ", " (status.accounts_online) " online."
             }
         }
+        @if let Some(count) = overview::confirmation(cluster) { p { "Roster: " (count) "." } }
         @for problem in overview::problems(cluster) { p .banner { (problem) } }
         h2 { "Members" }
         section #members .table tabindex="0" aria-label="Members" { table {
             thead { tr { @for title in head { th { (title) } } } }
             @for member in &cluster.members {
                 tr { @for cell in table::row(cluster, member) { td { (cell) } } }
+            }
+        } }
+    }
+}
+
+fn keys(cluster: &ClusterStatus) -> Markup {
+    html! {
+        h2 { "Keys" }
+        section #keys .table tabindex="0" aria-label="Keys" { table {
+            thead { tr { th { "Manager" } th { "Key" } } }
+            @for (key, manager) in overview::keys(cluster) {
+                tr { th scope="row" { (manager) } td { code { (key) } } }
             }
         } }
     }

@@ -3,7 +3,9 @@
 use serde_json::{Value, json};
 use telegraph_proto::admin::{Check, ClusterStatus, ManagerStatus, Member};
 use telegraph_service::admin::name;
-use telegraph_service::operator::overview::{behind, is_ready, own_status, problems, role, voters};
+use telegraph_service::operator::overview::{
+    behind, confirmation, is_ready, keys, own_status, problems, role, voters,
+};
 use telegraph_service::unix_ms;
 
 use crate::cli::member::{member_as_json, quorum_as_json};
@@ -23,6 +25,9 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
             "cluster_id": hex::encode(&cluster.cluster_id),
             "voters": quorum_as_json(quorum),
             "managers": managers,
+            "roster": confirmation(cluster).map(|it| {
+                json!({ "managers": it.managers, "confirming": it.confirming, "needed": it.needed })
+            }),
         });
         print::line(&all.to_string());
         return is_ready;
@@ -51,12 +56,22 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
         let (all, online) = (status.accounts, status.accounts_online);
         print::line(&format!("accounts  {all}, {online} online"));
     }
+    print_roster(cluster);
     let observed = own_status(cluster).into_iter().flat_map(|status| &status.observations);
     for fine in observed.filter(|it| it.is_met) {
         print::line(&format!("{:9} {}", fine.name, fine.detail));
     }
     problems(cluster).iter().for_each(|line| print::line(line));
     is_ready
+}
+
+fn print_roster(cluster: &ClusterStatus) {
+    if let Some(count) = confirmation(cluster) {
+        print::line(&format!("roster    {count}"));
+    }
+    for (key, manager) in keys(cluster) {
+        print::line(&format!("key       {key}  {manager}"));
+    }
 }
 
 /// Returns the checks of a manager, one line each.
@@ -111,6 +126,8 @@ fn as_value(cluster: &ClusterStatus, member: &Member) -> Value {
                 "certificate_until_unix_s": status.certificate_until_unix_s,
                 "accounts": status.accounts,
                 "accounts_online": status.accounts_online,
+                "signing_key": hex::encode(&status.signing_key),
+                "confirms_keys": status.confirms_keys,
                 "checks": checks(status),
                 "observations": status.observations.iter().map(check_line).collect::<Vec<_>>(),
                 "round_trip_us": member.round_trip_us,

@@ -144,6 +144,7 @@ fn a_manager_of_a_fixed_list_is_admitted_and_takes_the_place_of_another() {
     start(&mut fleet, 64, &[61, 62, 63, 64], &["--join-cluster", cluster]);
     let (code, replaced) = command(&fleet, "manager-2", &["member", "replace", "61", "64"]);
     assert_eq!(code, Some(0), "{replaced}");
+    assert!(replaced.as_str().unwrap().contains("roster renew"), "{replaced}");
     assert_eq!(fleet.ended(61), Some(4));
     fleet.cluster_of([62, 63, 64]);
     let (code, refused) = command(&fleet, "manager-2", &["member", "add", &member(61)]);
@@ -223,6 +224,9 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
         fleet.start(name, host);
     }
     let cluster = fleet.cluster_of(hosts);
+    let certs = fleet.path("certs");
+    let renew = ["roster", "renew", "--dir", &certs, "--wait=5m", "--force"];
+    assert_eq!(command(&fleet, "manager-1", &renew).0, Some(0));
     let saved = fleet.path("saved");
     let (code, backup) = command(&fleet, "manager-2", &["backup", &saved, "--json"]);
     assert_eq!((code, &backup["file"]), (Some(0), &saved.clone().into()), "{backup}");
@@ -250,6 +254,11 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
     fleet.start("manager-1", 31);
     // Clients sign for the id that survives a restore.
     assert_eq!(fleet.cluster_of(hosts), cluster);
+    assert!(text(&restored.stdout).contains("roster renew --force"), "{restored:?}");
+    let doctor = || text(&output(&[&["doctor"], settings.as_slice()].concat()).stdout);
+    wait_until("the roster to be missed", || doctor().contains("WRONG  roster"));
+    assert_eq!(command(&fleet, "manager-1", &renew).0, Some(0));
+    wait_until("the new roster", || doctor().contains("ok     roster"));
 
     // A majority runs, so nothing is lost.
     let other = [&["recover", "--accept-loss", "--discovery-host", &address(32)], &settings[..]];

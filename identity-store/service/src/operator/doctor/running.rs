@@ -1,4 +1,4 @@
-//! Checks that ask the running manager: leader, members, distance, disks and clocks.
+//! Checks that ask the running manager: leader, members, distance, disks, roster and clocks.
 
 use std::path::Path;
 use std::time::Duration;
@@ -72,6 +72,9 @@ fn of_cluster(cluster: &ClusterStatus) -> Vec<(&str, Finding)> {
             findings.push((&check.name, if check.is_met { Fine(said) } else { Doubtful(said) }));
         }
     }
+    let keys = overview::keys(cluster).into_iter();
+    findings.extend(keys.map(|(key, manager)| ("key", Fine(format!("{key}  {manager}")))));
+    findings.extend(roster(cluster).map(|it| ("roster", it)));
     findings.push(("clocks", clocks(cluster)));
     findings
 }
@@ -93,6 +96,17 @@ fn leader(cluster: &ClusterStatus) -> Finding {
         }
         None => Fine(format!("serves this manager; voters: {voters}")),
     }
+}
+
+fn roster(cluster: &ClusterStatus) -> Option<Finding> {
+    let count = overview::confirmation(cluster)?;
+    // Without a cause, managers may only be starting.
+    let has_cause = ["roster", "key-log"].iter().any(|it| overview::asks_for(cluster, it));
+    Some(match count.to_string() {
+        said if count.confirming < count.needed && has_cause => Wrong(said),
+        said if count.confirming < count.managers => Doubtful(said),
+        said => Fine(said),
+    })
 }
 
 fn clocks(cluster: &ClusterStatus) -> Finding {

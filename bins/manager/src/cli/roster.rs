@@ -1,0 +1,202 @@
+//! `roster` and `upgrade`: the signed list of the managers' keys, and the beginning of the key log.
+
+use std::io::{self, IsTerminal as _, Read as _};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, Subcommand, ValueEnum};
+use raft_core_disk::text;
+use serde_json::json;
+use telegraph_proto::roster::{Roster, fingerprints};
+use telegraph_service::operator::roster::draft::{Draft, describe};
+use telegraph_service::operator::roster::signer::{self, Choices, Signer};
+use telegraph_service::operator::roster::{self, Unfinished};
+
+use crate::cli::certs::FilesArgs;
+use crate::print;
+use crate::settings::args::SocketArgs;
+use crate::settings::flags::DurationFlag;
+
+/// Limit of the standard input, far above the largest roster.
+const MAX_INPUT_BYTES: usize = 1 << 20;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum UpgradeCommand {
+    /// Begin the key log, once all managers are updated. Older programs cannot run afterwards.
+    Finish {
+        #[command(flatten)]
+        socket: SocketArgs,
+        /// Maximum time to wait. Once begun, the managers go on by themselves.
+        #[arg(long, value_name = "TIME", default_value = "30m")]
+        timeout: DurationFlag,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum RosterCommand {
+    /// Draft, sign and set a roster of the present voters, and print their keys.
+    Renew(RenewArgs),
+    /// Print the roster in force.
+    Show(ManagerArgs),
+    /// Print the voters' keys as one manager knows them, for `roster sign`.
+    Draft(ManagerArgs),
+    /// Sign a draft where the authority's key is, and print the roster for `roster set`.
+    Sign {
+        /// Drafts, each from another manager; `-` is the standard input.
+        #[arg(value_name = "FILE", default_value = "-")]
+        drafts: Vec<PathBuf>,
+        #[command(flatten)]
+        signing: SigningArgs,
+    },
+    /// Give all managers a signed roster. None of them restarts.
+    Set {
+        /// Output of `roster sign`; `-` is the standard input.
+        #[arg(default_value = "-")]
+        file: PathBuf,
+        #[command(flatten)]
+        manager: ManagerArgs,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ManagerArgs {
+    #[command(flatten)]
+    socket: SocketArgs,
+    /// Maximum time to wait for each answer.
+    #[arg(long, value_name = "TIME", default_value = "1m")]
+    timeout: DurationFlag,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RenewArgs {
+    #[command(flatten)]
+    manager: ManagerArgs,
+    #[command(flatten)]
+    signing: SigningArgs,
+    /// Data directories of other voters, which must agree. Each vouches for its own key.
+    #[arg(long, value_name = "DIR", num_args = 1..)]
+    compare: Vec<PathBuf>,
+    /// Keep trying for this time, while managers start and form their cluster.
+    #[arg(long, value_name = "TIME")]
+    wait: Option<DurationFlag>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SigningArgs {
+    #[command(flatten)]
+    files: FilesArgs,
+    /// Whether clients refuse a first contact that too few managers confirm, instead of warning
+    /// [default: as in the last roster]
+    #[arg(long, value_name = "STATE")]
+    strict: Option<Switch>,
+    /// Also write a copy of ca.pem with the roster, to be given to clients.
+    #[arg(long, value_name = "FILE")]
+    clients_ca: Option<PathBuf>,
+    /// Sign although few keys of the last roster stay, as after a restore. Compare them first.
+    #[arg(long)]
+    force: bool,
+    /// For scripts: sign other keys only with a draft from each voter, and keep a roster that is
+    /// still right. An unfinished upgrade is no failure.
+    #[arg(long, conflicts_with = "force")]
+    unattended: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, ValueEnum)]
+enum Switch {
+    On,
+    Off,
+}
+
+impl SigningArgs {
+    fn signer(self) -> Result<Signer> {
+        let mut choices = Choices::default();
+        choices.is_strict = self.strict.map(|it| it == Switch::On);
+        (choices.is_forced, choices.is_unattended) = (self.force, self.unattended);
+        choices.clients_ca = self.clients_ca;
+        Signer::open(&self.files.files(), choices)
+    }
+}
+
+pub(crate) async fn upgrade(command: UpgradeCommand) -> Result<ExitCode> {
+    let UpgradeCommand::Finish { socket, timeout } = command;
+    roster::finish_upgrade(&socket.data_dir()?, timeout.0).await?;
+    let done = "the upgrade is finished. Next, if there is no roster yet: `roster renew`";
+    print::result(socket.json, &json!({ "finished": true }), done);
+    Ok(ExitCode::SUCCESS)
+}
+
+pub(crate) async fn run(command: RosterCommand) -> Result<ExitCode> {
+    match command {
+        RosterCommand::Renew(args) => renew(args).await?,
+        RosterCommand::Show(ManagerArgs { socket, timeout }) => {
+            show(&roster::current(&socket.data_dir()?, timeout.0).await?, socket.json);
+        }
+        RosterCommand::Draft(ManagerArgs { socket, timeout }) => {
+            let draft = roster::draft(&socket.data_dir()?, timeout.0).await?.to_string();
+            print::result(socket.json, &json!({ "draft": draft }), &draft);
+        }
+        RosterCommand::Sign { drafts, signing } => {
+            let signer = signing.signer()?;
+            let drafts = drafts.iter().map(|path| input(path, str::parse::<Draft>));
+            let roster = signer.sign(&drafts.collect::<Result<Vec<_>>>()?)?;
+            signer.write_for_clients(&roster)?;
+            print::warning(&format!("this is signed\n{}", describe(roster.body())));
+            print::line(roster.to_pem().trim_end());
+        }
+        RosterCommand::Set { file, manager: ManagerArgs { socket, timeout } } => {
+            let roster = input(&file, |pem| signer::parse(pem.as_bytes()))?;
+            roster::set(&socket.data_dir()?, &roster, timeout.0).await?;
+            let version = roster.body().version;
+            let done = format!("the roster of version {version} is in force");
+            print::result(socket.json, &json!({ "version": version }), &done);
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn renew(args: RenewArgs) -> Result<()> {
+    let ManagerArgs { socket, timeout } = args.manager;
+    let (is_unattended, signer) = (args.signing.unattended, args.signing.signer()?);
+    let data_dirs = [vec![socket.data_dir()?], args.compare].concat();
+    let wait = args.wait.map_or(Duration::ZERO, |it| it.0);
+    match roster::renew(&data_dirs, &signer, timeout.0, wait).await {
+        Err(error) if is_unattended && error.is::<Unfinished>() => {
+            print::result(socket.json, &json!({ "version": null }), &error.to_string());
+        }
+        renewed => show(&renewed?, socket.json),
+    }
+    Ok(())
+}
+
+fn input<T>(path: &Path, parse: impl Fn(&str) -> Result<T>) -> Result<T> {
+    if path != Path::new("-") {
+        let at = || path.display().to_string();
+        return parse(&text::read(path).with_context(at)?).with_context(at);
+    }
+    ensure!(!io::stdin().is_terminal(), "name a file, or pipe it into this command");
+    let mut bytes = Vec::new();
+    io::stdin().take(MAX_INPUT_BYTES as u64).read_to_end(&mut bytes)?;
+    ensure!(bytes.len() < MAX_INPUT_BYTES, "the standard input is too long");
+    parse(&text::decode(&bytes).context("standard input")?).context("standard input")
+}
+
+fn show(roster: &Roster, as_json: bool) {
+    let (body, authorities) = (roster.body(), fingerprints(&roster.body().authorities));
+    let managers = body.managers.iter();
+    let managers =
+        managers.map(|it| json!({ "name": it.name, "key": hex::encode(&it.public_key) }));
+    let json = json!({
+        "cluster_id": hex::encode(&body.cluster_id),
+        "instance_id": hex::encode(&body.instance_id),
+        "version": body.version,
+        "strict": body.is_strict,
+        "managers": Vec::from_iter(managers),
+        "authorities": authorities,
+        "signer": roster.signer(),
+    });
+    let mut text = describe(body);
+    text.extend(authorities.iter().map(|it| format!("\nauthority {it}")));
+    print::result(as_json, &json, &text);
+}

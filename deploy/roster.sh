@@ -1,0 +1,26 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2154 # The variables are those of common.sh.
+# Part of common.sh: the roster (docs/roster.md). It is no secret of Swarm, so no manager restarts.
+
+# Signs and sets a roster of the present voters. Takes options of `roster sign`, such as --force. Each
+# manager on this host gives a draft, and so vouches for its own key.
+renew_roster() (
+  drafts=() why="no manager runs on this host"
+  folder=$(mktemp -d "$TELEGRAPH_CERTS/drafts.XXXXXX") || exit
+  trap 'rm -r "$folder"' EXIT
+  for container in $(containers); do
+    if why=$(docker exec "$container" /telegraph-manager roster draft 2>&1 >"$folder/$container"); then
+      drafts+=("/certs/${folder##*/}/$container") asked=$container
+    fi
+  done
+  ((${#drafts[@]})) || { echo "${why%%$'\n'*}" >&2; exit 1; }
+  signed=$(docker run --rm --network none --user "$(id -u):$(id -g)" --volume "$TELEGRAPH_CERTS:/certs" \
+    "$(current_image)" roster sign --dir /certs --clients-ca /certs/clients-ca.pem "$@" "${drafts[@]}") &&
+    docker exec --interactive "$asked" /telegraph-manager roster set <<<"$signed"
+)
+
+# Prints the path of the certificates that new clients are given: with the roster, if there is one.
+clients_ca() {
+  local copy=$TELEGRAPH_CERTS/clients-ca.pem
+  if [[ -e $copy ]]; then echo "$copy"; else echo "$TELEGRAPH_CERTS/ca.pem"; fi
+}

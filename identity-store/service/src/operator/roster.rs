@@ -1,0 +1,116 @@
+//! Renewal of the roster, and the end of an upgrade.
+//!
+//! - `draft.rs`: one manager's list of the voters, as text.
+//! - `signer.rs`: the authority's decision about such lists.
+
+pub mod draft;
+pub mod signer;
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use futures_util::future::try_join_all;
+use prost::Message as _;
+use telegraph_proto::admin::{
+    DraftRosterRequest, FinishUpgradeRequest, RosterDraft, SetRosterRequest,
+};
+use telegraph_proto::identity::RosterBody;
+use telegraph_proto::roster::Roster;
+use tokio::time::sleep;
+
+use crate::admin::connect_trust;
+use crate::operator::overview::{asks_for, own_status};
+use crate::operator::query::{describe_cluster, refusal, within};
+use crate::operator::roster::draft::{Draft, agreed};
+use crate::operator::roster::signer::Signer;
+
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Error of a cluster that can still go back to an older program, and so takes no roster.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "no roster is made before the upgrade is finished: once all managers are updated for good, \
+     run `telegraph-manager upgrade finish`"
+)]
+#[non_exhaustive]
+pub struct Unfinished;
+
+/// Begins the key log, and waits until it has all accounts.
+pub async fn finish_upgrade(data_dir: &Path, limit: Duration) -> Result<()> {
+    let asking = async {
+        let done = connect_trust(data_dir).await?.finish_upgrade(FinishUpgradeRequest {}).await;
+        done.map(drop).map_err(refusal)
+    };
+    within(limit, asking).await
+}
+
+/// Returns the voters as one manager names them.
+pub async fn draft(data_dir: &Path, limit: Duration) -> Result<Draft> {
+    let cluster = describe_cluster(data_dir, limit).await?;
+    ensure!(!cluster.cluster_id.is_empty(), "no cluster is formed yet: see `status`");
+    let mut all = cluster.members.iter().flat_map(|it| &it.status);
+    if all.any(|it| it.signing_key.is_empty()) || asks_for(&cluster, "upgrade") {
+        return Err(Unfinished.into());
+    }
+    let own = own_status(&cluster).context("this manager is no member yet")?;
+    let body = RosterBody::decode(&ask(data_dir, limit).await?.body[..])?;
+    Ok(Draft::new(body, own.signing_key.clone()))
+}
+
+/// Returns the roster in force.
+pub async fn current(data_dir: &Path, limit: Duration) -> Result<Roster> {
+    let encoded = ask(data_dir, limit).await?.current;
+    ensure!(!encoded.is_empty(), "there is no roster: run `telegraph-manager roster renew`");
+    Ok(Roster::verify(&encoded)?)
+}
+
+/// Gives all managers a roster.
+pub async fn set(data_dir: &Path, roster: &Roster, limit: Duration) -> Result<()> {
+    let request = SetRosterRequest { roster: roster.as_bytes().into() };
+    let asking = async {
+        connect_trust(data_dir).await?.set_roster(request).await.map(drop).map_err(refusal)
+    };
+    within(limit, asking).await
+}
+
+/// Drafts, signs and sets a roster. Several managers must all be voters, and agree. Each answer may
+/// take `limit`, and failed questions are repeated for `wait`.
+pub async fn renew(
+    data_dirs: &[PathBuf],
+    signer: &Signer,
+    limit: Duration,
+    wait: Duration,
+) -> Result<Roster> {
+    let (first, began) = (data_dirs.first().context("no manager is named")?, Instant::now());
+    let drafts = repeat(began, wait, async || {
+        let drafts = try_join_all(data_dirs.iter().map(|it| draft(it, limit))).await?;
+        for (draft, directory) in drafts.iter().zip(data_dirs) {
+            let counts = drafts.len() == 1 || draft.is_of_voter();
+            ensure!(counts, "the manager of {} has no vote", directory.display());
+        }
+        agreed(&drafts)?;
+        Ok(drafts)
+    });
+    let roster = signer.sign(&Box::pin(drafts).await?)?;
+    Box::pin(repeat(began, wait, async || set(first, &roster, limit).await)).await?;
+    signer.write_for_clients(&roster)?;
+    Ok(roster)
+}
+
+async fn repeat<T>(began: Instant, wait: Duration, work: impl AsyncFn() -> Result<T>) -> Result<T> {
+    loop {
+        match work().await {
+            Err(error) if began.elapsed() < wait && !error.is::<Unfinished>() => sleep(PAUSE).await,
+            done => return done,
+        }
+    }
+}
+
+async fn ask(data_dir: &Path, limit: Duration) -> Result<RosterDraft> {
+    let asking = async {
+        let answer = connect_trust(data_dir).await?.draft_roster(DraftRosterRequest {}).await;
+        Ok(answer.map_err(refusal)?.into_inner())
+    };
+    within(limit, asking).await
+}
