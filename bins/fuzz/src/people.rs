@@ -9,12 +9,15 @@ use prost::encoding::{DecodeContext, WireType};
 use prost::{DecodeError, Message};
 use telegraph_proto::account::{AccountId, PublicKey};
 use telegraph_proto::identity::{
-    AddressBody, RegisterBody, SealedKeys, SignedStatement, StatementKind,
+    AddressBody, HandoverBody, RegisterBody, SealedKeys, SignedStatement, StatementKind,
 };
 use telegraph_proto::statement::{sealed_keys_hash, sign};
+use telegraph_proto::verifier::with_verifier;
 
 pub(crate) const CLUSTER: [u8; 16] = [0xc1; 16];
 pub(crate) const DEVICE: [u8; 16] = [0xd1; 16];
+/// Proof of each account's recovery code.
+pub(crate) const PROOF: &str = "code";
 pub(crate) static ALICE: LazyLock<Person> = LazyLock::new(|| Person::new("alice", 1));
 pub(crate) static BOB: LazyLock<Person> = LazyLock::new(|| Person::new("bob", 2));
 pub(crate) static CAROL: LazyLock<Person> = LazyLock::new(|| Person::new("carol", 3));
@@ -53,13 +56,28 @@ impl Person {
     }
 
     pub(crate) fn registration(&self) -> SignedStatement {
+        self.registration_as(self.name)
+    }
+
+    pub(crate) fn registration_as(&self, name: &str) -> SignedStatement {
         let body = RegisterBody {
-            username: self.name.into(),
+            username: name.into(),
             public_key: self.public_key.as_bytes().to_vec(),
             sealed_keys_hash: sealed_keys_hash(&sealed_keys()).into(),
             issued_unix_ms: 1,
         };
         self.states(StatementKind::Register, 1, &body)
+    }
+
+    pub(crate) fn handover(&self, name: &str, to: &Person) -> SignedStatement {
+        let body = HandoverBody {
+            username: name.into(),
+            old_public_key: self.public_key.as_bytes().to_vec(),
+            new_public_key: to.public_key.as_bytes().to_vec(),
+            sealed_old_key: vec![3; 7],
+            issued_unix_ms: 5,
+        };
+        self.states(StatementKind::Key, 1, &body)
     }
 
     pub(crate) fn address(&self, sequence: u64) -> SignedStatement {
@@ -70,7 +88,7 @@ impl Person {
 }
 
 pub(crate) fn sealed_keys() -> SealedKeys {
-    SealedKeys { by_password: vec![1; 7], by_recovery_code: vec![2; 5] }
+    SealedKeys { by_password: vec![1; 7], by_recovery_code: with_verifier(PROOF, &[2; 5]) }
 }
 
 /// Signs a statement that has no signature yet, if it names one of the accounts.

@@ -17,6 +17,7 @@ mod samples;
 mod small;
 mod snapshot;
 mod statement;
+mod trust;
 mod typed;
 mod wire;
 
@@ -50,9 +51,12 @@ pub(crate) static TARGETS: &[Target] = &[
     target("backup", 300, backup::seeds, backup::run),
     target("data-directory", 1000, data_directory::seeds, data_directory::run),
     target("statement", 2000, statement::seeds, statement::run),
+    target("roster", 1000, trust::roster_seeds, trust::roster_run),
+    target("checkpoint", 1000, trust::checkpoint_seeds, trust::checkpoint_run),
+    target("handovers", 500, trust::handovers_seeds, trust::handovers_run),
     target("commands", 600, accounts::commands_seeds, accounts::commands_run),
     target("accounts-image", 600, accounts::image_seeds, accounts::image_run),
-    target("envelope", 18177, peers::envelope_seeds, peers::envelope_run),
+    target("envelope", 15677, peers::envelope_seeds, peers::envelope_run),
     target("message-store", 500, peers::store_seeds, peers::store_run),
     target("messenger", 20, messenger::seeds, messenger::run),
     target("store-log", 10000, peers::log_seeds, peers::log_run),

@@ -7,6 +7,7 @@ mod presence;
 mod register;
 mod script;
 mod session;
+mod trust;
 
 use bytes::Bytes;
 

@@ -222,9 +222,9 @@ fn a_command_of_a_later_version_stops_the_store_before_it_changes_anything() {
     let digest = reader.digest().unwrap();
     let plain = entry(9, 9000, Person::named("dave").register().encode());
     let mut newer = entry(10, 10_000, Person::named("erin").register().encode());
-    newer.version = 5;
+    newer.version = 6;
     let error = store.apply(&[plain, newer], &|_| Vec::new()).unwrap_err();
-    assert!(error.to_string().contains("format 5"), "{error}");
+    assert!(error.to_string().contains("format 6"), "{error}");
     assert_eq!(reader.digest().unwrap(), digest);
 }
 

@@ -103,6 +103,21 @@ impl Site {
         failing.map_or_else(|| printed(&output), |_| json!({ "exit": output.status.code() }))
     }
 
+    /// Runs a command that prints a recovery code, and saves that as `~/NAME.code`.
+    pub(crate) fn save_code(&self, step: &str) {
+        let path = self.root.join(format!("{}.code", step.split(' ').next().unwrap()));
+        fs::write(path, self.ask(step)["recovery_code"].as_str().unwrap()).unwrap();
+    }
+
+    /// Repeats `upgrade finish` until the managers know each other's versions.
+    pub(crate) fn finish_upgrade(&self) {
+        let data = self.system.data(1);
+        let finish = ["upgrade", "finish", "--data-dir", text(&data)];
+        wait_until("the upgrade is finished", PATIENCE, || {
+            Programs::New.run("telegraph-manager", &finish).status.success()
+        });
+    }
+
     /// Calls a route of one manager, by POST if there is a body. Returns status and content.
     pub(crate) fn rest(
         &self,

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use telegraph_client::profile::Profile;
 use telegraph_proto::account::Username;
+use telegraph_proto::key_log::entry;
 use telegraph_proto::rest::Base64;
 use telegraph_service::testing::shown;
 
@@ -33,6 +34,7 @@ fn managers_profiles_and_archives_open_whole() {
         site.start(&[]);
         records.compare("profiles", |question| answer(site, question));
         check_accounts(records, site);
+        site.finish_upgrade();
         site.play(
             r#"bob online
             alice online
@@ -53,6 +55,7 @@ fn managers_profiles_and_archives_open_whole() {
         if site.root.join("alice.backup").exists() {
             records.compare("archives", |question| answer(site, question));
         }
+        check_key_log(site);
     });
 }
 
@@ -123,6 +126,22 @@ fn with_each_site(test: impl Fn(&Records, &mut Site)) {
 fn check_accounts(records: &Records, site: &mut Site) {
     records.compare("accounts", |question| answer(site, question));
     site.play("newcomer register newcomer \n operator account list => newcomer");
+}
+
+/// Stops a manager, whose key log must have each name once, also those of deleted accounts.
+fn check_key_log(site: &mut Site) {
+    let cluster = site.rest(1, "/cluster", "", None);
+    let cluster = hex::decode(cluster["content"]["cluster_id"].as_str().unwrap()).unwrap();
+    let cluster = cluster.try_into().unwrap();
+    assert!(site.system.managers[0].terminate().success());
+    let (_store, view) = IdentityStore::open(&site.system.data(1).join("view"), cluster).unwrap();
+    let (names, log) = (view.usernames(None, 999).unwrap(), view.key_log(0, 999).unwrap().unwrap());
+    assert!(log.is_filled && names.iter().any(|(_, account)| account.is_none()));
+    assert_eq!(log.entries.len(), names.len());
+    for (name, _) in names {
+        let id = view.id_by_name(&name).unwrap().unwrap();
+        assert!(log.entries.contains(&entry(&cluster, &name, &id)), "{name}");
+    }
 }
 
 fn check_members(records: &Records, kind: Kind, before: impl Fn(&Members)) {

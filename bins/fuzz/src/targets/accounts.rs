@@ -5,18 +5,21 @@ use std::sync::{Arc, LazyLock};
 use bytes::Bytes;
 use identity_store::{
     AdminAction, Command, IdentityReader, IdentityStore, MemoryDatabase, PresenceTransition, Reply,
-    SessionSelector,
+    SessionSelector, TrustCommand,
 };
 use prost::Message as _;
 use raft_core::Position;
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
 use sha2::{Digest as _, Sha256};
 use telegraph_proto::account::DeviceId;
-use telegraph_proto::identity::{DeleteBody, PasswordBody, StatementKind};
+use telegraph_proto::identity::{
+    ChangeKey, DeleteBody, EraseAccount, PasswordBody, Recover, Register, ResetPassword,
+    StatementKind,
+};
 use telegraph_proto::statement::sealed_keys_hash;
 
 use crate::input::{Input, seed};
-use crate::people::{ALICE, BOB, CAROL, CLUSTER, DEVICE, Person, complete, sealed_keys};
+use crate::people::{ALICE, BOB, CAROL, CLUSTER, DEVICE, PROOF, Person, complete, sealed_keys};
 
 const MAX_COMMANDS: usize = 6;
 /// Length of an image's head, and of its end.
@@ -44,7 +47,21 @@ fn apply(
     (index, time_unix_ms): (u64, u64),
     mut payload: Bytes,
 ) -> Reply {
-    if let Ok(mut command) = Command::decode(&payload) {
+    if let Some(mut command) = TrustCommand::decode(&payload) {
+        match &mut command {
+            TrustCommand::Recover(it) => {
+                it.reset.iter_mut().flat_map(|it| &mut it.statement).for_each(complete)
+            }
+            TrustCommand::Erase(it) => it.statement.iter_mut().for_each(complete),
+            TrustCommand::ChangeKey(it) => {
+                it.handover.iter_mut().for_each(complete);
+                it.register.iter_mut().flat_map(|it| &mut it.statement).for_each(complete);
+            }
+            _ => {}
+        }
+        payload = command.encode();
+        assert_eq!(TrustCommand::decode(&payload), Some(command));
+    } else if let Ok(mut command) = Command::decode(&payload) {
         assert!(Command::decode(&command.encode()).is_ok_and(|again| again == command));
         if let Command::Register { statement, .. }
         | Command::CreateSession { address: Some(statement), .. }
@@ -57,7 +74,8 @@ fn apply(
             payload = command.encode();
         }
     }
-    let entry = Entry::new(Position { term: 1, index }, time_unix_ms, 1, payload);
+    let entry =
+        Entry::new(Position { term: 1, index }, time_unix_ms, TrustCommand::VERSION, payload);
     let replies = store.apply(&[entry], &|_| Vec::new()).expect("a command stops no manager");
     Reply::decode(&replies[0]).expect("a reply decodes")
 }
@@ -75,19 +93,23 @@ fn check_transfer(store: &mut IdentityStore, reader: &IdentityReader) {
     assert_eq!(other_reader.counts().ok(), reader.counts().ok());
 }
 
-/// The parts are commands, `kind` milliseconds apart. A rejected one changes no account.
+/// The parts are commands, `kind` milliseconds apart. A rejected one changes no account, and
+/// the key log only grows.
 pub(crate) fn commands_run(bytes: &[u8]) -> bool {
     let input = Input::read(bytes);
     let (mut store, reader) = open(Arc::new(POPULATED.clone()));
     let accounts = || [&ALICE, &BOB, &CAROL].map(|it| reader.account(&it.id).expect("it decodes"));
+    let log = || reader.key_log(0, 99).expect("it decodes").unwrap_or_default().entries;
     let mut is_applied = false;
     for (step, payload) in (1..).zip(input.parts.iter().take(MAX_COMMANDS)) {
         let _ = Reply::decode(payload);
         let (before, at) = (accounts(), (4 + step, 1000 + step * u64::from(input.kind)));
+        let past = log();
         match apply(&mut store, at, payload.clone()) {
             Reply::Rejected(_) => assert!(accounts() == before, "a rejected command has an effect"),
             _ => is_applied = true,
         }
+        assert!(log().starts_with(&past), "the key log has lost its past");
     }
     if is_applied {
         check_transfer(&mut store, &reader);
@@ -110,9 +132,10 @@ pub(crate) fn image_run(bytes: &[u8]) -> bool {
     // These need no signature, which would take most of the time.
     let commands =
         commands().into_iter().filter(|it| it.encode().len() < 100).chain([login(&ALICE, 3)]);
+    let commands = commands.map(|it| it.encode()).chain([TrustCommand::FillKeyLog.encode()]);
     if let Some(command) = commands.cycle().nth(input.kind as usize % 16) {
         let (position, now) = (reader.position(), reader.log_time_unix_ms());
-        apply(&mut store, (position.index.saturating_add(1), now), command.encode());
+        apply(&mut store, (position.index.saturating_add(1), now), command);
     }
     true
 }
@@ -129,10 +152,15 @@ pub(crate) fn image(cluster_id: &[u8; 16], parts: &[Bytes]) -> Vec<u8> {
 }
 
 pub(crate) fn image_seeds() -> Vec<Vec<u8>> {
+    [images_after(commands().iter().map(Command::encode).collect()), images_after(with_key_log())]
+        .concat()
+}
+
+fn images_after(commands: Vec<Bytes>) -> Vec<Vec<u8>> {
     let (mut store, _) = open(Arc::new(POPULATED.clone()));
     let mut seeds = Vec::new();
-    for (index, command) in (5..).zip(commands()) {
-        apply(&mut store, (index, 1000), command.encode());
+    for (index, command) in (5..).zip(commands) {
+        apply(&mut store, (index, 1000), command);
         let (image, mut parts) = (export(&mut store), Vec::new());
         let mut pairs = &image[FRAME_BYTES.0..image.len() - FRAME_BYTES.1];
         while let [_, _, key, _, _, high, low, rest @ ..] = pairs {
@@ -149,7 +177,9 @@ pub(crate) fn image_seeds() -> Vec<Vec<u8>> {
 
 pub(crate) fn commands_seeds() -> Vec<Vec<u8>> {
     let all: Vec<Bytes> = commands().iter().map(Command::encode).collect();
-    all.chunks(1).chain(all.chunks(3)).map(|commands| seed(10, commands)).collect()
+    let older = all.chunks(1).chain(all.chunks(3)).map(|commands| seed(10, commands));
+    // The longer pause outlasts the time for a recovery.
+    older.chain([10, u32::MAX].map(|pause| seed(pause, with_key_log()))).collect()
 }
 
 fn password_hash() -> String {
@@ -209,5 +239,38 @@ fn commands() -> Vec<Command> {
         Command::Administer(AdminAction::Disable(account_id)),
         Command::DeleteAccount { statement: BOB.states(StatementKind::Delete, 6, &deletion) },
         Command::Administer(AdminAction::Delete(account_id)),
+    ]
+}
+
+/// Returns commands of version 5 and a deletion, which succeed in this order.
+fn with_key_log() -> Vec<Bytes> {
+    let deletion = |sequence| {
+        let body = DeleteBody { username: BOB.name.into(), issued_unix_ms: 4 };
+        BOB.states(StatementKind::Delete, sequence, &body)
+    };
+    let sealed_keys_hash = sealed_keys_hash(&sealed_keys()).to_vec();
+    let body = PasswordBody { credential_version: 1, sealed_keys_hash, issued_unix_ms: 3 };
+    let reset = Some(ResetPassword {
+        statement: Some(BOB.states(StatementKind::Password, 3, &body)),
+        password_hash: password_hash(),
+        sealed_keys: Some(sealed_keys()),
+    });
+    let register = Some(Register {
+        statement: Some(CAROL.registration_as(ALICE.name)),
+        password_hash: password_hash(),
+        device_id: DEVICE.to_vec(),
+        sealed_keys: Some(sealed_keys()),
+        invitation_hash: Vec::new(),
+    });
+    let (handover, statement) = (Some(ALICE.handover(ALICE.name, &CAROL)), Some(deletion(4)));
+    let proof = || PROOF.to_owned();
+    vec![
+        TrustCommand::FillKeyLog.encode(),
+        TrustCommand::SetRoster(vec![1; 9]).encode(),
+        TrustCommand::ChangeKey(Box::new(ChangeKey { proof: proof(), handover, register }))
+            .encode(),
+        Command::DeleteAccount { statement: deletion(2) }.encode(),
+        TrustCommand::Recover(Box::new(Recover { proof: proof(), reset })).encode(),
+        TrustCommand::Erase(Box::new(EraseAccount { proof: proof(), statement })).encode(),
     ]
 }

@@ -261,9 +261,19 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         let body = AddressBody { addresses, device_id, issued_unix_ms: 2 };
         Some(BOB.states(StatementKind::Address, sequence, &body))
     };
-    let knock =
-        of(KNOCK, proto::KnockRequest { protocol_version, address: address(2), has_accepted, testimony: Vec::new() });
-    let answer = of(KNOCK_REPLY, proto::KnockReply { address: address(3), has_accepted, testimony: Vec::new() });
+    let knock = of(
+        KNOCK,
+        proto::KnockRequest {
+            protocol_version,
+            address: address(2),
+            has_accepted,
+            testimony: Vec::new(),
+        },
+    );
+    let answer = of(
+        KNOCK_REPLY,
+        proto::KnockReply { address: address(3), has_accepted, testimony: Vec::new() },
+    );
     let typing = of(TYPING, proto::TypingRequest { protocol_version });
     let fetch = of(FETCH, proto::FetchRequest { message_id: message_id.clone(), first_chunk: 0 });
     let theft = of(FETCH, proto::FetchRequest { message_id: id(OFFERS[1]), first_chunk: 0 });

@@ -3,8 +3,10 @@
 use serde_json::{Value, json};
 use telegraph_manager::{Access, ProblemKind, Route};
 use telegraph_proto::identity::SignedStatement;
+use telegraph_proto::rest::Base64;
 
 use crate::harness::TestManager;
+use crate::key_log::signed;
 use crate::user::TestUser;
 
 /// Users of the table test, and their tokens.
@@ -32,6 +34,7 @@ impl TestUsers {
         let sessions = server.send_request("GET", "/sessions", Some(&alice_token), None).await;
         let alice_session = sessions.message()[0]["session_id"].as_str().unwrap().to_owned();
         let bob_token = bob.register_and_connect(server).await;
+        signed(server, &bob_token, 2).await.unwrap();
         let nobody = TestUser::new("nobody", cluster);
         Self { alice, alice_token, alice_session, bob, bob_token, ended_token, nobody }
     }
@@ -76,6 +79,8 @@ pub(crate) fn good_body(route: &Route, users: &TestUsers) -> Option<Value> {
         ("POST", "/account/password") => {
             alice.password_body("another password", &alice.password_statement(1))
         }
+        ("POST", "/recovery/new-key") => alice.new_key_body(&alice.successor()),
+        ("POST", "/account/erase") => alice.erase_body(),
         ("DELETE", "/account") => alice.delete_body(&alice.delete_statement()),
         _ => {
             assert!(route.request.is_none(), "no body for {} {}", route.method, route.path);
@@ -105,6 +110,8 @@ pub(crate) fn specific_cases(route: &Route, users: &TestUsers) -> Vec<Case> {
         ("DELETE", "/account") => deletion_cases(users, &case),
         ("POST", "/recovery/key") => recovery_key_cases(users, &case),
         ("POST", "/recovery") => recovery_cases(users, &case),
+        ("POST", "/recovery/new-key") => new_key_cases(users, &case),
+        ("POST", "/account/erase") => erasure_cases(users, &case),
         ("POST", "/heartbeat") => vec![
             case("bob's lease", Some(json!({ "username": "bob" })), ProblemKind::Forbidden),
             case("no name", Some(json!({ "username": "" })), ProblemKind::Malformed),
@@ -113,25 +120,6 @@ pub(crate) fn specific_cases(route: &Route, users: &TestUsers) -> Vec<Case> {
                 Some(json!({ "username": "alice", "watch": vec!["bob"; 101] })),
                 ProblemKind::Malformed,
             ),
-        ],
-        ("GET", "/users/{username}") => vec![
-            at_path("a stranger", "/users/mallory", ProblemKind::UnknownUser),
-            at_path("no name", "/users/%00", ProblemKind::Malformed),
-            at_path("no text", "/users/%ff", ProblemKind::Malformed),
-        ],
-        ("GET", "/accounts/{account_id}") => vec![
-            at_path(
-                "a stranger",
-                &format!("/accounts/{}", "ab".repeat(32)),
-                ProblemKind::UnknownUser,
-            ),
-            at_path("no id", "/accounts/alice", ProblemKind::Malformed),
-        ],
-        ("GET", "/peers") => vec![
-            at_path("no limit", "/peers?limit=0", ProblemKind::Malformed),
-            at_path("no number", "/peers?limit=all", ProblemKind::Malformed),
-            at_path("no name", "/peers?after=..", ProblemKind::Malformed),
-            at_path("another question", "/peers?offset=1", ProblemKind::Malformed),
         ],
         ("DELETE", "/sessions/{session_id}") => vec![
             at_path("nobody's", &format!("/sessions/{}", "ab".repeat(16)), ProblemKind::NotFound),
@@ -145,14 +133,47 @@ pub(crate) fn specific_cases(route: &Route, users: &TestUsers) -> Vec<Case> {
             },
             at_path("no id", "/sessions/1", ProblemKind::Malformed),
         ],
-        ("DELETE", "/heartbeat")
-        | ("POST", "/logout" | "/relays" | "/sessions/revoke-others")
-        | (
-            "GET",
-            "/account" | "/sessions" | "/cluster" | "/livez" | "/readyz" | "/metrics"
-            | "/openapi.json",
-        ) => vec![],
+        ("DELETE", "/heartbeat") | ("POST", "/logout" | "/relays" | "/sessions/revoke-others") => {
+            vec![]
+        }
+        ("GET", path) => reading_cases(path, at_path),
         (method, path) => panic!("{method} {path} is missing from this table"),
+    }
+}
+
+fn reading_cases(
+    path: &str,
+    at_path: impl Fn(&'static str, &str, ProblemKind) -> Case,
+) -> Vec<Case> {
+    match path {
+        "/users/{username}" => vec![
+            at_path("a stranger", "/users/mallory", ProblemKind::UnknownUser),
+            at_path("no name", "/users/%00", ProblemKind::Malformed),
+            at_path("no text", "/users/%ff", ProblemKind::Malformed),
+        ],
+        "/accounts/{account_id}" => vec![
+            at_path(
+                "a stranger",
+                &format!("/accounts/{}", "ab".repeat(32)),
+                ProblemKind::UnknownUser,
+            ),
+            at_path("no id", "/accounts/alice", ProblemKind::Malformed),
+        ],
+        "/peers" => vec![
+            at_path("no limit", "/peers?limit=0", ProblemKind::Malformed),
+            at_path("no number", "/peers?limit=all", ProblemKind::Malformed),
+            at_path("no name", "/peers?after=..", ProblemKind::Malformed),
+            at_path("another question", "/peers?offset=1", ProblemKind::Malformed),
+        ],
+        "/keys" => vec![
+            at_path("below zero", "/keys?from=-1", ProblemKind::Malformed),
+            at_path("beyond 64 bits", "/keys?from=18446744073709551616", ProblemKind::Malformed),
+            at_path("another question", "/keys?limit=1", ProblemKind::Malformed),
+        ],
+        "/handovers/{account_id}" => vec![at_path("no id", "/handovers/a", ProblemKind::Malformed)],
+        "/account" | "/sessions" | "/keys/checkpoint" | "/cluster" | "/livez" | "/readyz"
+        | "/metrics" | "/openapi.json" => vec![],
+        _ => panic!("GET {path} is missing from this table"),
     }
 }
 
@@ -433,4 +454,42 @@ fn recovery_cases(users: &TestUsers, case: MakeCase<'_>) -> Vec<Case> {
             ProblemKind::StaleCredential,
         ),
     ]
+}
+
+fn new_key_cases(users: &TestUsers, case: MakeCase<'_>) -> Vec<Case> {
+    use ProblemKind::{BadStatement, Forbidden, KeyInUse, Malformed, WrongCredentials};
+    let (alice, new) = (&users.alice, users.alice.successor());
+    let with = |field: &str, value: Value| {
+        let mut body = alice.new_key_body(&new);
+        body[field] = value;
+        Some(body)
+    };
+    let stating = |field, statement| with(field, json!(Base64::statement(&statement)));
+    let to = |user: &TestUser| Some(alice.new_key_body(user));
+    let key_of = |user: &TestUser| TestUser { key: user.key.clone(), ..alice.successor() };
+    vec![
+        case("the key without the code", with("proof", json!("wrong")), WrongCredentials),
+        case("by a stranger", stating("handover", users.nobody.handover(&new)), WrongCredentials),
+        case("a forged handover", stating("handover", forged(alice.handover(&new))), BadStatement),
+        case("no handover", stating("handover", alice.delete_statement()), BadStatement),
+        case("forged", stating("statement", forged(new.register_statement())), BadStatement),
+        case("a third key", stating("statement", alice.register_statement()), BadStatement),
+        case("another sealed key", with("sealed_by_password", json!("AA==")), BadStatement),
+        case("the old password", with("new_password", json!(alice.password)), Forbidden),
+        case("no device", with("device_id", json!("00")), Malformed),
+        case("another name", to(&users.nobody), BadStatement),
+        case("bob's name", to(&users.bob.successor()), BadStatement),
+        case("the old key", to(&key_of(alice)), KeyInUse),
+        case("bob's key", to(&key_of(&users.bob)), KeyInUse),
+    ]
+}
+
+fn erasure_cases(users: &TestUsers, case: MakeCase<'_>) -> Vec<Case> {
+    let (mut cases, mut wrong) = (deletion_cases(users, case), users.alice.erase_body());
+    for body in cases.iter_mut().flat_map(|it| &mut it.body) {
+        body["proof"] = users.alice.proof(0).into();
+    }
+    wrong["proof"] = users.bob.proof(0).into();
+    cases.push(case("bob's code", Some(wrong), ProblemKind::Forbidden));
+    cases
 }

@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use telegraph_proto::account::{AccountId, DeviceId, PublicKey};
 use telegraph_proto::identity::{
-    AddressBody, DeleteBody, PasswordBody, RegisterBody, SealedKeys, SignedStatement, StatementKind,
+    AddressBody, DeleteBody, HandoverBody, PasswordBody, RegisterBody, SealedKeys, SignedStatement,
+    StatementKind,
 };
 use telegraph_proto::rest::Base64;
 use telegraph_proto::statement::{self, sealed_keys_hash};
@@ -218,6 +219,40 @@ impl TestUser {
 
     pub(crate) fn delete_body(&self, statement: &SignedStatement) -> Value {
         json!({ "password": self.password, "statement": text(Base64::statement(statement)) })
+    }
+
+    pub(crate) fn erase_body(&self) -> Value {
+        let mut body = self.delete_body(&self.delete_statement());
+        body["proof"] = self.proof(0).into();
+        body
+    }
+
+    /// Returns a user of the same name with another key and another password.
+    pub(crate) fn successor(&self) -> Self {
+        Self { username: self.username.clone(), ..Self::new("successor", self.cluster.into()) }
+    }
+
+    pub(crate) fn handover(&self, to: &Self) -> SignedStatement {
+        let body = HandoverBody {
+            username: to.username.clone(),
+            old_public_key: self.key.verifying_key().to_bytes().into(),
+            new_public_key: to.key.verifying_key().to_bytes().into(),
+            sealed_old_key: vec![1; 73],
+            issued_unix_ms: 1,
+        };
+        self.sign(StatementKind::Key, &body)
+    }
+
+    pub(crate) fn new_key_body(&self, new: &Self) -> Value {
+        json!({
+            "proof": self.proof(0),
+            "handover": Base64::statement(&self.handover(new)),
+            "new_password": new.password,
+            "sealed_by_password": Base64(new.sealed().by_password),
+            "sealed_by_recovery_code": Base64(new.sealed().by_recovery_code),
+            "statement": Base64::statement(&new.register_statement()),
+            "device_id": hex::encode(new.device),
+        })
     }
 
     pub(crate) fn heartbeat_body(&self) -> Value {

@@ -50,7 +50,7 @@ fn record_messenger(records: &Records) {
     site.start(&[["--snapshot-after", "3"], ["--session-lifetime", "1d"]]);
     let mut accounts = script(story::DIRECTORY_QUESTIONS) + &change_accounts(&mut site, "1");
     site.play("alice register alice \n bob register bob");
-    register_with_code(&site, "carol");
+    site.save_code("carol register carol");
     open_session(&site);
     stop(&mut site.system.managers);
     site.start(&[["--snapshot-after", NEVER]]);
@@ -81,7 +81,7 @@ fn record_messenger(records: &Records) {
 
 /// Plays one round of changes, and returns the questions about it.
 fn change_accounts(site: &mut Site, round: &str) -> String {
-    register_with_code(site, &format!("forgetful{round}"));
+    site.save_code(&format!("forgetful{round} register forgetful{round}"));
     site.play(&script(story::ACCOUNTS).replace('%', round));
     let mut questions = script(story::ACCOUNT_QUESTIONS).replace('%', round);
     if !Old.is_first_release() {
@@ -92,12 +92,6 @@ fn change_accounts(site: &mut Site, round: &str) -> String {
         questions += &format!("! operator account revoke-invitation {code}\n");
     }
     questions
-}
-
-fn register_with_code(site: &Site, name: &str) {
-    let enrolled = site.ask(&format!("{name} register {name}"));
-    let code = enrolled["recovery_code"].as_str().unwrap();
-    fs::write(site.root.join(format!("{name}.code")), code).unwrap();
 }
 
 /// Registers an account without a profile, and saves the token of its session.
