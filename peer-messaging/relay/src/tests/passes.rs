@@ -61,3 +61,21 @@ async fn a_line_ends_with_its_pass() {
     assert_closed(line).await;
     assert_eq!(site.metric("silent_total{kind=\"line\"}"), 0);
 }
+
+#[tokio::test]
+async fn a_new_key_ends_all_that_its_predecessors_have() {
+    let site = Site::start(|_| {});
+    let (calling, called) = (site.circuit(1, 2).await, site.circuit(2, 1).await);
+    let (_, line) = site.hello(1, key(0).issue(&pass(1)), LINE).await;
+    let mut successor = pass(3);
+    successor.predecessors = vec![id(4), id(1)];
+    assert_eq!(site.hello(3, key(0).issue(&successor), LINE).await.0, Outcome::Accepted);
+    for stream in [line, calling.0, called.1] {
+        assert_closed(stream).await;
+    }
+    let later = client(1, &login(2, 99, u64::MAX), vec![site.address.clone()]);
+    for former in [site.client(1), later, site.client(4)] {
+        assert!(matches!(former.line(&site.address).await, Err(Error::Replaced)));
+    }
+    site.line(2).await;
+}

@@ -1,3 +1,7 @@
+mod key_log;
+mod rosters;
+mod stand_ins;
+
 use telegraph_proto::account::PublicKey;
 use telegraph_proto::identity::{RegisterBody, SignedStatement, StatementKind};
 use telegraph_proto::rest::{Base64, Peer, Status};

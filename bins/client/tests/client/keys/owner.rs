@@ -1,0 +1,224 @@
+//! A change of key in its owner's profiles, its interruptions, and deletions.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::{Arc, Mutex};
+
+use peer_messaging::RecoveryCode;
+use rustls::ServerConfig;
+use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use serde_json::Value;
+use telegraph_circuit::{Pass, RelayKey};
+use telegraph_proto::rest;
+use telegraph_sdk::{Client, ClientError};
+use telegraph_service::relays::Relays;
+use telegraph_service::testing::{reserve, tls};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Notify;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use crate::harness::{PASSWORD, Site, anywhere, name, password};
+use crate::keys::{
+    SECOND, THIRD, change, deliver, enrol, enter, follows, id, new_key, reopen, send, signed,
+    texts, until,
+};
+
+/// Last step of a change of key before its program is killed.
+#[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
+enum Step {
+    RequestLost,
+    ReplyLost,
+    Changed,
+    HandoversSaved,
+    LoggedIn,
+    StoreTakenOver,
+}
+
+/// Gateway to the site's manager that can lose a change of key, or its reply.
+struct Gateway {
+    acceptor: TlsAcceptor,
+    connector: TlsConnector,
+    manager: SocketAddr,
+    loss: Mutex<Option<Step>>,
+    lost: Notify,
+}
+
+impl Gateway {
+    async fn before(site: &mut Site) -> Arc<Self> {
+        let (listener, own) =
+            (TcpListener::bind(anywhere()).await.unwrap(), site.authority.issue(&[]).unwrap());
+        let chain = vec![CertificateDer::from_pem_slice(&own.cert_pem).unwrap()];
+        let config = ServerConfig::builder_with_provider(aws_lc_rs::default_provider().into());
+        let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+        let config =
+            config.with_single_cert(chain, PrivateKeyDer::from_pem_slice(&own.key_pem).unwrap());
+        let gateway = Arc::new(Self {
+            acceptor: Arc::new(config.unwrap()).into(),
+            connector: Arc::new(tls(&own.ca_pem, None)).into(),
+            manager: site.put_behind(listener.local_addr().unwrap()),
+            loss: Mutex::default(),
+            lost: Notify::new(),
+        });
+        let serving = gateway.clone();
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                tokio::spawn(serving.clone().carry(stream));
+            }
+        });
+        gateway
+    }
+
+    async fn carry(self: Arc<Self>, near: TcpStream) -> Option<()> {
+        let far = TcpStream::connect(self.manager).await.ok()?;
+        near.set_nodelay(true).and(far.set_nodelay(true)).ok()?;
+        let mut near = self.acceptor.accept(near).await.ok()?;
+        let mut far =
+            self.connector.connect("telegraph-manager".try_into().ok()?, far).await.ok()?;
+        let mut loss = None;
+        loop {
+            let (mut request, mut reply) = (Vec::with_capacity(4096), Vec::with_capacity(4096));
+            let read = tokio::select! {
+                read = near.read_buf(&mut request) => read,
+                read = far.read_buf(&mut reply) => read,
+            };
+            read.ok().filter(|it| *it > 0)?;
+            if request.starts_with(b"POST /recovery/new-key") {
+                loss = self.loss.lock().unwrap().take();
+            }
+            if loss == Some(if reply.is_empty() { Step::RequestLost } else { Step::ReplyLost }) {
+                self.lost.notify_one();
+                return std::future::pending().await;
+            }
+            far.write_all(&request).await.and(near.write_all(&reply).await).ok()?;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_that_is_interrupted_at_any_step_is_finished_with_the_same_code() {
+    use Step::*;
+    let mut site = Site::new();
+    let gateway = Gateway::before(&mut site).await;
+    let (_manager, mut alice) = (signed(&site).await, site.client("alice"));
+    let (mut code, bob) = (enrol(&alice, "alice").await, site.online("bob").await);
+    let mut expected = vec!["hello".to_owned()];
+    deliver(&bob, "alice", "hello").await;
+    for step in [RequestLost, ReplyLost, Changed, HandoversSaved, LoggedIn, StoreTakenOver] {
+        alice = reopen(alice).await;
+        let (secret, vault) = (format!("password of {step:?}"), alice.profile().vault().unwrap());
+        *gateway.loss.lock().unwrap() = Some(step);
+        let shown = tokio::select! {
+            next = new_key(&alice, &code, &secret) => Some(next.unwrap().to_string()),
+            () = gateway.lost.notified() => None,
+        };
+        assert_eq!(shown.is_some(), step >= Changed);
+        if step > Changed {
+            alice.login(None, &password(&secret)).await.unwrap();
+        }
+        match step {
+            HandoversSaved => alice.profile().save_vault(&vault.unwrap()).unwrap(),
+            StoreTakenOver => drop(alice.messenger().await.unwrap()),
+            _ => {}
+        }
+        alice = reopen(alice).await;
+        code = change(&alice, &code, &secret).await;
+        assert!(shown.is_none_or(|it| it == code.to_string()), "{step:?}");
+        expected.push(format!("{step:?}"));
+        assert_eq!(alice.own_accounts().await.unwrap().len(), expected.len(), "{step:?}");
+        deliver(&alice, "bob", &format!("{step:?}")).await;
+        follows(&bob, &alice).await;
+        assert_eq!(texts(&alice, "bob").await, expected);
+        assert_eq!(texts(&bob, "alice").await, expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_profile_a_contact_and_the_relay_pass_catch_up_with_two_changes() {
+    let site = Site::new();
+    let (manager, [old, other]) = (signed(&site).await, ["old", "other"].map(|it| site.client(it)));
+    let (code, bob) = (enrol(&old, "alice").await, site.online("bob").await);
+    deliver(&bob, "alice", "before").await;
+    send(&old, "alice", "note").await;
+    bob.go_offline().await.unwrap();
+    let (first, old) = (id(&old).await, reopen(old).await);
+    // A thief's statements can drive the numbers of a profile to their end.
+    let vault = old.profile().read("vault.json").unwrap().unwrap();
+    let mut vault: Value = serde_json::from_slice(&vault).unwrap();
+    *vault.get_mut("sequence").unwrap() = u64::MAX.into();
+    old.profile().write("vault.json", vault.to_string().as_bytes()).unwrap();
+    for client in [&old, &other] {
+        let refused = new_key(client, &code, PASSWORD).await.unwrap_err();
+        assert!(format!("{refused:?}").contains("same-password"), "{refused:?}");
+    }
+    let (next, second) = (change(&other, &code, SECOND).await, id(&other).await);
+    assert!(matches!(new_key(&other, &code, THIRD).await, Err(ClientError::WrongRecoveryCode)));
+    change(&other, &next, THIRD).await;
+    other.go_offline().await.unwrap();
+
+    let (port, key) =
+        (reserve(Ipv4Addr::LOCALHOST, 0).unwrap(), || RelayKey::from_secret(&[1; 32]));
+    manager.set_relays(Relays::new(vec![port.local_addr().unwrap().to_string()], key()).unwrap());
+    enter(&old, "alice", THIRD).await;
+    assert_eq!(old.own_accounts().await.unwrap(), [first, second, id(&other).await]);
+    bob.go_online(anywhere(), None).await.unwrap();
+    follows(&bob, &old).await;
+    deliver(&bob, "alice", "after").await;
+    deliver(&old, "bob", "answer").await;
+    assert_eq!(texts(&old, "bob").await, ["before", "after", "answer"]);
+    assert_eq!(texts(&old, "alice").await, ["note"]);
+
+    let saved = || old.profile().read("relays.json").unwrap();
+    until("a pass", async || saved().is_some()).await;
+    let relays: rest::Relays = serde_json::from_slice(&saved().unwrap()).unwrap();
+    assert_eq!(
+        Pass::verify(&relays.pass.0, &key().public_key()).unwrap().predecessors,
+        [first, second]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_code_undoes_a_deletion_by_password_and_makes_one_final() {
+    let site = Site::new();
+    let (_manager, [alice, thief]) =
+        (signed(&site).await, ["alice", "thief"].map(|it| site.client(it)));
+    let (used, first) = (enrol(&alice, "alice").await, id(&alice).await);
+    send(&alice, "alice", "note").await;
+    let delete = async |secret| {
+        enter(&thief, "alice", secret).await;
+        Box::pin(thief.delete_account(&password(secret))).await.unwrap();
+        Box::pin(alice.login(None, &password(secret))).await.unwrap_err();
+    };
+    delete(PASSWORD).await;
+    let code = recover(&alice, &used).await.unwrap();
+    enter(&alice, "alice", SECOND).await;
+    assert_eq!(id(&alice).await, first);
+    delete(SECOND).await;
+    let code = change(&alice, &code, THIRD).await;
+    assert_eq!(texts(&alice, "alice").await, ["note"]);
+
+    let refused = alice.erase_account(&password(THIRD), &used).await;
+    assert!(matches!(refused, Err(ClientError::WrongRecoveryCode)), "{refused:?}");
+    alice.erase_account(&password(THIRD), &code).await.unwrap();
+    for refused in [recover(&alice, &code).await, new_key(&alice, &code, SECOND).await] {
+        assert!(matches!(refused, Err(ClientError::WrongRecoveryCode)), "{refused:?}");
+    }
+    assert_eq!(alice.profile().read("handovers").unwrap(), None);
+}
+
+async fn recover(alice: &Client, code: &RecoveryCode) -> Result<RecoveryCode, ClientError> {
+    let new = Box::pin(alice.recover(Some(&name("alice")), code, &password(SECOND))).await?;
+    alice.finish_recovery()?;
+    Ok(new.recovery_code.parse()?)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unfinished_recovery_does_not_pass_for_a_change_of_key() {
+    let (site, _manager) = Site::running().await;
+    let alice = site.client("alice");
+    let code = new_key(&alice, &enrol(&alice, "alice").await, SECOND).await.unwrap();
+    alice.recover(None, &code, &password(SECOND)).await.unwrap();
+    change(&alice, &code, THIRD).await;
+    assert_eq!(alice.own_accounts().await.unwrap().len(), 3);
+}
