@@ -20,7 +20,7 @@ use telegraph_interface::text::time::parse_date;
 use telegraph_sdk::error::EXIT_CODES;
 use telegraph_sdk::options::Options;
 
-use crate::cli::safekeeping::Safekeeping;
+use crate::cli::safekeeping::{Deletion, Safekeeping};
 use crate::cli::staying::{OnlineSettings, PageSettings, RunSettings, ScreenSettings};
 
 /// Sends messages directly to other users, found through identity managers.
@@ -213,18 +213,17 @@ pub(crate) enum Command {
     Request(Request),
     #[command(flatten)]
     Safekeeping(Safekeeping),
-    /// Changes the password. All other sessions end.
+    /// Changes the password. All other sessions end. Only `recover --new-key` shuts out a thief.
     Passwd {
         /// Reads the new password from a file.
         #[arg(long, value_name = "FILE", env = "TELEGRAPH_NEW_PASSWORD_FILE")]
         new_password_file: Option<PathBuf>,
     },
-    /// Deletes the account permanently. The username cannot be used again.
-    DeleteAccount {
-        /// Skips the confirmation prompt.
-        #[arg(long, env = "TELEGRAPH_YES", value_parser = BoolishValueParser::new())]
-        yes: bool,
-    },
+    /// Deletes the account, and its messages here. The username stays taken.
+    ///
+    /// For 30 days, `recover` brings back name and key, but no messages. With --final, or with
+    /// managers whose upgrade is not finished, there is no way back.
+    DeleteAccount(Deletion),
     /// Lists sessions, or ends one.
     Sessions {
         #[command(subcommand)]

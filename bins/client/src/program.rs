@@ -42,7 +42,7 @@ use telegraph_sdk::password::Password;
 use telegraph_sdk::profile::Profile;
 use telegraph_sdk::trust::{Trust, TrustError};
 
-use crate::cli::safekeeping::Safekeeping;
+use crate::cli::safekeeping::{Deletion, Safekeeping};
 use crate::cli::staying::{OnlineSettings, RunSettings};
 use crate::cli::{
     Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction, Strangers,
@@ -260,11 +260,15 @@ fn request(global: &Global, command: Command) -> Result<Request, CommandError> {
             let new = secrets::new_password(new_password_file.as_deref())?;
             Request::Passwd(Passwd { old: secret(&old), new: secret(&new) })
         }
-        Command::DeleteAccount { yes } => {
+        Command::DeleteAccount(Deletion { yes, is_final, code_file }) => {
+            let is_final = is_final || code_file.is_some();
             if !yes {
-                confirm_deletion()?;
+                confirm_deletion(is_final)?;
             }
-            DeleteAccount { password: secret(&password(global.password_file.as_deref())?) }.into()
+            let code =
+                is_final.then(|| secrets::recovery_code(code_file.as_deref())).transpose()?;
+            let password = secret(&password(global.password_file.as_deref())?);
+            DeleteAccount { password, code: code.map(|it| Secret(it.to_string())) }.into()
         }
         _ => unreachable!("`dispatch` runs the other commands itself"),
     })
@@ -319,11 +323,11 @@ fn read_stdin() -> Result<String, CommandError> {
     Ok(text.strip_suffix('\r').unwrap_or(text).to_owned())
 }
 
-fn confirm_deletion() -> Result<(), CommandError> {
+fn confirm_deletion(is_final: bool) -> Result<(), CommandError> {
     if !io::stdin().is_terminal() {
         return Err(usage(phrase!("error-needs-yes")));
     }
-    output::note(&t!("confirm-deletion"));
+    output::note(&if is_final { t!("confirm-deletion") } else { t!("confirm-recoverable") });
     let mut typed = String::new();
     io::stdin().read_line(&mut typed).map_err(|error| usage(phrase!("error-stdin", error)))?;
     if telegraph_input::is_word(&typed, &t!("deletion-word")) {

@@ -14,6 +14,7 @@ mod start_and_end;
 mod tasks;
 mod terminal;
 mod transfers;
+mod trust;
 mod ways;
 
 use std::collections::{HashMap, HashSet, VecDeque};
@@ -183,8 +184,10 @@ impl Prompt {
             subscription::updates(self.messenger.clone(), self.messenger.last_cursor());
         // The first attempt can fail before the pass for the relays has come.
         let (mut ways, mut ways_due) = (Ways::default(), Instant::now() + ways::INTERVAL);
+        self.report_key_status().await?;
         for conversation in self.messenger.conversations().await? {
             self.requests.update(&conversation);
+            self.report_key_of(&conversation).await?;
             if conversation.pending > 0 {
                 ways.watch(&conversation.with);
             }
@@ -306,6 +309,9 @@ impl Prompt {
                 json!({ "event": "contact-held", "username": username.as_str() }),
                 &t!("contact-held", username),
             ),
+            Event::ContactRekeyed { with, since_unix_ms, .. } => {
+                self.report_new_key(&with, since_unix_ms)
+            }
             Event::ProfileOutdated { with } => self.report(
                 json!({ "event": "profile-outdated", "with": with.to_string() }),
                 &t!("profile-outdated", with),

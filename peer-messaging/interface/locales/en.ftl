@@ -15,7 +15,7 @@ not-accepted = { $who } has not accepted you yet
 contact-outdated = { $who } must update telegraph: their version is too old for yours (peer protocol 1). Messages wait until then
 contact-gone = the managers no longer know { $who }: the account was deleted, or they have lost it. Messages wait here until you cancel them
 held-blocked = { $who } is blocked
-held-key-changed = the managers name another key for { $who }: a new account of that name, or an impostor. See `verify { $who }`
+held-key-changed = the managers name another key for { $who }: a replaced key, a new account of that name, or an impostor. See `verify { $who }`
 refused = the program of { $who } refuses it ({ $why })
 stage =
     { $stage ->
@@ -32,8 +32,13 @@ standing =
 marked = marked as read
 revoked = session ended
 logged-out = logged out; account and messages stay in this profile
-password-changed = password changed; every other session has ended
-account-deleted = account deleted
+password-changed = password changed; every other session has ended. If somebody knew the old one, only `telegraph recover --new-key` shuts them out
+account-deleted =
+    { $recoverable ->
+        [true] account deleted. For 30 days, `telegraph recover NAME` with the recovery code brings back name and key, but no messages
+        [false] account deleted for ever
+       *[other] account deleted
+    }
 done = done
 trying = trying to reach { $who } now
 accepted = { $who } may write to you
@@ -176,7 +181,7 @@ error-usage = the arguments do not fit: see --help
 ## Events
 
 authority-added = a manager has named a new authority, which is trusted from now on. Ask the operator whether this fingerprint is theirs: { $fingerprints }
-few-compared = who { $username } is was asked of { $compared } of the { $wanted } managers that should agree on it: if that is a bad one, it can have named a stranger
+few-compared = too few managers confirm who { $username } is ({ $compared }, and it takes { $wanted }), so it could be a stranger: compare safety numbers before you say anything private
 session-replaced = { $why }. Messages go there from now on; this client is offline. What waits to be sent stays in this profile until `telegraph login`. So does what has arrived here: `telegraph read` shows it, and `telegraph export` takes it along
 session-ended = { $why }. With people already known messages go on; for a new session: Ctrl-C, then `telegraph login`
 managers-away = no manager can be reached ({ $why }). With people already known messages go on
@@ -249,7 +254,7 @@ ended-by-command = another command has ended the session
 ending-because = this ends: { $why }
 ended = not sent: this has ended
 input-ended = input ended; this stays online. Ctrl-C ends it
-contact-held = the managers name another key for { $username } than before. A new device or password does not cause that: it is a new account of that name, or an impostor. Nothing is sent to { $username } until you compare numbers (/verify { $username }) or take the risk (/accept-key { $username })
+contact-held = the managers name another key for { $username } than before. A new device or password does not cause that: it is a replaced key, a new account of that name, or an impostor. Nothing is sent to { $username } until you compare numbers (/verify { $username }) or take the risk (/accept-key { $username })
 profile-outdated = { $with } says to have newer messages of yours than this profile: as after a backup was put back, or a copy of it was in use. What was sent since is missing here
 
 ## Hints
@@ -309,12 +314,13 @@ retention =
     files are kept: { $files }, and no longer than their messages
 recovered =
     The new password is set, all other sessions have ended, and the old code is used up.
+    { $key }
 
     New recovery code, shown this once. Write it down, and keep it apart from this machine:
 this-device = this one
 other-device = logged out
 verify-changed =
-    The managers name a NEW KEY for { $who }: a new account of that name, or an impostor. Nothing is sent meanwhile.
+    The managers name a NEW KEY for { $who }: a replaced key, a new account of that name, or an impostor. Nothing is sent meanwhile.
     Ask { $who } in person or by telephone for their digits, and enter them: `verify { $who } --number "…"`.
     `accept-key { $who }` goes on without that check.
 verified = { $who } is verified
@@ -339,7 +345,7 @@ start-waiting = the disk is full: this starts when there is room ({ $why })
 imported-retention = Your `retention` deletes the older ones again: keep the export
 task-cut-off = a command that copies or deletes was cut off: check `telegraph files`, and repeat it
 task-finishing = finishing a command first; Ctrl-C cuts it off
-recover-again = The code may be replaced already. Repeat `recover` in this profile, with the same code, to see the new one
+recover-again = The code may be replaced already. Repeat the same command in this profile, with the same code, to see the new one
 recover-login = The account is recovered. Finish with `telegraph login` and the new password
 offer-undelivered = the offer has not reached { $who }
 
@@ -376,11 +382,11 @@ ui-unlock = Unlock
 ui-invitation = Invitation (if you were given one)
 ui-register = Create an account
 ui-login-anew = Use a password changed elsewhere
-ui-recover = Reset a forgotten password
+ui-recover = Reset a forgotten or stolen password
 ui-locked = This page is locked. Messages still arrive, and commands in your terminal can read them.
 ui-ended = Your session has ended, here or from another device. Your messages are kept.
-ui-ended-because = The managers say: { $why }. If you did not expect that, log in and change your password. Messages that arrived here until then may be on no other device: an export takes them along.
-ui-taken-back = You are logged in here again, and your other device is logged out. The managers had said: { $why }. If that was not you, change your password. Messages of the meantime are on that device.
+ui-ended-because = The managers say: { $why }. If you did not expect that, reset your password with the recovery code, and take a new key. Messages that arrived here until then may be on no other device: an export takes them along.
+ui-taken-back = You are logged in here again, and your other device is logged out. The managers had said: { $why }. If that was not you, reset your password with the recovery code, and take a new key. Messages of the meantime are on that device.
 ui-welcome = Messages are encrypted for the other person alone. No server can read them, and none keeps them.
 ui-username = Username
 ui-login-note = This logs your other device out. Earlier messages stay there.
@@ -440,7 +446,7 @@ ui-accept = Accept
 ui-ignore = Ignore
 ui-block = Block
 ui-reveal = Show messages
-ui-new-key = The managers name a new key for { $who }: a new account of that name, or an impostor. Nothing is sent until you decide.
+ui-new-key = The managers name a new key for { $who }: a replaced key, a new account of that name, or an impostor. Nothing is sent until you decide.
 ui-compare = Compare
 ui-details = Details and actions
 ui-picture = Picture
@@ -505,9 +511,8 @@ ui-import = Import an export
 ui-file = File
 ui-import-now = Import
 ui-delete-account = Delete the account
-ui-deletion-note = The account, its name and its messages here will be gone for ever. To confirm, type { $who }
-ui-delete-for-ever = Delete for ever
-ui-sessions-note = One device is online at a time. If you do not know one of these, change your password.
+ui-deletion-note = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back name and key, unless your managers still await their upgrade. To confirm, type { $who }
+ui-sessions-note = One device is online at a time. If you do not know one of these, lock the page and reset your password with a new key.
 ui-first-login = first login
 ui-since = logged in
 ui-last-used = last used
@@ -681,3 +686,38 @@ sent-no-way = pending: kept here, not delivered yet. { $why } It is tried again 
 ui-connection = Connection
 ui-relay = Use the relay where no direct way works. It sees who talks, not what is said
 ui-port-mapping = Ask the router to open a port
+
+## Keys
+
+page-password-changed = password changed; every other session has ended
+ui-passwd-note = This does not shut out somebody who knows the old password. For that, lock the page and reset the password with a new key.
+page-account-deleted = account deleted
+confirm-recoverable = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back name and key, unless your managers still await their upgrade. Type "delete":
+ui-deletion-code = Recovery code (optional): with it, the deletion is final at once
+mark-unconfirmed = key not confirmed
+contact-unconfirmed = Too few managers have confirmed that this is { $who }: compare safety numbers before you say anything private (`verify { $who }`).
+page-contact-unconfirmed = Too few managers have confirmed that this is { $who }: compare safety numbers before you say anything private.
+contact-rekeyed = { $who } has a new key since { $day } { $month } { $year }; earlier messages may be someone else's
+recovered-new-key = You have a new key. Contacts refuse the old one as soon as they learn of it; those who have verified you, or have an older program, must accept the new one.
+recovered-same-key = If somebody knew an old password, only `telegraph recover --new-key` shuts them out.
+ui-theft = Could somebody else know your password?
+ui-theft-yes = Yes, give me a new key
+ui-theft-note = Only a new key shuts that person out. Your name, contacts and messages stay; your contacts see that the key has changed.
+label-roster = roster
+no-roster = none, so a single manager could forge a first contact: ask their operator for one
+key-split = The managers have signed different directories, so you cannot find new people: compare safety numbers with your contacts, and tell the person who runs your managers.
+key-split-with = The managers have shown you and { $who } different directories: compare safety numbers, and tell the person who runs your managers.
+key-own-name = The managers give your name to another key: log in again if you have replaced yours, and otherwise warn your contacts and tell the person who runs your managers.
+key-unexplained = The managers list another key for { $who } and do not explain it: ask { $who } in another way, and tell the person who runs your managers.
+key-stale = Too few managers have confirmed the directory for two days, so you could miss a contact's new key: check your clock and connection, then tell the person who runs your managers.
+key-too-large = The directory is too large to check, so new keys are not confirmed: compare safety numbers with new contacts, and tell the person who runs your managers.
+key-restarted = The managers have begun their directory anew, and your contacts keep their keys: ask the person who runs them whether a backup was restored.
+key-weak-code = Your recovery code is of an old kind, which does not protect you if your password is stolen: run `telegraph recover` to get a new one.
+page-key-weak-code = Your recovery code is of an old kind, which does not protect you if your password is stolen: lock the page and reset the password to get a new one.
+error-key-split = The managers have signed different directories, so no new name is believed: ask that person for their contact link, and tell the person who runs your managers.
+error-key-forged = A manager names a key that the signed directory does not support, perhaps an impostor's: ask that person for their contact link, and tell the person who runs your managers.
+error-key-strict = Too few managers confirm who that is: try again later, or ask that person for their contact link.
+error-same-password = The old password would open the new key too: choose one that you have never used.
+error-other-password = The managers have lost your last change of key: repeat it with the password that opens this profile as the new one.
+error-no-key-log = Your managers cannot change a key yet: reset only the password for now, and ask the person who runs them to finish their upgrade.
+error-roster-withheld = The managers do not show the signed list of managers that this link names: try again later, and tell the person who invited you.

@@ -14,7 +14,7 @@ not-accepted = { $who } aún no te ha aceptado
 contact-outdated = { $who } debe actualizar telegraph: su versión es demasiado antigua para la tuya (protocolo entre pares 1). Los mensajes esperan hasta entonces
 contact-gone = los gestores ya no conocen a { $who }: la cuenta se eliminó o la han perdido. Los mensajes esperan aquí hasta que los canceles
 held-blocked = has bloqueado a { $who }
-held-key-changed = los gestores dan otra clave para { $who }: una cuenta nueva con ese nombre, o un impostor. Mira `verify { $who }`
+held-key-changed = los gestores dan otra clave para { $who }: un cambio de clave, una cuenta nueva con ese nombre, o un impostor. Mira `verify { $who }`
 refused = el programa de { $who } lo rechaza ({ $why })
 stage =
     { $stage ->
@@ -43,8 +43,13 @@ standing =
 marked = marcado como leído
 revoked = sesión cerrada
 logged-out = sesión cerrada; la cuenta y los mensajes siguen en este perfil
-password-changed = contraseña cambiada; las demás sesiones se han cerrado
-account-deleted = cuenta eliminada
+password-changed = contraseña cambiada; las demás sesiones se han cerrado. Si alguien conocía la anterior, solo `telegraph recover --new-key` lo deja fuera
+account-deleted =
+    { $recoverable ->
+        [true] cuenta eliminada. Durante 30 días, `telegraph recover NOMBRE` con el código de recuperación devuelve el nombre y la clave, pero no los mensajes
+        [false] cuenta eliminada para siempre
+       *[other] cuenta eliminada
+    }
 done = hecho
 trying = intentando contactar con { $who } ahora
 accepted = { $who } puede escribirte
@@ -280,7 +285,7 @@ error-usage = los argumentos no son correctos: mira --help
 ## Events
 
 authority-added = un gestor ha indicado una autoridad nueva, en la que se confía desde ahora. Pregunta a quien los administra si esta huella es suya: { $fingerprints }
-few-compared = solo se pudo preguntar quién es { $username } a { $compared } de los { $wanted } gestores que deberían coincidir: uno deshonesto podría haber señalado a un impostor
+few-compared = muy pocos gestores confirman quién es { $username } ({ $compared }, y el mínimo es { $wanted }), así que podría ser un impostor: comparad los números de seguridad antes de decir nada privado
 session-replaced = se ha iniciado sesión en otro dispositivo ({ $why }). Los mensajes irán allí; este cliente queda sin conexión. Lo pendiente sigue en este perfil hasta `telegraph login`. También lo que llegó aquí: `telegraph read` lo muestra y `telegraph export` lo traslada
 session-ended = la sesión ha terminado. Los mensajes con tus contactos continúan; para abrir otra: Ctrl-C y `telegraph login`
 managers-away = no se alcanza ningún gestor. Los mensajes con tus contactos continúan
@@ -353,7 +358,7 @@ ended-by-command = otro comando ha cerrado la sesión
 ending-because = el programa termina: { $why }
 ended = no enviado: el programa ha terminado
 input-ended = la entrada terminó; el programa sigue en línea. Ctrl-C lo cierra
-contact-held = los gestores dan otra clave para { $username }. Un dispositivo o una contraseña nuevos no causan eso: es una cuenta nueva con ese nombre, o un impostor. No se envía nada a { $username } hasta que comparéis los números (/verify { $username }) o asumas el riesgo (/accept-key { $username })
+contact-held = los gestores dan otra clave para { $username }. Un dispositivo o una contraseña nuevos no causan eso: es un cambio de clave, una cuenta nueva con ese nombre, o un impostor. No se envía nada a { $username } hasta que comparéis los números (/verify { $username }) o asumas el riesgo (/accept-key { $username })
 profile-outdated = { $with } dice tener mensajes tuyos más recientes que este perfil, como tras restaurar una copia o usar un duplicado. Aquí falta lo enviado desde entonces
 
 ## Help
@@ -447,7 +452,7 @@ help-ignore = Aparta una solicitud, sin avisar a su remitente
 help-block = Deja de aceptar mensajes de un usuario, sin avisarle. Sin nombre, lista los bloqueados
 help-unblock = Vuelve a aceptar mensajes de un usuario bloqueado
 help-accept-key--account = Acepta solo la clave de esta cuenta: `new_account_id` en `contacts --json`
-help-accept-key = Envía a la clave nueva que los gestores indican para un usuario. Es de una cuenta nueva o de un impostor: pregúntale antes por otro medio
+help-accept-key = Envía a la clave nueva que los gestores indican para un usuario. Puede haberla cambiado, o ser de una cuenta nueva o de un impostor: pregúntale antes por otro medio
 help-contacts = Lista tus contactos, los desconocidos que escribieron y los bloqueados
 help-link = Muestra tu enlace de contacto y su código QR
 help-add = Añade el contacto de un enlace. Se confía en su clave y no en la respuesta de los gestores
@@ -457,9 +462,9 @@ help-name--display_name = Nombre visible, como un solo argumento; vacío para qu
 help-peers = Lista los usuarios que están en línea
 help-whoami = Muestra la cuenta, la sesión y la conexión del perfil
 help-logout = Cierra la sesión. La cuenta y los mensajes siguen en el perfil
-help-passwd = Cambia la contraseña. Las demás sesiones se cierran
+help-passwd = Cambia la contraseña. Las demás sesiones se cierran. Solo `recover --new-key` deja fuera a un ladrón
 help-passwd--new-password-file = Lee la contraseña nueva de un archivo
-help-delete-account = Elimina la cuenta para siempre. El nombre no podrá volver a usarse
+help-delete-account = Elimina la cuenta y sus mensajes de aquí; el nombre sigue ocupado. Durante 30 días `recover` devuelve el nombre y la clave, salvo con --final o con gestores sin actualizar
 help-delete-account--yes = No pide confirmación
 help-sessions = Lista las sesiones, o cierra una
 help-revoke = Cierra una sesión por su id
@@ -594,12 +599,13 @@ retention =
     los archivos se guardan: { $files }, y no más que sus mensajes
 recovered =
     La contraseña nueva ya vale, las demás sesiones han terminado y el código anterior está gastado.
+    { $key }
 
     Código de recuperación nuevo, que solo se muestra esta vez. Anótalo y guárdalo lejos de esta máquina:
 this-device = este
 other-device = sin sesión
 verify-changed =
-    Los gestores dan una CLAVE NUEVA para { $who }: una cuenta nueva con ese nombre, o un impostor. Mientras tanto no se envía nada.
+    Los gestores dan una CLAVE NUEVA para { $who }: un cambio de clave, una cuenta nueva con ese nombre, o un impostor. Mientras tanto no se envía nada.
     Pide a { $who } sus dígitos en persona o por teléfono e introdúcelos: `verify { $who } --number "…"`.
     `accept-key { $who }` sigue sin esa comprobación.
 verified = la clave de { $who } está verificada
@@ -618,7 +624,7 @@ transfer-later = No se ha perdido nada. Puede seguir mientras estés en línea: 
 help-revoke-others = Cierra todas las sesiones menos esta
 help--notify = Hace que el terminal suene (sound) o muestre además una notificación con el nombre del remitente (desktop) cuando llega un mensaje
 notification = Telegraph: mensaje de { $who }
-help-recover = Sustituye una contraseña olvidada con el código de recuperación, y muestra un código nuevo una sola vez. Las demás sesiones terminan; los mensajes y los contactos se conservan. Si se interrumpe, repítelo en el mismo perfil
+help-recover = Sustituye una contraseña olvidada o robada con el código de recuperación, y muestra un código nuevo una sola vez. Las demás sesiones terminan; los mensajes y los contactos se conservan. Si se interrumpe, repítelo en el mismo perfil
 help-export = Escribe tu historial en un archivo: cifrado, o como JSON Lines o HTML. No incluye solicitudes, borradores, mensajes temporales ni la clave de la cuenta
 help-export--format = age (cifrado, con contactos y archivos), jsonl o html (sin cifrar). Si no se indica, el de un nombre que acabe en .jsonl o .html, y si no, age
 help-import = Añade los contactos, mensajes y archivos de una exportación cifrada tuya que falten aquí. Quedan donde ocurrieron; los que ya están reciben los cambios posteriores
@@ -638,7 +644,7 @@ task-cut-off = se ha interrumpido una orden que copia o borra: mira `telegraph f
 task-finishing = antes se termina una orden; Ctrl-C la interrumpe
 error-plain-format = jsonl y html no se cifran: quita la frase de paso o usa --format age
 error-restoring = se interrumpió una restauración en este perfil: repite `telegraph restore`
-recover-again = Puede que el código ya se haya sustituido. Repite `recover` en este perfil, con el mismo código, para ver el nuevo
+recover-again = Puede que el código ya se haya sustituido. Repite el mismo comando en este perfil, con el mismo código, para ver el nuevo
 recover-login = La cuenta está recuperada. Termina con `telegraph login` y la contraseña nueva
 offer-undelivered = la oferta no ha llegado a { $who }
 
@@ -675,11 +681,11 @@ ui-unlock = Desbloquear
 ui-invitation = Invitación (si te dieron una)
 ui-register = Crear una cuenta
 ui-login-anew = Usar una contraseña cambiada en otro equipo
-ui-recover = Restablecer una contraseña olvidada
+ui-recover = Restablecer una contraseña olvidada o robada
 ui-locked = Esta página está bloqueada. Los mensajes siguen llegando, y los comandos de tu terminal pueden leerlos.
 ui-ended = Tu sesión ha terminado, aquí o desde otro dispositivo. Tus mensajes se conservan.
-ui-ended-because = Los gestores dicen: { $why }. Si no lo esperabas, inicia sesión y cambia la contraseña. Los mensajes que llegaron aquí hasta entonces pueden no estar en otro dispositivo: una exportación los traslada.
-ui-taken-back = Vuelves a tener sesión aquí, y la de tu otro dispositivo ha terminado. Los gestores habían dicho: { $why }. Si no fuiste tú, cambia la contraseña. Los mensajes de ese tiempo están en ese dispositivo.
+ui-ended-because = Los gestores dicen: { $why }. Si no lo esperabas, restablece la contraseña con el código de recuperación y pide una clave nueva. Los mensajes que llegaron aquí hasta entonces pueden no estar en otro dispositivo: una exportación los traslada.
+ui-taken-back = Vuelves a tener sesión aquí, y la de tu otro dispositivo ha terminado. Los gestores habían dicho: { $why }. Si no fuiste tú, restablece la contraseña con el código de recuperación y pide una clave nueva. Los mensajes de ese tiempo están en ese dispositivo.
 ui-welcome = Los mensajes se cifran solo para la otra persona. Ningún servidor puede leerlos ni los guarda.
 ui-username = Nombre de usuario
 ui-login-note = Esto cierra la sesión de tu otro dispositivo. Los mensajes anteriores se quedan allí.
@@ -739,7 +745,7 @@ ui-accept = Aceptar
 ui-ignore = Ignorar
 ui-block = Bloquear
 ui-reveal = Mostrar mensajes
-ui-new-key = Los gestores indican una clave nueva para { $who }: otra cuenta con ese nombre, o un impostor. No se envía nada hasta que decidas.
+ui-new-key = Los gestores indican una clave nueva para { $who }: un cambio de clave, otra cuenta con ese nombre, o un impostor. No se envía nada hasta que decidas.
 ui-compare = Comparar
 ui-details = Detalles y acciones
 ui-picture = Imagen
@@ -804,9 +810,8 @@ ui-import = Importar una exportación
 ui-file = Archivo
 ui-import-now = Importar
 ui-delete-account = Eliminar la cuenta
-ui-deletion-note = La cuenta, su nombre y sus mensajes de aquí se perderán para siempre. Para confirmar, escribe { $who }
-ui-delete-for-ever = Eliminar para siempre
-ui-sessions-note = Solo hay un dispositivo en línea a la vez. Si no reconoces alguno, cambia tu contraseña.
+ui-deletion-note = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve el nombre y la clave, salvo que tus gestores sigan sin actualizar. Para confirmar, escribe { $who }
+ui-sessions-note = Solo hay un dispositivo en línea a la vez. Si no reconoces alguno, bloquea la página y restablece la contraseña con una clave nueva.
 ui-first-login = primer inicio de sesión
 ui-since = sesión iniciada
 ui-last-used = último uso
@@ -990,3 +995,55 @@ sent-no-way = pendiente: guardado aquí, aún sin entregar. { $why } Se reintent
 ui-connection = Conexión
 ui-relay = Usar el repetidor cuando no hay camino directo. Ve quién habla, no lo que se dice
 ui-port-mapping = Pedir al router que abra un puerto
+
+## Keys
+
+page-password-changed = contraseña cambiada; las demás sesiones se han cerrado
+ui-passwd-note = Esto no deja fuera a quien conozca la contraseña anterior. Para eso, bloquea la página y restablece la contraseña con una clave nueva.
+page-account-deleted = cuenta eliminada
+confirm-recoverable = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve el nombre y la clave, salvo que tus gestores sigan sin actualizar. Escribe "eliminar":
+ui-deletion-code = Código de recuperación (opcional): con él, la eliminación es definitiva al instante
+mark-unconfirmed = clave sin confirmar
+contact-unconfirmed = Muy pocos gestores han confirmado que se trata de { $who }: comparad los números de seguridad antes de decir nada privado (`verify { $who }`).
+page-contact-unconfirmed = Muy pocos gestores han confirmado que se trata de { $who }: comparad los números de seguridad antes de decir nada privado.
+contact-rekeyed =
+    { $who } tiene una clave nueva desde el { $day } de { $month ->
+        [January] enero
+        [February] febrero
+        [March] marzo
+        [April] abril
+        [May] mayo
+        [June] junio
+        [July] julio
+        [August] agosto
+        [September] septiembre
+        [October] octubre
+        [November] noviembre
+       *[December] diciembre
+    } de { $year }; los mensajes anteriores pueden ser de otra persona
+recovered-new-key = Tienes una clave nueva. Tus contactos rechazan la anterior en cuanto lo saben; quienes te verificaron, o tienen un programa antiguo, deben aceptar la nueva.
+recovered-same-key = Si alguien conocía una contraseña anterior, solo `telegraph recover --new-key` lo deja fuera.
+ui-theft = ¿Podría alguien más conocer tu contraseña?
+ui-theft-yes = Sí, quiero una clave nueva
+ui-theft-note = Solo una clave nueva deja fuera a esa persona. Conservas tu nombre, tus contactos y tus mensajes; tus contactos ven que la clave ha cambiado.
+label-roster = lista firmada
+no-roster = ninguna, así que un solo gestor podría falsear un primer contacto: pídela a quien los administra
+key-split = Los gestores han firmado directorios distintos, así que no puedes buscar a nadie nuevo: compara los números de seguridad con tus contactos y avisa a quien administra tus gestores.
+key-split-with = Los gestores os han mostrado directorios distintos a ti y a { $who }: comparad los números de seguridad y avisa a quien administra tus gestores.
+key-own-name = Los gestores dan tu nombre a otra clave: vuelve a iniciar sesión si has cambiado la tuya y, si no, advierte a tus contactos y avisa a quien administra tus gestores.
+key-unexplained = Los gestores registran otra clave para { $who } y no lo explican: pregunta a { $who } por otro medio y avisa a quien administra tus gestores.
+key-stale = Hace dos días que muy pocos gestores confirman el directorio, así que podrías no enterarte de la clave nueva de un contacto: revisa el reloj y la conexión, y luego avisa a quien administra tus gestores.
+key-too-large = El directorio es demasiado grande para comprobarlo y las claves nuevas no se confirman: compara los números de seguridad con los contactos nuevos y avisa a quien administra tus gestores.
+key-restarted = Los gestores han empezado su directorio de nuevo, y tus contactos conservan sus claves: pregunta a quien los administra si se restauró una copia de seguridad.
+key-weak-code = Tu código de recuperación es de un tipo antiguo, que no te protege si te roban la contraseña: ejecuta `telegraph recover` para obtener uno nuevo.
+page-key-weak-code = Tu código de recuperación es de un tipo antiguo, que no te protege si te roban la contraseña: bloquea la página y restablece la contraseña para obtener uno nuevo.
+error-key-split = Los gestores han firmado directorios distintos, así que no se confía en ningún nombre nuevo: pide a esa persona su enlace de contacto y avisa a quien administra tus gestores.
+error-key-forged = Un gestor da una clave que el directorio firmado no respalda, quizá de un impostor: pide a esa persona su enlace de contacto y avisa a quien administra tus gestores.
+error-key-strict = Muy pocos gestores confirman quién es: inténtalo más tarde o pide a esa persona su enlace de contacto.
+error-same-password = La contraseña anterior abriría también la clave nueva: elige una que no hayas usado nunca.
+error-other-password = Los gestores han perdido tu último cambio de clave: repítelo usando como contraseña nueva la que abre este perfil.
+error-no-key-log = Tus gestores aún no pueden cambiar una clave: restablece por ahora solo la contraseña y pide a quien los administra que termine de actualizarlos.
+error-roster-withheld = Los gestores no muestran la lista firmada de gestores que indica este enlace: inténtalo más tarde y avisa a quien te invitó.
+help-delete-account--final = Pide el código de recuperación y elimina para siempre al instante
+help-delete-account--code-file = Lee el código de recuperación de un archivo. Implica --final
+help-recover--new-key = Cambia también tu clave, para dejar fuera a quien conozca una contraseña tuya. El nombre, los contactos y el historial se conservan

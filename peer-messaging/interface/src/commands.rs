@@ -153,6 +153,15 @@ impl Response {
         printed.map_err(|error| CommandError::output(&error))
     }
 
+    /// Returns the warnings that are no part of the text.
+    pub fn warnings(&self) -> &[Phrase] {
+        match self {
+            Self::Sent(it) => &it.warnings,
+            Self::Messages(it) => &it.warnings,
+            _ => &[],
+        }
+    }
+
     pub fn exit_code(&self) -> u8 {
         if let Self::Sent(sent) = self { sent.exit_code() } else { 0 }
     }

@@ -50,7 +50,8 @@ pub fn show(message: &Message) {
     let row = MessageRow::from(message);
     let runs = rich_text::runs(&row, "a");
     assert_eq!(runs.iter().map(|run| run.text).collect::<String>(), row.text);
-    check_harmless(&Response::Messages(Messages { messages: vec![row], more_unread: 0 }).text());
+    let page = Messages { messages: vec![row], more_unread: 0, warnings: Vec::new() };
+    check_harmless(&Response::Messages(page).text());
 }
 
 fn check_harmless(shown: &str) {

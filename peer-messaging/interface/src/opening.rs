@@ -1,6 +1,7 @@
 //! Takes a profile for this process, and reads its password.
 
 pub mod executor;
+pub mod recovery;
 
 use std::path::Path;
 use std::time::{Duration, Instant};

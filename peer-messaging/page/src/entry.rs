@@ -40,6 +40,8 @@ pub(super) struct Form {
     username: String,
     password: Secret,
     code: Option<Secret>,
+    #[serde(default)]
+    new_key: bool,
     invitation: Option<Secret>,
     manager: Option<String>,
     fingerprint: Option<String>,
@@ -98,7 +100,12 @@ async fn take_way(app: &App, form: Form, link: Option<&Invitation>) -> Result<()
         client.keep_recovery_code(&enrolled).await?;
     } else if form.way == Way::Recover {
         let code = RecoveryCode::parse(form.code.as_ref().map_or("", |it| &it.0))?;
-        recovered = Some(client.recover(Some(&username), &code, &password).await?);
+        recovered = Some(match form.new_key {
+            true => {
+                Box::pin(client.recover_with_new_key(Some(&username), &code, &password)).await?
+            }
+            false => client.recover(Some(&username), &code, &password).await?,
+        });
     }
     let login = client.login(Some(&username), &password).await;
     if login.is_err() && form.way == Way::Register {
@@ -118,6 +125,7 @@ async fn take_way(app: &App, form: Form, link: Option<&Invitation>) -> Result<()
 
     app.leave().await?;
     app.go_online(client).await?;
+    app.notify((form.way == Way::Recover && form.new_key).then(|| phrase!("recovered-new-key")));
     app.notify(is_new_device.then(|| phrase!("new-device")));
     Ok(())
 }

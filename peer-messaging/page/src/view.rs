@@ -17,6 +17,7 @@ use std::sync::Arc;
 use axum::extract::{Path, Query, State};
 use maud::{Markup, html};
 use serde::Deserialize;
+use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::language::phrase;
 use telegraph_interface::view::timeline::{Position, Timeline};
 
@@ -68,7 +69,8 @@ pub(super) async fn list(
     let (mut all, own) = (online.conversations().await?, online.client.link().await?.username);
     // A conversation that was just begun has nothing yet by which the store would list it.
     if !all.iter().any(|row| row.whom() == it.whom) {
-        all.extend(online.messenger.conversation(&it.whom).await.iter().map(Into::into));
+        let begun = online.messenger.conversation(&it.whom).await;
+        all.extend(begun.map(|it| ConversationRow::of(&online.messenger, &it)));
     }
     Ok(html! {
         div #list { (list::conversations(&online, &all)) }

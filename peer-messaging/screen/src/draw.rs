@@ -122,11 +122,15 @@ impl Chat {
             };
             let name = format!("{} {count}{}", if at == index { '›' } else { ' ' }, title(it));
             let draft = if it.draft.is_some() && at != index { " ✎" } else { "" };
+            let state = match it.unconfirmed && !it.is_request() {
+                true => Span::styled(t!("mark-unconfirmed"), self.palette.warning),
+                false => self.presence(it),
+            };
             let area = Rect { height: 2, ..row }.intersection(inner);
             frame.render_widget(
                 Text::from(vec![
                     Line::styled(name, style),
-                    vec!["  ".into(), self.presence(it), draft.into()].into(),
+                    vec!["  ".into(), state, draft.into()].into(),
                 ]),
                 area,
             );
@@ -183,6 +187,7 @@ impl Chat {
                 .then(|| t!("ui-request", who) + " /read /accept /ignore /block"),
             (with.standing == "blocked").then(|| t!("ui-blocked", who) + " /unblock"),
             with.new_account_id.as_ref().map(|_| t!("ui-new-key", who) + " /verify"),
+            with.unconfirmed.then(|| t!("page-contact-unconfirmed", who) + " /verify"),
             timeline.is_gone.then(|| t!("contact-gone", who)),
             timeline.is_outdated.then(|| t!("contact-outdated", who)),
             with.awaits_acceptance.then(|| t!("not-accepted", who)),

@@ -178,7 +178,11 @@ impl History {
         let below = self
             .timeline
             .key_changes_after(index)
-            .then(|| divider(t!("ui-key-changed"), palette.bad));
+            .then(|| wrap(vec![self.timeline.key_change().into()], width.saturating_sub(4)));
+        let below = below
+            .into_iter()
+            .flatten()
+            .map(|it| divider(it.to_string().trim().into(), palette.bad));
         let row = |is_content| {
             move |line| Row { number: message.number, is_content, is_last: false, line }
         };

@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 use telegraph_interface::commands::storage::ExportFormat;
 use telegraph_sdk::local_file::parse_path;
 
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum Safekeeping {
-    /// Replaces a forgotten password, with the recovery code. Prints a new code, once.
+    /// Replaces a forgotten or stolen password, with the recovery code. Prints a new code, once.
     ///
     /// All other sessions end. Messages and contacts in the profile stay. A new profile needs
     /// --manager and --ca, as for `login`. If this is interrupted, repeat it in the same profile.
@@ -48,6 +49,24 @@ pub(crate) struct Recovery {
     /// Reads the new password from a file.
     #[arg(long, value_name = "FILE", env = "TELEGRAPH_NEW_PASSWORD_FILE")]
     pub(crate) new_password_file: Option<PathBuf>,
+    /// Also replaces your key, to shut out a person who knows a password of yours. Name, contacts
+    /// and history stay.
+    #[arg(long)]
+    pub(crate) new_key: bool,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Deletion {
+    /// Skips the confirmation prompt.
+    #[arg(long, env = "TELEGRAPH_YES", value_parser = BoolishValueParser::new())]
+    pub(crate) yes: bool,
+    /// Asks for the recovery code, and deletes for ever at once.
+    #[arg(long = "final")]
+    pub(crate) is_final: bool,
+    /// Reads the recovery code from a file. Implies --final.
+    // A variable that is set for `recover` must not make a deletion final.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) code_file: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone, Args)]

@@ -1,11 +1,11 @@
 //! Commands that give a profile its account. They need the profile for themselves.
 
-use peer_messaging::RecoveryCode;
 use telegraph_interface::archive::backup;
 use telegraph_interface::commands::Response;
 use telegraph_interface::commands::account::{Enrolled, Recovered};
 use telegraph_interface::commands::invitation::{explain, is_link, parse};
 use telegraph_interface::opening::executor::Warnings;
+use telegraph_interface::opening::recovery::{announce_new_key, has_weak_code};
 use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
@@ -15,6 +15,7 @@ use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file::blocking;
+use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::profile::{Profile, ProfileError};
 
@@ -79,6 +80,9 @@ pub(super) async fn login(
     if is_new_device && !global.json {
         output::note(&t!("new-device"));
     }
+    if has_weak_code(&client).await {
+        output::note(&t!("key-weak-code"));
+    }
     Ok(0)
 }
 
@@ -93,23 +97,33 @@ pub(super) async fn recover(
     }
     let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
-    let typed =
-        secrets::existing(arguments.code_file.as_deref(), "--code-file", &t!("recovery-code"))?;
-    let code = RecoveryCode::parse(typed.bare()).map_err(ClientError::from)?;
+    let code = secrets::recovery_code(arguments.code_file.as_deref())?;
     let password = secrets::new_password(arguments.new_password_file.as_deref())?;
-    let recovered = client.recover(username.as_ref(), &code, &password).await;
-    if let Err(ClientError::Managers(_)) = recovered {
+    let (username, new_key) = (username.as_ref(), arguments.new_key);
+    let recovered = match new_key {
+        true => Box::pin(client.recover_with_new_key(username, &code, &password)).await,
+        false => client.recover(username, &code, &password).await,
+    };
+    if let Err(ClientError::Managers(error)) = &recovered
+        && !matches!(error, ManagerError::Refused { .. })
+    {
         output::note(&t!("recover-again"));
     }
     let recovery_code = recovered?.recovery_code.to_string();
     // Unlike other output, this must not get lost in a closed pipe.
-    let shown = Response::from(Recovered { recovery_code }).format(global.json);
+    let shown = Response::from(Recovered { recovery_code, new_key }).format(global.json);
     shown.and_then(|it| stdout::write_line(&it)).map_err(|error| CommandError::output(&error))?;
+    let login = client.login(username, &password).await;
+    client.set_relay(global.relay);
+    if new_key
+        && login.is_ok()
+        && let Err(error) = Box::pin(announce_new_key(&client)).await
+    {
+        tracing::debug!(%error, "contacts learn of the new key from the managers");
+    }
+    // Up to here, the same command with the old code finishes an interrupted one.
     client.finish_recovery()?;
-    client
-        .login(username.as_ref(), &password)
-        .await
-        .inspect_err(|_| output::note(&t!("recover-login")))?;
+    login.inspect_err(|_| output::note(&t!("recover-login")))?;
     Ok(0)
 }
 

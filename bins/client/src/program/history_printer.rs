@@ -35,7 +35,7 @@ impl HistoryPrinter {
         let mut is_first = true;
         loop {
             let response = executor.read(request.clone()).await?;
-            let Response::Messages(Messages { messages, more_unread }) = &response else {
+            let Response::Messages(Messages { messages, more_unread, .. }) = &response else {
                 return Ok(());
             };
             let last = messages.last().map(|message| message.number);

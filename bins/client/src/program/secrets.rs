@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use peer_messaging::RecoveryCode;
 use telegraph_interface::opening::password_file;
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::text::language::{phrase, t};
@@ -11,11 +12,7 @@ use telegraph_sdk::password::{MIN_PASSWORD_BYTES, Password, PasswordError};
 
 use crate::cli::safekeeping::Archive;
 
-pub(super) fn existing(
-    file: Option<&Path>,
-    flag: &str,
-    name: &str,
-) -> Result<Password, CommandError> {
+fn existing(file: Option<&Path>, flag: &str, name: &str) -> Result<Password, CommandError> {
     read(file, flag, || Password::prompt(&format!("{name}: ")))
 }
 
@@ -27,6 +24,11 @@ pub(super) fn new(file: Option<&Path>, flag: &str, name: &str) -> Result<Passwor
 
 pub(super) fn new_password(file: Option<&Path>) -> Result<Password, CommandError> {
     new(file, "--new-password-file", &t!("new-password"))
+}
+
+pub(super) fn recovery_code(file: Option<&Path>) -> Result<RecoveryCode, CommandError> {
+    let typed = existing(file, "--code-file", &t!("recovery-code"))?;
+    Ok(RecoveryCode::parse(typed.bare()).map_err(ClientError::from)?)
 }
 
 /// Returns the passphrase of a file. Like [`new_passphrase`], reports a wrong path before it asks.

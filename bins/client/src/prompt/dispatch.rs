@@ -254,8 +254,9 @@ impl Prompt {
             }
             other => other.text(),
         };
-        if let Response::Messages(Messages { messages, more_unread: next }) = response {
+        if let Response::Messages(Messages { messages, more_unread: next, warnings }) = response {
             self.screen.remark(&text);
+            warnings.iter().for_each(|it| self.screen.remark(&it.to_string()));
             if *next > 0 {
                 self.screen.remark(&t!("more-new", next));
             }

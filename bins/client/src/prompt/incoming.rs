@@ -141,7 +141,9 @@ impl Prompt {
                 }
             }
             _ if !is_change => {}
-            _ if self.options.json => self.screen.line(json!(EventRow::from(update)))?,
+            _ if self.options.json => {
+                self.screen.line(json!(EventRow::of(&self.messenger, update)))?
+            }
             Subject::Message(message) if update.kind == UpdateKind::File => {
                 self.show_transfer(message)
             }

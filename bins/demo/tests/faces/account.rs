@@ -1,12 +1,14 @@
 //! First run, the account and the settings in the page.
 
 use std::fs;
+use std::net::Ipv4Addr;
 
 use serde_json::json;
 use telegraph_service::testing::{run, text};
 
 use super::browser::Browser;
 use super::site::{Site, link, password};
+use super::terminal::Terminal;
 
 fn confirm_code(page: &Browser) -> String {
     let code = page.text("#code");
@@ -79,6 +81,33 @@ fn a_fresh_profile_registers_writes_restarts_and_recovers() {
     change_and_delete(&other, new, old);
 }
 
+#[test]
+#[ignore = "needs Chromium: faces.sh"]
+fn a_stolen_password_gets_a_new_key_and_the_open_conversation_follows() {
+    let site = Site::at(Ipv4Addr::LOCALHOST, 1, &["alice"]);
+    site.system.write_password("bob");
+    let code = site.ok("bob", &["register", "bob"])["recovery_code"].take();
+    site.ok("alice", &["accept", "bob"]);
+    site.ok("bob", &["accept", "alice"]);
+    let (mut at_alice, mut at_bob) = (site.web("alice"), site.web("bob"));
+    let (alice, bob) = (Browser::open(&mut at_alice), Browser::open(&mut at_bob));
+    bob.say("Can you lend me some money?");
+    alice.see(".message", "lend me");
+
+    let (old, new) = (password("bob"), "known to bob alone");
+    bob.click("[data-do=lock]", "").see("#unlock", "").press("stolen password");
+    bob.see("#recover", "Could somebody else know your password?").click("[name=new_key]", "");
+    bob.click("[name=code]", "").fill(&[code.as_str().unwrap(), &old, &old]);
+    bob.see(".outcome", "never used").check("stolen-password");
+    confirm_code(bob.click("[name=password]", "").fill(&[new, new]));
+    bob.see("#warnings", "You have a new key").see(".message", "lend me").say("That was not me.");
+    alice.see("#key-change", "bob has a new key since").see(".message", "not me").say("I see.");
+    bob.see(".message", "I see.");
+    alice.until("$$('#list .entry').length == 1").check("new-key");
+    assert!(at_alice.terminate().success());
+    Terminal::start(&site, "alice", &[]).see("bob has a new key since").see("else's");
+}
+
 fn change_and_delete(page: &Browser, old: &str, new: &str) {
     page.press("End all other").see("#toast", "have ended").see("#list", "Hello Bob");
     page.dialog("account")
@@ -95,7 +124,8 @@ fn change_and_delete(page: &Browser, old: &str, new: &str) {
         .click("summary", "Delete")
         .keys("<tab>")
         .fill(&["alic", new])
-        .see("#deletion input:invalid:focus", "");
+        .see("#deletion input:invalid:focus", "")
+        .check("deletion");
     page.fill(&["alice"]).see("#register", "");
 }
 

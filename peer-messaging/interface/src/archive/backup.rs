@@ -20,8 +20,9 @@ use crate::archive::container::{self, Purpose, Reader, invalid, read_part};
 use crate::text::language::{Phrase, phrase};
 use crate::text::time::in_utc;
 
-/// Files of the profile besides the store.
-const FILES: [&str; 5] = ["profile.toml", "vault.json", "config.toml", AUTHORITY, "managers.json"];
+/// Files of the profile besides the store. The key log is read from the managers again.
+const FILES: [&str; 6] =
+    ["profile.toml", "vault.json", "config.toml", AUTHORITY, "managers.json", "handovers"];
 /// Settings that name something of the old machine.
 const LOCAL_SETTINGS: [&str; 4] = ["ca", "password-file", "listen", "advertise"];
 

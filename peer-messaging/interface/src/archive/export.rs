@@ -13,6 +13,7 @@ use peer_messaging::link::ContactLink;
 use peer_messaging::{ExportPage, Merged, Message, Messenger};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use telegraph_proto::account::AccountId;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file::{self, failed};
 use telegraph_sdk::password::Password;
@@ -124,12 +125,15 @@ pub(crate) fn html(
 pub(crate) fn import(
     messenger: &Messenger,
     own: &ContactLink,
+    own_accounts: &[AccountId],
     path: &Path,
     passphrase: &Password,
 ) -> Result<Imported, ClientError> {
     let (archive, runtime) = (Reader::open(path, passphrase, Purpose::Export)?, Handle::current());
     let owner: ContactLink = archive.manifest.owner.parse().map_err(invalid)?;
-    if owner != *own {
+    if (&owner.username, owner.cluster_id) != (&own.username, own.cluster_id)
+        || !own_accounts.contains(&owner.public_key.account_id())
+    {
         return Err(ClientError::OtherAccount(owner.username));
     }
     let after = runtime.block_on(messenger.history(None, 1))?.pop().map(|it| it.number);

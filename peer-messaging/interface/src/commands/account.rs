@@ -1,6 +1,7 @@
 //! Commands about the account, and others that the managers answer.
 
 use clap::Args;
+use peer_messaging::RecoveryCode;
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::{self, Secret};
 use telegraph_sdk::client::Client;
@@ -119,17 +120,27 @@ entries!(
     async fn DeleteAccount(
         client: &Client,
         #[schemars(with = "String")] password: Secret,
+        /// Recovery code, which makes the deletion final at once; empty for none.
+        #[schemars(with = "Option<String>")]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        code: Option<Secret>,
     ) -> OneOf<Phrase> {
-        client.delete_account(&Password::new(&password.0)?).await?;
-        Ok(phrase!("account-deleted").into())
+        let (password, code) = (Password::new(&password.0)?, code.filter(|it| !it.0.is_empty()));
+        let recoverable = code.is_none() && client.has_key_log().await?;
+        match code {
+            Some(code) => client.erase_account(&password, &RecoveryCode::parse(&code.0)?).await?,
+            None => client.delete_account(&password).await?,
+        }
+        Ok(phrase!("account-deleted", recoverable).into())
     }
 
     fn Enrolled(username: String, account_id: Option<String>, recovery_code: String) -> String {
         format!("{}\n\n    {recovery_code}\n", t!("enrolled", username))
     }
 
-    fn Recovered(recovery_code: String) -> String {
-        format!("{}\n\n    {recovery_code}\n", t!("recovered"))
+    fn Recovered(recovery_code: String, #[serde(default)] new_key: bool) -> String {
+        let key = if *new_key { t!("recovered-new-key") } else { t!("recovered-same-key") };
+        format!("{}\n\n    {recovery_code}\n", t!("recovered", key))
     }
 );
 

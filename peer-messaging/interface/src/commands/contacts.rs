@@ -123,8 +123,8 @@ entries!(
         Ok(phrase!("added", who).into())
     }
 
-    /// Sends to the new key that the managers name for a user. It belongs to a new account of that
-    /// name, or to an impostor: first ask the user in another way.
+    /// Sends to the new key that the managers name for a user. The user may have replaced theirs,
+    /// or it is that of a new account or an impostor: first ask the user in another way.
     ///
     /// If the key has changed once more, this is refused until `verify` has shown the newest.
     #[derive(Args)]

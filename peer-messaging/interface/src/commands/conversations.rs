@@ -65,8 +65,9 @@ entries!(
     ) -> OneOf<ConversationList> {
         let new =
             Preferences { nickname, draft, is_muted: mute, is_archived: archive, is_pinned: pin };
-        let conversation = client.messenger().await?.set_preferences(&whom, new).await?;
-        Ok(ConversationList { conversations: vec![(&conversation).into()] }.into())
+        let messenger = client.messenger().await?;
+        let row = ConversationRow::of(&messenger, &messenger.set_preferences(&whom, new).await?);
+        Ok(ConversationList { conversations: vec![row] }.into())
     }
 
     /// Makes the following messages of a conversation disappear, on both sides.
@@ -125,7 +126,7 @@ pub(super) async fn rows(
     let all = messenger.conversations().await?;
     let row = |it: &conversation::Conversation| ConversationRow {
         path: reach::path(&messenger, &it.with).map(Into::into),
-        ..it.into()
+        ..ConversationRow::of(&messenger, it)
     };
     Ok(all.iter().filter(|it| is_listed(it)).map(row).collect())
 }

@@ -12,6 +12,7 @@ use telegraph_sdk::error::ClientError;
 use crate::commands::entry::entries;
 use crate::output::list;
 use crate::output::message::in_history;
+use crate::response::keys;
 use crate::response::row::{MessageRow, is_unread};
 use crate::text::language::{Phrase, phrase, t};
 use crate::text::time::parse_date;
@@ -73,8 +74,9 @@ entries!(
         if peek == Some(false) {
             messenger.mark_shown(messages.iter().map(|it| it.number).collect::<Vec<_>>()).await?;
         }
+        let warnings = keys::of_messages(&messenger, &messages).await;
         let messages = messages.iter().map(|it| MessageRow::explained(&messenger, it)).collect();
-        Ok(Messages { messages, more_unread: unread.saturating_sub(here) }.into())
+        Ok(Messages { messages, more_unread: unread.saturating_sub(here), warnings }.into())
     }
 
     /// Messages, oldest first.
@@ -82,6 +84,9 @@ entries!(
         messages: Vec<MessageRow>,
         /// Number of unread messages that are not included here.
         more_unread: u64,
+        /// Warnings about the keys of their contacts.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        warnings: Vec<Phrase>,
     ) -> String {
         list(messages, in_history, t!("no-messages"))
     }

@@ -17,8 +17,8 @@ use crate::commands::conversations::trying;
 use crate::commands::entry::entries;
 use crate::commands::markdown;
 use crate::commands::status::SendStatus;
-use crate::response::picture;
 use crate::response::row::Progress;
+use crate::response::{keys, picture};
 use crate::text::language::{Phrase, phrase};
 
 /// Usual and maximum time for which a request waits for a stage: the default of `--timeout`, and a
@@ -94,6 +94,9 @@ entries!(
         }
         sent?;
         let stored = messenger.own_message(id).await.ok();
+        let mut warnings = keys::warnings(client, &messenger).await;
+        warnings.retain(keys::is_lasting);
+        warnings.extend(keys::of_messages(&messenger, stored.as_slice()).await);
         let timeout = Duration::from_millis(timeout_ms.unwrap_or(WAIT_MS).min(MAX_WAIT_MS));
         let reached = messenger.wait_unless_request(id, wait.stage(), timeout).await;
         // The message is stored: an error from here on does not mean that it was rejected.
@@ -103,8 +106,9 @@ entries!(
             progress = progress.explained(&messenger, &message.with);
         }
         let (number, message_id, to) = (stored.map(|it| it.number), id.to_string(), to.to_string());
-        let done = stage >= wait.stage();
-        Ok(SendStatus { number, message_id, to, progress, done, has_file, message: None }.into())
+        let (done, message) = (stage >= wait.stage(), None);
+        Ok(SendStatus { number, message_id, to, progress, done, has_file, message, warnings }
+            .into())
     }
 
     /// Replaces the text of a message of yours, pending or delivered.

@@ -14,6 +14,7 @@ use crate::commands::arguments::{MessageRef, TargetStage, find};
 use crate::commands::entry::{Queue, Reply, entries};
 use crate::output::message::{in_history, progress};
 use crate::response::command_error::CommandError;
+use crate::response::keys;
 use crate::response::reach::{Reach, needs_remedy};
 use crate::response::row::{MessageRow, Progress, is_request};
 use crate::text::escape::for_terminal;
@@ -52,6 +53,8 @@ entries!(
         };
         Ok(Status {
             store_error,
+            has_roster: Some(client.managers().roster().is_some()),
+            warnings: keys::warnings(client, &messenger).await,
             cursor: messenger.last_cursor(),
             username: who.username.unwrap_or_default(),
             display_name: messenger.display_name()?,
@@ -139,6 +142,11 @@ pub struct Status {
     /// Reason why the message store cannot be written now, so that nothing is received.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_error: Option<Box<CommandError>>,
+    /// False if the profile has no roster, so that no signatures confirm first contacts.
+    pub has_roster: Option<bool>,
+    /// Warnings about keys that hold now, the gravest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Phrase>,
 }
 
 impl Reply for Status {
@@ -170,7 +178,11 @@ impl Reply for Status {
             (t!("label-problem"), problem.unwrap_or_default()),
             (t!("label-problem"), warning.unwrap_or_default()),
         ];
-        table(&[&first[..], &self.reach.rows(), &rest].concat())
+        let roster =
+            (self.has_roster == Some(false)).then(|| (t!("label-roster"), t!("no-roster")));
+        let keys = self.warnings.iter().map(|it| (t!("label-problem"), it.to_string()));
+        let keys = Vec::from_iter(roster.into_iter().chain(keys));
+        table(&[&first[..], &self.reach.rows(), &rest, &keys].concat())
     }
 }
 
@@ -191,6 +203,9 @@ pub struct SendStatus {
     /// The whole message, in the reply to `status`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<Box<MessageRow>>,
+    /// Warnings about keys, in the reply to `send`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Phrase>,
 }
 
 impl SendStatus {
@@ -209,6 +224,7 @@ impl SendStatus {
             done: message.stage >= wait.stage(),
             has_file: message.transfer.is_some(),
             message: Some(row.into()),
+            warnings: Vec::new(),
         })
     }
 

@@ -108,9 +108,9 @@ entries!(
         #[schemars(with = "String")] passphrase: Secret,
     ) -> OneOf<Imported> {
         let (messenger, own) = (client.messenger().await?, client.link().await?);
-        blocking(move || export::import(&messenger, &own, &path, &Password::new(&passphrase.0)?))
-            .await
-            .map(Into::into)
+        let (accounts, passphrase) = (client.own_accounts().await?, Password::new(&passphrase.0)?);
+        let import = move || export::import(&messenger, &own, &accounts, &path, &passphrase);
+        blocking(import).await.map(Into::into)
     }
 
     /// Writes the whole profile to a new file.

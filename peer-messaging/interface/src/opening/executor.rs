@@ -1,7 +1,9 @@
 //! Runs a command in this process, or in the one that holds the profile.
 
+use std::collections::HashSet;
 use std::io::ErrorKind::TimedOut;
 use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use telegraph_sdk::client::Client;
@@ -25,7 +27,7 @@ use crate::output;
 use crate::response::command_error::CommandError;
 use crate::socket::control::{self, ControlError, ControlServer};
 use crate::text::event_text::describe;
-use crate::text::language::{phrase, t};
+use crate::text::language::{Phrase, phrase, t};
 
 /// Time for which a command without `run` stays to deliver what it has caused. The rest waits in
 /// the outbox.
@@ -43,25 +45,48 @@ pub struct Executor {
     password_file: Option<PathBuf>,
     uses_relay: bool,
     /// `None` when another process holds the profile.
-    client: Option<(Client, Warnings)>,
+    client: Option<Client>,
+    warnings: Warnings,
 }
 
 /// Prints the warnings about trust when a command ends, also if it has failed.
-#[derive(Debug)]
-pub struct Warnings(ManagerClient, Receiver<ClientEvent>);
+#[derive(Debug, Default)]
+pub struct Warnings {
+    source: Option<(ManagerClient, Receiver<ClientEvent>)>,
+    /// Warnings of replies, which may come from another process.
+    replied: Mutex<Vec<Phrase>>,
+}
 
 impl Warnings {
     pub fn of(client: &Client) -> Self {
-        Self(client.managers().clone(), client.events())
+        let source = Some((client.managers().clone(), client.events()));
+        Self { source, replied: Mutex::default() }
+    }
+
+    fn replied(&self) -> MutexGuard<'_, Vec<Phrase>> {
+        self.replied.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Warnings {
     fn drop(&mut self) {
-        for event in waiting(&mut self.1).into_iter().chain(self.0.take_new_authorities()) {
-            if let ClientEvent::FewCompared { .. } | ClientEvent::AuthorityAdded { .. } = event {
-                output::note(&describe(&event).1.to_string());
+        let mut all = std::mem::take(&mut *self.replied());
+        let events = self.source.iter_mut().flat_map(|(managers, events)| {
+            waiting(events).into_iter().chain(managers.take_new_authorities())
+        });
+        for event in events {
+            match &event {
+                ClientEvent::FewCompared { username, .. } => {
+                    all.retain(|it| *it != phrase!("contact-unconfirmed", who = username));
+                }
+                ClientEvent::AuthorityAdded { .. } | ClientEvent::KeyWarning(_) => {}
+                _ => continue,
             }
+            all.push(describe(&event).1);
+        }
+        let mut shown = HashSet::new();
+        for text in all.iter().map(Phrase::to_string).filter(|it| shown.insert(it.clone())) {
+            output::note(&text);
         }
     }
 }
@@ -88,18 +113,18 @@ impl Executor {
         let client = match open_profile(options.clone()).await {
             Ok(client) => {
                 client.set_relay(uses_relay);
-                let warnings = Warnings::of(&client);
-                Some((client, warnings))
+                Some(client)
             }
             Err(ClientError::Profile(ProfileError::InUse(_))) => None,
             Err(error) => return Err(CommandError::from(&error)),
         };
-        Ok(Self { options, password_file, uses_relay, client })
+        let warnings = client.as_ref().map(Warnings::of).unwrap_or_default();
+        Ok(Self { options, password_file, uses_relay, client, warnings })
     }
 
     /// Unlocks what `request` needs, and goes online if it sends a message.
     pub async fn prepare(&self, request: &Request) -> Result<(), CommandError> {
-        let Some((client, _)) = &self.client else { return self.check_privacy(request).await };
+        let Some(client) = &self.client else { return self.check_privacy(request).await };
         let old = match request {
             // Without a password, `whoami` shows only what is not sealed.
             Request::Whoami(_) if self.password_file.is_none() => None,
@@ -179,8 +204,8 @@ impl Executor {
         &self,
         request: &Request,
     ) -> Result<Result<Response, CommandError>, ControlError> {
-        match &self.client {
-            Some((client, _)) => {
+        let outcome = match &self.client {
+            Some(client) => {
                 let response = Box::pin(perform(client, request.clone())).await;
                 if response.is_ok() && request.traits().starts_delivery {
                     // A hidden client cannot know whether the other side has anything for it.
@@ -198,12 +223,16 @@ impl Executor {
                     .unwrap_or_else(|_| Err(ControlError::NoResponse(TimedOut.into())))
                     .map(|(outcome, _)| outcome)
             }
+        };
+        if let Ok(Ok(response)) = &outcome {
+            self.warnings.replied().extend_from_slice(response.warnings());
         }
+        outcome
     }
 
     /// Gives this process a moment to deliver what waits; with `listens`, the whole moment.
     pub async fn linger(&self, listens: bool) {
-        let Some((client, _)) = &self.client else { return };
+        let Some(client) = &self.client else { return };
         let (Ok(messenger), deadline) = (
             client.messenger().await,
             Instant::now() + client.managers().distance().extend(DELIVERY_TIMEOUT),
@@ -217,7 +246,7 @@ impl Executor {
 
     /// Performs the requests of other commands, if this process holds the profile for long.
     pub fn serve(&self) -> Option<ControlServer> {
-        let (client, _) = self.client.as_ref()?;
+        let client = self.client.as_ref()?;
         ControlServer::bind(client.clone(), client.directory())
             .inspect_err(|error| output::note(&t!("no-socket", error)))
             .ok()
@@ -225,7 +254,7 @@ impl Executor {
 
     /// Goes offline, and prints the warnings that arose meanwhile.
     pub async fn finish(self) -> Result<(), CommandError> {
-        let Some((client, _warnings)) = self.client else { return Ok(()) };
+        let Some(client) = &self.client else { return Ok(()) };
         client.go_offline().await.map_err(CommandError::from)
     }
 

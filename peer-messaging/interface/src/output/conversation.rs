@@ -15,7 +15,8 @@ pub(crate) fn contact(row: &ConversationRow) -> String {
 
 pub(crate) fn request(row: &ConversationRow) -> String {
     let who = row.username.as_deref().unwrap_or(short_id(row));
-    t!("request", who, count = row.request_messages)
+    let text = t!("request", who, count = row.request_messages);
+    if row.unconfirmed { format!("{text} ({})", t!("mark-unconfirmed")) } else { text }
 }
 
 pub(crate) fn summary(row: &ConversationRow) -> String {
@@ -39,6 +40,7 @@ fn marks(row: &ConversationRow) -> Vec<String> {
     let marks = [
         (row.standing == "you").then(|| t!("mark-notes")),
         row.verified.then(|| t!("mark-verified")),
+        row.unconfirmed.then(|| t!("mark-unconfirmed")),
         row.new_account_id.as_ref().map(|_| t!("mark-key-changed")),
         (row.unread > 0).then(|| t!("mark-unread", count = row.unread)),
         (row.pending > 0).then(|| t!("mark-pending", count = row.pending)),

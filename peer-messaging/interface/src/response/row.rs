@@ -1,16 +1,17 @@
 //! Messages, users and sessions as commands show them: the formats of `--json`.
 
 mod account;
+mod content;
 
 use peer_messaging::conversation::{ContactStanding, Conversation};
-use peer_messaging::file::{Transfer, TransferState, safe_name};
-use peer_messaging::message::{HoldReason, IMPORTED_UNSENT, MessageKind};
+use peer_messaging::message::{HoldReason, IMPORTED_UNSENT};
 use peer_messaging::{Correspondent, DeliveryStage, Direction, Message, Messenger};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::response::reach;
 pub(crate) use crate::response::row::account::{DeviceRow, PeerRow, SessionRow};
+pub use crate::response::row::content::{ContentRow, SpanRow, TransferRow};
 use crate::text::language::{Phrase, phrase};
 
 /// One message of the history.
@@ -78,50 +79,6 @@ pub struct MessageRow {
     pub expires_unix_ms: Option<u64>,
 }
 
-/// Kind of a message.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(tag = "content", rename_all = "kebab-case")]
-pub enum ContentRow {
-    #[default]
-    Text,
-    /// Offer of a file; of a picture if it has a width. The name is made harmless.
-    File {
-        name: String,
-        size_bytes: u64,
-        media_type: String,
-        width: u32,
-        height: u32,
-    },
-    ContactRequest,
-    /// New lifetime of the following messages; 0 for ever.
-    Timer {
-        seconds: u32,
-    },
-    Deleted,
-    /// Message of a newer program. It is interpreted after an update.
-    Unknown,
-}
-
-/// Transfer of a file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct TransferRow {
-    /// `offered`, `waiting`, `transferring`, `disk-full`, `disk-error`, `paused`, `paused-by-peer`,
-    /// `held`, `complete`, `removed`, `declined`, `withdrawn` or `corrupt`.
-    pub state: String,
-    pub done_bytes: u64,
-    /// True if the whole file is in this profile.
-    pub stored: bool,
-}
-
-/// Formatted part of a text: a range of its bytes in UTF-8, without `end`.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-pub struct SpanRow {
-    pub start: usize,
-    pub end: usize,
-    /// `bold`, `italic`, `strikethrough`, `code` or `plain`.
-    pub style: String,
-}
-
 /// Stage of a message, and the reason why it gets no further.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Progress {
@@ -157,6 +114,12 @@ pub struct ConversationRow {
     pub standing: String,
     /// True if the safety number was compared.
     pub verified: bool,
+    /// True until a majority of the managers has signed the user's key, or it is verified.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unconfirmed: bool,
+    /// Time at which the user replaced their key. Earlier messages may be those of a thief.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new_key_since_unix_ms: Option<u64>,
     /// Account that the managers name instead. Nothing is sent until `accept-key` or `verify`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new_account_id: Option<String>,
@@ -179,78 +142,6 @@ pub struct ConversationRow {
     /// In lists, the last connection since the program's start: `direct` or `relayed`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
-}
-
-impl From<&Conversation> for ConversationRow {
-    fn from(it: &Conversation) -> Self {
-        let standing = match it.standing {
-            _ if it.is_self => "you",
-            ContactStanding::Known => "known",
-            ContactStanding::Stranger => "stranger",
-            ContactStanding::Ignored => "ignored",
-            ContactStanding::Blocked => "blocked",
-        };
-        Self {
-            username: it.with.username.as_ref().map(ToString::to_string),
-            account_id: it.with.account_id.to_string(),
-            nickname: it.with.nickname.clone(),
-            display_name: it.display_name.clone(),
-            standing: standing.to_owned(),
-            verified: it.is_verified,
-            new_account_id: it.new_account_id.map(|id| id.to_string()),
-            awaits_acceptance: it.awaits_acceptance,
-            unread: it.unread,
-            pending: it.pending,
-            request_messages: it.request_messages,
-            last_message: it.last_message.as_ref().map(MessageRow::from),
-            draft: it.draft.clone(),
-            muted: it.is_muted,
-            archived: it.is_archived,
-            pinned: it.is_pinned,
-            timer_seconds: it.timer_seconds,
-            path: None,
-        }
-    }
-}
-
-impl From<Transfer> for TransferRow {
-    fn from(it: Transfer) -> Self {
-        let state = match it.state {
-            TransferState::Offered => "offered",
-            TransferState::Waiting => "waiting",
-            TransferState::Transferring => "transferring",
-            TransferState::DiskFull => "disk-full",
-            TransferState::DiskError => "disk-error",
-            TransferState::Paused => "paused",
-            TransferState::PausedByPeer => "paused-by-peer",
-            TransferState::Held => "held",
-            TransferState::Complete => "complete",
-            TransferState::Removed => "removed",
-            TransferState::Declined => "declined",
-            TransferState::Withdrawn => "withdrawn",
-            TransferState::Corrupt => "corrupt",
-        };
-        Self { state: state.to_owned(), done_bytes: it.done_bytes, stored: it.is_stored }
-    }
-}
-
-impl From<MessageKind> for ContentRow {
-    fn from(kind: MessageKind) -> Self {
-        match kind {
-            MessageKind::Text => Self::Text,
-            MessageKind::File(it) => Self::File {
-                name: safe_name(&it.name),
-                size_bytes: it.size_bytes,
-                media_type: it.media_type,
-                width: it.width,
-                height: it.height,
-            },
-            MessageKind::ContactRequest => Self::ContactRequest,
-            MessageKind::Timer(seconds) => Self::Timer { seconds },
-            MessageKind::Deleted => Self::Deleted,
-            MessageKind::Unknown => Self::Unknown,
-        }
-    }
 }
 
 impl From<&Message> for MessageRow {
@@ -331,6 +222,39 @@ impl MessageRow {
 }
 
 impl ConversationRow {
+    pub fn of(messenger: &Messenger, it: &Conversation) -> Self {
+        let key = messenger.pinned_key(&it.with.account_id).filter(|_| !it.is_self);
+        let standing = match it.standing {
+            _ if it.is_self => "you",
+            ContactStanding::Known => "known",
+            ContactStanding::Stranger => "stranger",
+            ContactStanding::Ignored => "ignored",
+            ContactStanding::Blocked => "blocked",
+        };
+        Self {
+            username: it.with.username.as_ref().map(ToString::to_string),
+            account_id: it.with.account_id.to_string(),
+            nickname: it.with.nickname.clone(),
+            display_name: it.display_name.clone(),
+            standing: standing.to_owned(),
+            verified: it.is_verified,
+            unconfirmed: key.as_ref().is_some_and(|key| key.is_unconfirmed),
+            new_key_since_unix_ms: key.and_then(|key| key.new_since_unix_ms),
+            new_account_id: it.new_account_id.map(|id| id.to_string()),
+            awaits_acceptance: it.awaits_acceptance,
+            unread: it.unread,
+            pending: it.pending,
+            request_messages: it.request_messages,
+            last_message: it.last_message.as_ref().map(MessageRow::from),
+            draft: it.draft.clone(),
+            muted: it.is_muted,
+            archived: it.is_archived,
+            pinned: it.is_pinned,
+            timer_seconds: it.timer_seconds,
+            path: None,
+        }
+    }
+
     /// Returns the name by which requests refer to the conversation.
     pub fn whom(&self) -> &str {
         self.username.as_deref().unwrap_or(&self.account_id)

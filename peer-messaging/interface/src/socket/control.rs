@@ -222,11 +222,11 @@ async fn publish(
 ) -> io::Result<()> {
     let messenger = client.messenger().await.map_err(io::Error::other)?;
     let mut passing = subscription::passing(client, &messenger);
-    let mut updates = subscription::updates(messenger, cursor);
+    let mut updates = subscription::updates(messenger.clone(), cursor);
     write_line(&mut stream, &Reply::Ok(Response::Subscribed(Subscribed { cursor }))).await?;
     loop {
         let event = tokio::select! {
-            update = updates.next() => update.as_ref().map(EventRow::from),
+            update = updates.next() => update.map(|it| EventRow::of(&messenger, &it)),
             event = passing.next() => event,
             _ = stream.fill_buf() => None,
         };

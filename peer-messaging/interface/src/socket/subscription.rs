@@ -38,7 +38,7 @@ pub struct EventRow {
     /// Conversation as it is now.
     #[serde(skip_serializing_if = "Option::is_none")]
     conversation: Option<ConversationRow>,
-    /// Contact who is typing, or whose program is outdated.
+    /// Contact who is typing, has a new key, or whose program is outdated.
     #[serde(skip_serializing_if = "Option::is_none")]
     with: Option<String>,
     /// Description of a state of the client, in English.
@@ -87,6 +87,11 @@ pub(crate) fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'stat
                         with: Some(with.to_string()),
                         ..EventRow::default()
                     },
+                    Event::ContactRekeyed { with, .. } => EventRow {
+                        event: "contact-rekeyed",
+                        with: Some(with.to_string()),
+                        ..EventRow::default()
+                    },
                     Event::Transfer(number) => match messenger.message(number).await {
                         Ok(message) => EventRow::transfer(&message),
                         Err(_) => continue,
@@ -123,8 +128,8 @@ pub(crate) fn passing(client: &Client, messenger: &Messenger) -> BoxStream<'stat
     stream::select(live, stream::select(health, states)).boxed()
 }
 
-impl From<&Update> for EventRow {
-    fn from(update: &Update) -> Self {
+impl EventRow {
+    pub fn of(messenger: &Messenger, update: &Update) -> Self {
         let event = match update.kind {
             UpdateKind::Conversation => "conversation",
             UpdateKind::Added => "added",
@@ -137,16 +142,16 @@ impl From<&Update> for EventRow {
         };
         let row = Self { event, cursor: Some(update.cursor), ..Self::default() };
         match &update.subject {
-            Subject::Conversation(it) => Self { conversation: Some(it.as_ref().into()), ..row },
+            Subject::Conversation(it) => {
+                Self { conversation: Some(ConversationRow::of(messenger, it)), ..row }
+            }
             Subject::Message(it) => {
                 Self { number: Some(it.number), message: Some(it.as_ref().into()), ..row }
             }
             Subject::Gone(number) => Self { number: Some(*number), ..row },
         }
     }
-}
 
-impl EventRow {
     /// Returns the event for the progress of a file.
     pub fn transfer(message: &Message) -> Self {
         Self {

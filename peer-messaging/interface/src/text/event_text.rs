@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use telegraph_sdk::event::ClientEvent;
+use telegraph_sdk::keys::KeyWarning;
 
 use crate::text::language::{Phrase, phrase};
 
@@ -22,6 +23,7 @@ pub fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
         ClientEvent::AuthorityAdded { fingerprints, .. } => {
             ("authority-added", phrase!("authority-added", fingerprints = fingerprints.join(", ")))
         }
+        ClientEvent::KeyWarning(warning) => key_warning(warning),
         ClientEvent::ManagersBack => ("managers-back", phrase!("managers-back")),
         ClientEvent::ManagersRestored => ("managers-restored", phrase!("managers-restored")),
         ClientEvent::NotAnnounced { why } => ("not-announced", phrase!("not-announced", why)),
@@ -35,6 +37,20 @@ pub fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
         ClientEvent::SecondProgram { address, is_newer } => {
             ("second-program", second_program(*address, *is_newer))
         }
+        other => ("unknown", phrase!("event-unknown", event = format!("{other:?}"))),
+    }
+}
+
+pub(crate) fn key_warning(warning: &KeyWarning) -> (&'static str, Phrase) {
+    match warning {
+        KeyWarning::Split(None) => ("key-split", phrase!("key-split")),
+        KeyWarning::Split(Some(who)) => ("key-split", phrase!("key-split-with", who)),
+        KeyWarning::OwnName => ("key-own-name", phrase!("key-own-name")),
+        KeyWarning::Unexplained(who) => ("key-unexplained", phrase!("key-unexplained", who)),
+        KeyWarning::Stale => ("key-stale", phrase!("key-stale")),
+        KeyWarning::TooLarge => ("key-too-large", phrase!("key-too-large")),
+        KeyWarning::Restarted => ("key-restarted", phrase!("key-restarted")),
+        KeyWarning::WeakRecoveryCode => ("key-weak-code", phrase!("key-weak-code")),
         other => ("unknown", phrase!("event-unknown", event = format!("{other:?}"))),
     }
 }

@@ -22,8 +22,8 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::commands::{Request, Response, perform};
-use crate::response::reach;
 use crate::response::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
+use crate::response::{keys, reach};
 use crate::socket::control::ControlServer;
 use crate::socket::subscription;
 use crate::text::escape::on_one_line;
@@ -35,8 +35,8 @@ use crate::view::online::availability::{Availability, INTERVAL, Outage, Survey};
 const TYPING: Duration = Duration::from_secs(5);
 /// Time without requests after which the next draws attention again.
 const REQUEST_PAUSE: Duration = Duration::from_secs(60);
-/// Interval at which it is checked whether others can reach this client.
-const REACH_INTERVAL: Duration = Duration::from_secs(2);
+/// Interval at which it is checked whether others can reach this client, and keys are sound.
+const WARNING_INTERVAL: Duration = Duration::from_secs(2);
 /// Time by which a pulse may be late.
 const PULSE_MARGIN: Duration = Duration::from_secs(2);
 /// Number of arrivals that are kept for a slow listener.
@@ -77,6 +77,7 @@ struct State {
     typing_until: HashMap<String, Instant>,
     /// Newest warning of each kind.
     warnings: BTreeMap<&'static str, Phrase>,
+    key_warnings: Vec<Phrase>,
 }
 
 impl Online {
@@ -109,6 +110,7 @@ impl Online {
                 () = this.follow(events) => {}
                 () = this.keep_surveying() => {}
                 () = this.watch_reach() => {}
+                () = this.watch_keys() => {}
                 () = this.messenger.ended() => {}
             }
             if let Ok(SessionState::Over { why }) = this.client.whoami().await.map(|it| it.session)
@@ -134,8 +136,8 @@ impl Online {
 
     /// Returns the conversations of every standing: requests, pinned ones, then the newest.
     pub async fn conversations(&self) -> Result<Vec<ConversationRow>, ClientError> {
-        let mut all: Vec<ConversationRow> =
-            self.messenger.conversations().await?.iter().map(Into::into).collect();
+        let all = self.messenger.conversations().await?;
+        let mut all = Vec::from_iter(all.iter().map(|it| ConversationRow::of(&self.messenger, it)));
         all.sort_by_key(|it| !it.is_request());
         Ok(all)
     }
@@ -158,7 +160,8 @@ impl Online {
     }
 
     pub fn warnings(&self) -> Vec<Phrase> {
-        let mut all: Vec<Phrase> = self.state().warnings.values().cloned().collect();
+        let mut all = self.state().key_warnings.clone();
+        all.extend(self.state().warnings.values().cloned());
         if let StoreHealth::Waiting(why) | StoreHealth::Failed(why) =
             &*self.messenger.store_health().borrow()
         {
@@ -179,6 +182,7 @@ impl Online {
 
     pub fn dismiss_warnings(&self) {
         self.state().warnings.clear();
+        self.state().key_warnings.retain(keys::is_lasting);
         self.changes.send_replace(());
     }
 
@@ -255,7 +259,21 @@ impl Online {
                 self.changes.send_replace(());
                 last = now;
             }
-            tokio::time::sleep(REACH_INTERVAL).await;
+            tokio::time::sleep(WARNING_INTERVAL).await;
+        }
+    }
+
+    /// Polls the warnings about keys, because no event reports the end of one.
+    async fn watch_keys(&self) {
+        let mut last = Vec::new();
+        loop {
+            let now = keys::warnings(&self.client, &self.messenger).await;
+            if now != last {
+                self.state().key_warnings.clone_from(&now);
+                self.changes.send_replace(());
+                last = now;
+            }
+            tokio::time::sleep(WARNING_INTERVAL).await;
         }
     }
 
@@ -334,6 +352,9 @@ impl Online {
             ClientEvent::AddressChanged { .. } | ClientEvent::AddressRestored { .. } => {
                 self.state().warnings.remove("no-address");
             }
+            ClientEvent::KeyWarning(_) => {}
+            // The conversation has a warning of its own, which ends with the confirmation.
+            ClientEvent::FewCompared { .. } if self.client.managers().roster().is_some() => {}
             other => self.state().warnings.extend([describe(other)]),
         }
     }

@@ -7,8 +7,8 @@ use peer_messaging::conversation::{Page, Scope};
 use peer_messaging::{HistoryOrder, Messenger, MessengerError};
 
 use crate::output::message::name;
-use crate::response::reach;
 use crate::response::row::{ContentRow, ConversationRow, MessageRow};
+use crate::response::{keys, reach};
 use crate::text::escape::{beginning, on_one_line};
 use crate::text::language::{Phrase, t};
 use crate::text::time::timer;
@@ -65,7 +65,7 @@ impl Timeline {
         let (is_gone, order) =
             (messenger.is_gone(&conversation.with.account_id), messenger.order()?);
         let (conversation, scope) =
-            (ConversationRow::from(&conversation), Scope::With(whom.into()));
+            (ConversationRow::of(messenger, &conversation), Scope::With(whom.into()));
         let first_unread = messenger.count_unread_in(&order, &scope).await?.1;
         let middle = match position {
             Position::Unread => first_unread.unwrap_or(u64::MAX),
@@ -112,6 +112,14 @@ impl Timeline {
     pub fn key_changes_after(&self, index: usize) -> bool {
         self.messages[index].former_key
             && self.messages.get(index + 1).map_or(!self.has_newer, |next| !next.former_key)
+    }
+
+    /// Returns the line that follows that message.
+    pub fn key_change(&self) -> String {
+        match self.conversation.new_key_since_unix_ms {
+            Some(since) => keys::rekeyed(&title(&self.conversation), since).to_string(),
+            None => t!("ui-key-changed"),
+        }
     }
 
     /// Returns the excerpt of the message that one answers.

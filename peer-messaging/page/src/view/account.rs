@@ -102,6 +102,7 @@ pub(super) async fn account(online: &Online) -> Outcome<Markup> {
                 form .stack data-post="request" data-body=(passwd) {
                     (field(&t!("password"), "old", "current-password"))
                     (new_secret(&t!("new-password"), "new"))
+                    small { (t!("ui-passwd-note")) }
                     (submit(&t!("ui-save")))
                 }
             }
@@ -130,7 +131,11 @@ pub(super) async fn account(online: &Online) -> Outcome<Markup> {
                             pattern=(who.as_str().replace('.', "\\."));
                     }
                     (field(&t!("password"), "password", "current-password"))
-                    (submit(&t!("ui-delete-for-ever")))
+                    label {
+                        (t!("ui-deletion-code"))
+                        input name="code" autocomplete="off" spellcheck="false";
+                    }
+                    (submit(&t!("ui-delete-account")))
                 }
             }
         },

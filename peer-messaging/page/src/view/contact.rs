@@ -44,7 +44,8 @@ pub(super) async fn begin(online: &Online) -> Outcome<Markup> {
 
 pub(super) async fn settings(online: &Online, whom: &str) -> Outcome<Markup> {
     let it = online.messenger.conversation(whom).await?;
-    let (with, path) = (ConversationRow::from(&it), reach::path(&online.messenger, &it.with));
+    let with = ConversationRow::of(&online.messenger, &it);
+    let path = reach::path(&online.messenger, &it.with);
     let settings = json!({ "command": "conversation", "whom": whom });
     let timer = |seconds: u32| json!({ "command": "timer", "username": whom, "seconds": seconds });
     Ok(dialog(

@@ -32,7 +32,7 @@ pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Marku
             @for (index, row) in timeline.messages.iter().enumerate() {
                 (message::render(row, timeline, query))
                 @if timeline.key_changes_after(index) {
-                    li #key-change .divider.bad { (t!("ui-key-changed")) }
+                    li #key-change .divider.bad { (timeline.key_change()) }
                 }
             }
         }
@@ -106,6 +106,12 @@ fn standing(timeline: &Timeline) -> Markup {
                     (decision(&t!("ui-block"), "block", whom))
                 }
                 @if timeline.is_concealed { button data-do="reveal" { (t!("ui-reveal")) } }
+            }
+        }
+        @if with.unconfirmed {
+            div #unconfirmed .banner.row {
+                p role="alert" { (t!("page-contact-unconfirmed", who)) }
+                button data-do="verify" { (t!("ui-compare")) }
             }
         }
         @if with.new_account_id.is_some() {

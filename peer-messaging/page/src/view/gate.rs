@@ -9,7 +9,7 @@ use telegraph_sdk::profile::Profile;
 
 use crate::app::Stage;
 use crate::entry::Way;
-use crate::view::widgets::{field, new_secret, submit};
+use crate::view::widgets::{field, new_secret, submit, switch};
 
 pub(super) fn form(
     stage: &Stage,
@@ -33,11 +33,8 @@ pub(super) fn form(
         Way::Recover => ("recover", t!("ui-recover")),
     };
     let (name, title) = describe(way);
-    let (tag, language) = if Language::current() == Language::English {
-        ("es", "Español")
-    } else {
-        ("en", "English")
-    };
+    let is_english = Language::current() == Language::English;
+    let (tag, language) = if is_english { ("es", "Español") } else { ("en", "English") };
     html! { main .card {
         h1 { "Telegraph" }
         p {
@@ -63,6 +60,7 @@ pub(super) fn form(
                 Way::Recover => (new_secret(&t!("new-password"), "password")),
                 _ => (field(&t!("password"), "password", "current-password")),
             }
+            @if way == Way::Recover { (theft()) }
             @if owner.is_none() && link.is_none() { (managers(options)) }
             @if way == Way::Register && link.is_none() { label {
                 (t!("ui-invitation"))
@@ -81,6 +79,14 @@ pub(super) fn form(
                 (language)
             }
         }
+    } }
+}
+
+fn theft() -> Markup {
+    html! { div .panel.stack role="group" aria-labelledby="theft" {
+        b #theft { (t!("ui-theft")) }
+        (switch(&t!("ui-theft-yes"), "new_key", false))
+        small { (t!("ui-theft-note")) }
     } }
 }
 

@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use peer_messaging::search::Query;
 use serde_json::json;
+use telegraph_interface::response::keys::is_lasting;
 use telegraph_interface::response::row::{ConversationRow, MessageRow};
 use telegraph_interface::text::language::t;
 use telegraph_interface::view::online::Online;
@@ -48,6 +49,7 @@ fn entry(online: &Online, it: &ConversationRow) -> Markup {
             span .lines {
                 span { b { (title(it)) } " " (presence(online, it)) } " "
                 small {
+                    @if it.unconfirmed { b { (t!("mark-unconfirmed")) } " · " }
                     @if it.pinned { (t!("mark-pinned")) " · " }
                     @if it.muted { (t!("mark-muted")) " · " }
                     bdi { (summary) }
@@ -92,7 +94,7 @@ pub(super) fn warnings(online: &Online) -> Markup {
                 } @else if warning.code == "unreachable" {
                     button data-do="settings" { (t!("ui-settings")) }
                 }
-                button data-post="dismiss" { (t!("ui-close")) }
+                @if !is_lasting(&warning) { button data-post="dismiss" { (t!("ui-close")) } }
             }
         }
     }

@@ -5,6 +5,7 @@ use peer_messaging::content::ContentError;
 use peer_messaging::file::FileError;
 use peer_messaging::{AmendError, ComposeError, KeyError, MessengerError, StoreError};
 use telegraph_sdk::error::{ClientError, chain};
+use telegraph_sdk::keys::{REFUSED_FORGED, REFUSED_SPLIT, REFUSED_STRICT};
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::OptionsError;
 use telegraph_sdk::password::PasswordError;
@@ -114,21 +115,33 @@ fn managers(error: &ManagerError) -> Phrase {
         ManagerError::SessionEnded(_) => phrase!("error-session-ended"),
         ManagerError::StaleSequence(_) | ManagerError::StaleCredential(_) => phrase!("error-stale"),
         ManagerError::TooMany { after, .. } => phrase!("error-too-many", seconds = after.as_secs()),
-        ManagerError::Refused { kind, .. } if kind == "invitation-needed" => {
-            phrase!("error-invitation-needed")
-        }
-        ManagerError::Refused { kind, .. } if kind == "account-disabled" => {
-            phrase!("error-account-disabled")
-        }
-        ManagerError::Refused { kind, .. } if kind == "code-needed" => phrase!("error-code-needed"),
-        ManagerError::Refused { kind, .. } if kind == "not-a-code" => phrase!("error-not-a-code"),
-        ManagerError::Refused { kind, .. } if kind == "registration-closed" => {
-            phrase!("error-registration-closed")
-        }
-        ManagerError::Forbidden(detail) | ManagerError::Refused { detail, .. } => {
-            phrase!("error-refused", detail)
-        }
+        ManagerError::Refused { kind, detail } => refusal(kind, detail),
+        ManagerError::Forbidden(detail) => phrase!("error-refused", detail),
         ManagerError::Malformed(why) => phrase!("error-malformed-reply", why),
+    }
+}
+
+fn refusal(kind: &str, detail: &str) -> Phrase {
+    match kind {
+        "invitation-needed" => phrase!("error-invitation-needed"),
+        "account-disabled" => phrase!("error-account-disabled"),
+        "code-needed" => phrase!("error-code-needed"),
+        "not-a-code" => phrase!("error-not-a-code"),
+        "registration-closed" => phrase!("error-registration-closed"),
+        "same-password" => phrase!("error-same-password"),
+        "other-password" => phrase!("error-other-password"),
+        "no-key-log" => phrase!("error-no-key-log"),
+        "roster-withheld" => phrase!("error-roster-withheld"),
+        _ => phrase!("error-refused", detail),
+    }
+}
+
+fn lookup(why: &str) -> Phrase {
+    match why {
+        REFUSED_SPLIT => phrase!("error-key-split"),
+        REFUSED_FORGED => phrase!("error-key-forged"),
+        REFUSED_STRICT => phrase!("error-key-strict"),
+        _ => phrase!("error-lookup"),
     }
 }
 
@@ -137,7 +150,7 @@ fn compose(error: &ComposeError) -> Phrase {
         ComposeError::Content(error) => content(error),
         ComposeError::Store(error) => store(error),
         ComposeError::UnknownUser(who) => phrase!("error-unknown-user", who),
-        ComposeError::DirectoryUnavailable(_) => phrase!("error-lookup"),
+        ComposeError::DirectoryUnavailable(why) => lookup(why),
         ComposeError::IdTaken(id) => phrase!("error-id-taken", id),
         ComposeError::Blocked(who) => phrase!("error-blocked", who),
         ComposeError::OutboxFull { waiting } => phrase!("error-outbox-full", waiting),
@@ -153,7 +166,7 @@ fn messenger(error: &MessengerError) -> Phrase {
         MessengerError::UnknownMessage => phrase!("error-unknown-message"),
         MessengerError::UnknownContact(who) => phrase!("error-unknown-contact", who),
         MessengerError::Ambiguous(who) => phrase!("error-ambiguous", who),
-        MessengerError::DirectoryUnavailable(_) => phrase!("error-lookup"),
+        MessengerError::DirectoryUnavailable(why) => lookup(why),
         MessengerError::Amend(AmendError::NotAuthor) => phrase!("error-not-author"),
         MessengerError::Amend(AmendError::Unchangeable) => phrase!("error-unchangeable"),
         MessengerError::Amend(AmendError::Delivered) => phrase!("error-delivered"),
