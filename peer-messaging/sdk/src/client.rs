@@ -23,6 +23,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest;
+use telegraph_proto::roster::Roster;
 use tokio::sync::{Mutex, MutexGuard, broadcast};
 
 use crate::account::Account;
@@ -116,7 +117,10 @@ impl Client {
         let keep_authority = move |pem: &[u8]| {
             let Some(kept) = kept.upgrade() else { return };
             // Authorities of other managers replace the saved ones only after a login there.
-            if given.is_some() && !matches!(kept.authority(given.as_ref()), Ok(Some(_))) {
+            if given.is_some()
+                && !matches!(kept.authority(given.as_ref()), Ok(Some(_)))
+                && !continues_saved(&kept, pem)
+            {
                 return;
             }
             if let Err(error) = kept.save_authority(pem, given.as_ref()) {
@@ -130,6 +134,10 @@ impl Client {
             .map_err(options::OptionsError::from)?;
         if let Some(cluster_id) = settings.cluster_id.filter(|_| settings.username.is_some()) {
             managers.expect_cluster(cluster_id);
+            // A given file may have an older roster, or none.
+            if let Some(Ok(saved)) = profile.authority(None)?.and_then(|it| Roster::from_pem(&it)) {
+                managers.offer_roster(saved.as_bytes(), &cluster_id);
+            }
         }
         let listed = u32::try_from(settings.managers.len()).unwrap_or(u32::MAX);
         // A saved list is counted already. That of a link can name one manager in several ways.
@@ -300,6 +308,13 @@ impl State {
     fn account(&self) -> Result<&Arc<Account>, ClientError> {
         self.account.as_ref().ok_or(ClientError::Locked)
     }
+}
+
+/// Returns `true` if `pem` has a roster by one of the profile's saved authorities.
+fn continues_saved(profile: &Profile, pem: &[u8]) -> bool {
+    let saved = profile.authority(None).ok().flatten().unwrap_or_default();
+    let saved = String::from_utf8_lossy(&saved);
+    matches!(Roster::from_pem(pem), Some(Ok(it)) if it.is_signed_by(&saved))
 }
 
 fn pending(messenger: &Messenger) -> u64 {

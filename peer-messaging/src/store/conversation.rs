@@ -24,6 +24,7 @@ impl<R: Rows> View<'_, R> {
             let is_met = conversation.standing != ContactStanding::Stranger
                 || conversation.draft.is_some()
                 || peer.state.is_verified
+                || conversation.request_messages > 0
                 || self.has_written(&peer)?;
             if is_met && !peer.state.is_superseded {
                 all.push(conversation);
@@ -39,6 +40,8 @@ impl<R: Rows> View<'_, R> {
     pub(crate) fn conversation(&self, peer: &Peer) -> Result<Conversation, StoreError> {
         let (state, peers) = (&peer.state, self.with_predecessors(peer)?);
         let newest = self.history(&peers, Page::Before(u64::MAX), peer.is_contact().into())?.pop();
+        let requests = peers.iter().filter(|_| !peer.is_known);
+        let requests = requests.map(|it| self.stranger_usage(*it).map(|usage| usage.messages));
         Ok(Conversation {
             with: peer.correspondent(),
             display_name: optional(&state.display_name).filter(|_| peer.is_known),
@@ -54,7 +57,7 @@ impl<R: Rows> View<'_, R> {
             awaits_acceptance: state.awaits_acceptance,
             unread: self.unread_of(&self.order()?, &peers)?.0,
             pending: self.counts(peer.number)?.pending,
-            request_messages: self.stranger_usage(peer.number)?.messages,
+            request_messages: requests.sum::<Result<_, _>>()?,
             last_message: newest,
             draft: self.draft(peer)?,
             is_muted: state.is_muted,

@@ -334,6 +334,10 @@ impl<C: WritableRows> View<'_, C> {
             new_since_unix_ms: new.state.new_since_unix_ms,
             ..old.state.clone()
         };
+        if let Some(draft) = self.draft(old)? {
+            self.rows.remove(Table::Drafts, &old.number.to_be_bytes())?;
+            self.put_record(Table::Drafts, &new.number.to_be_bytes(), &draft)?;
+        }
         old.state.is_superseded = true;
         self.journal_conversation(&new);
         self.put_peer(old)?;

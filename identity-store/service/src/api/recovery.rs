@@ -5,11 +5,12 @@ use std::net::IpAddr;
 
 use identity_store::{Account, Command, TrustCommand};
 use telegraph_proto::account::{AccountId, DeviceId, Username};
-use telegraph_proto::handover::Handover;
+use telegraph_proto::handover::{Handover, MAX_HANDOVERS};
 use telegraph_proto::identity::{
     ChangeKey, Recover, Register, ResetPassword, SealedKeys, SignedStatement,
 };
 use telegraph_proto::rest::{SAME_PASSWORD, Secret};
+use telegraph_proto::verifier::has_verifier;
 
 use crate::api::Api;
 use crate::api::accounts::{Registration, admits};
@@ -95,6 +96,25 @@ impl Api {
         }
     }
 
+    /// Refuses what the rules would. A refused command leaves a proof in the log that still holds.
+    fn check_successor(&self, old: &Account, new: &Registration) -> Result<(), ApiError> {
+        let (id, bad) =
+            (new.public_key.account_id(), |why: &str| ApiError::BadStatement(why.into()));
+        Err(if old.is_disabled {
+            ApiError::AccountDisabled
+        } else if new.username != old.username {
+            bad("the handover names another username")
+        } else if self.reader.handovers(&old.account_id)?.statements.len() >= MAX_HANDOVERS {
+            bad("a name changes its key 16 times at most")
+        } else if !has_verifier(&new.sealed_keys.by_recovery_code) {
+            bad("the new recovery code has no verifier")
+        } else if self.reader.account(&id)?.is_some() || self.reader.is_deleted(&id)? {
+            ApiError::KeyInUse
+        } else {
+            return Ok(());
+        })
+    }
+
     /// Passes a name to the new key that `request` registers. Repeating that is not an error.
     pub(crate) async fn change_key(
         &self,
@@ -130,6 +150,10 @@ impl Api {
         self.is_upgraded()?.then_some(()).ok_or(ApiError::Unfinished)?;
         let old = self.reader.recoverable_account(&old_key.account_id())?;
         let old = old.filter(|it| admits(it, &proof)).ok_or(ApiError::WrongCredentials)?;
+        if let Err(refusal) = self.check_successor(&old, &new) {
+            // An earlier attempt may just have been applied.
+            return is_done().await?.then_some(()).ok_or(refusal);
+        }
         let tried =
             self.passwords.verify(new.password.clone(), Some(old.password_hash.as_str()), &caller);
         if !matches!(tried.await?, PasswordCheck::Wrong) {

@@ -55,7 +55,7 @@ pub(super) fn asks_for(cluster: &ClusterStatus, name: &str) -> bool {
 #[non_exhaustive]
 pub struct Confirmation {
     pub managers: u32,
-    /// Those that answer, and sign the key log.
+    /// Managers that answer, and sign the key log.
     pub confirming: u32,
     pub needed: u32,
 }

@@ -44,6 +44,10 @@ impl Client {
             (profile_username(&state, username)?, self.cluster_id(&mut state).await?);
         let new = code.successor(&self.recovery_salt()?);
         let (valid, key, account) = self.open_by_either(&username, code, &new).await?;
+        if std::ptr::eq(valid, code) {
+            // An earlier change of key must not let this recovery pass for one.
+            self.profile().remove(RETIRING)?;
+        }
         let derived = derive_keys(password, &username).await?;
         let keys = SealedKeys {
             by_password: key.seal_by_password(&derived.seal_key)?,

@@ -96,6 +96,8 @@ impl KeyLog {
         if let Some((_, witness)) = &held.chain.contradiction {
             self.warn(KeyWarning::Split(witness.clone()), true);
         }
+        let oversized = held.chain.ahead().filter(|it| it.head.size > MAX_ENTRIES).count();
+        self.warn(KeyWarning::TooLarge, oversized >= roster.majority());
         Some(result)
     }
 
@@ -153,9 +155,7 @@ impl KeyLog {
         if self.with_covered(&signed, |chain| chain.compare(signed, None))? {
             return Some(signed.signer);
         }
-        if signed.head.size > MAX_ENTRIES {
-            self.warn(KeyWarning::TooLarge, true);
-        } else {
+        if signed.head.size <= MAX_ENTRIES {
             let mut unsigned = self.unsigned.lock().await;
             let _ =
                 timeout(READING_TIME, Box::pin(self.download(source, signed, &mut unsigned))).await;
