@@ -49,6 +49,11 @@ impl Site {
             // All clients have one address.
             let (limits, node) = (&mut config.connections, &mut config.node);
             (limits.per_address, limits.per_network) = (limits.total, limits.total);
+            // A busy machine must not look like a failed leader.
+            node.heartbeat_interval = Duration::from_millis(200);
+            node.election_timeout_min = Duration::from_millis(2000);
+            node.election_timeout_max = Duration::from_millis(3500);
+            node.quorum_loss_probe_interval = Duration::from_millis(7000);
             // A snapshot would run on into the other side's turn.
             (node.snapshot_after_entries, node.snapshot_after_bytes) = (1 << 40, 1 << 40);
             let (data_dir, members) = (node.data_dir.clone(), node.members.clone());

@@ -67,10 +67,13 @@ async fn invalid_credentials(server: &TestManager, users: &TestUsers) -> Vec<Ref
 fn with_another_users_token(route: &Route) -> &'static str {
     match (route.method, route.path) {
         ("POST", "/heartbeat") | ("PUT", "/users/reconnect/{ip}/{username}") => "forbidden",
-        ("POST", "/account/password") | ("DELETE", "/account") => "bad-statement",
+        ("POST", "/account/password" | "/account/erase") | ("DELETE", "/account") => {
+            "bad-statement"
+        }
         ("DELETE", "/sessions/{session_id}") => "not-found",
         ("GET", "/users/{username}" | "/accounts/{account_id}" | "/peers")
         | ("GET", "/account" | "/sessions")
+        | ("GET", "/keys" | "/keys/checkpoint" | "/handovers/{account_id}")
         | ("DELETE", "/heartbeat")
         | ("POST", "/logout" | "/relays" | "/sessions/revoke-others") => "",
         (method, path) => panic!("{method} {path} is missing from this table"),

@@ -145,6 +145,21 @@ async fn a_manager_signs_on_with_a_rebuilt_view_but_not_with_a_damaged_head() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_manager_reports_a_log_that_has_become_shorter() {
+    let (environment, server) = alone().await;
+    let [alice, bob] =
+        ["alice", "bob"].map(|it| TestUser::new(it, server.manager.node().cluster_id()));
+    alice.register(&server).await;
+    bob.register(&server).await;
+    signed(&server, &bob.login(&server).await, 2).await.unwrap();
+    shut_down(vec![server]).await;
+    rewrite_past(&environment, 1, &alice);
+    let server = environment.start(1).await;
+    wait_until("the alarm", async || gauge(&server, "telegraph_key_log_diverged") == 1).await;
+    server.manager.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn older_accounts_wait_for_the_operator_and_are_read_in_limited_pages() {
     let (environment, server) = alone().await;
     let node = server.manager.node();
