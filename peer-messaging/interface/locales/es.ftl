@@ -1021,7 +1021,7 @@ contact-rekeyed =
         [November] noviembre
        *[December] diciembre
     } de { $year }; los mensajes anteriores pueden ser de otra persona
-recovered-new-key = Tienes una clave nueva. Tus contactos rechazan la anterior en cuanto lo saben; quienes te verificaron, o tienen un programa antiguo, deben aceptar la nueva.
+recovered-new-key = Tienes una clave nueva. Tus contactos rechazan la anterior en cuanto lo saben; algunos, como quienes te verificaron, deben aceptar antes la nueva.
 recovered-same-key = Si alguien conocía una contraseña anterior, solo `telegraph recover --new-key` lo deja fuera.
 ui-theft = ¿Podría alguien más conocer tu contraseña?
 ui-theft-yes = Sí, quiero una clave nueva

@@ -51,6 +51,7 @@ async fn a_new_key_keeps_history_and_archives_and_the_contact_sees_a_line() {
 
     for (archive, count) in [("older", 1), ("newer", 2), ("export", 1)] {
         let new = person(&site, &format!("from-{archive}"));
+        site.file("password", b"the new password");
         if archive == "export" {
             new.ok("login bob");
             new.ok("import export --passphrase-file phrase");

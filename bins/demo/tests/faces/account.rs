@@ -85,6 +85,9 @@ fn a_fresh_profile_registers_writes_restarts_and_recovers() {
 #[ignore = "needs Chromium: faces.sh"]
 fn a_stolen_password_gets_a_new_key_and_the_open_conversation_follows() {
     let site = Site::at(Ipv4Addr::LOCALHOST, 1, &["alice"]);
+    let (data, ca) = (site.system.data(1), site.system.authority());
+    let renew = ["roster", "renew", "--data-dir", text(&data), "--dir", text(ca.parent().unwrap())];
+    assert!(run("telegraph-manager", &renew).status.success());
     site.system.write_password("bob");
     let code = site.ok("bob", &["register", "bob"])["recovery_code"].take();
     site.ok("alice", &["accept", "bob"]);
