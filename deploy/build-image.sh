@@ -29,7 +29,7 @@ context=$(mktemp -d)
 trap 'rm -rf "$context"' EXIT
 mkdir "$context"/{manager,client,relay}
 # A new volume takes owner and mode from the directory in the image.
-install -d -m 700 "$context"/owned-by-manager/{data,certs,backups,relay} "$context/owned-by-client/profile"
+install -d -m 700 "$context"/owned-by-manager/{data,certs,backups,relay,socket} "$context/owned-by-client/profile"
 
 if [[ -z $programs && -z $profile ]]; then
   docker build --quiet --file deploy/Dockerfile.source --tag telegraph-source .

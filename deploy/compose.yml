@@ -13,6 +13,7 @@ x-manager: &manager
     TELEGRAPH_OWN_NETWORKS: ${TELEGRAPH_SUBNET:-10.97.0.0/24}
     TELEGRAPH_BACKUP_DIR: /backups
     TELEGRAPH_BACKUP_EVERY: ${TELEGRAPH_BACKUP_EVERY:-1d}
+    TELEGRAPH_SOCKET_DIR: /socket
     TELEGRAPH_CA: /certs/ca.pem
     TELEGRAPH_CERT: /certs/manager.pem
     TELEGRAPH_KEY: /certs/manager.key
@@ -39,20 +40,21 @@ services:
     healthcheck: {disable: true}
     volumes: ["certificates:/certs", "authority:/data"]
 
-  manager-1: {<<: *manager, hostname: manager-1, volumes: ["data-1:/data", "backups-1:/backups", "certificates:/certs:ro"]}
-  manager-2: {<<: *manager, hostname: manager-2, volumes: ["data-2:/data", "backups-2:/backups", "certificates:/certs:ro"]}
-  manager-3: {<<: *manager, hostname: manager-3, volumes: ["data-3:/data", "backups-3:/backups", "certificates:/certs:ro"]}
-  manager-4: {<<: *manager, hostname: manager-4, volumes: ["data-4:/data", "backups-4:/backups", "certificates:/certs:ro"]}
-  manager-5: {<<: *manager, hostname: manager-5, volumes: ["data-5:/data", "backups-5:/backups", "certificates:/certs:ro"]}
+  manager-1: {<<: *manager, hostname: manager-1, volumes: ["data-1:/data", "backups-1:/backups", "socket-1:/socket", "certificates:/certs:ro"]}
+  manager-2: {<<: *manager, hostname: manager-2, volumes: ["data-2:/data", "backups-2:/backups", "socket-2:/socket", "certificates:/certs:ro"]}
+  manager-3: {<<: *manager, hostname: manager-3, volumes: ["data-3:/data", "backups-3:/backups", "socket-3:/socket", "certificates:/certs:ro"]}
+  manager-4: {<<: *manager, hostname: manager-4, volumes: ["data-4:/data", "backups-4:/backups", "socket-4:/socket", "certificates:/certs:ro"]}
+  manager-5: {<<: *manager, hostname: manager-5, volumes: ["data-5:/data", "backups-5:/backups", "socket-5:/socket", "certificates:/certs:ro"]}
 
-  # Runs at each `up`, and signs the managers' keys if they have changed (docs/roster.md). It asks each
+  # Signs the managers' keys whenever they have changed (docs/roster.md). It asks each
   # manager at its socket, so that none speaks for another.
   roster:
     image: telegraph-manager:${TELEGRAPH_TAG:-latest}
     entrypoint: [/telegraph-manager, roster, renew, --data-dir, /managers/1,
       --compare, /managers/2, /managers/3, /managers/4, /managers/5,
       --dir, /certs, --ca-key, /data/ca.key, --clients-ca, /certs/clients-ca.pem]
-    command: [--unattended, --wait, 10m]
+    command: [--unattended, --every, 30s]
+    restart: unless-stopped
     depends_on: [manager-1, manager-2, manager-3, manager-4, manager-5]
     network_mode: none
     healthcheck: {disable: true}
@@ -63,11 +65,11 @@ services:
     volumes:
       - certificates:/certs
       - authority:/data
-      - data-1:/managers/1:ro
-      - data-2:/managers/2:ro
-      - data-3:/managers/3:ro
-      - data-4:/managers/4:ro
-      - data-5:/managers/5:ro
+      - socket-1:/managers/1:ro
+      - socket-2:/managers/2:ro
+      - socket-3:/managers/3:ro
+      - socket-4:/managers/4:ro
+      - socket-5:/managers/5:ro
 
 networks:
   telegraph:
@@ -88,3 +90,8 @@ volumes:
   backups-3:
   backups-4:
   backups-5:
+  socket-1:
+  socket-2:
+  socket-3:
+  socket-4:
+  socket-5:

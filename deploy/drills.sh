@@ -312,7 +312,7 @@ drill_compose() {
   compose up --detach --no-deps --force-recreate manager-3
   wait_until "five voters" compose_has_voters
   compose run --rm --no-deps -T roster --wait 1m --strict on
-  compose rm --stop --force manager-5 roster
+  compose rm --stop --force manager-5
   docker volume rm "${stack}_data-5"
   compose up --detach
   compose_has_roster
@@ -341,7 +341,6 @@ compose() {
 }
 
 compose_has_roster() {
-  [[ $(docker wait "$(compose ps --all --quiet roster)") == 0 ]] || { compose logs roster; return 1; }
   wait_until "five to confirm" says "5 of its 5 managers confirm" compose exec -T manager-1 /telegraph-manager status
 }
 

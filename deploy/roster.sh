@@ -14,6 +14,12 @@ renew_roster() (
     fi
   done
   ((${#drafts[@]})) || { echo "${why%%$'\n'*}" >&2; exit 1; }
+  # Without a last roster, only Docker's count keeps one manager from claiming to be all.
+  if [[ " $* " == *" --unattended "* && ! -e $TELEGRAPH_CERTS/ca.key.roster ]]; then
+    all=$(docker service ls --filter "$of_stack" --format '{{.Name}} {{.Replicas}}' |
+      awk '{ split($2, counts, "/"); sum += counts[2] } END { print sum + 0 }')
+    ((2 * ${#drafts[@]} > all && all > 0)) || { echo "only ${#drafts[@]} of $all managers gave a draft" >&2; exit 1; }
+  fi
   signed=$(docker run --rm --network none --user "$(id -u):$(id -g)" --volume "$TELEGRAPH_CERTS:/certs" \
     "$(current_image)" roster sign --dir /certs --clients-ca /certs/clients-ca.pem "$@" "${drafts[@]}") &&
     docker exec --interactive "$asked" /telegraph-manager roster set <<<"$signed"
@@ -22,5 +28,5 @@ renew_roster() (
 # Prints the path of the certificates that new clients are given: with the roster, if there is one.
 clients_ca() {
   local copy=$TELEGRAPH_CERTS/clients-ca.pem
-  if [[ -e $copy ]]; then echo "$copy"; else echo "$TELEGRAPH_CERTS/ca.pem"; fi
+  if [[ -f $copy ]]; then echo "$copy"; else echo "$TELEGRAPH_CERTS/ca.pem"; fi
 }

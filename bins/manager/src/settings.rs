@@ -180,6 +180,9 @@ pub(crate) struct Settings {
     /// The key that relays and managers share [default: relay.key beside --key].
     #[arg(long, env = "TELEGRAPH_RELAY_KEY", value_name = "FILE")]
     pub(crate) relay_key: Option<PathBuf>,
+    /// Directory with a second socket for commands, to be shared without the data.
+    #[arg(long, env = "TELEGRAPH_SOCKET_DIR", value_name = "DIR")]
+    pub(crate) socket_dir: Option<PathBuf>,
     /// Directory for backups, which this manager makes by itself.
     #[arg(long, env = "TELEGRAPH_BACKUP_DIR", value_name = "DIR")]
     pub(crate) backup_dir: Option<PathBuf>,
@@ -258,6 +261,7 @@ impl Settings {
             registration: self.registration.or(other.registration),
             relays: or(self.relays, other.relays),
             relay_key: self.relay_key.or(other.relay_key),
+            socket_dir: self.socket_dir.or(other.socket_dir),
             backup_dir: self.backup_dir.or(other.backup_dir),
             backup_every: self.backup_every.or(other.backup_every),
             backup_keep: self.backup_keep.or(other.backup_keep),

@@ -1,5 +1,6 @@
 //! One identity manager, with the order in which its parts start and stop.
 
+mod administration;
 mod backups;
 mod client_threads;
 mod departure;
@@ -49,9 +50,7 @@ use crate::server::followers::{renew_certificate, report_health, set_health};
 use crate::server::formation::form_cluster;
 use crate::server::start::{bind_discovery, prepare};
 use crate::server::tasks::Tasks;
-use crate::storage::compaction::Compactor;
 use crate::storage::data_dir;
-use crate::storage::verification;
 use crate::telemetry::metrics::Metrics;
 
 const LOG: &str = "telegraph_manager::server";
@@ -75,6 +74,7 @@ const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Manager {
     edge: Edge,
     https: HttpsListener,
+    admin: AdminHandle,
     rest_addr: SocketAddr,
     operations_addr: Option<SocketAddr>,
     discovery: Arc<Mutex<Option<Responder>>>,
@@ -177,7 +177,7 @@ impl Manager {
             config.consensus_deadline,
         );
         let edge = Edge::new(api, config, tracker, discovery_addr, &openapi::document());
-        start_administration(config, &edge, admin, &tasks, &stop);
+        administration::start(config, &edge, admin.clone(), &tasks, &stop);
         key_log::start(&edge, &tasks, &stop);
         let https = HttpsListener::new(edge.clone(), edge::router(edge.clone()), tls);
         let runtime = client_threads.handle.enter();
@@ -208,6 +208,7 @@ impl Manager {
         Ok(Self {
             edge,
             https,
+            admin,
             rest_addr,
             operations_addr,
             discovery,
@@ -218,6 +219,15 @@ impl Manager {
             _client_threads: client_threads,
             refusal,
         })
+    }
+
+    /// Also takes the owner's commands at a socket in an existing directory. Commands accept that
+    /// as their data directory, unless they read files. Fails if it cannot listen there.
+    pub fn listen_in(&self, directory: &std::path::Path) -> std::io::Result<()> {
+        let serving =
+            socket::serve(socket::listen(directory)?, self.admin.clone(), self.stop.clone());
+        self.tasks.spawn_finite("the second socket", serving);
+        Ok(())
     }
 
     /// Address at which clients' HTTPS requests are accepted.
@@ -347,35 +357,6 @@ impl Manager {
         self.stop.cancel();
         if !self.tasks.end(TASK_STOP_TIMEOUT).await {
             tracing::warn!(target: LOG, "tasks of the manager did not end in time");
-        }
-    }
-}
-
-/// Starts verification and compaction of the view, and the socket for the owner.
-fn start_administration(
-    config: &ManagerConfig,
-    edge: &Edge,
-    admin: AdminHandle,
-    tasks: &Tasks,
-    stop: &CancellationToken,
-) {
-    let compactor = Compactor::new(
-        &config.node,
-        edge.api.reader.clone(),
-        Arc::clone(&edge.metrics),
-        stop.clone(),
-    );
-    tasks.spawn_fallible("verification", verification::run(edge.api.reader.clone(), stop.clone()));
-    tasks.spawn("compaction", compactor.clone().run());
-    admin.attach(edge.clone(), compactor, config.node.data_dir.clone());
-    match socket::listen(&config.node.data_dir) {
-        Ok(listener) => {
-            let serving = socket::serve(listener, admin, stop.clone());
-            tasks.spawn_finite("administration", serving);
-        }
-        // Some file systems have no sockets.
-        Err(error) => {
-            tracing::warn!(target: LOG, %error, "commands for this manager cannot reach it")
         }
     }
 }

@@ -499,7 +499,7 @@ more-hits = (anteriores: --before { $number })
 unmuted = ({ $count } sin leer: /read { $who })
 typed-read = /read lleva un solo nombre; `telegraph read --help` ofrece más
 error-value-because = { $flag } no puede ser "{ $value }" ({ $why })
-error-key-replaced = el mensaje es de una clave anterior de ese usuario: puedes eliminarlo para ti
+error-key-replaced = el mensaje es de una clave anterior: puedes eliminarlo para ti
 no-name-yet = los gestores aún no han identificado a su remitente
 
 ## Files, trust and archives

@@ -50,8 +50,8 @@ pub enum AmendError {
     /// The other user is a stranger, or is blocked.
     #[error("nothing is sent to a stranger or to a blocked user: accept them first")]
     NotAContact,
-    /// The message was exchanged with a key that the user no longer has.
-    #[error("the message belongs to a former key of that user: you can delete it for yourself")]
+    /// The message was exchanged with a key that one of the two no longer has.
+    #[error("the message belongs to a former key: you can delete it for yourself")]
     KeyReplaced,
 }
 
@@ -64,6 +64,10 @@ impl<C: WritableRows> View<'_, C> {
         amendment: &Amendment,
     ) -> Result<Result<(), AmendError>, StoreError> {
         let (mut peer, id) = (self.peer(record.peer)?, record.id()?.to_vec());
+        let (envelope, own) = (decode(&record.envelope)?, origin.sender.account_id);
+        let is_inherited = ![envelope.from_account_id, envelope.to_account_id]
+            .iter()
+            .any(|it| it == own.as_bytes());
         let control = match amendment {
             Amendment::DeleteForMe => {
                 // A message that cannot be cancelled is removed all the same.
@@ -73,7 +77,9 @@ impl<C: WritableRows> View<'_, C> {
                 }
                 return self.remove_message(row).map(Ok);
             }
-            _ if peer.state.is_superseded => return Ok(Err(AmendError::KeyReplaced)),
+            _ if peer.state.is_superseded || is_inherited => {
+                return Ok(Err(AmendError::KeyReplaced));
+            }
             _ if !is_changeable(&record)? => return Ok(Err(AmendError::Unchangeable)),
             Amendment::React(_) if !peer.is_contact() => return Ok(Err(AmendError::NotAContact)),
             Amendment::React(emoji) => {

@@ -45,7 +45,7 @@ pub(crate) enum CertsCommand {
     },
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct FilesArgs {
     /// Directory of the certificate files. `certs init` never overwrites a file.
     #[arg(long, value_name = "DIR")]

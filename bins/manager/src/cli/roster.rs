@@ -19,6 +19,9 @@ use crate::print;
 use crate::settings::args::SocketArgs;
 use crate::settings::flags::DurationFlag;
 
+/// Pause of `--every` after a failure, and its shortest one.
+const RETRY: Duration = Duration::from_secs(2);
+
 /// Limit of the standard input, far above the largest roster.
 const MAX_INPUT_BYTES: usize = 1 << 20;
 
@@ -81,9 +84,12 @@ pub(crate) struct RenewArgs {
     /// Keep trying for this time, while managers start and form their cluster.
     #[arg(long, value_name = "TIME")]
     wait: Option<DurationFlag>,
+    /// Keep running, and repeat at this interval; sooner after a failure.
+    #[arg(long, value_name = "TIME", requires = "unattended")]
+    every: Option<DurationFlag>,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct SigningArgs {
     #[command(flatten)]
     files: FilesArgs,
@@ -158,10 +164,26 @@ pub(crate) async fn run(command: RosterCommand) -> Result<ExitCode> {
 
 async fn renew(args: RenewArgs) -> Result<()> {
     let ManagerArgs { socket, timeout } = args.manager;
-    let (is_unattended, signer) = (args.signing.unattended, args.signing.signer()?);
+    let is_unattended = args.signing.unattended;
     let data_dirs = [vec![socket.data_dir()?], args.compare].concat();
     let wait = args.wait.map_or(Duration::ZERO, |it| it.0);
-    match roster::renew(&data_dirs, &signer, timeout.0, wait).await {
+    // The authority is read each time, because a rotation replaces it.
+    let once =
+        async || roster::renew(&data_dirs, &args.signing.clone().signer()?, timeout.0, wait).await;
+    if let Some(DurationFlag(interval)) = args.every {
+        let mut last = None;
+        loop {
+            let outcome = once().await.map_err(|error| format!("{error:#}"));
+            match &outcome {
+                _ if last.as_ref() == Some(&outcome) => {}
+                Ok(roster) => show(roster, socket.json),
+                Err(why) => print::warning(why),
+            }
+            tokio::time::sleep(if outcome.is_ok() { interval.max(RETRY) } else { RETRY }).await;
+            last = Some(outcome);
+        }
+    }
+    match once().await {
         Err(error) if is_unattended && error.is::<Unfinished>() => {
             print::result(socket.json, &json!({ "version": null }), &error.to_string());
         }

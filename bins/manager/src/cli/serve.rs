@@ -143,6 +143,9 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
             () = signals.stop() => abandon_start(&config, development),
         };
         manager.node().set_leader_priority(leader_priority);
+        if let Some(Err(error)) = settings.socket_dir.as_ref().map(|it| manager.listen_in(it)) {
+            tracing::warn!(%error, "there is no socket in --socket-dir");
+        }
         relays.iter().for_each(|relays| manager.set_relays(relays.clone()));
         if let Some(development) = &development {
             development.print_instructions(&manager);

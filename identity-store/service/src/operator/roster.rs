@@ -93,7 +93,9 @@ pub async fn renew(
         Ok(drafts)
     });
     let roster = signer.sign(&Box::pin(drafts).await?)?;
-    Box::pin(repeat(began, wait, async || set(first, &roster, limit).await)).await?;
+    if !current(first, limit).await.is_ok_and(|it| it == roster) {
+        Box::pin(repeat(began, wait, async || set(first, &roster, limit).await)).await?;
+    }
     signer.write_for_clients(&roster)?;
     Ok(roster)
 }

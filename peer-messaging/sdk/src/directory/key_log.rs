@@ -102,7 +102,8 @@ impl KeyLog {
     }
 
     fn change_roster(&self, held: &mut Held, roster: &Roster) {
-        let is_restored = held.chain.signed().any(|it| roster.body().instance_id != it.instance_id);
+        let is_restarted =
+            held.chain.size() > 0 && !held.chain.signed().any(|it| roster.covers(it));
         // The authority has settled the matter, and our copy may be the false one.
         if held.chain.contradiction.is_some() && held.roster_version < roster.body().version {
             held.chain = Chain::default();
@@ -111,7 +112,7 @@ impl KeyLog {
         held.chain.restrict_to(roster);
 
         held.roster_version = held.roster_version.max(roster.body().version);
-        self.warn(KeyWarning::Restarted, is_restored);
+        self.warn(KeyWarning::Restarted, is_restarted);
     }
 
     /// Reads the managers' checkpoints until a majority has answered and `is_enough` holds, or none

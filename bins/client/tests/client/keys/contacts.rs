@@ -54,6 +54,8 @@ async fn nothing_is_lost_or_doubled(alice: &Client, bob: &Client) {
     assert_eq!(texts(bob, "alice").await, ["1", "2", "4", "3", "5"]);
     assert_eq!(texts(alice, "alice").await, ["old note", "new note"]);
     assert_eq!(hers.conversations().await.unwrap().len(), 2);
+    let first = alice.history(Some(&name("bob")), 9).await.unwrap()[0].number;
+    assert!(hers.delete_for_both(first).await.unwrap_err().to_string().contains("former key"));
     for (client, mut events) in [(alice, her_events), (bob, his_events)] {
         assert_eq!(client.check_keys().await.unwrap().warnings, []);
         while let Some(event) = events.try_recv() {
