@@ -316,7 +316,7 @@ drill_compose() {
   docker volume rm "${stack}_data-5"
   compose up --detach
   compose_has_roster
-  says "strict    on" compose exec -T manager-1 /telegraph-manager roster show
+  wait_until "the roster to stay strict" says "strict    on" compose exec -T manager-1 /telegraph-manager roster show
   echo "five managers without Swarm, on a roster that follows a lost volume; two have swapped their addresses"
 }
 

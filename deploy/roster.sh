@@ -9,7 +9,7 @@ renew_roster() (
   folder=$(mktemp -d "$TELEGRAPH_CERTS/drafts.XXXXXX") || exit
   trap 'rm -r "$folder"' EXIT
   for container in $(containers); do
-    if why=$(docker exec "$container" /telegraph-manager roster draft 2>&1 >"$folder/$container"); then
+    if why=$(ask_roster "$container" draft 2>&1 >"$folder/$container"); then
       drafts+=("/certs/${folder##*/}/$container") asked=$container
     fi
   done
@@ -22,8 +22,20 @@ renew_roster() (
   fi
   signed=$(docker run --rm --network none --user "$(id -u):$(id -g)" --volume "$TELEGRAPH_CERTS:/certs" \
     "$(current_image)" roster sign --dir /certs --clients-ca /certs/clients-ca.pem "$@" "${drafts[@]}") &&
-    docker exec --interactive "$asked" /telegraph-manager roster set <<<"$signed"
+    ask_roster "$asked" set "$signed"
 )
+
+# Runs a command of `roster`, and repeats it during an election: `ask_roster CONTAINER COMMAND [INPUT]`.
+ask_roster() {
+  local said
+  for _ in 1 2 3 4 5; do
+    said=$(docker exec --interactive "$1" /telegraph-manager roster "$2" 2>&1 <<<"${3:-}") && { echo "$said"; return; }
+    [[ $said == *"no leader"* || $said == *unknown* ]] || break
+    sleep 1
+  done
+  echo "$said" >&2
+  return 1
+}
 
 # Prints the path of the certificates that new clients are given: with the roster, if there is one.
 clients_ca() {

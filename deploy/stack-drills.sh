@@ -117,7 +117,7 @@ drill_published() {
   for name in erin frank; do
     docker volume create --label "${people#label=}" "$stack-$name"
     docker run --rm "${outside[@]}" --volume "$stack-$name:/profile" "$client_image" \
-      --manager "127.0.0.1:$port" --ca-fingerprint "$(grep -oE '[0-9a-f]{64}' <<<"$printed")" register "$name"
+      --manager "127.0.0.1:$port" --ca-fingerprint "$(grep -oE '[0-9a-f]{64}' <<<"$printed" | tail -n 1)" register "$name"
     docker run --detach --name "$stack-$name" "${outside[@]}" --volume "$stack-$name:/profile" "$client_image" run
   done
   wait_until "frank to accept erin" telegraph frank accept erin
