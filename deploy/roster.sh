@@ -30,7 +30,7 @@ ask_roster() {
   local said
   for _ in 1 2 3 4 5; do
     said=$(docker exec --interactive "$1" /telegraph-manager roster "$2" 2>&1 <<<"${3:-}") && { echo "$said"; return; }
-    [[ $said == *"no leader"* || $said == *unknown* ]] || break
+    [[ $said == *"no leader"* || $said == *"no answer in time"* ]] || break
     sleep 1
   done
   echo "$said" >&2
