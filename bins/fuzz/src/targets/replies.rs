@@ -266,11 +266,11 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         of("Promise", 0, proto::PromiseReply { promised: true, detail: "why".into() }),
         join(join_reply::Result::Joined(joined)),
         join(join_reply::Result::NotLeader(elsewhere)),
-        join(join_reply::Result::Refused(refusal())),
+        join(join_reply::Result::Refused(join_refusal())),
     ];
     seeds.into_iter().chain([0, 1, 3, 5].map(refuse)).collect()
 }
 
-fn refusal() -> proto::JoinRefused {
+fn join_refusal() -> proto::JoinRefused {
     proto::JoinRefused { reason: 1, detail: "why".into(), is_replaced: true }
 }
