@@ -172,8 +172,10 @@ pub(crate) async fn check_preference(world: &World) {
             sleep(world.plan.stretch(LOOK)).await;
         }
     };
-    // It may go by way of a member whose priority was heard first.
-    assert!(timeout(handover * 3, moved).await.is_ok(), "no preferred member leads");
+    // It may go by way of a member whose priority was heard first. A far favourite can lose the
+    // election to a near member, and each further attempt waits twice as long.
+    let limit = handover * if world.plan.one_far { 60 } else { 3 };
+    assert!(timeout(limit, moved).await.is_ok(), "no preferred member leads");
     let term = cluster.agree().await.term;
     sleep(handover).await;
     assert_eq!(cluster.agree().await.term, term, "the preferred leader does not stay");
