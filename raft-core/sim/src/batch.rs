@@ -46,6 +46,7 @@ const EXPECTED: &[&str] = &[
     "one way",
     "partition",
     "power loss",
+    "probed cut",
     "promotion",
     "removal",
     "replacement",

@@ -105,6 +105,8 @@ pub(crate) enum Bug {
     MissedWakeUps,
     /// Priorities do not reach the nodes.
     IgnoredPriorities,
+    /// The simulation announces a partition, and cuts no link.
+    IdlePartitions,
 }
 
 impl Bug {
@@ -152,6 +154,7 @@ impl Bug {
             Bug::ForgottenTimers => "other timers",
             Bug::MissedWakeUps => "does not fire",
             Bug::IgnoredPriorities => "no preferred member",
+            Bug::IdlePartitions => "has no effect",
         }
     }
 

@@ -94,12 +94,21 @@ pub(crate) struct Faults {
     without: BTreeSet<u64>,
     number: u64,
     wrong_clocks: BTreeSet<NodeId>,
+    /// Links that the last fault has cut.
+    cuts: Vec<(NodeId, NodeId)>,
 }
 
 impl Faults {
     pub(crate) fn new(world: World, without: BTreeSet<u64>) -> Faults {
         let random = Random::new(world.cluster.seed());
-        Faults { world, random, without, number: 0, wrong_clocks: BTreeSet::new() }
+        Faults {
+            world,
+            random,
+            without,
+            number: 0,
+            wrong_clocks: BTreeSet::new(),
+            cuts: Vec::new(),
+        }
     }
 
     /// Injects faults until enough writes are acknowledged; a run with hardly any writes would
@@ -119,7 +128,7 @@ impl Faults {
             }
             self.random = common;
             let pause = Duration::from_millis(50 + self.random.below(500));
-            sleep(self.world.plan.stretch(pause)).await;
+            self.probe_cuts(self.world.plan.stretch(pause)).await;
         }
     }
 

@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use futures_util::future::select_all;
 use raft_core::membership::NodeId;
+use tokio::time::{sleep, timeout};
 
+use crate::bugs::Bug;
 use crate::faults::{Faults, Strike};
 
 impl Faults {
@@ -15,11 +18,15 @@ impl Faults {
                 let cut = 1 + self.random.below(ids.len() as u64 - 1) as usize;
                 let (some, others) = ids.split_at(cut);
                 self.log("partition", &format!("{some:?} | {others:?}"));
-                cluster.partition(&[some, others]);
+                self.cuts.extend(some.iter().flat_map(|a| others.iter().map(|b| (*a, *b))));
+                if self.world.bug != Some(Bug::IdlePartitions) {
+                    cluster.partition(&[some, others]);
+                }
             }
             Strike::OneWay => {
                 self.log("one way", &format!("{} no longer hears {}", ids[1], ids[0]));
                 cluster.cut_one_way(ids[0], ids[1]);
+                self.cuts.push((ids[0], ids[1]));
             }
             Strike::LoneLeader => self.isolate_leader(),
             Strike::Reset => {
@@ -41,10 +48,27 @@ impl Faults {
         }
     }
 
-    pub(super) fn isolate_leader(&self) {
+    pub(super) fn isolate_leader(&mut self) {
         if let Some(leader) = self.leader() {
             self.log("lone leader", &format!("leader {leader} is alone"));
             self.world.cluster.isolate(leader);
+            let others = self.world.on_duty().into_keys().filter(|id| *id != leader);
+            self.cuts.extend(others.map(|id| (leader, id)));
         }
+    }
+
+    /// Lets `pause` pass, while calls to a closed port wait at the links that were just cut. A
+    /// working link would bring a refusal.
+    pub(super) async fn probe_cuts(&mut self, pause: Duration) {
+        let (cuts, network) = (std::mem::take(&mut self.cuts), self.world.cluster.network());
+        if cuts.is_empty() {
+            return sleep(pause).await;
+        }
+        let calls = select_all(cuts.iter().map(|(from, to)| {
+            network.host(&format!("node-{from}")).connect(&format!("node-{to}:9"))
+        }));
+        let answered = timeout(pause, calls).await.ok().map(|(_, number, _)| cuts[number]);
+        assert!(answered.is_none(), "the cut of {answered:?} has no effect");
+        self.world.journal.add("probed cut", cuts.len() as u64);
     }
 }

@@ -132,6 +132,19 @@ async fn a_reset_breaks_both_ends() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_lost_packet_is_late_until_the_network_heals() {
+    let network = Network::new(1);
+    let (mut ours, mut theirs) = connected(&network).await;
+    network.lose(1000);
+    for is_late in [true, false] {
+        let before = Instant::now();
+        says(&mut ours, &mut theirs, b"again").await;
+        assert_eq!(before.elapsed() >= Duration::from_millis(200), is_late);
+        network.heal();
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_delay_is_kept() {
     let network = Network::new(1);
     let (mut ours, mut theirs) = connected(&network).await;
