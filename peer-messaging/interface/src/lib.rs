@@ -1,7 +1,8 @@
 //! Commands, the local socket and texts: what the command line, the page and the screen share.
 //!
 //! [`perform`] answers a request in this process, and [`serve`] answers those of other processes,
-//! so that `telegraph` commands work beside a bot. `docs/interface.md` describes the requests.
+//! so that `telegraph` commands, also `chat`, work beside a bot. `docs/interface.md` describes the
+//! requests.
 //!
 //! # Parts
 //!
@@ -9,8 +10,9 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | `view`, `opening` | the state that user interfaces draw; taking a profile |
-//! | `socket` | the local socket and its events |
+//! | `opening` | taking a profile |
+//! | `socket` | the local socket, its events, and screens that attach to it |
+//! | `view` | the state that user interfaces draw |
 //! | `commands` | requests, with their execution and results |
 //! | `archive`, `config` | exports and backups; the profile's `config.toml` |
 //! | `output` | parts of results as text |

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::TEMPORARY;
 use telegraph_sdk::profile::Profile;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
@@ -34,15 +34,13 @@ use zeroize::Zeroizing;
 use crate::commands::status::Subscribed;
 use crate::commands::{Request, Response, perform};
 use crate::response::command_error::CommandError;
+use crate::socket::lines::{MAX_REQUEST_BYTES, MAX_RESPONSE_BYTES, write_line};
 use crate::socket::subscription::{self, EventRow};
+use crate::socket::viewer;
 use crate::text::language::phrase;
 
 const LOG: &str = "telegraph_client::control";
 
-/// Maximum number of bytes in a request. The longest message, escaped, fits several times.
-const MAX_REQUEST_BYTES: u64 = 256 << 10;
-/// Maximum number of bytes in an answer: a thousand messages of maximum length.
-const MAX_RESPONSE_BYTES: u64 = 128 << 20;
 /// Maximum number of commands served at a time. Further ones wait in the socket's own queue.
 const MAX_CONNECTIONS: usize = 32;
 /// Percentage of this process's file descriptors that such commands may use.
@@ -140,7 +138,7 @@ async fn serve(
     let all = descriptors::affordable(MAX_CONNECTIONS, DESCRIPTORS_PERCENT);
     let admission =
         Admission::new(Limits { per_network: all, per_address: all, ..Limits::of(all) });
-    // Subscribers stay, and must leave room for commands.
+    // Subscribers and screens stay, and must leave room for commands.
     let subscribers = Arc::new(Semaphore::new(all / 2));
     loop {
         let stream = tokio::select! {
@@ -169,7 +167,7 @@ async fn accept(listener: &UnixListener, admission: &Admission) -> Admitted<Unix
     }
 }
 
-/// Answers requests in their order, until the caller leaves or subscribes.
+/// Answers requests in their order, until the caller leaves, subscribes or greets as a screen.
 async fn serve_connection(
     stream: Admitted<UnixStream>,
     client: &Client,
@@ -190,6 +188,13 @@ async fn serve_connection(
             let error = CommandError::usage(phrase!("error-request-too-long"));
             return write_line(&mut stream, &Reply::Err(error)).await;
         }
+        let crowded = || Reply::Err(CommandError::new(TEMPORARY, phrase!("error-subscribers")));
+        if *line == viewer::GREETING {
+            return match subscribers.try_acquire() {
+                Ok(_place) => Box::pin(viewer::serve(stream, client, stop)).await,
+                Err(_) => write_line(&mut stream, &crowded()).await,
+            };
+        }
         let reply = match answer(client, serde_json::from_slice(&line)).await {
             Ok(Response::Subscribed(Subscribed { cursor })) => match subscribers.try_acquire() {
                 Ok(_place) => {
@@ -198,7 +203,7 @@ async fn serve_connection(
                         .await
                         .unwrap_or(Ok(()));
                 }
-                Err(_) => Reply::Err(CommandError::new(TEMPORARY, phrase!("error-subscribers"))),
+                Err(_) => crowded(),
             },
             outcome => outcome.map_or_else(Reply::Err, Reply::Ok),
         };
@@ -235,15 +240,6 @@ async fn publish(
     }
 }
 
-async fn write_line(
-    stream: &mut (impl AsyncWrite + Unpin),
-    value: &impl Serialize,
-) -> io::Result<()> {
-    let mut json = Zeroizing::new(serde_json::to_vec(value)?);
-    json.push(b'\n');
-    stream.write_all(&json).await
-}
-
 /// Sends a request to the process that holds the profile in `directory`. Returns its answer, and
 /// the connection, on which events may follow.
 pub async fn send_request(
@@ -276,6 +272,8 @@ pub fn schema() -> String {
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::AsyncWriteExt;
+
     use super::*;
     use crate::commands::status::Whoami;
 

@@ -1,11 +1,9 @@
 //! Events of the local interface. Those with a cursor come from the journal on disk, at the pace of
 //! their reader. The others are passing states, which a slow reader may miss.
 
-use std::time::Duration;
-
 use futures_util::stream::{self, BoxStream, StreamExt};
 use peer_messaging::conversation::{Subject, Update, UpdateKind};
-use peer_messaging::{Event, Message, Messenger, MessengerError, StoreError, StoreHealth};
+use peer_messaging::{Event, Message, Messenger, StoreHealth};
 use schemars::JsonSchema;
 use serde::Serialize;
 use telegraph_sdk::client::Client;
@@ -13,11 +11,7 @@ use tokio::sync::broadcast::error::RecvError;
 
 use crate::response::row::{ConversationRow, MessageRow};
 use crate::text::event_text::describe;
-
-/// Number of updates that are read at a time.
-const PAGE: usize = 64;
-/// Pause before a store is read again that is being reopened.
-const RETRY: Duration = Duration::from_millis(500);
+pub use crate::view::journal::updates;
 
 /// Event for a subscriber.
 #[derive(Debug, Default, Serialize, JsonSchema)]
@@ -44,25 +38,6 @@ pub struct EventRow {
     /// Description of a state of the client, in English.
     #[serde(skip_serializing_if = "Option::is_none")]
     detail: Option<String>,
-}
-
-/// Returns the updates after a cursor, until the store is closed or found damaged.
-pub fn updates(messenger: Messenger, after: u64) -> BoxStream<'static, Update> {
-    let pages = stream::unfold((messenger, after), |(messenger, after)| async move {
-        loop {
-            match messenger.updates(after, PAGE).await {
-                Ok(page) => {
-                    let last = page.last()?.cursor;
-                    return Some((stream::iter(page), (messenger, last)));
-                }
-                Err(MessengerError::Store(StoreError::Full(_) | StoreError::Disk(_))) => {
-                    tokio::time::sleep(RETRY).await
-                }
-                Err(_) => return None,
-            }
-        }
-    });
-    pages.flatten().fuse().boxed()
 }
 
 /// Returns the events without a cursor, from now on.

@@ -1,16 +1,19 @@
 //! Client that stays online behind the page or the screen. Both perform requests of the local
 //! interface, and draw again from the store whenever something has changed.
+//!
+//! [`Online::start`] is in `socket/holder.rs`, because it serves the socket.
 
 pub mod availability;
+pub mod snapshot;
 
 use std::collections::{BTreeMap, HashMap};
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures_util::StreamExt;
+use futures_util::{FutureExt, StreamExt};
 use peer_messaging::conversation::{Subject, Update, UpdateKind};
 use peer_messaging::{Event, Messenger, StoreHealth};
+use serde::{Deserialize, Serialize};
 use telegraph_proto::account::Username;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
@@ -20,16 +23,17 @@ use telegraph_sdk::session::SessionState;
 use tokio::sync::{Notify, broadcast, watch};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
 use crate::commands::{Request, Response, perform};
 use crate::response::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
 use crate::response::{keys, reach};
-use crate::socket::control::ControlServer;
-use crate::socket::subscription;
 use crate::text::escape::on_one_line;
 use crate::text::event_text::describe;
 use crate::text::language::{Phrase, phrase, t};
+use crate::view::journal;
 use crate::view::online::availability::{Availability, INTERVAL, Outage, Survey};
+use crate::view::online::snapshot::Snapshot;
 
 /// Time for which a report of typing holds.
 const TYPING: Duration = Duration::from_secs(5);
@@ -40,7 +44,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(2);
 /// Time by which a pulse may be late.
 const PULSE_MARGIN: Duration = Duration::from_secs(2);
 /// Number of arrivals that are kept for a slow listener.
-const ARRIVALS: usize = 32;
+pub(crate) const ARRIVALS: usize = 32;
 /// Number of conversations whose presence is asked for by name, where too many are online to list.
 const RECENT: usize = 10;
 
@@ -52,14 +56,18 @@ pub struct Online {
     /// Signal that something may look different. Presence is asked for while it has a receiver.
     pub changes: watch::Sender<()>,
     pub arrivals: broadcast::Sender<Arrival>,
-    /// Cancelled when the session or the messenger has ended.
+    /// Cancelled when the session or the messenger has ended, and by [`Online::stop`].
     pub ended: CancellationToken,
+    /// Whether the client goes offline with this.
+    owns_client: bool,
+    stopping: CancellationToken,
+    tasks: TaskTracker,
     survey_wanted: Notify,
     state: Mutex<State>,
 }
 
 /// New message of a contact, or the request of a stranger without its text.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Arrival {
     pub message: MessageRow,
     pub is_muted: bool,
@@ -67,7 +75,6 @@ pub struct Arrival {
 
 #[derive(Debug, Default)]
 struct State {
-    control: Option<ControlServer>,
     survey: Survey,
     /// Reason that the managers gave for the end of the session.
     end_reason: Option<String>,
@@ -81,20 +88,18 @@ struct State {
 }
 
 impl Online {
-    /// Brings an unlocked client online, and serves its socket. Fails like [`Client::go_online`].
-    pub async fn start(
+    /// Watches a client that other code keeps online, and serves no socket.
+    pub async fn beside(client: Client) -> Result<Arc<Self>, ClientError> {
+        let events = client.events();
+        Self::watch(client, events, false).await
+    }
+
+    pub(crate) async fn watch(
         client: Client,
-        listen: SocketAddr,
-        advertise: Option<SocketAddr>,
+        events: broadcast::Receiver<ClientEvent>,
+        owns_client: bool,
     ) -> Result<Arc<Self>, ClientError> {
-        raft_core_net::descriptors::raise();
-        let (events, mut state) = (client.events(), State::default());
-        client.go_online(listen, advertise).await?;
         let messenger = client.messenger().await?;
-        match ControlServer::bind(client.clone(), client.directory()) {
-            Ok(control) => state.control = Some(control),
-            Err(error) => drop(state.warnings.insert("no-socket", phrase!("no-socket", error))),
-        }
         let online = Arc::new(Self {
             client,
             messenger,
@@ -102,17 +107,23 @@ impl Online {
             arrivals: broadcast::Sender::new(ARRIVALS),
             ended: CancellationToken::new(),
             survey_wanted: Notify::new(),
-            state: Mutex::new(state),
+            owns_client,
+            stopping: CancellationToken::new(),
+            tasks: TaskTracker::new(),
+            state: Mutex::default(),
         });
         let this = online.clone();
-        tokio::spawn(async move {
+        let cursor = online.messenger.last_cursor();
+        online.tasks.spawn(async move {
             tokio::select! {
-                () = this.follow(events) => {}
+                () = this.follow(events, cursor) => {}
                 () = this.keep_surveying() => {}
                 () = this.watch_reach() => {}
                 () = this.watch_keys() => {}
                 () = this.messenger.ended() => {}
+                () = this.stopping.cancelled() => {}
             }
+            this.client.managers().watch_for_display(&[]);
             if let Ok(SessionState::Over { why }) = this.client.whoami().await.map(|it| it.session)
             {
                 this.state().end_reason = Some(on_one_line(&why));
@@ -122,12 +133,22 @@ impl Online {
         Ok(online)
     }
 
+    /// Ends the watching. After [`Online::start`], also closes the socket and goes offline.
     pub async fn stop(&self) -> Result<(), ClientError> {
-        let control = self.state().control.take();
-        if let Some(control) = control {
-            control.shutdown().await;
-        }
-        self.client.go_offline().await
+        self.stopping.cancel();
+        self.tasks.close();
+        self.tasks.wait().await;
+        if self.owns_client { self.client.go_offline().await } else { Ok(()) }
+    }
+
+    pub(crate) fn at_stop(&self, work: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.spawn(self.stopping.clone().cancelled_owned().then(|()| work));
+    }
+
+    pub fn snapshot(&self) -> Snapshot {
+        let (warnings, state) = (self.warnings(), self.state());
+        let typing = state.typing_until.keys().cloned().collect();
+        Snapshot { survey: state.survey.clone(), typing, warnings }
     }
 
     pub async fn perform(&self, request: Request) -> Result<Response, ClientError> {
@@ -176,7 +197,11 @@ impl Online {
     }
 
     pub fn notify(&self, notice: Phrase) {
-        self.state().warnings.insert("notice", notice);
+        self.warn("notice", notice);
+    }
+
+    pub(crate) fn warn(&self, kind: &'static str, warning: Phrase) {
+        self.state().warnings.insert(kind, warning);
         self.changes.send_replace(());
     }
 
@@ -225,12 +250,16 @@ impl Online {
     /// managers.
     async fn keep_surveying(&self) {
         let (mut pulses, mut pulse) = (self.client.managers().pulses(), None::<Pulse>);
-        let mut overdue = Instant::now();
+        let (mut overdue, mut was_shown) = (Instant::now(), false);
         loop {
-            match self.changes.receiver_count() {
-                0 => self.client.managers().watch_for_display(&[]),
-                _ => self.update_survey(pulse.as_ref()).await,
+            let is_shown = self.changes.receiver_count() > 0;
+            if is_shown {
+                self.update_survey(pulse.as_ref()).await;
+            } else if was_shown {
+                // Only once: another user interface may watch the same client.
+                self.client.managers().watch_for_display(&[]);
             }
+            was_shown = is_shown;
             let next_try = Instant::now() + INTERVAL;
             let next_try = if self.outage().is_some() { next_try } else { next_try.max(overdue) };
             pulse = None;
@@ -278,10 +307,9 @@ impl Online {
     }
 
     /// Records events until the session ends.
-    async fn follow(&self, mut client_events: broadcast::Receiver<ClientEvent>) {
+    async fn follow(&self, mut client_events: broadcast::Receiver<ClientEvent>, cursor: u64) {
         let (mut events, mut health) = (self.messenger.events(), self.messenger.store_health());
-        let mut updates =
-            subscription::updates(self.messenger.clone(), self.messenger.last_cursor());
+        let mut updates = journal::updates(self.messenger.clone(), cursor);
         loop {
             let due = self.state().typing_until.values().min().copied();
             tokio::select! {

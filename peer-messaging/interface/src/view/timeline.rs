@@ -2,9 +2,11 @@
 //! Its size does not depend on the length of the history.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use peer_messaging::conversation::{Page, Scope};
 use peer_messaging::{HistoryOrder, Messenger, MessengerError};
+use serde::{Deserialize, Serialize};
 
 use crate::output::message::name;
 use crate::response::row::{ContentRow, ConversationRow, MessageRow};
@@ -20,7 +22,7 @@ pub const REACH: usize = 50;
 const EXCERPT: usize = 120;
 
 /// Position in a conversation.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub enum Position {
     /// First unread message, or else the end.
     Unread,
@@ -28,14 +30,16 @@ pub enum Position {
     End,
 }
 
-/// Messages around a position.
-#[derive(Debug, PartialEq)]
+/// Messages around a position. Serialise it as a [`Portable`], which has the skipped fields.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub struct Timeline {
     pub conversation: ConversationRow,
     /// Messages, oldest first. At the end of the conversation, waiting ones are last.
     pub messages: Vec<MessageRow>,
     /// Excerpts of the messages that these answer, by number.
+    #[serde(skip)]
     pub quotes: HashMap<u64, String>,
+    quoted: Vec<MessageRow>,
     pub first_unread: Option<u64>,
     pub has_older: bool,
     pub has_newer: bool,
@@ -46,9 +50,37 @@ pub struct Timeline {
     /// Whether the managers no longer know the other user.
     pub is_gone: bool,
     /// Kind of the last connection with the other user.
+    #[serde(skip)]
     pub path: Option<&'static str>,
     obstacle: Option<Phrase>,
+    #[serde(skip)]
     pub order: HistoryOrder,
+}
+
+/// Timeline for another process, which may have another language.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Portable {
+    timeline: Timeline,
+    is_direct: Option<bool>,
+    order: Vec<Range<u64>>,
+}
+
+impl From<Timeline> for Portable {
+    fn from(timeline: Timeline) -> Self {
+        let is_direct = timeline.path.map(|it| it == "direct");
+        Self { is_direct, order: timeline.order.runs().to_vec(), timeline }
+    }
+}
+
+impl From<Portable> for Timeline {
+    fn from(Portable { timeline, is_direct, order }: Portable) -> Self {
+        Self {
+            quotes: quotes(&timeline.quoted),
+            path: is_direct.map(|it| if it { "direct" } else { "relayed" }),
+            order: HistoryOrder::from_runs(order),
+            ..timeline
+        }
+    }
 }
 
 impl Timeline {
@@ -84,18 +116,17 @@ impl Timeline {
             .map(Into::into)
             .collect();
         messages.sort_by_key(|it| !has_newer && it.is_waiting());
-        let mut quotes = HashMap::new();
+        let mut quoted = Vec::new();
         for message in &messages {
-            if let Some(number) = message.reply_to
-                && let Ok(quoted) = messenger.message(number).await
-            {
-                quotes.insert(number, attributed(&(&quoted).into()));
+            if let Some(number) = message.reply_to {
+                quoted.extend(messenger.message(number).await.iter().map(MessageRow::from));
             }
         }
         Ok(Self {
             conversation,
             messages,
-            quotes,
+            quotes: quotes(&quoted),
+            quoted,
             first_unread,
             has_older,
             has_newer,
@@ -154,6 +185,15 @@ impl Timeline {
     pub fn next_try_unix_ms(&self) -> Option<u64> {
         self.messages.iter().filter_map(|it| it.next_attempt_unix_ms).min()
     }
+}
+
+fn quotes(quoted: &[MessageRow]) -> HashMap<u64, String> {
+    quoted.iter().map(|it| (it.number, attributed(it))).collect()
+}
+
+/// Returns the [`title`] with the name that the user has chosen, unless a nickname replaces that.
+pub fn full_title(with: &ConversationRow) -> String {
+    if with.standing == "you" || with.nickname.is_some() { title(with) } else { with.label() }
 }
 
 pub fn title(with: &ConversationRow) -> String {

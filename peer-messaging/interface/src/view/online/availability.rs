@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use chrono::DateTime;
 use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::{Peer, Status};
 use telegraph_sdk::managers::ManagerClient;
@@ -28,7 +29,7 @@ const PAGES: usize = 2;
 const PULSES_PER_LIST: u32 = 12;
 
 /// Presence of a user. A hidden one is offline.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub enum Availability {
     Online,
     Offline { last_seen_unix_ms: Option<u64> },
@@ -36,7 +37,7 @@ pub enum Availability {
 }
 
 /// Failure to reach a manager that serves.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Outage {
     answering: usize,
     voters: u32,
@@ -44,7 +45,7 @@ pub struct Outage {
 }
 
 /// Answers of the managers at one time.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Survey {
     taken_unix_ms: u64,
     /// Time by which pulses are further apart than [`INTERVAL`].
