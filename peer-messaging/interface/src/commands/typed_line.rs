@@ -1,7 +1,11 @@
 //! Parser for typed lines.
 
+pub mod completion;
+mod grammar;
+pub mod implied;
+
+use clap::FromArgMatches;
 use clap::error::ErrorKind;
-use clap::{Command, FromArgMatches, Subcommand};
 
 use crate::commands::Request;
 use crate::commands::arguments::MessageRef;
@@ -92,10 +96,9 @@ impl<'a> TypedLine<'a> {
     }
 }
 
-/// Splits a typed line into arguments. Double quotes join words.
-pub fn words(line: &str) -> impl Iterator<Item = &str> {
-    let parts = line.split('"').enumerate();
-    parts.flat_map(|(at, it)| if at % 2 == 1 { vec![it] } else { it.split_whitespace().collect() })
+/// Splits a typed line into arguments. Double quotes join words; within them, two stand for one.
+pub fn words(line: &str) -> impl Iterator<Item = String> {
+    grammar::split(line).into_iter().map(|it| it.text)
 }
 
 /// Parses a name and a duration, which may have spaces without being quoted.
@@ -106,15 +109,13 @@ fn parse_timer(arguments: &str) -> Option<Request> {
 
 /// Parses a command of `telegraph`.
 fn parse_request(name: &str, arguments: &str) -> Result<Request, String> {
-    let commands = help::translate(
-        telegraph_input::any_case(Request::augment_subcommands(Command::new("telegraph"))),
-        Language::current(),
-    );
+    let commands =
+        help::translate(telegraph_input::any_case(grammar::requests()), Language::current());
     if commands.find_subcommand(name).is_none() {
         return Err(t!("typed-unknown", name));
     }
-    let matches =
-        commands.try_get_matches_from(["telegraph", name].into_iter().chain(words(arguments)));
+    let all = ["telegraph", name].map(String::from).into_iter().chain(words(arguments));
+    let matches = commands.try_get_matches_from(all);
     matches.and_then(|it| Request::from_arg_matches(&it)).map_err(|error| match error.kind() {
         ErrorKind::DisplayHelp => error.to_string(),
         _ => help::mistake(&error).to_string(),
