@@ -1,41 +1,28 @@
 //! Messages and commands from the composer. Text leaves it only when it has been taken.
 
-use std::time::Duration;
-
-use peer_messaging::MessengerError;
+use peer_messaging::MessageId;
+use telegraph_interface::CommandError;
 use telegraph_interface::commands::arguments::MessageRef;
 use telegraph_interface::commands::history::{Hits, Read};
 use telegraph_interface::commands::messages::Outgoing;
 use telegraph_interface::commands::typed_line::TypedLine;
+use telegraph_interface::commands::typed_line::implied::spell_out;
 use telegraph_interface::commands::{Request, Response};
+use telegraph_interface::socket::holder::Holder;
 use telegraph_interface::text::language::t;
-use telegraph_interface::text::time::parse_duration;
+use telegraph_interface::view::query::Query;
 use telegraph_interface::view::timeline::Position;
-use telegraph_sdk::error::ClientError;
 
 use crate::overlay::Overlay;
 use crate::state::{Chat, Finished, editor, text_of};
 
-/// Commands that are about the open conversation unless they name a user.
-const ABOUT_A_USER: [&str; 10] = [
-    "/accept",
-    "/accept-key",
-    "/block",
-    "/connect",
-    "/conversation",
-    "/ignore",
-    "/read",
-    "/seen",
-    "/unblock",
-    "/verify",
-];
-/// Time limit for finding a user. Keys wait meanwhile, so that none goes to the wrong conversation.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
-
 impl Chat {
-    pub(super) async fn submit(&mut self) -> Result<(), ClientError> {
+    pub(super) async fn submit(&mut self) -> Result<(), CommandError> {
         let (whom, typed) = (self.whom(), text_of(self.editor()));
-        let line = complete(&typed, &whom, self.command.is_some());
+        let line = match self.command {
+            Some(_) => spell_out(&format!("/{}", typed.trim_start_matches('/')), &whom),
+            None => spell_out(&typed, &whom),
+        };
         match if line.starts_with('@') { TypedLine::Send(&line) } else { TypedLine::parse(&line) } {
             TypedLine::Empty | TypedLine::SendTo(..) => {}
             TypedLine::Quit => self.leave(),
@@ -51,8 +38,17 @@ impl Chat {
                 self.reload_history().await;
                 return Ok(());
             }
-            TypedLine::Perform(edit @ Request::Edit(_)) => drop(self.online.perform(edit).await?),
-            TypedLine::Perform(request) => self.start(request),
+            TypedLine::Perform(edit @ Request::Edit(_)) => drop(self.holder.perform(edit).await?),
+            TypedLine::Perform(request) => {
+                if let (Holder::Other(_), Some(absence)) = (&self.holder, self.holder.absence()) {
+                    return Err(absence.error);
+                }
+                // A later write of the draft could undo what the command does.
+                self.clear();
+                self.save_draft().await;
+                self.start(request);
+                return Ok(());
+            }
             TypedLine::Invalid(help) if line.ends_with("--help") => {
                 self.overlay = Some(Overlay::text(&help))
             }
@@ -77,8 +73,8 @@ impl Chat {
     /// Performs a request in the background.
     pub(super) fn start(&mut self, request: Request) {
         (self.has_typed, self.is_warned, self.late_answer) = (false, false, None);
-        let online = self.online.clone();
-        self.tasks.spawn(async move { (request.clone(), online.perform(request).await) });
+        let holder = self.holder.clone();
+        self.tasks.spawn(async move { (request.clone(), holder.perform(request).await) });
     }
 
     pub(super) async fn finish(&mut self, finished: Finished) {
@@ -98,33 +94,34 @@ impl Chat {
     }
 
     /// Returns the name of a user who is stored from now on.
-    pub(super) async fn look_up(&self, name: &str) -> Result<String, ClientError> {
-        let name = telegraph_input::name(name);
-        let found = self.online.messenger.set_preferences(name, Default::default());
-        let late = |why: tokio::time::error::Elapsed| {
-            MessengerError::DirectoryUnavailable(why.to_string())
-        };
-        let limit = self.online.client.managers().distance().extend(LOOKUP_TIMEOUT);
-        Ok(tokio::time::timeout(limit, found).await.map_err(late)??.with.to_string())
+    pub(super) async fn look_up(&self, name: &str) -> Result<String, CommandError> {
+        self.holder.ask(Query::LookUp(telegraph_input::name(name).into())).await
     }
 
-    async fn change_to(&mut self, name: &str) -> Result<(), ClientError> {
+    async fn change_to(&mut self, name: &str) -> Result<(), CommandError> {
         let whom = self.look_up(name).await?;
         self.clear();
         self.open(&whom, Position::Unread).await
     }
 
-    async fn send(&mut self, text: &str, reply: Option<u64>) -> Result<(), ClientError> {
+    async fn send(&mut self, text: &str, reply: Option<u64>) -> Result<(), CommandError> {
         // The store removes a draft that is equal to the message in the same write.
         self.save_draft().await;
         self.saved = None;
-        let message = Outgoing {
+        let earlier = self.unconfirmed.take();
+        let mut message = Outgoing {
+            id: earlier.as_ref().and_then(|it| it.id.clone()),
             to: self.whom(),
             text: text.into(),
             reply: reply.map(MessageRef::Number),
             ..Outgoing::default()
         };
-        self.online.perform(Request::Send(message)).await?;
+        if earlier.as_ref() != Some(&message) {
+            message.id = Some(MessageId::generate().to_string());
+        }
+        self.unconfirmed = Some(message.clone());
+        self.holder.perform(Request::Send(message)).await?;
+        (self.unconfirmed, self.reports_typing) = (None, false);
         self.history.follow_end();
         self.reload_history().await;
         Ok(())
@@ -134,34 +131,5 @@ impl Chat {
         if self.command.take().is_none() {
             self.composer = editor("");
         }
-    }
-}
-
-/// Returns `true` if the arguments of `/timer` can be a name and a duration, as in `1h 30m`.
-fn names_a_user(arguments: &str) -> bool {
-    arguments.split_once(' ').is_some_and(|(_, time)| parse_duration(time).is_ok())
-}
-
-/// Adds what the screen implies to a line.
-fn complete(typed: &str, whom: &str, is_command: bool) -> String {
-    let typed =
-        if is_command { format!("/{}", typed.trim_start_matches('/')) } else { typed.into() };
-    let (name, rest) =
-        typed.split_once(' ').map_or((&*typed, ""), |(name, rest)| (name, rest.trim()));
-    let name = &*name.to_ascii_lowercase();
-    match name {
-        "/file" if rest.is_empty() || rest == "--help" => "/files --help".into(),
-        "/file" => format!("/files send {whom} \"{}\"", rest.trim_matches(['"', '\''])),
-        "/search" if rest.ends_with(char::is_alphanumeric) && !rest.contains("--") => {
-            format!("/search {rest}*")
-        }
-        "/timer" if parse_duration(rest).is_ok() && !names_a_user(rest) => {
-            format!("/timer {whom} {rest}")
-        }
-        "/timer" if !rest.contains(' ') => format!("/timer {whom} {rest}"),
-        _ if ABOUT_A_USER.contains(&name) && (rest.is_empty() || rest.starts_with('-')) => {
-            format!("{name} {whom} {rest}")
-        }
-        _ => typed,
     }
 }

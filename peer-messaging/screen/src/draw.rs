@@ -8,13 +8,15 @@ use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Block, BorderType, Borders, Padding};
 use ratatui_textarea::CursorMove;
 use telegraph_interface::response::row::ConversationRow;
+use telegraph_interface::socket::holder::Holder;
 use telegraph_interface::text::escape::on_one_line;
 use telegraph_interface::text::language::t;
 use telegraph_interface::text::time::{local, timer};
 use telegraph_interface::view::online::availability::Availability;
-use telegraph_interface::view::timeline::{Position, title};
+use telegraph_interface::view::timeline::{Position, full_title, title};
 use telegraph_sdk::unix_ms;
 
+use crate::completion::columns;
 use crate::history::wrap;
 use crate::keymap::Action;
 use crate::overlay::Target;
@@ -35,8 +37,10 @@ impl Chat {
         frame.buffer_mut().set_style(area, self.palette.base);
         let typed =
             wrap(vec![text_of(self.editor()).into()], area.width.saturating_sub(3).into()).len();
-        let [body, composer, hints] = area.layout(&Layout::vertical([
+        let candidates = Text::from_iter(columns(&self.candidates, area));
+        let [body, offered, composer, hints] = area.layout(&Layout::vertical([
             Fill(1),
+            Length(candidates.height() as u16),
             Length(typed.min(COMPOSER_LINES) as u16 + 2),
             Length(1),
         ]));
@@ -48,6 +52,7 @@ impl Chat {
             self.draw_list(frame, list);
             self.draw_conversation(frame, conversation);
         }
+        frame.render_widget(candidates.style(self.palette.accent), offered);
         self.draw_composer(frame, composer, typed);
         let elsewhere =
             self.listed().0.iter().any(|it| it.unread > 0 && !it.muted && it.whom() != self.whom());
@@ -96,10 +101,10 @@ impl Chat {
     }
 
     fn presence(&self, with: &ConversationRow) -> Span<'static> {
-        match self.online.availability(with) {
+        match self.snapshot.availability(with) {
             _ if with.standing == "you" => Span::default(),
             _ if with.is_request() => Span::styled(t!("note-request"), self.palette.warning),
-            _ if self.online.is_typing(with.whom()) => {
+            _ if self.snapshot.is_typing(with.whom()) => {
                 Span::styled(t!("ui-typing"), self.palette.good)
             }
             it @ Availability::Online => Span::styled(format!("● {it}"), self.palette.good),
@@ -120,7 +125,7 @@ impl Chat {
                 false if it.unread > 0 && !it.muted => self.palette.accent.bold(),
                 false => Style::new(),
             };
-            let name = format!("{} {count}{}", if at == index { '›' } else { ' ' }, title(it));
+            let name = format!("{} {count}{}", if at == index { '›' } else { ' ' }, full_title(it));
             let draft = if it.draft.is_some() && at != index { " ✎" } else { "" };
             let state = match it.unconfirmed && !it.is_request() {
                 true => Span::styled(t!("mark-unconfirmed"), self.palette.warning),
@@ -142,7 +147,7 @@ impl Chat {
     fn heading(&self) -> Line<'static> {
         let (with, palette) = (&self.history.timeline.conversation, &self.palette);
         let mut line = Line::from(vec![
-            Span::styled(title(with) + "  ", Style::new().bold()),
+            Span::styled(full_title(with) + "  ", Style::new().bold()),
             self.presence(with),
         ]);
         let mut add =
@@ -159,7 +164,7 @@ impl Chat {
             add(timer(with.timer_seconds).to_string(), palette.quiet);
         }
         if let Availability::Offline { last_seen_unix_ms: Some(seen) } =
-            self.online.availability(with)
+            self.snapshot.availability(with)
         {
             add(format!("{} {}", t!("ui-last-seen"), local(seen, "%F %R")), palette.quiet);
         }
@@ -170,9 +175,11 @@ impl Chat {
     fn banners(&self) -> Vec<(String, Style)> {
         let (timeline, palette) = (&self.history.timeline, &self.palette);
         let (with, who) = (&timeline.conversation, title(&timeline.conversation));
-        if self.online.ended.is_cancelled() {
-            let all = [t!("error-chat-ended")].into_iter().chain(self.online.ending());
-            return all.map(|it| (it, palette.bad)).collect();
+        if let Some(absence) = self.holder.absence() {
+            let advice = matches!(self.holder, Holder::Other(_)).then(|| t!("ui-screen-waits"));
+            let all = [absence.error.to_string()].into_iter().chain(absence.detail);
+            let advice = advice.map(|it| (it, palette.warning));
+            return all.map(|it| (it, palette.bad)).chain(advice).collect();
         }
         let retry = |why: String, at: Option<u64>| {
             let seconds = at.unwrap_or(0).saturating_sub(unix_ms()).div_ceil(1000);
@@ -191,9 +198,9 @@ impl Chat {
             timeline.is_gone.then(|| t!("contact-gone", who)),
             timeline.is_outdated.then(|| t!("contact-outdated", who)),
             with.awaits_acceptance.then(|| t!("not-accepted", who)),
-            self.online.outage().map(|it| retry(it.to_string(), Some(it.next_try_unix_ms))),
+            self.snapshot.outage().map(|it| retry(it.to_string(), Some(it.next_try_unix_ms))),
             timeline
-                .delay(self.online.availability(with))
+                .delay(self.snapshot.availability(with))
                 .map(|it| retry(it, timeline.next_try_unix_ms())),
         ];
         let hints = [
@@ -209,7 +216,7 @@ impl Chat {
         let warnings = warnings
             .into_iter()
             .flatten()
-            .chain(self.online.warnings().into_iter().map(|it| it.to_string()));
+            .chain(self.snapshot.warnings.iter().map(ToString::to_string));
         let hints = hints.into_iter().flatten().map(|it| (it, palette.quiet));
         outcome.into_iter().chain(warnings.map(|it| (it, palette.warning))).chain(hints).collect()
     }
@@ -221,13 +228,15 @@ impl Chat {
         };
         let banners: Text<'_> =
             self.banners().into_iter().flat_map(banner).take((area.height / 2).into()).collect();
+        // A long name must not push "Not verified" out of sight.
+        let words = Text::from(wrap(self.heading().spans, area.width.into()));
         let [heading, history, more, below] = area.layout(&Layout::vertical([
-            Length(2),
+            Length(words.height().clamp(2, 4) as u16),
             Fill(1),
             Length(1),
             Length(banners.height() as u16),
         ]));
-        frame.render_widget(Text::from(wrap(self.heading().spans, area.width.into())), heading);
+        frame.render_widget(words, heading);
         frame.render_widget(banners, below);
         self.history.lay_out(history.width.into(), history.height.into(), &self.palette);
         for (row, area) in self.history.visible().iter().rev().zip(history.rows().rev()) {

@@ -9,6 +9,7 @@ use crossterm::event::{
 };
 use peer_messaging::MAX_TEXT_BYTES;
 use ratatui_textarea::{CursorMove, TextArea};
+use telegraph_interface::CommandError;
 use telegraph_interface::commands::Request;
 use telegraph_interface::commands::arguments::{MessageRef, TargetStage};
 use telegraph_interface::commands::conversations::Connect;
@@ -16,8 +17,8 @@ use telegraph_interface::commands::status::ShowStatus;
 use telegraph_interface::commands::typed_line::TypedLine;
 use telegraph_interface::response::row::ContentRow;
 use telegraph_interface::text::language::t;
+use telegraph_interface::view::query::Query;
 use telegraph_interface::view::timeline::Position;
-use telegraph_sdk::error::ClientError;
 use tokio::time::Instant;
 use unicode_segmentation::UnicodeSegmentation;
 
@@ -35,7 +36,7 @@ impl Chat {
         match event {
             Event::FocusLost => self.last_input = None,
             Event::Resize(..) | Event::Mouse(MouseEvent { kind: MouseEventKind::Moved, .. }) => {}
-            _ => self.last_input = Some(Instant::now()),
+            _ => (self.last_input, self.candidates) = (Some(Instant::now()), Vec::new()),
         }
         match event {
             _ if self.is_leaving => {}
@@ -53,12 +54,13 @@ impl Chat {
         outcome.unwrap_or_else(|error| self.fail(error));
     }
 
-    async fn press(&mut self, key: KeyEvent) -> Result<(), ClientError> {
+    async fn press(&mut self, key: KeyEvent) -> Result<(), CommandError> {
         // An error stays while the user types on.
-        let is_action = self.keys.action(key).is_some();
-        self.outcome.take_if(|(_, is_error)| is_action || !*is_error);
+        let action = self.keys.action(key);
+        let action = action.filter(|it| *it != Action::Complete || self.can_complete());
+        self.outcome.take_if(|(_, is_error)| action.is_some() || !*is_error);
         let control = |letter| key == KeyEvent::new(KeyCode::Char(letter), KeyModifiers::CONTROL);
-        match (self.keys.action(key), key.code, &self.overlay) {
+        match (action, key.code, &self.overlay) {
             (_, KeyCode::Enter, Some(overlay)) => {
                 match overlay.choices.get(overlay.cursor).cloned() {
                     Some(choice) => self.go(choice).await?,
@@ -79,7 +81,7 @@ impl Chat {
     }
 
     /// Edits the text, unless it would become too long to be stored.
-    fn change(&mut self, edit: impl FnOnce(&mut TextArea<'static>) -> bool) {
+    pub(super) fn change(&mut self, edit: impl FnOnce(&mut TextArea<'static>) -> bool) {
         let limit = text_of(self.editor()).len().max(MAX_TEXT_BYTES);
         if !edit(self.editor()) {
             return;
@@ -92,15 +94,16 @@ impl Chat {
                 Some((t!("typed-too-long", bytes = text.len(), limit = MAX_TEXT_BYTES), true));
         } else if !text.is_empty() && !text.starts_with('/') && Instant::now() >= self.next_typing {
             self.next_typing = Instant::now() + TYPING_INTERVAL;
-            self.whom().parse().iter().for_each(|to| self.online.messenger.report_typing(to));
+            self.reports_typing = true;
         }
     }
 
-    async fn act(&mut self, action: Action) -> Result<(), ClientError> {
+    async fn act(&mut self, action: Action) -> Result<(), CommandError> {
         let page = self.history.height.saturating_sub(2).max(1).cast_signed();
         match action {
             Action::Send => Box::pin(self.submit()).await?,
             Action::Newline => self.change(|editor| editor.insert_str("\n")),
+            Action::Complete => self.complete(),
             Action::Next | Action::Previous | Action::Unread => self.step(action).await?,
             Action::Older => self.scroll(-page).await,
             Action::Newer => self.scroll(page).await,
@@ -118,12 +121,11 @@ impl Chat {
             Action::Command => self.command = Some(editor("/")),
             Action::Search => self.command = Some(editor("/search ")),
             Action::People => {
-                let own = self.online.client.link().await?.username;
-                self.overlay =
-                    Some(Overlay::people(&self.online, &self.conversations, own.as_str()));
+                let own: String = self.holder.ask(Query::OwnName).await?;
+                self.overlay = Some(Overlay::people(&self.snapshot, &self.everyone(), &own));
             }
             Action::Retry => {
-                self.online.focus(Some(self.whom()));
+                self.holder.tell(Query::Focus(self.whom())).await;
                 self.start(Request::Connect(Connect { whom: self.whom() }));
             }
             Action::Cancel if self.late_answer.is_some() => self.overlay = self.late_answer.take(),
@@ -132,7 +134,7 @@ impl Chat {
                     && self.command.take().is_none()
                     && self.history.selected.take().is_none()
                 {
-                    self.online.dismiss_warnings();
+                    self.holder.tell(Query::DismissWarnings).await;
                 }
             }
             Action::Redraw => self.needs_repaint = true,
@@ -180,7 +182,7 @@ impl Chat {
         }
     }
 
-    async fn step(&mut self, action: Action) -> Result<(), ClientError> {
+    async fn step(&mut self, action: Action) -> Result<(), CommandError> {
         let (mut all, index) = self.listed();
         all.rotate_left(index + usize::from(action != Action::Previous));
         let next = match action {
@@ -202,7 +204,7 @@ impl Chat {
         }
     }
 
-    async fn point(&mut self, mouse: MouseEvent) -> Result<(), ClientError> {
+    async fn point(&mut self, mouse: MouseEvent) -> Result<(), CommandError> {
         let target = self.targets.iter().find(|it| it.0.contains((mouse.column, mouse.row).into()));
         match (mouse.kind, target.map(|it| it.1.clone())) {
             (MouseEventKind::ScrollUp, _) => self.scroll(-WHEEL).await,
@@ -213,7 +215,7 @@ impl Chat {
         Ok(())
     }
 
-    async fn go(&mut self, target: Target) -> Result<(), ClientError> {
+    async fn go(&mut self, target: Target) -> Result<(), CommandError> {
         match target {
             Target::Conversation(name) => {
                 self.open(&self.look_up(&name).await?, Position::Unread).await?

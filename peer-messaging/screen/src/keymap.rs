@@ -21,6 +21,7 @@ const NAMED_KEYS: &str = "enter esc tab backspace delete insert up down left rig
 pub(super) enum Action {
     Send,
     Newline,
+    Complete,
     Next,
     Previous,
     Unread,
@@ -59,6 +60,7 @@ impl Default for Keymap {
         let all = [
             (Action::Send, "send", "enter", t!("ui-send")),
             (Action::Newline, "newline", "alt+enter ctrl+j", t!("ui-newline")),
+            (Action::Complete, "complete", "tab", t!("ui-screen-complete")),
             (Action::Next, "next", "ctrl+n alt+down", t!("ui-next")),
             (Action::Previous, "previous", "ctrl+p alt+up", t!("ui-previous")),
             (Action::Unread, "unread", "alt+u alt+shift+down", t!("ui-next-unread")),

@@ -9,11 +9,14 @@
 //! # }
 //! ```
 //!
+//! [`attach`] shows a profile that another process keeps online.
+//!
 //! Each round takes input (`input.rs`, `commands.rs`) or a change, stores the draft, draws the
 //! state (`state.rs`, `draw.rs`), and marks what was drawn as read. So text that has appeared in
 //! the composer is on disk.
 
 mod commands;
+mod completion;
 mod draw;
 mod history;
 mod input;
@@ -34,12 +37,15 @@ use ratatui::DefaultTerminal;
 pub use telegraph_interface::CommandError;
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
+use telegraph_interface::socket::attachment::Attachment;
+use telegraph_interface::socket::holder::Holder;
 use telegraph_interface::text::escape::for_terminal;
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_interface::view::online::Online;
+use telegraph_interface::view::query::Query;
 use telegraph_interface::view::timeline::Position;
 use telegraph_sdk::client::Client;
-use telegraph_sdk::error::{AUTHENTICATION, ClientError};
+use telegraph_sdk::error::ClientError;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -47,7 +53,7 @@ use crate::keymap::Keymap;
 pub use crate::notification::Notify;
 use crate::palette::Palette;
 pub use crate::palette::Theme;
-use crate::state::Chat;
+use crate::state::{Chat, text_of};
 
 /// Minimum time between two readings of the store after changes, and between two notifications.
 const RELOAD_INTERVAL: Duration = Duration::from_millis(60);
@@ -107,20 +113,42 @@ pub async fn run(
 ) -> Result<(), CommandError> {
     let keys = prepare(client.directory())?;
     let online = Box::pin(Online::start(client, settings.listen, settings.advertise)).await?;
-    let outcome = Box::pin(show(&online, settings, keys, until)).await;
+    let outcome = Box::pin(show(Holder::This(online.clone()), settings, keys, until)).await;
+    let deadline = Instant::now() + online.client.managers().distance().extend(DELIVERY_TIMEOUT);
+    while online.messenger.is_delivering() && Instant::now() < deadline {
+        tokio::time::sleep(RELOAD_INTERVAL).await;
+    }
+    if let count @ 1.. = online.messenger.pending() {
+        output::note(&t!("ui-waiting", count));
+    }
     online.stop().await?;
     outcome
 }
 
+/// Shows the client of the process that holds a profile and serves its socket, as [`run`] shows its
+/// own. That client stays online afterwards, and the addresses in `settings` have no effect.
+///
+/// Fails if no such process answers, or if its version cannot serve this screen. If it ends later,
+/// the screen says so and waits for the next one; it fails if it is left meanwhile.
+pub async fn attach(
+    profile: &Path,
+    settings: Settings,
+    until: impl Future<Output = ()>,
+) -> Result<(), CommandError> {
+    let keys = prepare(profile)?;
+    let holder = Holder::Other(Arc::new(Attachment::open(profile).await?));
+    Box::pin(show(holder, settings, keys, until)).await
+}
+
 async fn show(
-    online: &Arc<Online>,
+    holder: Holder,
     settings: Settings,
     keys: Keymap,
     until: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
     stdout::disable_styles();
     telegraph_interface::text::time::use_local_dates();
-    let mut chat = Chat::new(online.clone(), Palette::of(settings.theme), keys).await?;
+    let mut chat = Chat::new(holder, Palette::of(settings.theme), keys).await?;
     let mut terminal = enter().map_err(ClientError::Output)?;
     let outcome = tokio::select! {
         ended = rounds(&mut chat, &mut terminal, &settings) => ended.map_err(ClientError::Output),
@@ -128,24 +156,15 @@ async fn show(
     };
     chat.save_draft().await;
     restore();
-    if let Some(text) = chat.unsaved_draft() {
+    let absence = chat.holder.absence();
+    let command = chat.command.as_ref().filter(|_| absence.is_some()).map(text_of);
+    for text in chat.unsaved_draft().into_iter().chain(command).filter(|it| !it.is_empty()) {
         output::note(&t!("draft", text = for_terminal(&text, "")));
     }
-    let limit = online.client.managers().distance().extend(DELIVERY_TIMEOUT);
-    let (has_ended, deadline) = (online.ended.is_cancelled(), Instant::now() + limit);
-    while online.messenger.is_delivering() && Instant::now() < deadline {
-        tokio::time::sleep(RELOAD_INTERVAL).await;
-    }
-    if let count @ 1.. = online.messenger.pending() {
-        output::note(&t!("ui-waiting", count));
-    }
     outcome?;
-    if has_ended {
-        online.ending().iter().for_each(|it| output::note(it));
-        Err(CommandError::new(AUTHENTICATION, phrase!("error-chat-ended")))
-    } else {
-        Ok(())
-    }
+    let Some(absence) = absence else { return Ok(()) };
+    absence.detail.iter().for_each(|it| output::note(it));
+    Err(absence.error)
 }
 
 async fn rounds(
@@ -153,13 +172,15 @@ async fn rounds(
     terminal: &mut DefaultTerminal,
     settings: &Settings,
 ) -> io::Result<()> {
-    let (mut changes, mut arrivals) =
-        (chat.online.changes.subscribe(), chat.online.arrivals.subscribe());
+    let (mut changes, mut arrivals) = chat.holder.subscribe();
     let (mut input, mut events) = (read_input(), Vec::new());
     let (mut next_reload, mut next_notification) = (Instant::now(), Instant::now());
-    chat.online.focus(Some(chat.whom()));
+    chat.holder.tell(Query::Focus(chat.whom())).await;
     while !chat.is_leaving {
         chat.save_draft().await;
+        if std::mem::take(&mut chat.reports_typing) {
+            chat.holder.tell(Query::Typing(chat.whom())).await;
+        }
         if std::mem::take(&mut chat.needs_repaint) {
             terminal.resize(terminal.size()?.into())?;
         }

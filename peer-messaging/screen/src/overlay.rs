@@ -7,11 +7,13 @@ use telegraph_interface::commands::Response;
 use telegraph_interface::commands::history::Search;
 use telegraph_interface::response::picture::Thumbnail;
 use telegraph_interface::response::row::{ConversationRow, MessageRow};
+use telegraph_interface::socket::holder::Holder;
 use telegraph_interface::text::escape::on_one_line;
 use telegraph_interface::text::language::t;
 use telegraph_interface::text::time::local;
-use telegraph_interface::view::online::Online;
-use telegraph_interface::view::timeline::{attributed, title};
+use telegraph_interface::view::online::snapshot::Snapshot;
+use telegraph_interface::view::query::Query;
+use telegraph_interface::view::timeline::{attributed, full_title};
 
 use crate::keymap::Keymap;
 use crate::palette::Palette;
@@ -116,19 +118,21 @@ impl Overlay {
     }
 
     /// Reads the hits again, which may have been deleted or have disappeared.
-    pub(super) async fn update_hits(&mut self, online: &Online) {
-        for (line, choice) in self.lines.iter_mut().zip(&self.choices) {
-            if let Target::Hit { number, .. } = choice {
-                *line = online
-                    .messenger
-                    .message(*number)
-                    .await
-                    .map_or_else(|_| t!("note-deleted"), |it| hit_line(&(&it).into()));
-            }
+    pub(super) async fn update_hits(&mut self, holder: &Holder) {
+        let number = |it: &Target| match it {
+            Target::Hit { number, .. } => Some(*number),
+            _ => None,
+        };
+        let numbers: Vec<u64> = self.choices.iter().map_while(number).collect();
+        let query = Query::Messages(numbers.clone());
+        let Ok(rows) = holder.ask::<Vec<MessageRow>>(query).await else { return };
+        for (line, number) in self.lines.iter_mut().zip(numbers) {
+            let row = rows.iter().find(|it| it.number == number);
+            *line = row.map_or_else(|| t!("note-deleted"), hit_line);
         }
     }
 
-    pub(super) fn people(online: &Online, all: &[ConversationRow], own: &str) -> Self {
+    pub(super) fn people(snapshot: &Snapshot, all: &[&ConversationRow], own: &str) -> Self {
         let choice = |whom: &str, title: &str, state: String| {
             (format!("{title:<32} {state}"), Target::Conversation(whom.into()))
         };
@@ -137,13 +141,14 @@ impl Overlay {
             "known" if it.unread > 0 => t!("mark-unread", count = it.unread),
             "known" if it.archived => t!("mark-archived"),
             "known" | "you" => String::new(),
+            "stranger" => t!("ui-no-messages"),
             standing => t!("standing", standing),
         };
-        let others = online
+        let others = snapshot
             .people()
             .into_iter()
             .filter(|name| name != own && !all.iter().any(|it| it.whom() == name));
-        let known = all.iter().map(|it| choice(it.whom(), &title(it), state(it)));
+        let known = all.iter().map(|it| choice(it.whom(), &full_title(it), state(it)));
         let (lines, choices) =
             known.chain(others.map(|it| choice(&it, &it, t!("ui-online")))).unzip();
         Self { title: t!("ui-everyone"), lines, choices, ..Self::default() }

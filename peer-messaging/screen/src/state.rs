@@ -1,18 +1,19 @@
 //! State of the screen, and its exchange with the store.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use peer_messaging::conversation::Preferences;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 use ratatui_textarea::{CursorMove, TextArea, WrapMode};
+use telegraph_interface::commands::messages::Outgoing;
 use telegraph_interface::commands::{Request, Response};
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::response::row::ConversationRow;
-use telegraph_interface::view::online::Online;
-use telegraph_interface::view::timeline::{Position, Timeline};
-use telegraph_sdk::error::ClientError;
+use telegraph_interface::socket::holder::Holder;
+use telegraph_interface::text::language::t;
+use telegraph_interface::view::online::snapshot::Snapshot;
+use telegraph_interface::view::query::Query;
+use telegraph_interface::view::timeline::{Position, title};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -25,10 +26,13 @@ use crate::palette::Palette;
 const ATTENTION: Duration = Duration::from_secs(120);
 
 /// Request that has run in the background, with its outcome.
-pub(super) type Finished = (Request, Result<Response, ClientError>);
+pub(super) type Finished = (Request, Result<Response, CommandError>);
 
 pub(super) struct Chat {
-    pub(super) online: Arc<Online>,
+    pub(super) holder: Holder,
+    /// Whether the holder was absent at the last reload.
+    was_absent: bool,
+    pub(super) snapshot: Snapshot,
     pub(super) palette: Palette,
     pub(super) keys: Keymap,
     pub(super) conversations: Vec<ConversationRow>,
@@ -42,6 +46,12 @@ pub(super) struct Chat {
     pub(super) tasks: JoinSet<Finished>,
     /// Parts of the last frame that can be clicked.
     pub(super) targets: Vec<(Rect, Target)>,
+    /// Words among which the last key could not decide.
+    pub(super) candidates: Vec<String>,
+    /// Message that failed, but may have been taken. Its id keeps it from being sent twice.
+    pub(super) unconfirmed: Option<Outgoing>,
+    /// Whether typing is to be reported in this round, and when at the earliest again.
+    pub(super) reports_typing: bool,
     pub(super) next_typing: Instant,
     /// Time of the last input, unless the terminal has reported since that it lost the focus.
     pub(super) last_input: Option<Instant>,
@@ -60,20 +70,22 @@ pub(super) struct Chat {
 impl Chat {
     /// Begins in the first conversation of the list, or else in the notes.
     pub(super) async fn new(
-        online: Arc<Online>,
+        holder: Holder,
         palette: Palette,
         keys: Keymap,
-    ) -> Result<Self, ClientError> {
-        let all = online.conversations().await?;
+    ) -> Result<Self, CommandError> {
+        let all: Vec<ConversationRow> = holder.ask(Query::Conversations).await?;
         let whom = match all.iter().find(|it| !it.is_put_away() && !it.is_request()) {
             Some(first) => first.whom().to_owned(),
-            None => online.messenger.add_contact(online.client.link().await?).await?.to_string(),
+            None => holder.ask(Query::Notes).await?,
         };
-        let timeline = Timeline::load(&online.messenger, &whom, Position::Unread, false).await?;
+        let timeline = holder.timeline(&whom, Position::Unread, false).await?;
         let draft = timeline.conversation.draft.clone().unwrap_or_default();
         Ok(Self {
-            conversations: online.conversations().await?,
-            online,
+            conversations: holder.ask(Query::Conversations).await?,
+            snapshot: holder.ask(Query::Snapshot).await?,
+            holder,
+            was_absent: false,
             palette,
             keys,
             history: History::new(timeline, Position::Unread),
@@ -83,6 +95,9 @@ impl Chat {
             outcome: None,
             tasks: JoinSet::new(),
             targets: Vec::new(),
+            candidates: Vec::new(),
+            unconfirmed: None,
+            reports_typing: false,
             next_typing: Instant::now(),
             last_input: Some(Instant::now()),
             has_typed: false,
@@ -107,6 +122,13 @@ impl Chat {
         (all, index)
     }
 
+    /// Returns all conversations, with the open one even if its user was only looked up.
+    pub(super) fn everyone(&self) -> Vec<&ConversationRow> {
+        let open = &self.history.timeline.conversation;
+        let is_new = self.conversations.iter().all(|it| it.whom() != open.whom());
+        self.conversations.iter().chain(is_new.then_some(open)).collect()
+    }
+
     /// Returns the editor that takes the keys.
     pub(super) fn editor(&mut self) -> &mut TextArea<'static> {
         self.command.as_mut().unwrap_or(&mut self.composer)
@@ -117,40 +139,64 @@ impl Chat {
     }
 
     /// Changes to a stored conversation. Stays if the draft of this one cannot be stored.
-    pub(super) async fn open(&mut self, whom: &str, position: Position) -> Result<(), ClientError> {
+    pub(super) async fn open(
+        &mut self,
+        whom: &str,
+        position: Position,
+    ) -> Result<(), CommandError> {
         self.store_draft().await?;
-        let timeline = Timeline::load(&self.online.messenger, whom, position, false).await?;
+        let timeline = self.holder.timeline(whom, position, false).await?;
         let draft = timeline.conversation.draft.clone().unwrap_or_default();
         (self.composer, self.saved) = (editor(&draft), Some(draft));
         (self.history, self.overlay, self.command) = (History::new(timeline, position), None, None);
-        self.online.focus(Some(self.whom()));
-        self.online.changes.send_replace(());
+        self.reports_typing = false;
+        self.holder.tell(Query::Focus(self.whom())).await;
         Ok(())
     }
 
     pub(super) async fn reload(&mut self) {
-        for overlay in self.overlay.iter_mut().chain(&mut self.late_answer) {
-            overlay.update_hits(&self.online).await;
+        let is_absent = self.holder.absence().is_some();
+        if std::mem::replace(&mut self.was_absent, is_absent) != is_absent {
+            if is_absent {
+                // It would hide the reason.
+                self.overlay = None;
+            } else {
+                self.holder.tell(Query::Focus(self.whom())).await;
+            }
         }
-
+        self.snapshot = self.holder.ask(Query::Snapshot).await.unwrap_or_default();
+        for overlay in self.overlay.iter_mut().chain(&mut self.late_answer) {
+            overlay.update_hits(&self.holder).await;
+        }
         self.reload_history().await;
-        match self.online.conversations().await {
+        match self.holder.ask(Query::Conversations).await {
             Ok(all) => self.conversations = all,
             Err(error) => self.fail(error),
         }
     }
 
+    /// Leaves the conversation after its deletion, unless something is typed.
+    async fn leave_deleted(&mut self) -> Result<(), CommandError> {
+        let who = title(&self.history.timeline.conversation);
+        self.outcome = Some((t!("ui-screen-deleted", who), false));
+        self.saved = Some(String::new());
+        if self.unsaved_draft().is_none() && self.command.is_none() {
+            // In any other conversation, the next keys would reach a person they are not meant for.
+            let notes: String = self.holder.ask(Query::Notes).await?;
+            self.open(&notes, Position::End).await?;
+        }
+        Ok(())
+    }
+
     pub(super) async fn reload_history(&mut self) {
-        match Timeline::load(
-            &self.online.messenger,
-            &self.whom(),
-            self.history.position(),
-            self.history.reveals,
-        )
-        .await
-        {
+        let (position, reveals) = (self.history.position(), self.history.reveals);
+        let was_deleted = self.history.timeline.conversation.deleted;
+        match self.holder.timeline(&self.whom(), position, reveals).await {
             Ok(timeline) => self.history.update(timeline, self.is_attended(), &self.palette),
-            Err(error) => self.fail(error.into()),
+            Err(error) => self.fail(error),
+        }
+        if self.history.timeline.conversation.deleted && !was_deleted {
+            self.leave_deleted().await.unwrap_or_else(|error| self.fail(error));
         }
     }
 
@@ -164,16 +210,12 @@ impl Chat {
         }
     }
 
-    async fn store_draft(&mut self) -> Result<(), ClientError> {
-        if let draft @ Some(_) = self.unsaved_draft() {
-            self.online
-                .messenger
-                .set_preferences(
-                    &self.whom(),
-                    Preferences { draft: draft.clone(), ..Preferences::default() },
-                )
-                .await?;
-            self.saved = draft;
+    async fn store_draft(&mut self) -> Result<(), CommandError> {
+        if let Some(text) = self.unsaved_draft() {
+            // A write without an answer may have been done.
+            self.saved = None;
+            self.holder.ask::<()>(Query::Draft { whom: self.whom(), text: text.clone() }).await?;
+            self.saved = Some(text);
         }
         Ok(())
     }
@@ -184,16 +226,16 @@ impl Chat {
         let is_drawn = |number: &u64| drawn.iter().any(|it| it.is_last && it.number == *number);
         let unread = self.history.timeline.messages.iter().filter(|it| it.is_unread());
         let numbers: Vec<u64> = unread.map(|it| it.number).filter(is_drawn).collect();
-        if self.is_attended()
-            && !numbers.is_empty()
-            && self.online.messenger.mark_shown(numbers).await.is_ok()
-        {
-            self.online.changes.send_replace(());
+        if self.is_attended() && !numbers.is_empty() {
+            self.holder.tell(Query::Shown(numbers)).await;
         }
     }
 
-    pub(super) fn fail(&mut self, error: ClientError) {
-        self.outcome = Some((CommandError::from(error).to_string(), true));
+    /// Shows an error, unless it is the holder's absence, which is shown while it lasts.
+    pub(super) fn fail(&mut self, error: CommandError) {
+        if self.holder.absence().is_none_or(|it| it.error != error) {
+            self.outcome = Some((error.to_string(), true));
+        }
     }
 }
 

@@ -1,5 +1,9 @@
 //! `telegraph chat` at a pseudo-terminal, whose output a terminal emulator interprets.
 
+mod attaching;
+mod commands;
+mod speed;
+
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::path::Path;
@@ -9,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use regex::Regex;
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
-use telegraph_service::testing::{Child, built};
+use telegraph_service::testing::{Child, built, text};
 
 use super::site::{Site, eventually};
 
@@ -22,13 +26,26 @@ pub(crate) struct Terminal {
 
 impl Terminal {
     pub(crate) fn start(site: &Site, name: &str, variables: &[(&str, &str)]) -> Self {
+        let terminal = Self::spawn(site, &site.arguments(name, &["chat"]), variables);
+        terminal.see("Quit");
+        terminal
+    }
+
+    /// Starts alice's screen without a password, so that it can only attach.
+    fn attach(site: &Site, language: &str) -> Self {
+        let profile = format!("--profile={}", site.system.profile("alice").display());
+        let arguments = ["chat".into(), profile, format!("--language={language}")];
+        Self::spawn(site, &arguments, &[("HOME", text(site.root.path()))])
+    }
+
+    fn spawn(site: &Site, arguments: &[String], variables: &[(&str, &str)]) -> Self {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let keys = File::from(openpt(flags).unwrap());
         unlockpt(&keys).unwrap();
         set_size(&keys, 80, 24);
         let (end, mut command) =
             (|| ioctl_tiocgptpeer(&keys, flags).unwrap(), Command::new("setsid"));
-        command.arg("--ctty").arg(built("telegraph")).args(site.arguments(name, &["chat"]));
+        command.arg("--ctty").arg(built("telegraph")).args(arguments).current_dir(&site.root);
         // In this zone it is about noon, so that no second day begins.
         let hour = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs().cast_signed() / 3600 % 24;
         command
@@ -47,7 +64,6 @@ impl Terminal {
                 all.extend(&bytes[..count]);
             }
         });
-        terminal.see("Quit");
         terminal
     }
 
@@ -87,6 +103,12 @@ impl Terminal {
     #[track_caller]
     pub(crate) fn see(&self, text: &str) -> &Self {
         assert!(eventually(|| self.text().contains(text)), "no {text:?} in\n{}", self.text());
+        self
+    }
+
+    #[track_caller]
+    fn see_no(&self, text: &str) -> &Self {
+        assert!(eventually(|| !self.text().contains(text)), "{text:?} in\n{}", self.text());
         self
     }
 
