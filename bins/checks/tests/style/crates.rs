@@ -164,14 +164,14 @@ const RULES: &[Rule] = &[
     Rule {
         name: "telegraph-page",
         uses: "telegraph-interface telegraph-sdk peer-messaging raft-core-disk telegraph-proto \
-               telegraph-input telegraph-web",
+               telegraph-input telegraph-web raft-core-net",
         not_itself: "",
         not_at_all: "openraft raft-core identity-store sled ratatui",
     },
     Rule {
         name: "telegraph-screen",
         uses: "telegraph-interface telegraph-sdk peer-messaging raft-core-disk telegraph-proto \
-               telegraph-input",
+               telegraph-input raft-core-net",
         not_itself: "",
         not_at_all: "openraft raft-core identity-store sled maud",
     },
