@@ -18,9 +18,9 @@ impl Chat {
             && is_completable(&self.before_cursor())
     }
 
-    pub(super) fn complete(&mut self) {
+    pub(super) async fn complete(&mut self) {
         let (typed, mut names) = (self.before_cursor(), self.snapshot.people());
-        names.extend(self.everyone().iter().filter_map(|it| it.username.clone()));
+        names.extend(self.everyone().await.into_iter().filter_map(|it| it.username));
         let found = complete(&typed, &names);
         let replaced = &typed[found.start..];
         if found.text != replaced {

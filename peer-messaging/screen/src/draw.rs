@@ -104,7 +104,7 @@ impl Chat {
         match self.snapshot.availability(with) {
             _ if with.standing == "you" => Span::default(),
             _ if with.is_request() => Span::styled(t!("note-request"), self.palette.warning),
-            _ if self.snapshot.is_typing(with.whom()) => {
+            _ if self.shares_typing && self.snapshot.is_typing(with.whom()) => {
                 Span::styled(t!("ui-typing"), self.palette.good)
             }
             it @ Availability::Online => Span::styled(format!("● {it}"), self.palette.good),

@@ -88,6 +88,7 @@ impl Chat {
         }
         (self.overlay, self.has_typed) = (None, true);
         let text = text_of(self.editor());
+        self.unconfirmed.take_if(|_| self.composer.is_empty());
         if text.len() > limit {
             self.editor().undo();
             self.outcome =
@@ -103,7 +104,7 @@ impl Chat {
         match action {
             Action::Send => Box::pin(self.submit()).await?,
             Action::Newline => self.change(|editor| editor.insert_str("\n")),
-            Action::Complete => self.complete(),
+            Action::Complete => self.complete().await,
             Action::Next | Action::Previous | Action::Unread => self.step(action).await?,
             Action::Older => self.scroll(-page).await,
             Action::Newer => self.scroll(page).await,
@@ -122,7 +123,7 @@ impl Chat {
             Action::Search => self.command = Some(editor("/search ")),
             Action::People => {
                 let own: String = self.holder.ask(Query::OwnName).await?;
-                self.overlay = Some(Overlay::people(&self.snapshot, &self.everyone(), &own));
+                self.overlay = Some(Overlay::people(&self.snapshot, &self.everyone().await, &own));
             }
             Action::Retry => {
                 self.holder.tell(Query::Focus(self.whom())).await;

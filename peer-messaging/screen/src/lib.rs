@@ -80,12 +80,21 @@ pub struct Settings {
     pub notify: Notify,
     /// Whether shown messages stay unread.
     pub peek: bool,
+    /// False to neither report nor show typing, even if the client would.
+    pub typing: bool,
 }
 
 impl Default for Settings {
     fn default() -> Self {
         let listen = (Ipv6Addr::UNSPECIFIED, 0).into();
-        Self { listen, advertise: None, theme: Theme::Terminal, notify: Notify::Sound, peek: false }
+        Self {
+            listen,
+            advertise: None,
+            theme: Theme::Terminal,
+            notify: Notify::Sound,
+            peek: false,
+            typing: true,
+        }
     }
 }
 
@@ -149,6 +158,7 @@ async fn show(
     stdout::disable_styles();
     telegraph_interface::text::time::use_local_dates();
     let mut chat = Chat::new(holder, Palette::of(settings.theme), keys).await?;
+    chat.shares_typing = settings.typing;
     let mut terminal = enter().map_err(ClientError::Output)?;
     let outcome = tokio::select! {
         ended = rounds(&mut chat, &mut terminal, &settings) => ended.map_err(ClientError::Output),
@@ -178,7 +188,7 @@ async fn rounds(
     chat.holder.tell(Query::Focus(chat.whom())).await;
     while !chat.is_leaving {
         chat.save_draft().await;
-        if std::mem::take(&mut chat.reports_typing) {
+        if std::mem::take(&mut chat.reports_typing) && chat.shares_typing {
             chat.holder.tell(Query::Typing(chat.whom())).await;
         }
         if std::mem::take(&mut chat.needs_repaint) {

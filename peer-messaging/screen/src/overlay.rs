@@ -132,7 +132,7 @@ impl Overlay {
         }
     }
 
-    pub(super) fn people(snapshot: &Snapshot, all: &[&ConversationRow], own: &str) -> Self {
+    pub(super) fn people(snapshot: &Snapshot, all: &[ConversationRow], own: &str) -> Self {
         let choice = |whom: &str, title: &str, state: String| {
             (format!("{title:<32} {state}"), Target::Conversation(whom.into()))
         };

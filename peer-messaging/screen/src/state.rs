@@ -53,6 +53,8 @@ pub(super) struct Chat {
     /// Whether typing is to be reported in this round, and when at the earliest again.
     pub(super) reports_typing: bool,
     pub(super) next_typing: Instant,
+    /// Whether typing is reported and shown at all.
+    pub(super) shares_typing: bool,
     /// Time of the last input, unless the terminal has reported since that it lost the focus.
     pub(super) last_input: Option<Instant>,
     /// Whether text was typed since the last command.
@@ -98,6 +100,7 @@ impl Chat {
             candidates: Vec::new(),
             unconfirmed: None,
             reports_typing: false,
+            shares_typing: true,
             next_typing: Instant::now(),
             last_input: Some(Instant::now()),
             has_typed: false,
@@ -122,11 +125,16 @@ impl Chat {
         (all, index)
     }
 
-    /// Returns all conversations, with the open one even if its user was only looked up.
-    pub(super) fn everyone(&self) -> Vec<&ConversationRow> {
-        let open = &self.history.timeline.conversation;
-        let is_new = self.conversations.iter().all(|it| it.whom() != open.whom());
-        self.conversations.iter().chain(is_new.then_some(open)).collect()
+    /// Returns all conversations: also deleted ones, and an open one with a user who is not listed.
+    pub(super) async fn everyone(&self) -> Vec<ConversationRow> {
+        let mut all = self.conversations.clone();
+        let deleted: Vec<_> = self.holder.ask(Query::Deleted).await.unwrap_or_default();
+        for other in deleted.into_iter().chain([self.history.timeline.conversation.clone()]) {
+            if all.iter().all(|it| it.whom() != other.whom()) {
+                all.push(other);
+            }
+        }
+        all
     }
 
     /// Returns the editor that takes the keys.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use telegraph_sdk::error::ClientError;
 
-use crate::response::row::MessageRow;
+use crate::response::row::{ConversationRow, MessageRow};
 use crate::view::online::Online;
 use crate::view::timeline::{Portable, Position, Timeline};
 
@@ -23,6 +23,8 @@ pub enum Query {
     Snapshot,
     /// Returns [`Online::conversations`].
     Conversations,
+    /// Returns the rows of the contacts whose conversations are deleted.
+    Deleted,
     /// Returns a [`Portable`] timeline.
     Timeline {
         whom: String,
@@ -53,6 +55,11 @@ impl Query {
         match self {
             Self::Snapshot => return Ok(json!(online.snapshot())),
             Self::Conversations => return Ok(json!(online.conversations().await?)),
+            Self::Deleted => {
+                let all = messenger.contacts().await?;
+                let rows = all.iter().map(|it| ConversationRow::of(messenger, it));
+                return Ok(json!(Vec::from_iter(rows.filter(|it| it.deleted))));
+            }
             Self::Timeline { whom, position, reveals } => {
                 let timeline = Timeline::load(messenger, &whom, position, reveals).await?;
                 return Ok(json!(Portable::from(timeline)));

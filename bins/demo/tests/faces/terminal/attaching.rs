@@ -62,10 +62,31 @@ fn typed_text_outlasts_each_kind_of_holder() {
     alice.keys("\r").see("does not answer").see("│four");
     chat.child.signal("CONT");
     alice.see_no("does not answer").keys("\rfive").see("│five");
+    // An erased message is not taken for the next one with the same text.
+    chat.child.signal("STOP");
+    alice.keys("\r").see("does not answer");
+    chat.child.signal("CONT");
+    alice.see("▎ five").keys("\x15five\rand").see("│and");
     chat.see("▎ four").keys("\x03");
-    alice.see("has ended").keys(" six\x03").see("draft: five six");
+    alice.see("has ended").keys(" six\x03").see("draft: and six");
     assert!(!alice.child.wait_for_exit().success());
-    assert_eq!(site.history("alice", "bob", "text"), ["one two three", "four"]);
+    assert_eq!(site.history("alice", "bob", "text"), ["one two three", "four", "five", "five"]);
+}
+
+#[test]
+fn an_attached_screen_is_as_private_as_it_is_asked_to_be() {
+    let site = Site::with_contacts();
+    let (_holder, bob) = (site.online("alice"), Terminal::start(&site, "bob", &[]));
+    let mut hidden = Terminal::spawn(&site, &site.arguments("alice", &["chat", "--hidden"]), &[]);
+    hidden.see("--hidden");
+    assert!(!hidden.child.wait_for_exit().success());
+    site.ok("alice", &["send", "bob", "Connected", "--wait=read"]);
+    let alice = Terminal::start(&site, "alice", &[("TELEGRAPH_TYPING", "off")]);
+    alice.keys("Quietly").see("│Quietly");
+    bob.keys("Hello").see("│Hello").keys("\r");
+    alice.see("▎ Hello").keys("\r");
+    bob.see("▎ Quietly");
+    assert!(!alice.has_written("g…") && !bob.has_written("g…"), "typing… was shown");
 }
 
 #[test]

@@ -42,7 +42,8 @@ fn a_deleted_conversation_gives_way_to_the_notes_unless_text_is_typed() {
     spanish.see("▎ Secret");
     alice.keys("/delete-conversation --yes\r").see("╭ Notes").see_no("  bob  ");
     spanish.see("╭ Notas").see("Conversación eliminada: bob").see_no("  bob  ");
-    alice.keys("/to bob\rAgain\rhalf").see("▎ Again").see("│half");
+    spanish.keys("\x0f").see("│  bob");
+    alice.keys("/to b\t\rAgain\rhalf").see("▎ Again").see("│half");
     site.ok("alice", &["delete-conversation", "bob", "--yes"]);
     alice.see("Conversation deleted: bob").see_no("Again").keys(" done\r").see("▎ half done");
     assert_eq!(site.history("alice", "bob", "text"), ["half done"]);
