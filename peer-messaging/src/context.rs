@@ -255,6 +255,7 @@ impl MessengerContext {
         let accept = self.store.write(move |view| {
             view.update_peer(peer, |peer| {
                 (peer.is_blocked, peer.state.controls) = (false, 0);
+                peer.state.is_deleted = false;
                 view.make_known(peer)?;
                 if is_hidden { Ok(()) } else { view.share_profile(origin, peer) }
             })

@@ -98,8 +98,9 @@ impl Messenger {
         let delivery = Delivery::new(context.clone(), tasks.clone(), stop.clone());
         let tokens = StopTokens { stop: stop.clone(), kill: kill.clone() };
         let listener = Listener::new(context.clone(), delivery.clone(), tasks.clone(), tokens)?;
-        delivery.resume().await?;
+        // First, so that no message of a half deleted conversation is sent.
         timers::remove_old(&context, true).await;
+        delivery.resume().await?;
         tasks.spawn(stop.clone().run_until_cancelled_owned(listener.clone().keep_ways_back()));
         if let Some(incoming) = incoming {
             tasks.spawn(stop.clone().run_until_cancelled_owned(listener.clone().keep_lines()));

@@ -11,10 +11,12 @@ pub(crate) mod blob;
 mod conversation;
 mod counts;
 mod database;
+mod deletion;
 mod engine;
 pub(crate) mod error;
 pub(crate) mod export;
 pub(crate) mod file;
+mod file_quota;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 pub(crate) mod handover;

@@ -7,6 +7,7 @@ use crate::context::LookupError;
 use crate::delivery::wake::WakeReason;
 use crate::messenger::Messenger;
 use crate::messenger::error::MessengerError;
+use crate::messenger::timers;
 use crate::model::content::{ContentError, MAX_TEXT_BYTES, check_label};
 use crate::model::conversation::{Conversation, Preferences};
 use crate::model::directory::{Confirmation, Contact, DirectoryError};
@@ -21,10 +22,44 @@ const SHORTEST_ID: usize = 8;
 
 impl Messenger {
     /// Returns the conversations with all users, of every standing: pinned ones first, then by
-    /// their last message, newest first.
+    /// their last message, newest first. Deleted ones are left out, unless the user is blocked.
     pub async fn conversations(&self) -> Result<Vec<Conversation>, MessengerError> {
+        self.list(false).await
+    }
+
+    /// Like [`Messenger::conversations`], with the contacts whose conversation is deleted.
+    pub async fn contacts(&self) -> Result<Vec<Conversation>, MessengerError> {
+        self.list(true).await
+    }
+
+    /// Removes the messages with a user like [`Messenger::delete_for_me`], and the draft. Key,
+    /// verification, standing, nickname, muting and timer stay. The conversation is listed again
+    /// after a message, [`Messenger::accept`] or [`Messenger::set_preferences`].
+    ///
+    /// If this is interrupted, the running or the next messenger finishes it. Fails like
+    /// [`Messenger::conversation`].
+    pub async fn delete_conversation(&self, whom: &str) -> Result<(), MessengerError> {
+        let unknown = || MessengerError::UnknownContact(whom.to_owned());
+        let peer = self.find_stored(whom).await?.ok_or_else(unknown)?.number;
         let context = &self.inner.context;
-        let mut all = context.store.read(|view| view.conversations()).await?;
+        context.store.write(move |view| view.begin_deletion(peer)).await?;
+        timers::finish_deletions(context).await?;
+        context.files_changed.notify_one();
+        self.inner.delivery.wake(peer, WakeReason::NewWork);
+        Ok(())
+    }
+
+    /// Returns `true` if the conversation with a user was deleted, and not taken up again.
+    pub fn is_conversation_deleted(&self, account: &AccountId) -> bool {
+        let is_deleted = self.inner.context.store.read_now(|view| {
+            view.peer_of(account)?.map_or(Ok(false), |peer| view.is_deleted(&peer))
+        });
+        is_deleted.unwrap_or(false)
+    }
+
+    async fn list(&self, with_deleted: bool) -> Result<Vec<Conversation>, MessengerError> {
+        let context = &self.inner.context;
+        let mut all = context.store.read(move |view| view.conversations(with_deleted)).await?;
         all.iter_mut()
             .flat_map(|it| &mut it.last_message)
             .for_each(|it| context.progress.complete(it));
@@ -98,7 +133,9 @@ impl Messenger {
 
     /// Reverses [`Messenger::block`]. The user's earlier standing applies again.
     pub async fn unblock(&self, whom: &str) -> Result<Correspondent, MessengerError> {
-        let peer = self.decide(whom, |peer| peer.is_blocked = false).await?;
+        let peer = self
+            .decide(whom, |peer| (peer.is_blocked, peer.state.is_deleted) = (false, false))
+            .await?;
         if peer.is_known {
             self.notify_accepted(&peer);
         }

@@ -11,7 +11,7 @@ use crate::messenger::Messenger;
 use crate::messenger::error::{ComposeError, MessengerError};
 use crate::messenger::history::MAX_PAGE;
 use crate::model::content::{Attachment, ContentError, FileOffer, NewMessage};
-use crate::model::file::{FileAction, FileError};
+use crate::model::file::{FileAction, FileError, FileQuota};
 use crate::model::message::{Message, MessageId};
 use crate::store::blob::{FileReader, SealedFile, new_key};
 use crate::store::error::StoreError;
@@ -82,6 +82,32 @@ impl Messenger {
         context.files_changed.notify_one();
         self.inner.delivery.wake(offer.peer.number, WakeReason::PeerOnline);
         self.message(number).await
+    }
+
+    /// Accepts a contact's file on behalf of our user, if neither side has decided about it and the
+    /// quota covers it. Returns whether it was accepted. The used quota survives restarts.
+    ///
+    /// A hidden messenger accepts none, because fetching would show that it is online.
+    pub async fn accept_file_within(
+        &self,
+        number: u64,
+        quota: FileQuota,
+    ) -> Result<bool, MessengerError> {
+        let context = &self.inner.context;
+        let (store, origin) = (&context.store, context.origin());
+        let offer =
+            store.read(move |view| view.offer_within(number, quota, origin.unix_ms)).await?;
+        let Some(offer) = offer.filter(|_| !context.config.hidden) else { return Ok(false) };
+        let needed = offer.description.size_bytes.saturating_add(quota.free_bytes);
+        if store.blobs().check_free(needed).is_err() {
+            return Ok(false);
+        }
+        let key = new_key().map_err(FileError::Io)?;
+        let accept = store.write(move |view| view.accept_within(origin, number, quota, &key));
+        let is_accepted = accept.await?;
+        context.files_changed.notify_one();
+        self.inner.delivery.wake(offer.peer.number, WakeReason::PeerOnline);
+        Ok(is_accepted)
     }
 
     /// Returns the newest `limit` messages with files (10,000 at most) below the number `before`,

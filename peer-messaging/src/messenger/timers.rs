@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::context::MessengerContext;
 use crate::delivery::Delivery;
+use crate::model::message::DeliveryStage;
 use crate::store::error::StoreError;
 
 const LOG: &str = "peer_messaging::timers";
@@ -37,15 +38,27 @@ pub(crate) async fn run(context: Arc<MessengerContext>, delivery: Delivery, mut 
     }
 }
 
-/// Removes expired messages, and with `retains` also those beyond the retention, if the store can.
+/// Removes expired messages and those of deleted conversations, and with `retains` also those
+/// beyond the retention, if the store can.
 pub(crate) async fn remove_old(context: &MessengerContext, retains: bool) {
-    let mut outcome = remove_expired(context).await;
+    let mut outcome = remove_expired(context).await.and(finish_deletions(context).await);
     if retains {
         outcome = outcome.and(context.store.apply_retention(context.unix_ms()).await);
     }
     if let Err(error) = outcome {
         tracing::debug!(target: LOG, %error, "old messages are removed later");
     }
+}
+
+/// Removes the remaining messages of deleted conversations.
+pub(super) async fn finish_deletions(context: &MessengerContext) -> Result<(), StoreError> {
+    while context.store.read_now(|view| view.next_deletion())?.is_some() {
+        let origin = context.origin();
+        for (peer, id) in context.store.write(move |view| view.continue_deletion(origin)).await? {
+            context.report_stage(peer, id, DeliveryStage::Cancelled, false);
+        }
+    }
+    Ok(())
 }
 
 /// Removes all messages whose time is over.

@@ -68,6 +68,27 @@ pub enum FileAction {
     Remove,
 }
 
+/// Limits for the files that [`crate::Messenger::accept_file_within`] takes. Each file counts for
+/// at least 256 KiB.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FileQuota {
+    /// Number of days for which a file counts, including that of its acceptance. Default: 7.
+    pub days: u64,
+    /// Bytes from one contact. Default: 128 MiB.
+    pub contact_bytes: u64,
+    /// Bytes from all contacts. Default: 1 GiB.
+    pub total_bytes: u64,
+    /// Bytes that have to be free on the disk besides the file. Default: 1 GiB.
+    pub free_bytes: u64,
+}
+
+impl Default for FileQuota {
+    fn default() -> Self {
+        Self { days: 7, contact_bytes: 128 << 20, total_bytes: 1 << 30, free_bytes: 1 << 30 }
+    }
+}
+
 /// Reason why a request about a file has changed nothing.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {

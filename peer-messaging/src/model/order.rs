@@ -15,6 +15,18 @@ pub struct HistoryOrder {
 }
 
 impl HistoryOrder {
+    /// Returns the order in a form that another process can be given.
+    #[doc(hidden)]
+    pub fn runs(&self) -> &[Range<u64>] {
+        &self.runs
+    }
+
+    /// Reverses [`HistoryOrder::runs`].
+    #[doc(hidden)]
+    pub fn from_runs(runs: Vec<Range<u64>>) -> Self {
+        Self { runs }
+    }
+
     /// Returns the place of a number, even if no message has it. Later messages have higher places.
     pub fn place(&self, number: u64) -> u64 {
         let found = self.placed().find(|(_, run)| run.contains(&number));

@@ -70,8 +70,11 @@ impl<C: WritableRows> View<'_, C> {
             .any(|it| it == own.as_bytes());
         let control = match amendment {
             Amendment::DeleteForMe => {
-                // A message that cannot be cancelled is removed all the same.
-                let _ = self.amend(origin, (row, record), &Amendment::Cancel)?;
+                // One that has failed here may have been delivered by the device that exported it.
+                if record.is_pending() {
+                    // A message that cannot be cancelled is removed all the same.
+                    let _ = self.amend(origin, (row, record), &Amendment::Cancel)?;
+                }
                 if let Some(offer) = self.offer(row)? {
                     self.decide_file(origin, offer, Decision::Removed)?;
                 }

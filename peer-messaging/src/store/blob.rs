@@ -103,7 +103,11 @@ impl Blobs {
         if bytes > MAX_FILE_BYTES {
             return Err(FileError::TooLarge);
         }
-        let needed = bytes + bytes.div_ceil(CHUNK_BYTES) * OVERHEAD_BYTES + RESERVE_BYTES;
+        self.check_free(bytes + bytes.div_ceil(CHUNK_BYTES) * OVERHEAD_BYTES + RESERVE_BYTES)
+    }
+
+    /// Fails if the disk is known to have fewer free bytes.
+    pub(crate) fn check_free(&self, needed: u64) -> Result<(), FileError> {
         match self.disk.space(&self.folder.with_file_name(".")) {
             Ok(it) if it.total_bytes > 0 && it.free_bytes < needed => {
                 Err(FileError::NoSpace(needed - it.free_bytes))

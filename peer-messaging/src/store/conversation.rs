@@ -16,7 +16,10 @@ const PROFILE: &[u8] = b"profile";
 
 impl<R: Rows> View<'_, R> {
     /// Returns all conversations: pinned ones first, then by their last message, newest first.
-    pub(crate) fn conversations(&self) -> Result<Vec<Conversation>, StoreError> {
+    pub(crate) fn conversations(
+        &self,
+        with_deleted: bool,
+    ) -> Result<Vec<Conversation>, StoreError> {
         let mut all = Vec::new();
         for peer in self.newest_peers(usize::MAX, |_| true)? {
             let conversation = self.conversation(&peer)?;
@@ -26,7 +29,8 @@ impl<R: Rows> View<'_, R> {
                 || peer.state.is_verified
                 || conversation.request_messages > 0
                 || self.has_written(&peer)?;
-            if is_met && !peer.state.is_superseded {
+            let is_listed = with_deleted || peer.is_blocked || !self.is_deleted(&peer)?;
+            if is_met && is_listed && !peer.state.is_superseded {
                 all.push(conversation);
             }
         }
@@ -125,7 +129,10 @@ impl<C: WritableRows> View<'_, C> {
             Some(text) => self.put_record(Table::Drafts, &peer.to_be_bytes(), text)?,
             None => {}
         }
+        // A user interface saves its empty draft when it leaves a deleted conversation.
+        let is_leaving = *new == Preferences { draft: Some(String::new()), ..Default::default() };
         self.update_peer(peer, |Peer { state, .. }| {
+            state.is_deleted &= is_leaving;
             state.nickname = new.nickname.as_ref().unwrap_or(&state.nickname).clone();
             state.is_muted = new.is_muted.unwrap_or(state.is_muted);
             state.is_archived = new.is_archived.unwrap_or(state.is_archived);

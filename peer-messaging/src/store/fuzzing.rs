@@ -68,7 +68,7 @@ impl MemoryStore {
         let read = self.write(|view| {
             view.interpret_unknown()?;
             view.extend_index()?;
-            view.conversations()?;
+            view.conversations(false)?;
             view.export(1)?;
             let rows = view.rows_from(Table::Messages, 0, usize::MAX)?;
             rows.iter()

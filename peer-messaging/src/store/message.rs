@@ -113,7 +113,10 @@ impl<R: Rows> View<'_, R> {
     /// Returns the number of the next message. Numbers of removed messages are not used again.
     pub(crate) fn next_row(&self) -> Result<u64, StoreError> {
         let removed = self.number(Table::Meta, REMOVED)?.unwrap_or(0);
-        Ok(self.highest(Table::Messages)?.max(removed) + 1)
+        // A scan of all rows would step over each one that was just removed.
+        let (first, last) = (removed.to_be_bytes(), u64::MAX.to_be_bytes());
+        let newest = self.rows.scan(Table::Messages, &first, &last, Order::Descending, 1)?.pop();
+        Ok(newest.map_or(Ok(removed), |(key, _)| number(&key))? + 1)
     }
 
     /// Returns the rows of at most [`CHUNK`] messages whose time is over.
@@ -138,6 +141,9 @@ impl<C: WritableRows> View<'_, C> {
         }
         if record.is_unknown {
             self.rows.put(Table::Unknown, &row.to_be_bytes(), &[])?;
+        }
+        if std::mem::take(&mut peer.state.is_deleted) {
+            self.journal_conversation(peer);
         }
         if peer.state.is_archived && !peer.state.is_muted {
             peer.state.is_archived = false;

@@ -120,6 +120,9 @@ pub(crate) struct ConversationRow {
     pub(crate) is_retired: bool,
     #[prost(uint64, tag = "27")]
     pub(crate) new_since_unix_ms: u64,
+    /// Whether our user has deleted the conversation, and not opened it since.
+    #[prost(bool, tag = "28")]
+    pub(crate) is_deleted: bool,
 }
 
 /// Incoming or outgoing message.

@@ -130,13 +130,18 @@ impl<C: WritableRows> View<'_, C> {
         Ok(())
     }
 
+    /// Frees all quota that `peer` has used as a stranger. The caller has to save the peer.
+    pub(crate) fn forget_request(&self, peer: &mut Peer) -> Result<(), StoreError> {
+        self.release_shared_quota(peer)?;
+        self.put_usage(&peer.number.to_be_bytes(), MessageQuota::default())
+    }
+
     /// Accepts a person: their request becomes a conversation. The caller has to save the peer.
     pub(crate) fn make_known(&self, peer: &mut Peer) -> Result<(), StoreError> {
         if peer.is_known {
             return Ok(());
         }
-        self.release_shared_quota(peer)?;
-        self.put_usage(&peer.number.to_be_bytes(), MessageQuota::default())?;
+        self.forget_request(peer)?;
         (peer.is_known, peer.state.is_ignored) = (true, false);
         self.journal_conversation(peer);
         for (key, _) in self.rows_of(Table::Conversations, peer.number, 0, usize::MAX)? {

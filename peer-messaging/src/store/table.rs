@@ -12,7 +12,8 @@ pub(crate) enum Table {
     /// and `keep-files` (seconds), `restored`, `journal` (last dropped cursor), `contents` (version
     /// last interpreted), `removed`, `imported` and `indexed` (highest rows). `order` has runs of
     /// rows (unencrypted), and keys that begin with `changes` are for messages that are not here.
-    /// Those that begin with `queued` are the [`crate::store::outbox_index`].
+    /// Those that begin with `queued` are the [`crate::store::outbox_index`]. `deleting` belongs
+    /// to [`crate::store::deletion`] (unencrypted), and `fetched` to [`crate::store::file_quota`].
     Meta,
     /// Maps a peer number to a [`crate::store::record::PeerRow`].
     Peers,

@@ -209,3 +209,21 @@ async fn retention_takes_old_edits_that_wait_for_an_import() {
     import(&new, &archive).await;
     assert_eq!(new.received().await, ["one", "young"]);
 }
+
+#[tokio::test]
+async fn deleting_an_imported_conversation_leaves_what_the_old_device_has_delivered() {
+    let (mut alice, mut bob) = contacts().await;
+    bob.stop().await;
+    let id = alice.send(&bob, "unsent at the export").await;
+    let (exported, mut new) = (export(&alice).await, other_device(&alice));
+    bob.start().await;
+    alice.reaches(id, DeliveryStage::Delivered).await;
+    alice.stop().await;
+    new.start().await;
+    import(&new, &exported).await;
+    new.messenger().delete_conversation("bob").await.unwrap();
+    new.deliver(&bob, "later").await;
+    assert_eq!(bob.received().await, ["unsent at the export", "later"]);
+    import(&new, &exported).await;
+    assert_eq!(new.message(id).await.text, "unsent at the export");
+}
