@@ -1,5 +1,7 @@
 //! Commands about files.
 
+pub mod automatic;
+
 use std::io;
 use std::path::PathBuf;
 

@@ -1,6 +1,8 @@
 //! Pictures in a terminal. They are decoded in memory, within limits, and only after their
 //! acceptance. The bytes decide the format, never the name.
 
+pub mod location;
+
 use std::io::{BufRead, Cursor, Read, Seek};
 
 use image::{DynamicImage, ImageDecoder, ImageReader, Limits};
@@ -10,6 +12,8 @@ use serde::{Deserialize, Serialize};
 /// Maximum size of a picture in bytes: as a file, and decoded.
 pub(crate) const MAX_FILE_BYTES: u64 = 64 << 20;
 const MAX_DECODED_BYTES: u64 = 256 << 20;
+/// Maximum number of pixels that a browser is given. It covers a camera of 50 megapixels.
+const MAX_PIXELS: u64 = 52_000_000;
 /// Maximum size of a thumbnail in pixels. A character shows two, one above the other.
 const THUMBNAIL: (u32, u32) = (72, 48);
 
@@ -24,6 +28,35 @@ pub struct Thumbnail {
 pub(crate) fn describe(file: impl BufRead + Seek) -> Option<(&'static str, (u32, u32))> {
     let reader = reader(file)?;
     Some((reader.format()?.to_mime_type(), reader.into_dimensions().ok()?))
+}
+
+/// Returns `true` if a file is a PNG, JPEG, GIF or WebP whose own header, unlike its offer, shows
+/// that a browser can afford to draw it.
+pub fn is_displayable(file: &[u8]) -> bool {
+    describe(Cursor::new(file)).is_some_and(|(media_type, size)| {
+        let size = if media_type == "image/gif" { gif_canvas(file, size) } else { Some(size) };
+        size.is_some_and(is_within_bounds)
+    })
+}
+
+pub(crate) fn is_within_bounds((width, height): (u32, u32)) -> bool {
+    (1..=MAX_PIXELS).contains(&(u64::from(width) * u64::from(height)))
+}
+
+/// Returns the stated size of a GIF, enlarged for its first frame as browsers do.
+fn gif_canvas(file: &[u8], (width, height): (u32, u32)) -> Option<(u32, u32)> {
+    let flags = *file.get(10)?;
+    let palette_bytes = if flags & 0x80 == 0 { 0 } else { 6_usize << (flags & 7) };
+    let mut rest = file.get(13 + palette_bytes..)?;
+    while let [b'!', _label, blocks @ ..] = rest {
+        rest = blocks;
+        while let length @ 1.. = *rest.split_off_first()? {
+            rest = rest.get(usize::from(length)..)?;
+        }
+    }
+    let frame = rest.strip_prefix(b",")?.get(..8)?;
+    let field = |at: usize| u32::from(u16::from_le_bytes([frame[at], frame[at + 1]]));
+    Some((width.max(field(0) + field(4)), height.max(field(2) + field(6))))
 }
 
 fn reader<R: BufRead + Seek>(file: R) -> Option<ImageReader<R>> {
@@ -90,6 +123,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_small_file_with_a_huge_canvas_or_frame_is_not_displayable() {
+        let gif = |canvas: [u8; 4], frame: [u8; 4]| {
+            let (palette, pixels) = (b"\x80\0\0aaabbb,\0\0\0\0", b"\0\x02\x02D\x01\0;");
+            is_displayable(&[b"GIF89a".as_slice(), &canvas, palette, &frame, pixels].concat())
+        };
+        let (small, huge) = ([1, 0, 1, 0], [0, 40, 0, 40]);
+        assert!(gif(small, small) && !gif(huge, small) && !gif(small, huge));
+        assert!(!is_displayable(b"<svg/>"));
+    }
+
+    #[test]
     fn pictures_of_each_format_are_drawn_and_other_files_are_not() {
         let halves = RgbImage::from_fn(144, 8, |x, _| [if x < 72 { 0 } else { 255 }; 3].into());
         for format in [ImageFormat::Png, ImageFormat::Jpeg, ImageFormat::Gif, ImageFormat::WebP] {
@@ -97,6 +141,7 @@ mod tests {
             halves.write_to(&mut file, format).unwrap();
             let bytes = file.into_inner();
             assert_eq!(describe(Cursor::new(&bytes)), Some((format.to_mime_type(), (144, 8))));
+            assert!(is_displayable(&bytes) && !is_displayable(&bytes[..12]));
             let line = " ".repeat(36) + &"█".repeat(36);
             assert_eq!(
                 Thumbnail::of(bytes.as_slice()).unwrap().draw(false),
