@@ -1,5 +1,7 @@
 //! Text of a message in runs, each of one style.
 
+mod link;
+
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -7,6 +9,7 @@ use peer_messaging::search::fold;
 use unicode_segmentation::UnicodeSegmentation;
 
 use crate::response::row::MessageRow;
+pub use crate::view::rich_text::link::target;
 
 /// Maximum number of links, and of hits, that are marked in a message.
 const MAX_MARKS: usize = 64;
@@ -21,7 +24,7 @@ pub struct Run<'a> {
 
 /// Splits a message. `query` is that of a search, or empty.
 pub fn runs<'a>(row: &'a MessageRow, query: &str) -> Vec<Run<'a>> {
-    let (text, links) = (&*row.text, links(&row.text));
+    let (text, links) = (&*row.text, Vec::from_iter(link::find(&row.text).take(MAX_MARKS)));
     let mut marks: Vec<_> = row.spans.iter().map(|it| (it.start..it.end, &*it.style)).collect();
     marks.extend(hits(text, query).into_iter().map(|it| (it, "hit")));
     marks.extend(links.iter().map(|it| (it.clone(), "link")));
@@ -50,24 +53,6 @@ fn hits(text: &str, query: &str) -> Vec<Range<usize>> {
         parts.any(|part| wanted.iter().any(|it| part.starts_with(it)))
     });
     found.map(|(at, word)| at..at + word.len()).take(MAX_MARKS).collect()
-}
-
-/// Finds addresses on the web whose host is what it appears to be: plain ASCII, without a user.
-fn links(text: &str) -> Vec<Range<usize>> {
-    let link = |word: &str| {
-        let mut word =
-            word.trim_start_matches('(').trim_end_matches(['.', ',', ';', ':', '!', '?']);
-        if !word.contains('(') {
-            word = word.trim_end_matches(')');
-        }
-        let rest = word.strip_prefix("https://").or(word.strip_prefix("http://"))?;
-        let host = rest.split(['/', '?', '#']).next().filter(|it| !it.is_empty())?;
-        let is_plain = host.bytes().all(|it| it.is_ascii_alphanumeric() || b".-:[]".contains(&it))
-            && rest.chars().all(|it| it.is_ascii_graphic() || it.is_alphanumeric());
-        let at = word.as_ptr().addr() - text.as_ptr().addr();
-        is_plain.then_some(at..at + word.len())
-    };
-    text.split_whitespace().filter_map(link).take(MAX_MARKS).collect()
 }
 
 #[cfg(test)]
