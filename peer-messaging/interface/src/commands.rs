@@ -40,6 +40,7 @@ requests!(
         Search(history::Search),
         Conversations(conversations::Conversations),
         Conversation(conversations::Conversation),
+        DeleteConversation(conversations::DeleteConversation),
         Timer(conversations::Timer),
         Edit(messages::Edit),
         React(messages::React),

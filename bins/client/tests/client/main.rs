@@ -7,6 +7,7 @@ mod diagnostics;
 mod distance;
 mod earlier_release;
 mod embedding;
+mod everyday;
 mod faults;
 mod harness;
 mod interface;

@@ -96,7 +96,7 @@ impl Terminal {
         self.until(&format!("{ERASE}{line}\r"));
     }
 
-    fn types(&mut self, bytes: impl AsRef<[u8]>) {
+    pub(crate) fn types(&mut self, bytes: impl AsRef<[u8]>) {
         self.keys.write_all(bytes.as_ref()).unwrap();
     }
 

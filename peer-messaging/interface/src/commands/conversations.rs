@@ -10,6 +10,7 @@ use telegraph_sdk::error::ClientError;
 use crate::commands::entry::{Queue, entries};
 use crate::output::conversation::summary;
 use crate::output::list;
+use crate::response::command_error::refusal;
 use crate::response::reach;
 use crate::response::row::ConversationRow;
 use crate::text::language::{Phrase, phrase, t};
@@ -29,7 +30,9 @@ entries!(
             let is_begun = it.standing == ContactStanding::Stranger && it.draft.is_some();
             (it.standing == ContactStanding::Known || is_begun) && it.is_archived == archived
         };
-        Ok(ConversationList { conversations: rows(client, is_listed).await? }.into())
+        let mut conversations = rows(client, is_listed).await?;
+        conversations.retain(|it| !it.deleted);
+        Ok(ConversationList { conversations }.into())
     }
 
     fn ConversationList(conversations: Vec<ConversationRow>) -> String {
@@ -68,6 +71,28 @@ entries!(
         let messenger = client.messenger().await?;
         let row = ConversationRow::of(&messenger, &messenger.set_preferences(&whom, new).await?);
         Ok(ConversationList { conversations: vec![row] }.into())
+    }
+
+    /// Deletes a conversation on this device: messages, files and draft. The contact stays.
+    #[derive(Args)]
+    #[user(whom)]
+    #[traits(starts_delivery = *yes, is_long = *yes, queue = Queue::User)]
+    async fn DeleteConversation(
+        client: &Client,
+        /// Username, or at least the first eight digits of the account's id.
+        whom: String,
+        /// Confirms the deletion, which cannot be undone.
+        #[arg(long)]
+        #[serde(default)]
+        yes: bool,
+    ) -> OneOf<Phrase> {
+        let messenger = client.messenger().await?;
+        let who = messenger.conversation(&whom).await?.with;
+        if !yes {
+            return Err(refusal(phrase!("error-confirm-conversation", who)));
+        }
+        messenger.delete_conversation(&whom).await?;
+        Ok(phrase!("conversation-deleted", who).into())
     }
 
     /// Makes the following messages of a conversation disappear, on both sides.
@@ -123,7 +148,7 @@ pub(super) async fn rows(
     is_listed: impl Fn(&conversation::Conversation) -> bool,
 ) -> Result<Vec<ConversationRow>, ClientError> {
     let messenger = client.messenger().await?;
-    let all = messenger.conversations().await?;
+    let all = messenger.contacts().await?;
     let row = |it: &conversation::Conversation| ConversationRow {
         path: reach::path(&messenger, &it.with).map(Into::into),
         ..ConversationRow::of(&messenger, it)

@@ -1,5 +1,7 @@
 //! Commands that send a message, or change one.
 
+mod reaction;
+
 use std::io::{self, BufRead, BufReader, Seek};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -137,7 +139,9 @@ entries!(
         client: &Client,
         /// Number or id of the message.
         message: MessageRef,
-        /// Reaction. Without one, your former reaction is removed.
+        /// One emoji, or a short code such as :+1:. Without it, your former reaction is removed.
+        /// In JSON: any short text, which is sent as it is.
+        #[arg(value_parser = reaction::argument)]
         emoji: Option<String>,
     ) -> OneOf<Phrase> {
         let number = find(client, &message).await?.number;

@@ -27,7 +27,7 @@ pub async fn announce_new_key(client: &Client) -> Result<(), ClientError> {
     }
     client.go_online(raft_core_net::everywhere(0), None).await?;
     let messenger = client.messenger().await?;
-    let mut left = messenger.conversations().await.unwrap_or_default();
+    let mut left = messenger.contacts().await.unwrap_or_default();
     left.retain(|it| it.standing == ContactStanding::Known && !it.is_self);
     let deadline = Instant::now() + client.managers().distance().extend(CALLING_TIME);
     while !left.is_empty() && Instant::now() < deadline {

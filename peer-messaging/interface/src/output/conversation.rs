@@ -49,13 +49,12 @@ fn marks(row: &ConversationRow) -> Vec<String> {
         row.muted.then(|| t!("mark-muted")),
         row.archived.then(|| t!("mark-archived")),
         (row.timer_seconds > 0).then(|| timer(row.timer_seconds).to_string()),
-        row.display_name.as_ref().map(|name| t!("mark-display-name", name = quoted(name))),
     ];
     marks.into_iter().flatten().collect()
 }
 
 fn who(row: &ConversationRow) -> String {
-    name(row.username.as_deref().unwrap_or(short_id(row)), row.nickname.as_deref())
+    name(&row.label(), row.nickname.as_deref())
 }
 
 fn short_id(row: &ConversationRow) -> &str {

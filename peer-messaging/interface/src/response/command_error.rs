@@ -46,8 +46,19 @@ impl CommandError {
     }
 }
 
+/// Returns a mistake of usage that only commands know. [`ClientError`] is exhaustive, so it travels
+/// as a source, and is unwrapped by the conversion into a [`CommandError`].
+pub(crate) fn refusal(phrase: Phrase) -> ClientError {
+    ClientError::Output(io::Error::other(CommandError::usage(phrase)))
+}
+
 impl From<&ClientError> for CommandError {
     fn from(error: &ClientError) -> Self {
+        if let ClientError::Output(source) = error
+            && let Some(refusal) = source.get_ref().and_then(|it| it.downcast_ref::<Self>())
+        {
+            return refusal.clone();
+        }
         Self { exit_code: error.exit_code(), message: chain(error), phrase: codes::client(error) }
     }
 }

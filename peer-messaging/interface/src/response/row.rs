@@ -8,10 +8,12 @@ use peer_messaging::message::{HoldReason, IMPORTED_UNSENT};
 use peer_messaging::{Correspondent, DeliveryStage, Direction, Message, Messenger};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use telegraph_proto::text::defuse;
 
 use crate::response::reach;
 pub(crate) use crate::response::row::account::{DeviceRow, PeerRow, SessionRow};
 pub use crate::response::row::content::{ContentRow, SpanRow, TransferRow};
+use crate::text::escape::quoted;
 use crate::text::language::{Phrase, phrase};
 
 /// One message of the history.
@@ -137,6 +139,9 @@ pub struct ConversationRow {
     pub muted: bool,
     pub archived: bool,
     pub pinned: bool,
+    /// True from `delete-conversation` until the next message, or until it is opened.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deleted: bool,
     /// Lifetime of new messages; 0 for ever.
     pub timer_seconds: u32,
     /// In lists, the last connection since the program's start: `direct` or `relayed`.
@@ -250,6 +255,8 @@ impl ConversationRow {
             muted: it.is_muted,
             archived: it.is_archived,
             pinned: it.is_pinned,
+            deleted: it.last_message.is_none()
+                && messenger.is_conversation_deleted(&it.with.account_id),
             timer_seconds: it.timer_seconds,
             path: None,
         }
@@ -258,6 +265,17 @@ impl ConversationRow {
     /// Returns the name by which requests refer to the conversation.
     pub fn whom(&self) -> &str {
         self.username.as_deref().unwrap_or(&self.account_id)
+    }
+
+    /// Returns the username and then the display name, on one line: `dave "Dave Müller"`. The
+    /// quotation marks keep a chosen name from passing for a username or a mark.
+    pub fn label(&self) -> String {
+        let who = self.username.as_deref().or(self.account_id.get(..8)).unwrap_or_default();
+        let chosen = defuse(self.display_name.as_deref().unwrap_or_default(), |_| " ".into());
+        match Vec::from_iter(chosen.split_whitespace()).join(" ") {
+            name if name.is_empty() || name == who => who.to_owned(),
+            name => format!("{who} {}", quoted(&name)),
+        }
     }
 
     pub fn is_accepted(&self) -> bool {
@@ -318,5 +336,23 @@ impl Progress {
             }
         };
         Self { reason: Some(cause.english()), cause: Some(cause), ..self }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_display_name_follows_the_username_and_cannot_leave_its_place() {
+        for (name, label) in [
+            ("Dave Müller", r#"dave "Dave Müller""#),
+            ("\u{202e}a\n\u{2067}  b\" ✓", r#"dave "a b\" ✓""#),
+            (" \u{200b}", "dave"),
+        ] {
+            let (username, display_name) = (Some("dave".into()), Some(name.into()));
+            let row = ConversationRow { username, display_name, ..ConversationRow::default() };
+            assert_eq!(row.label(), label);
+        }
     }
 }

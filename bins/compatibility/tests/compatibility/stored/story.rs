@@ -84,6 +84,7 @@ pub(super) const CONVERSATION: Script = [
     alice conversation bob --nickname Bobby --draft 'and then' --pin on --mute on
     alice verify bob --confirm
     alice retention --messages 52w --files 30d
+    carol delete-conversation bob --yes
     bob block carol"#,
 ];
 
@@ -117,6 +118,8 @@ pub(super) const PROFILE_QUESTIONS: Script = [
     bob status
     bob conversations --archived
     bob block
+    carol conversations
+    carol contacts
     bob files save #fetched ~/received
     SHA256 received",
 ];
