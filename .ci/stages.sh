@@ -161,6 +161,8 @@ stage_packages() {
   need ip iproute2
   need dpkg-shlibdeps dpkg-dev
   need systemd-analyze systemd
+  need desktop-file-validate desktop-file-utils
+  need gio libglib2.0-bin
   PATH=$PATH:$tools/cargo-deb/bin
   command -v cargo-deb >/dev/null || env -u RUSTC_WORKSPACE_WRAPPER cargo install --quiet --locked --debug \
     --root "$tools/cargo-deb" cargo-deb@3.8.0

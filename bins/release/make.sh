@@ -27,6 +27,10 @@ notices() {
       find "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*/"$crate-${number#v}" -type f -regextype egrep \
         -iregex '.*/(licen[cs]e|copying|notice)[^/]*' ! -name '*.rs' -print0 | LC_ALL=C sort -z | xargs -0r cat
     done
+  if [[ $1 == telegraph ]]; then
+    printf '\n==== Names of emoji, from Unicode CLDR\n\n'
+    cat peer-messaging/page/emoji/LICENSE.txt
+  fi
 }
 
 # Lays a program out in a directory, as it would lie below /usr/local.
@@ -54,14 +58,26 @@ $name.service lib/systemd/system/$name.service
 $name.sysusers lib/sysusers.d/$name.conf
 ${name#telegraph-}.toml share/$name/${name#telegraph-}.toml
 FILES
+  if [[ -f deploy/desktop/$name.desktop ]]; then
+    install -D -m 644 -t "$tree/share/applications" "deploy/desktop/$name.desktop"
+    install -D -m 644 bins/web/assets/icon.svg "$tree/share/icons/hicolor/scalable/apps/$name.svg"
+    # Unlike lib, this is also searched below ~/.local.
+    install -D -m 644 -t "$tree/share/systemd/user" "deploy/desktop/$name.service"
+    install -m 644 -t "$tree/share/doc/$name" docs/staying-online.md
+  fi
 }
 
 # Turns that directory into a .deb. The manifest is written here so that both have the same files.
 make_deb() {
   local name=$1 tree=$2 crate=${programs[$1]} unit=$2/lib/systemd/system/$1.service
-  local depends=\$auto service='' assets
+  local depends=\$auto service='' desktop='' assets
   mv "$tree"/share/zsh/{site-functions,vendor-completions}
   [[ ! -d $tree/lib/sysusers.d ]] || depends+=', systemd | systemd-standalone-sysusers'
+  if [[ -d $tree/share/applications ]]; then
+    mkdir "$tree/lib"
+    mv "$tree"/{share,lib}/systemd
+    desktop='recommends = "xdg-utils"'
+  fi
   if [[ -f $unit ]]; then
     mkdir "$tree/debian"
     sed 's|/usr/local/bin/|/usr/bin/|' "$unit" >"$tree/debian/$name.service"
@@ -87,6 +103,7 @@ extended-description = "Part of Telegraph, a peer-to-peer messenger with a repli
 section = "net"
 depends = "$depends"
 assets = [$assets]
+$desktop
 $service
 TOML
   CARGO_TARGET_DIR=$scratch/target cargo deb --manifest-path "$tree/Cargo.toml" --no-build --no-strip \

@@ -55,6 +55,31 @@ check_files() {
     done
     [[ ! -f deploy/systemd/$name.service ]] || systemd-analyze verify --man=no "$name.service"
   done
+  zgrep -c 'Unicode CLDR' "$prefix/share/doc/telegraph/THIRD-PARTY.gz" >/dev/null
+}
+
+# The entry must open a page without printing its link: first its own, then the one that runs.
+check_desktop() {
+  local prefix=$1 entry=$1/share/applications/telegraph.desktop home remarks
+  home=$(mktemp -d -p "$scratch")
+  remarks=$(desktop-file-validate "$entry" &&
+    XDG_RUNTIME_DIR=$home systemd-analyze --user verify --man=no telegraph.service 2>&1) || fail "$remarks"
+  [[ $remarks != *telegraph* ]] || fail "$remarks"
+  grep -qx StandardOutput=null "$prefix"/*/systemd/user/telegraph.service
+  grep -q '<svg' "$prefix/share/icons/hicolor/scalable/apps/$(sed -n 's/^Icon=//p' "$entry").svg"
+  install /dev/stdin "$home/browser" <<'BROWSER'
+#!/bin/sh
+grep -o 'http://127.0.0.1:[0-9]*' "$1" >>~/opened
+BROWSER
+  touch "$home/opened"
+  HOME=$home BROWSER=$home/browser PATH=$prefix/bin:$PATH "${isolated[@]}" bash -ec "ip link set lo up
+    for times in 1 2; do
+      gio launch $entry >>~/log 2>&1
+      until [[ \$(wc -l <~/opened) == \$times ]]; do ((SECONDS < 60)); sleep 0.2; done
+    done" || fail "the desktop entry has opened no page: $(<"$home/log")"
+  [[ $(uniq "$home/opened" | wc -l) == 1 ]] || fail "the desktop entry has served a second page"
+  [[ -s $home/log && $(<"$home/log") != *http://* ]] || fail "the desktop's log is empty, or has a link"
+  echo "the desktop entry in $prefix opens the page"
 }
 
 # Runs the unit's command as its user, with the packaged settings, for a cluster of one.
@@ -88,7 +113,8 @@ done
 # Small systems tell dpkg to leave manuals out.
 dpkg --install --no-triggers --path-include '*' "$release"/*.deb >/dev/null
 check_files /usr
-[[ -z $(find /etc/systemd/system -type l -name 'telegraph*') ]] || fail "a service is enabled before it has settings"
+check_desktop /usr
+[[ -z $(find /etc/systemd -type l -name 'telegraph*') ]] || fail "a service is enabled before it has settings"
 chat /usr/bin
 serve_as_the_unit_does
 dpkg --install --no-triggers "$release"/*.deb >/dev/null
@@ -99,4 +125,5 @@ for archive in "$release"/*.tar.gz; do
   tar -xf "$archive" --strip-components 1 --no-overwrite-dir -C /usr/local
 done
 check_files /usr/local
+check_desktop /usr/local
 chat /usr/local/bin
