@@ -8,10 +8,10 @@ cd "$(dirname "$0")/../../.."
 # Without optimisation, the build of the workspace's tests is shared.
 build=(--locked --workspace)
 if [[ ${1:-} == --release ]]; then
-  build=(--locked --release --package=telegraph-{demo,manager,client})
+  build=(--locked --release --package=telegraph-{demo,manager,client,relay-program})
   shift
 fi
 (($#)) || set -- --skip soak
 # A test of one package does not rebuild the programs of others.
-cargo build "${build[@]}" --bin telegraph --bin telegraph-manager --test programs
+cargo build "${build[@]}" --bin=telegraph{,-manager,-relay} --test programs
 cargo test "${build[@]}" --test programs -- --ignored --nocapture --skip={faces,power_loss,reach}:: "$@"

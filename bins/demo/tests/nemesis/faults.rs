@@ -11,6 +11,7 @@ use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, prlimit};
 
 use super::firewall::{self, Rule};
+use super::relay;
 use super::site::{CLIENTS, MANAGERS, SNAPSHOT_AFTER, Site};
 use super::supervisor::{FAILED, RETIRED};
 use crate::network::{address, run};
@@ -45,6 +46,12 @@ pub(crate) const PASSING: &[Fault] = &[
     ("constrained-election", constrained_election),
     ("chained-from-the-leader", chained_from_the_leader),
     ("clients-apart", part_clients),
+];
+
+/// Faults of the way to the relay, for a site that has one.
+pub(crate) const OF_THE_RELAY: &[Fault] = &[
+    ("relay-resets-calls", |site| cut_relay(site, Rule::ResetCalls)),
+    ("deaf-relay", |site| cut_relay(site, Rule::Drop)),
 ];
 
 /// Faults of a manager's machine, by which it may end.
@@ -163,6 +170,7 @@ fn quorum_loss(site: &mut Site) -> Duration {
     let hosts = site.leader_first();
     set_by_rank(hosts, Rule::Drop, |from, to| from.max(to) > 2);
     site.await_majority();
+    firewall::assert_effect(&MANAGERS);
     set_by_rank(hosts, Rule::Drop, |from, to| from != 1 && to != 1);
     let wait = serve(site);
     firewall::heal(&MANAGERS);
@@ -192,11 +200,23 @@ fn chained_from_the_leader(site: &mut Site) -> Duration {
 /// The clients reach only the managers. The result is the time until both deliver again.
 fn part_clients(site: &mut Site) -> Duration {
     firewall::set(&CLIENTS, Rule::Drop, |_, _| true);
-    let deliverers = site.count_deliverers();
-    site.linger(1000, 3000);
-    assert_eq!(deliverers(site), 0, "a message has taken another way than the direct one");
+    assert_silence(site, &CLIENTS);
     firewall::heal(&CLIENTS);
     site.await_messages()
+}
+
+fn cut_relay(site: &mut Site, rule: Rule) -> Duration {
+    let hosts = [&relay::CLIENTS[..], &[relay::HOST]].concat();
+    firewall::set(&hosts, rule, |_, to| to == relay::HOST);
+    assert_silence(site, &relay::CLIENTS);
+    firewall::heal(&hosts);
+    site.await_messages()
+}
+
+fn assert_silence(site: &mut Site, clients: &[u8]) {
+    let deliverers = site.count_deliverers(clients);
+    site.linger(1000, 3000);
+    assert_eq!(deliverers(site), 0, "a message has taken another way than the one that is cut");
 }
 
 /// Only a manager whose log is behind reaches a majority, and the leader reaches none. Raft cannot
@@ -205,6 +225,7 @@ fn constrained_election(site: &mut Site) -> Duration {
     let hosts = site.leader_first();
     set_by_rank(hosts, Rule::Drop, |from, to| from == 1 || to == 1);
     site.await_majority();
+    firewall::assert_effect(&MANAGERS);
     // Rules change host by host, and no majority may be left among the others meanwhile.
     set_by_rank(hosts, Rule::Drop, |_, _| true);
     set_by_rank(hosts, Rule::Drop, |from, to| from.min(to) != 1);

@@ -1,5 +1,6 @@
 //! The system under test with its load, and the checks at the end.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,6 +17,7 @@ use tokio::task::JoinSet;
 
 use super::chat::{self, Interface, Sender};
 use super::registers::Registers;
+use super::relay;
 use super::rest::{Rest, send};
 use super::supervisor::{RECOVERY, Supervisor};
 use super::volume::Volume;
@@ -25,9 +27,16 @@ use crate::network::{address, run};
 /// Hosts of the managers, which have the same numbers.
 pub(crate) const MANAGERS: [u8; 5] = [1, 2, 3, 4, 5];
 
-/// Hosts of the clients, and their users.
+/// Hosts of the two clients that reach each other only directly.
 pub(crate) const CLIENTS: [u8; 2] = [6, 7];
-const USERS: [&str; 2] = ["alice", "bob"];
+
+/// Hosts of all clients, each with its user and that user's contact.
+const USERS: [(u8, &str, &str); 4] = [
+    (CLIENTS[0], "alice", "bob"),
+    (CLIENTS[1], "bob", "alice"),
+    (relay::CLIENTS[0], "carol", "dave"),
+    (relay::CLIENTS[1], "dave", "carol"),
+];
 
 /// Entries between snapshots: few, so that faults hit snapshots and managers that were away need
 /// one.
@@ -42,19 +51,32 @@ pub(crate) struct Pace {
     pause: Duration,
     /// Whether accounts are registered, by which the managers' state grows.
     registers_accounts: bool,
+    /// Whether the relay and its clients run.
+    has_relay: bool,
 }
 
 impl Pace {
-    pub(crate) const GENTLE: Pace =
-        Pace { callers: 1, pause: Duration::from_millis(100), registers_accounts: false };
+    pub(crate) const GENTLE: Pace = Pace {
+        callers: 1,
+        pause: Duration::from_millis(100),
+        registers_accounts: false,
+        has_relay: false,
+    };
+
+    pub(crate) const RELAYED: Pace = Pace { has_relay: true, ..Pace::GENTLE };
 
     /// Enough to fill and purge a file of the log about once an hour on a busy machine.
-    pub(crate) const STEADY: Pace = Pace { pause: Duration::from_millis(30), ..Pace::GENTLE };
+    pub(crate) const STEADY: Pace = Pace { pause: Duration::from_millis(30), ..Pace::RELAYED };
 
     /// As much as two processors carry.
     pub(crate) const FULL: Pace = match cfg!(debug_assertions) {
         true => Pace { registers_accounts: true, ..Pace::GENTLE },
-        false => Pace { callers: 4, pause: Duration::from_millis(15), registers_accounts: true },
+        false => Pace {
+            callers: 4,
+            pause: Duration::from_millis(15),
+            registers_accounts: true,
+            has_relay: false,
+        },
     };
 }
 
@@ -68,7 +90,8 @@ pub(crate) struct Site {
     rests: [Rest; 5],
     callers: JoinSet<()>,
     runtime: Runtime,
-    senders: Vec<Sender>,
+    /// By host.
+    senders: BTreeMap<u8, Sender>,
     stop: Arc<AtomicBool>,
     cluster: String,
 }
@@ -80,7 +103,10 @@ impl Site {
         run("mount -t tmpfs tmpfs /dev/shm");
         let volumes = MANAGERS.map(|host| Volume::mount(managers.volume(host).into()));
         for host in MANAGERS {
-            supervisor.add(host, manager(&managers, host), managers.data(host).into());
+            supervisor.add(host, manager(&managers, host, pace), managers.data(host).into());
+        }
+        if pace.has_relay {
+            supervisor.add(relay::HOST, relay::process(&managers), PathBuf::new());
         }
         let cluster = managers.cluster_at(&MANAGERS.map(|host| (host, host)));
         let rests = MANAGERS.map(|host| Rest::new(managers.path("certs/ca.pem").as_ref(), host));
@@ -107,22 +133,28 @@ impl Site {
     }
 
     fn start_clients(&mut self, pace: Pace) {
-        USERS.iter().for_each(|user| self.managers.client(user).run(&["register", user]));
-        for (host, user) in CLIENTS.into_iter().zip(USERS) {
+        let users = if pace.has_relay { &USERS[..] } else { &USERS[..CLIENTS.len()] };
+        for &(host, user, _) in users {
+            self.managers.client(user).run(&["register", user]);
             let mut line = vec![built("telegraph").display().to_string()];
             line.extend(self.managers.client(user).0);
             // The port is another after each start, so the other client needs the managers.
             line.extend(["run".into(), format!("--listen={}:0", address(host))]);
+            line.push(match CLIENTS.contains(&host) {
+                true => "--relay=off".into(),
+                // A closed port.
+                false => format!("--advertise={}:9", address(host)),
+            });
             let process = at_host(host, line, self.managers.path(&format!("{user}.log")).into());
             self.supervisor.add(host, process, self.profile(user));
         }
-        let pairs = [(USERS[0], USERS[1]), (USERS[1], USERS[0])];
-        for (user, other) in pairs {
+        for (_, user, other) in users {
             Interface::new(&self.profile(user)).ask(&json!({"command": "accept", "whom": other}));
         }
-        let start =
-            |(user, other)| Sender::start(self.profile(user), other, pace.pause, self.stop.clone());
-        self.senders = pairs.map(start).into();
+        for &(host, user, other) in users {
+            let sender = Sender::start(self.profile(user), other, pace.pause, self.stop.clone());
+            self.senders.insert(host, sender);
+        }
     }
 
     fn start_callers(&mut self, pace: Pace) {
@@ -154,7 +186,10 @@ impl Site {
         loop {
             self.supervisor.look();
             assert!(self.callers.try_join_next().is_none(), "a caller has failed");
-            assert!(self.senders.iter().all(|it| !it.thread.is_finished()), "a sender has failed");
+            assert!(
+                self.senders.values().all(|it| !it.thread.is_finished()),
+                "a sender has failed"
+            );
             if holds(self) {
                 return begun.elapsed();
             }
@@ -177,23 +212,23 @@ impl Site {
         })
     }
 
-    /// Returns a function that counts the clients that have delivered a message that is written
-    /// from now on.
-    pub(crate) fn count_deliverers(&self) -> impl Fn(&Site) -> usize + use<> {
+    /// Returns a function that counts those of the clients that have delivered a message that is
+    /// written from now on.
+    pub(crate) fn count_deliverers(&self, clients: &[u8]) -> impl Fn(&Site) -> usize + use<> {
         // The next message may already be on its way.
-        let later: Vec<u64> = self.senders.iter().map(|it| it.accepted() + 1).collect();
-        move |site| {
-            site.senders.iter().zip(&later).filter(|(it, at)| it.has_delivered(**at)).count()
-        }
+        let later: Vec<_> =
+            clients.iter().map(|it| (*it, self.senders[it].accepted() + 1)).collect();
+        move |site| later.iter().filter(|(host, at)| site.senders[host].has_delivered(*at)).count()
     }
 
     /// Waits until each client has delivered a message that is written from now on.
     pub(crate) fn await_messages(&mut self) -> Duration {
-        let deliverers = self.count_deliverers();
-        self.wait("messages in both directions", |site| deliverers(site) == CLIENTS.len())
+        let clients: Vec<u8> = self.senders.keys().copied().collect();
+        let deliverers = self.count_deliverers(&clients);
+        self.wait("messages in both directions", |site| deliverers(site) == clients.len())
     }
 
-    /// Waits until all managers acknowledge writes, and both clients deliver.
+    /// Waits until all managers acknowledge writes, and all clients deliver.
     pub(crate) fn await_recovery(&mut self) {
         let now = self.registers.history.now();
         self.wait("writes at all", |site| site.registers.history.writers_since(now) == MANAGERS);
@@ -248,21 +283,21 @@ impl Site {
     pub(crate) fn finish(&mut self) {
         self.stop_callers();
         self.stop.store(true, Ordering::Relaxed);
-        let senders = mem::take(&mut self.senders).into_iter();
+        let senders = mem::take(&mut self.senders).into_values();
         let sent: Vec<u64> = senders.map(|it| it.thread.join().unwrap()).collect();
         self.await_voters();
         let (accounts, operations) = (self.read_all(), self.registers.history.check().unwrap());
-        for (from, to) in [(0, 1), (1, 0)] {
+        for ((_, from, to), count) in USERS.into_iter().zip(&sent) {
             let [mut sender, mut recipient] =
-                [from, to].map(|it| Interface::new(&self.profile(USERS[it])));
+                [from, to].map(|it| Interface::new(&self.profile(it)));
             self.wait("all messages are read", |_| {
                 sender.history("out").iter().all(|it| it.1 == "read")
             });
-            chat::check(&sender.history("out"), sent[from], USERS[from]);
-            chat::check(&recipient.history("in"), sent[from], USERS[to]);
+            chat::check(&sender.history("out"), *count, from);
+            chat::check(&recipient.history("in"), *count, to);
         }
-        let logs = MANAGERS.iter().map(|host| self.managers.log(*host));
-        for log in logs.chain(USERS.map(|user| self.managers.path(&format!("{user}.log")).into())) {
+        let files = fs::read_dir(self.managers.path("")).unwrap().map(|it| it.unwrap().path());
+        for log in files.filter(|file| file.extension().is_some_and(|it| it == "log")) {
             let text = fs::read_to_string(&log).unwrap();
             for alarm in ["panicked", "this replica differs"] {
                 if let Some(at) = text.lines().position(|line| line.contains(alarm)) {
@@ -274,7 +309,7 @@ impl Site {
         }
         println!(
             "checked {operations} operations, {} messages, {accounts} accounts",
-            sent[0] + sent[1]
+            sent.iter().sum::<u64>()
         );
     }
 
@@ -293,7 +328,7 @@ impl Drop for Site {
     }
 }
 
-fn manager(managers: &Managers, host: u8) -> Process {
+fn manager(managers: &Managers, host: u8, pace: Pace) -> Process {
     let clock = clock(managers, host);
     set_clock(&clock, 0);
     let library = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", env::consts::ARCH);
@@ -311,6 +346,7 @@ fn manager(managers: &Managers, host: u8) -> Process {
         format!("--snapshot-after={SNAPSHOT_AFTER}"),
     ];
     line.extend(managers.settings(host, host));
+    line.extend(pace.has_relay.then(|| format!("--relay={}", address(relay::HOST))));
     at_host(host, line, managers.log(host))
 }
 

@@ -1,11 +1,12 @@
 //! Hours of load without a restart. Pauses, clock steps and partitions recur, so that connections,
-//! elections and snapshots are made and ended all the time.
+//! circuits, elections and snapshots are made and ended all the time.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::time::{Duration, Instant};
 
-use super::faults::PASSING;
+use super::faults::{OF_THE_RELAY, PASSING};
+use super::relay;
 use super::site::{CLIENTS, MANAGERS, Site};
 
 /// Resources with their units, and the growth that is noise beyond a tenth.
@@ -16,15 +17,19 @@ pub(crate) fn run(mut site: Site, duration: Duration) {
     let begun = Instant::now();
     // Highest use in each quarter of the time, by resource and host.
     let mut peaks: BTreeMap<(usize, u8), [u64; 4]> = BTreeMap::new();
-    for (cycle, fault) in (1..).zip(PASSING.iter().cycle()) {
+    for (cycle, fault) in (1..).zip(OF_THE_RELAY.iter().chain(PASSING).cycle()) {
         let quarter = (4 * begun.elapsed().as_secs() / duration.as_secs()) as usize;
         if quarter > 3 {
             break;
         }
         println!("cycle {cycle}: {}", fault.0);
+        let [_, before] = relay::carried();
         site.endure(*fault);
         site.linger(9000, 11_000);
-        for host in MANAGERS.into_iter().chain(CLIENTS) {
+        let [circuits, bytes] = relay::carried();
+        println!("the relay has carried {bytes} bytes in {circuits} circuits");
+        assert!(bytes > before, "messages have passed the relay by");
+        for host in MANAGERS.into_iter().chain(CLIENTS).chain(relay::CLIENTS).chain([relay::HOST]) {
             let uses = measure(&site, host);
             println!("{} s, host {host}: {uses:?}", begun.elapsed().as_secs());
             for (resource, used) in uses.into_iter().enumerate() {
@@ -56,5 +61,6 @@ fn measure(site: &Site, host: u8) -> Vec<u64> {
     };
     let descriptors = fs::read_dir(format!("{process}/fd")).unwrap().count() as u64;
     let disk = site.volumes.get(usize::from(host) - 1).map(|it| it.used_bytes() >> 20);
-    [field("RssAnon:") >> 10, descriptors, field("Threads:")].into_iter().chain(disk).collect()
+    let memory = field("RssAnon:").div_ceil(1024);
+    [memory, descriptors, field("Threads:")].into_iter().chain(disk).collect()
 }

@@ -3,7 +3,8 @@
 //! Each program has a network namespace, each manager an ext4 file system and a clock of its own
 //! (`site.rs`). A supervisor starts what has ended (`supervisor.rs`). Callers use accounts as
 //! registers (`registers.rs`), and their history must be linearizable (`history.rs`). The clients
-//! write to each other all the while (`chat.rs`). `faults.rs` lists the faults.
+//! write to each other all the while (`chat.rs`). `faults.rs` lists the faults. The soak adds a
+//! relay with two more clients (`relay.rs`).
 //!
 //! `nemesis.sh` builds the programs and runs these tests, as root.
 //!
@@ -19,6 +20,7 @@ mod faults;
 mod firewall;
 mod history;
 mod registers;
+mod relay;
 mod rest;
 mod site;
 mod soak;
@@ -30,8 +32,9 @@ use std::env;
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::{Duration, Instant};
 
-use faults::{Fault, HARMFUL, KILLS, PASSING};
-use site::{MANAGERS, Pace, Site};
+use faults::{Fault, HARMFUL, KILLS, OF_THE_RELAY, PASSING};
+use firewall::Rule;
+use site::{CLIENTS, MANAGERS, Pace, Site};
 
 use crate::network::isolated;
 
@@ -91,6 +94,35 @@ fn a_soak_leaves_memory_descriptors_and_disks_flat() {
     if isolated("nemesis::a_soak_leaves_memory_descriptors_and_disks_flat") {
         let minutes = setting("NEMESIS_SOAK_MINUTES").unwrap_or(120);
         soak::run(Site::new(seed(), Pace::STEADY), Duration::from_secs(minutes * 60));
+    }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn relayed_messages_wait_for_the_relay_and_none_is_lost() {
+    if isolated("nemesis::relayed_messages_wait_for_the_relay_and_none_is_lost") {
+        let mut site = Site::new(seed(), Pace::RELAYED);
+        let [circuits, _] = relay::carried();
+        for fault in OF_THE_RELAY {
+            println!("{}: delivered again after {:.1?}", fault.0, site.endure(*fault));
+        }
+        assert!(relay::carried()[0] > circuits, "no circuit was broken");
+        site.finish();
+    }
+}
+
+/// Calibration: clients never call each other at the managers' port.
+#[test]
+#[ignore = "needs root"]
+fn a_fault_without_effect_is_noticed() {
+    if isolated("nemesis::a_fault_without_effect_is_noticed") {
+        let mut site = Site::new(seed(), Pace::GENTLE);
+        firewall::set(&CLIENTS, Rule::DropCalls, |_, _| true);
+        site.await_messages();
+        assert!(!firewall::is_felt(&CLIENTS, Duration::ZERO));
+        firewall::set(&CLIENTS, Rule::Drop, |_, _| true);
+        firewall::heal(&CLIENTS);
+        site.finish();
     }
 }
 

@@ -9,7 +9,7 @@ use telegraph_relay::{Relay, RelayConfig, RelayKey};
 use telegraph_service::testing::{PATIENCE, wait_until};
 
 use super::internet::Access::{self, Firewall, Masqueraded, Public, RandomPorts};
-use super::internet::{Uplink, host, set_address};
+use super::internet::{Probe, Uplink, host, set_address};
 use super::lab::{CANARY, FILE_BYTES, Lab, Person};
 use crate::network::isolated;
 
@@ -42,19 +42,23 @@ fn circuits_and_ways_back_recover_from_faults_of_a_router() {
 fn recover(lab: &Lab, fault: Fault, other: Access, flag: &str) {
     let router = Uplink::router("masquerade fully-random", 1);
     let [ann, ben] = contacts(lab, [router.host(1, 20), host(other, 2)], &[flag]);
-    let mut expected = vec!["hello"];
+    let (mut expected, mut probe) = (vec!["hello"], Probe::open(&ann.name));
     match fault {
         Fault::ForgottenMappings => router.reconnect(2),
         Fault::NewPublicAddress => router.reconnect(3),
         Fault::NewPrivateAddress => set_address(&ann.name, "192.168.1", 21),
         Fault::BlackHole => router.black_hole(|| {
             ben.is_held_up(&ben.send(&ann, "during"), "obstacle-");
+            probe.assert_cut();
             expected.push("during");
         }),
     }
     let began = Instant::now();
     ben.tell(&ann, "after");
     println!("{fault:?}, {flag}: read after {:.0?}", began.elapsed());
+    if !matches!(fault, Fault::BlackHole) {
+        probe.assert_cut();
+    }
     expected.push("after");
     assert_eq!(ann.received(&ben), expected);
     assert_eq!(ben.path(), if other == Public { "direct" } else { "relayed" });

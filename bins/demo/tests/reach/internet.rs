@@ -1,9 +1,13 @@
 //! An internet in namespaces. That of the test is its backbone, with manager and relay. It
 //! forwards between public addresses, and drops all else in silence.
 
-use std::net::Ipv4Addr;
-use std::process::Command;
+use std::io::{Read as _, Write as _};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::Duration;
+
+use telegraph_service::testing::{PATIENCE, eventually, wait_until};
 
 use crate::network::run;
 
@@ -116,5 +120,44 @@ impl Uplink {
 
     fn name(self) -> String {
         format!("site-{}", self.0)
+    }
+}
+
+/// Connection from a host to the backbone, which shows whether a fault has an effect.
+pub(super) struct Probe {
+    echo: Child,
+    stream: TcpStream,
+}
+
+impl Probe {
+    /// Returns once the connection works.
+    pub(super) fn open(namespace: &str) -> Self {
+        let listener = TcpListener::bind((SERVERS, 0)).unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let script = format!("exec cat <>/dev/tcp/{SERVERS}/{port} >&0");
+        let words = ["netns", "exec", namespace, "bash", "-c", &script];
+        let mut probe = Self {
+            echo: Command::new("ip").args(words).stderr(Stdio::null()).spawn().unwrap(),
+            stream: eventually("the probe calls", || listener.accept().ok()).0,
+        };
+        assert!(probe.echoes(PATIENCE), "the probe is silent without a fault");
+        probe
+    }
+
+    pub(super) fn assert_cut(&mut self) {
+        // Far longer than an echo takes on a busy machine.
+        wait_until("the fault has an effect", PATIENCE, || !self.echoes(Duration::from_secs(2)));
+    }
+
+    fn echoes(&mut self, within: Duration) -> bool {
+        self.stream.set_read_timeout(Some(within)).unwrap();
+        self.stream.write_all(&[0]).and_then(|()| self.stream.read_exact(&mut [0])).is_ok()
+    }
+}
+
+impl Drop for Probe {
+    fn drop(&mut self) {
+        let _ = (self.echo.kill(), self.echo.wait());
     }
 }
