@@ -40,6 +40,7 @@ account-deleted =
        *[other] account deleted
     }
 done = done
+conversation-deleted = the conversation with { $who } is deleted on this device
 trying = trying to reach { $who } now
 accepted = { $who } may write to you
 ignored = { $who } is ignored, and is not told; `telegraph requests --ignored` lists them
@@ -148,7 +149,7 @@ error-request-too-long = a request has less than 256 KiB
 error-request = not a request of this version: { $error }
 error-subscribers = too many programs follow the events: end one of them
 password = Password
-error-less-private = `telegraph run` was started without --hidden, --receipts off or --relay off, and would do this openly: start it again with that setting
+error-less-private = the running Telegraph was started without one of your privacy settings, such as --hidden, --receipts off or --relay off, and would do this openly: start it again with that setting
 error-not-listening = another process has the profile: nobody answers for it: { $why }
 error-no-response = another process has the profile: it ended before it answered, and may have done it: { $why }
 password-rule = at least { $count } bytes, such as { $count } letters
@@ -220,6 +221,7 @@ typed-help =
     @NAME TEXT      sends only this to NAME
     /reply N TEXT   answers message #N; also /edit N TEXT, /react N EMOJI
     /delete N       deletes it here; also /cancel N, /retry N, /status N
+    /delete-conversation NAME deletes all messages with NAME here
     /read NAME      shows the last messages, also those of a request
     /requests       who waits; then /accept NAME, /ignore NAME or /block NAME
     /search WORDS   finds messages
@@ -369,8 +371,8 @@ ui-serving = Telegraph runs until Ctrl-C. If your browser does not show it, open
 ui-port-taken = Another program has taken port { $port }, so the page moves. Copy any unsent text from an old tab, and close it without reloading.
 ui-needs-link = To open this page, run “telegraph web” and use the link that it prints.
 ui-elsewhere = Telegraph works in one tab at a time.
-ui-use-here = Use it here
-ui-disconnected = Telegraph is not running. Start “telegraph web” again. This browser keeps the messages that you type until then.
+ui-use-here = Open Telegraph here
+ui-disconnected = Telegraph is not running, or has restarted. Open it again, as with “telegraph web”. This browser keeps the messages that you type until then.
 ui-new-message = New message
 ui-message-from = Message from { $who }
 ui-close = Close
@@ -404,6 +406,7 @@ ui-account = Account
 ui-settings = Settings
 ui-help = Shortcuts and symbols
 ui-lock = Lock the page
+ui-lock-after = Lock the page when idle for
 ui-choose = Choose a person in the list, or find one by their username.
 ui-drop = Drop files to send them
 ui-messages = Messages
@@ -417,8 +420,10 @@ ui-send = Send
 ui-new-messages = New messages
 ui-retry = Retry
 ui-attach-to = Send to { $who }
-ui-attach-note = A file of up to 4 GiB travels once it is accepted and you are both online. Photos keep any place and time that they contain.
+ui-attach-note = Otherwise photos lose place, date and other hidden data; videos and documents keep them. A file of up to 4 GiB travels once it is accepted and you are both online.
 ui-no-conversations = No conversations yet. Begin one with +.
+ui-no-emoji = No emoji has that name.
+ui-no-messages = No messages yet
 ui-others = Archived, blocked and others
 ui-key-changed = Safety number changed
 ui-people = Online now
@@ -448,7 +453,7 @@ ui-block = Block
 ui-reveal = Show messages
 ui-new-key = The managers name a new key for { $who }: a replaced key, a new account of that name, or an impostor. Nothing is sent until you decide.
 ui-compare = Compare
-ui-details = Details and actions
+ui-details = Details
 ui-picture = Picture
 ui-decline = Decline
 ui-pause = Pause
@@ -511,6 +516,9 @@ ui-import = Import an export
 ui-file = File
 ui-import-now = Import
 ui-delete-account = Delete the account
+ui-delete-message = Delete this message?
+ui-delete-conversation = Delete the conversation
+ui-delete-conversation-note = All its messages and files go from this device for ever, also those that wait to be sent. Copies elsewhere stay, and so do a verification and a block.
 ui-deletion-note = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back name and key, unless your managers still await their upgrade. To confirm, type { $who }
 ui-sessions-note = One device is online at a time. If you do not know one of these, lock the page and reset your password with a new key.
 ui-first-login = first login
@@ -545,6 +553,7 @@ ui-everyone = Conversations and people
 ui-redraw = Redraw
 ui-help-title = Help
 ui-quit = Quit
+ui-quit-page = Quit Telegraph
 ui-screen-help =
     /to NAME            opens a conversation; /add LINK adds a contact
     /search WORDS       finds messages; holi* is a prefix
@@ -555,6 +564,7 @@ ui-screen-help =
     /reply N TEXT       answers message #N; also /edit N TEXT, /react N EMOJI
     /delete N           deletes it here, or --for-both; also /cancel N, /retry N
     /conversation       with --mute on, --pin on, --archive on, --nickname NAME
+    /delete-conversation  deletes all its messages here, once you add --yes
     /COMMAND --help     explains other commands, such as /timer and /link
     /quit               ends the program. //TEXT is a message that begins with /
 
@@ -564,6 +574,11 @@ ui-draft-first = Send or erase your draft first.
 ui-copy-asked = Copied, if the terminal allows it
 ui-working = A command is running…
 ui-screen-welcome = To write to another person, type /to NAME. /help lists the commands.
+ui-screen-waits = This screen reconnects by itself. Your text stays here; if you quit, what is not saved is printed.
+ui-screen-deleted = Conversation deleted: { $who }
+ui-screen-complete = Complete a command, name, path or emoji
+ui-screen-no-candidate = Nothing to complete
+ui-screen-more = … and { $count } more
 ui-until = valid until
 error-running = `telegraph web`, `chat` or `run` is running with this profile already: use that, or end it first
 error-page-port = cannot serve the page: choose another --page-port ({ $why })
@@ -607,6 +622,7 @@ invite-local = This link probably works only on this machine or its network. For
 error-link = that is no whole contact link or invitation link: copy all of it, from "telegraph:" on, in quotes
 error-code-needed = these managers admit newcomers only with a code: ask their operator for one (`telegraph-manager account invite`), and add --invitation CODE
 error-not-a-code = A code from the operator has only the characters 0 to 9 and a to f.
+error-not-an-emoji = { $text } is not an emoji: react with one such as 👍, or with a short code such as :+1:
 error-registration-closed = These managers take no new accounts: ask the person who runs them.
 error-invitation-damaged = This invitation link is incomplete or damaged: copy all of it again, as one line, or ask for a new one.
 error-invitation-contact = This is a contact link, for people who have an account: ask for an invitation link, or give this one to “telegraph add”.
@@ -703,6 +719,44 @@ recovered-same-key = If somebody knew an old password, only `telegraph recover -
 ui-theft = Could somebody else know your password?
 ui-theft-yes = Yes, give me a new key
 ui-theft-note = Only a new key shuts that person out. Your name, contacts and messages stay; your contacts see that the key has changed.
+ui-actions = React, forward and more
+ui-forward = Forward
+ui-forwarded = Forwarded
+ui-find-contact = Find a contact
+ui-find-emoji = Find an emoji
+ui-emoji = Emoji
+ui-emoji-group =
+    { $count ->
+        [0] Faces
+        [1] People
+        [2] Animals and nature
+        [3] Food and drink
+        [4] Travel and places
+        [5] Activities
+        [6] Objects
+        [7] Symbols
+       *[8] Flags
+    }
+ui-more-emoji = More emoji
+ui-skin-tone = Skin tone
+ui-enlarge = Enlarge
+ui-caption = Caption (optional)
+ui-keep-location = Send photos unchanged, with their location
+ui-offer = Shall this browser ring and show the sender's name when a message arrives?
+ui-offer-yes = Turn on notifications
+ui-offer-no = No, thanks
+ui-listed = Other users of your managers see your username while you are online. The settings can hide that.
+ui-return-note = To reset the password, open the page with “telegraph web”.
+ui-never = Never
+ui-fetch-pictures = Fetch small pictures of contacts without asking
+ui-hosted-settings = The following settings are those of the running “telegraph run” or “chat”. End it to change them here.
+ui-hosted = This page uses a running “telegraph run” or “chat”. End that to log in again or to reset the password. Without --peek, “run” marks messages as read.
+ui-page-attached = Another Telegraph holds this profile, and keeps its settings. Its page is at the last link below until Ctrl-C, which leaves it online.
+ui-unread = { $count } { $count ->
+        [one] unread message
+       *[other] unread messages
+    }
+ui-detach = Close the page, and stay online
 label-roster = roster
 no-roster = none, so a single manager could forge a first contact: ask their operator for one
 key-split = The managers have signed different directories, so you cannot find new people: compare safety numbers with your contacts, and tell the person who runs your managers.
@@ -721,3 +775,10 @@ error-same-password = The old password would open the new key too: choose one th
 error-other-password = The managers have lost your last change of key: repeat it with the password that opens this profile as the new one.
 error-no-key-log = Your managers cannot change a key yet: reset only the password for now, and ask the person who runs them to finish their upgrade.
 error-roster-withheld = The managers do not show the signed list of managers that this link names: try again later, and tell the person who invited you.
+error-confirm-conversation = nothing was deleted. This would remove all messages and files with { $who } from this device for ever, with the draft and what is not sent yet. To confirm, repeat the command with --yes
+error-short-code = no emoji has the short code { $text }: try :+1:, :heart: or :smile:
+error-several-emoji = a reaction is one emoji, and { $text } has several
+error-location = { $name } is not sent: its location cannot be removed, because of its format, size or damage. Save it as a JPEG, or choose to send photos unchanged.
+error-holder-gone = the program that kept you online has ended, so nothing is sent or received: start it again, or start `telegraph chat` anew
+error-holder-silent = the program that keeps you online does not answer: resume it if it is suspended, or end it
+error-holder-version = another version of Telegraph runs on this profile, and `chat` cannot attach to it: end that program, or restart it with this version

@@ -51,6 +51,7 @@ account-deleted =
        *[other] cuenta eliminada
     }
 done = hecho
+conversation-deleted = la conversación con { $who } se ha eliminado en este dispositivo
 trying = intentando contactar con { $who } ahora
 accepted = { $who } puede escribirte
 ignored = has ignorado a { $who }, que no lo sabrá; aparece en `telegraph requests --ignored`
@@ -245,7 +246,7 @@ error-request-too-long = una petición tiene menos de 256 KiB
 error-request = no es una petición de esta versión ({ $error })
 error-subscribers = demasiados programas siguen los eventos: cierra alguno
 password = Contraseña
-error-less-private = `telegraph run` se inició sin --hidden, --receipts off o --relay off y haría esto a la vista: reinícialo con ese ajuste
+error-less-private = el Telegraph en marcha se inició sin alguno de tus ajustes de privacidad, como --hidden, --receipts off o --relay off, y haría esto abiertamente: inícialo de nuevo con ese ajuste
 error-not-listening = otro proceso tiene el perfil y no responde ({ $why })
 error-no-response = el proceso que tenía el perfil terminó sin responder, y puede que lo haya hecho ({ $why })
 password-rule = al menos { $count } bytes, como { $count } letras
@@ -324,6 +325,7 @@ typed-help =
     @NOMBRE TEXTO    envía solo esto a NOMBRE
     /reply N TEXTO   responde al mensaje #N; también /edit N TEXTO, /react N EMOJI
     /delete N        lo elimina aquí; también /cancel N, /retry N, /status N
+    /delete-conversation NOMBRE elimina aquí toda la conversación
     /read NOMBRE     muestra los últimos mensajes, también los de una solicitud
     /requests        quién espera; luego /accept, /ignore o /block NOMBRE
     /search PALABRAS busca mensajes
@@ -438,7 +440,7 @@ help-timer--seconds = Vida de un mensaje, como 30s, 5m, 8h, 1d o 4w, u off
 help-edit = Cambia el texto de un mensaje tuyo, pendiente o entregado
 help-edit--text = Texto nuevo, como un solo argumento
 help-react = Reacciona a un mensaje
-help-react--emoji = Reacción. Sin ella, se quita la anterior
+help-react--emoji = Un emoji, o un código como :+1:. Sin él, se quita la reacción anterior. En JSON: cualquier texto corto, que se envía tal cual
 help-delete = Elimina un mensaje en este dispositivo. Si está pendiente, ya no se envía
 help-delete--for-both = Elimina un mensaje tuyo también para su destinatario
 help-cancel = Retira un mensaje que aún no se ha entregado
@@ -537,11 +539,13 @@ error-relative = una ruta en una petición debe ser absoluta
 error-not-a-picture = no es una imagen PNG, JPEG, GIF o WebP, o es demasiado grande para dibujarla: usa `files save`
 error-wrong-passphrase = frase de paso incorrecta: es la que se eligió para este archivo
 error-not-an-archive = no es una exportación cifrada ni una copia de esta versión, o está dañada o incompleta
+error-not-an-emoji = { $text } no es un emoji: reacciona con uno como 👍, o con un código como :+1:
 error-other-archive = este archivo es para `telegraph { $command }`
 error-other-account = la exportación pertenece a otra cuenta, llamada { $who }
 error-wrong-code = nombre o código de recuperación incorrectos: cada código sirve una sola vez
 error-number-needed = { $who } tiene una clave nueva, quizá no la que viste: `telegraph verify { $who }` la muestra y acepta sus dígitos con --number '…'
 error-short-retention = el plazo mínimo es 1d; m son minutos, y medio año es 26w
+error-short-code = ningún emoji tiene el código { $text }: prueba :+1:, :heart: o :smile:
 error-recovery-code = no es un código de recuperación, o tiene una errata: son ocho grupos de cuatro letras y dígitos
 error-cursor-expired = los eventos hasta el cursor { $first } ya no se conservan: lee el historial y sigue desde ahora
 error-numbers-differ = los números no coinciden: revisa los 60 dígitos y, si están bien escritos, no envíes nada secreto a { $who }
@@ -668,8 +672,8 @@ ui-serving = Telegraph funciona hasta Ctrl-C. Si tu navegador no lo muestra, abr
 ui-port-taken = Otro programa ha ocupado el puerto { $port }, así que la página cambia de puerto. Copia el texto sin enviar de la pestaña anterior y ciérrala sin recargarla.
 ui-needs-link = Para abrir esta página, ejecuta «telegraph web» y usa el enlace que muestra.
 ui-elsewhere = Telegraph funciona en una sola pestaña a la vez.
-ui-use-here = Usarlo aquí
-ui-disconnected = Telegraph no está en marcha. Vuelve a iniciar «telegraph web». Hasta entonces, este navegador guarda los mensajes que escribas.
+ui-use-here = Abrir Telegraph aquí
+ui-disconnected = Telegraph no está en marcha, o se ha reiniciado. Ábrelo de nuevo, por ejemplo con «telegraph web». Hasta entonces, este navegador guarda los mensajes que escribas.
 ui-new-message = Mensaje nuevo
 ui-message-from = Mensaje de { $who }
 ui-close = Cerrar
@@ -703,6 +707,7 @@ ui-account = Cuenta
 ui-settings = Ajustes
 ui-help = Atajos y símbolos
 ui-lock = Bloquear la página
+ui-lock-after = Bloquear la página inactiva tras
 ui-choose = Elige a una persona de la lista o búscala por su nombre de usuario.
 ui-drop = Suelta los archivos para enviarlos
 ui-messages = Mensajes
@@ -716,8 +721,10 @@ ui-send = Enviar
 ui-new-messages = Mensajes nuevos
 ui-retry = Reintentar
 ui-attach-to = Enviar a { $who }
-ui-attach-note = Un archivo de hasta 4 GiB viaja cuando se acepta y ambos están en línea. Las fotos conservan el lugar y la hora que contengan.
+ui-attach-note = Si no, las fotos pierden el lugar, la fecha y otros datos ocultos; los vídeos y documentos los conservan. Un archivo de hasta 4 GiB viaja cuando se acepta y ambos están en línea.
 ui-no-conversations = Aún no hay conversaciones. Empieza una con +.
+ui-no-emoji = Ningún emoji se llama así.
+ui-no-messages = Aún no hay mensajes
 ui-others = Archivadas, bloqueos y otras
 ui-key-changed = El número de seguridad ha cambiado
 ui-people = En línea ahora
@@ -747,7 +754,7 @@ ui-block = Bloquear
 ui-reveal = Mostrar mensajes
 ui-new-key = Los gestores indican una clave nueva para { $who }: un cambio de clave, otra cuenta con ese nombre, o un impostor. No se envía nada hasta que decidas.
 ui-compare = Comparar
-ui-details = Detalles y acciones
+ui-details = Detalles
 ui-picture = Imagen
 ui-decline = Rechazar
 ui-pause = Pausar
@@ -810,6 +817,9 @@ ui-import = Importar una exportación
 ui-file = Archivo
 ui-import-now = Importar
 ui-delete-account = Eliminar la cuenta
+ui-delete-message = ¿Eliminar este mensaje?
+ui-delete-conversation = Eliminar la conversación
+ui-delete-conversation-note = Todos sus mensajes y archivos desaparecen de este dispositivo para siempre, también los que esperan su envío. Se conservan las copias en otros lugares, la verificación y el bloqueo.
 ui-deletion-note = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve el nombre y la clave, salvo que tus gestores sigan sin actualizar. Para confirmar, escribe { $who }
 ui-sessions-note = Solo hay un dispositivo en línea a la vez. Si no reconoces alguno, bloquea la página y restablece la contraseña con una clave nueva.
 ui-first-login = primer inicio de sesión
@@ -850,6 +860,7 @@ ui-everyone = Conversaciones y personas
 ui-redraw = Redibujar
 ui-help-title = Ayuda
 ui-quit = Salir
+ui-quit-page = Salir de Telegraph
 ui-screen-help =
     /to NOMBRE          abre una conversación; /add ENLACE añade un contacto
     /search PALABRAS    busca mensajes; vaca* es un prefijo
@@ -860,6 +871,7 @@ ui-screen-help =
     /reply N TEXTO      responde a #N; también /edit N TEXTO, /react N EMOJI
     /delete N           lo elimina aquí, o --for-both; también /cancel, /retry
     /conversation       con --mute on, --pin on, --archive on, --nickname APODO
+    /delete-conversation  elimina aquí todos sus mensajes, si añades --yes
     /COMANDO --help     explica otros comandos, como /timer y /link
     /quit               termina. //TEXTO es un mensaje que empieza por /
 
@@ -869,6 +881,11 @@ ui-draft-first = Envía o borra antes tu borrador.
 ui-copy-asked = Copiado, si el terminal lo permite
 ui-working = Hay un comando en curso…
 ui-screen-welcome = Para escribir a otra persona, teclea /to NOMBRE. /help muestra los comandos.
+ui-screen-waits = Esta pantalla se reconecta sola. Tu texto sigue aquí; si sales, se imprime lo que no esté guardado.
+ui-screen-deleted = Conversación eliminada: { $who }
+ui-screen-complete = Completar comando, nombre, ruta o emoji
+ui-screen-no-candidate = Nada que completar
+ui-screen-more = … y { $count } más
 ui-until = válida hasta
 error-running = `telegraph web`, `chat` o `run` ya está en marcha con este perfil: úsalo, o termínalo antes
 error-page-port = no se puede servir la página: elige otro --page-port ({ $why })
@@ -938,6 +955,7 @@ ui-use-link = Continuar
 ## Ways between people
 
 help--relay = Usa el repetidor de los gestores cuando no hay camino directo. Ve quién habla, no lo que se dice
+help--pictures = Si la página acepta sin preguntar las imágenes pequeñas de los contactos, dentro de una cuota
 path =
     { $path ->
         [direct] conexión directa
@@ -1026,6 +1044,44 @@ recovered-same-key = Si alguien conocía una contraseña anterior, solo `telegra
 ui-theft = ¿Podría alguien más conocer tu contraseña?
 ui-theft-yes = Sí, quiero una clave nueva
 ui-theft-note = Solo una clave nueva deja fuera a esa persona. Conservas tu nombre, tus contactos y tus mensajes; tus contactos ven que la clave ha cambiado.
+ui-actions = Reaccionar, reenviar y más
+ui-forward = Reenviar
+ui-forwarded = Reenviado
+ui-find-contact = Buscar un contacto
+ui-find-emoji = Buscar un emoji
+ui-emoji = Emojis
+ui-emoji-group =
+    { $count ->
+        [0] Caras
+        [1] Personas
+        [2] Animales y naturaleza
+        [3] Comida y bebida
+        [4] Viajes y lugares
+        [5] Actividades
+        [6] Objetos
+        [7] Símbolos
+       *[8] Banderas
+    }
+ui-more-emoji = Más emojis
+ui-skin-tone = Tono de piel
+ui-enlarge = Ampliar
+ui-caption = Comentario (opcional)
+ui-keep-location = Enviar las fotos sin cambios, con su ubicación
+ui-offer = ¿Quieres que este navegador suene y muestre el remitente cuando llegue un mensaje?
+ui-offer-yes = Activar las notificaciones
+ui-offer-no = No, gracias
+ui-listed = Los demás usuarios de tus gestores ven tu nombre de usuario mientras estás en línea. Puedes ocultarlo en los ajustes.
+ui-return-note = Para restablecer la contraseña, abre la página con «telegraph web».
+ui-never = Nunca
+ui-fetch-pictures = Descargar sin preguntar las imágenes pequeñas de los contactos
+ui-hosted-settings = Los siguientes ajustes son los del «telegraph run» o «chat» en marcha. Termínalo para cambiarlos aquí.
+ui-hosted = Esta página usa un «telegraph run» o «chat» en marcha. Termínalo para iniciar sesión de nuevo o restablecer la contraseña. Sin --peek, «run» marca los mensajes como leídos.
+ui-page-attached = Otro Telegraph tiene este perfil y conserva sus ajustes. Su página está en el último enlace de abajo hasta Ctrl-C, que lo deja en línea.
+ui-unread = { $count } { $count ->
+        [one] mensaje sin leer
+       *[other] mensajes sin leer
+    }
+ui-detach = Cerrar la página y seguir en línea
 label-roster = lista firmada
 no-roster = ninguna, así que un solo gestor podría falsear un primer contacto: pídela a quien los administra
 key-split = Los gestores han firmado directorios distintos, así que no puedes buscar a nadie nuevo: compara los números de seguridad con tus contactos y avisa a quien administra tus gestores.
@@ -1044,6 +1100,14 @@ error-same-password = La contraseña anterior abriría también la clave nueva: 
 error-other-password = Los gestores han perdido tu último cambio de clave: repítelo usando como contraseña nueva la que abre este perfil.
 error-no-key-log = Tus gestores aún no pueden cambiar una clave: restablece por ahora solo la contraseña y pide a quien los administra que termine de actualizarlos.
 error-roster-withheld = Los gestores no muestran la lista firmada de gestores que indica este enlace: inténtalo más tarde y avisa a quien te invitó.
+error-confirm-conversation = no se ha eliminado nada. Se borrarían para siempre de este dispositivo todos los mensajes y archivos con { $who }, el borrador y lo que aún no se ha enviado. Para confirmar, repite el comando con --yes
+error-several-emoji = una reacción es un solo emoji, y { $text } tiene varios
+error-location = No se envió { $name }: no se puede quitar su ubicación, por su formato, su tamaño o algún daño. Guárdala como JPEG, o elige enviar las fotos sin cambios.
+error-holder-gone = el programa que te mantenía en línea ha terminado y no se envía ni se recibe nada: inícialo otra vez, o vuelve a abrir `telegraph chat`
+error-holder-silent = el programa que te mantiene en línea no responde: reanúdalo si está suspendido, o ciérralo
+error-holder-version = otra versión de Telegraph usa este perfil y `chat` no puede conectarse a ella: cierra ese programa, o reinícialo con esta versión
 help-delete-account--final = Pide el código de recuperación y elimina para siempre al instante
 help-delete-account--code-file = Lee el código de recuperación de un archivo. Implica --final
+help-delete-conversation = Elimina una conversación en este dispositivo: mensajes, archivos y borrador. El contacto se conserva
+help-delete-conversation--yes = Confirma la eliminación, que no se puede deshacer
 help-recover--new-key = Cambia también tu clave, para dejar fuera a quien conozca una contraseña tuya. El nombre, los contactos y el historial se conservan
