@@ -25,7 +25,7 @@ async function exchange(path, options) {
   return response;
 }
 
-async function check(response) {
+export async function check(response) {
   if (response.ok) return response;
   // The page is about to be locked. The request can be repeated after that.
   if (response.status === 423) throw new Disconnected();
@@ -95,10 +95,13 @@ export async function connect(onEvent, reload = () => location.reload()) {
   // A page from the browser's cache would show what may be locked by now.
   addEventListener('pageshow', (event) => event.persisted && stepAside());
   // Any site can open this address in a window, which must then do nothing without a click.
-  const isReload = performance.getEntriesByType('navigation')[0]?.type === 'reload';
-  const isWanted = (token() && await redeemToken()) || (isReload && !sessionStorage.replaced);
+  const way = performance.getEntriesByType('navigation')[0]?.type;
+  const isReplaced = Boolean(sessionStorage.replaced);
+  const isByUser = way === 'reload' || (way === 'navigate' && 'byUser' in document.body.dataset);
+  const isWanted = (token() && await redeemToken()) || (isByUser && !isReplaced);
   delete sessionStorage.replaced;
   if (!isWanted && localStorage.secrets) {
+    $('#elsewhere p').hidden = !isReplaced;
     $('#elsewhere').hidden = false;
     $('#elsewhere button').onclick = reload;
     return;

@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::http::header::CONTENT_TYPE;
-use axum::http::{Request, StatusCode};
+use axum::http::{HeaderMap, Request, StatusCode};
 use axum::response::sse::{Event, KeepAlive};
 use axum::response::{IntoResponse, Response, Sse};
 use axum::routing::{get, post};
@@ -75,9 +75,9 @@ pub struct Document {
     pub title: &'static str,
     /// Advice for a browser without the credential.
     pub needs_link: String,
-    /// Explanation in a tab that a newer one has replaced, or that was opened without a link.
+    /// Explanation in a tab that a newer one has replaced.
     pub elsewhere: String,
-    /// Label of the button that ends this.
+    /// Label of the button that opens the page there, or in a window that another site has opened.
     pub use_here: String,
     /// Warning while the program does not answer.
     pub disconnected: String,
@@ -105,8 +105,20 @@ impl Server {
     /// Serves for ever. `announce` gets the link that opens the page, and the next whenever one is
     /// used up. With `opens_browser`, the first also goes to the user's browser, if there is one.
     pub async fn serve(self, site: Site, opens_browser: bool, announce: impl Fn(&str)) {
+        self.serve_with(site, Router::new(), opens_browser, announce).await;
+    }
+
+    /// Serves further routes outside `/api`, too. They need no credential, so every user of this
+    /// machine can call them.
+    pub async fn serve_with(
+        self,
+        site: Site,
+        public: Router,
+        opens_browser: bool,
+        announce: impl Fn(&str),
+    ) {
         let Self { listener, access } = self;
-        let router = router(site, access.clone());
+        let router = router(site, access.clone()).merge(public);
         let (all, mut token) = (MAX_CONNECTIONS, access.token.subscribe());
         let admission =
             Admission::new(Limits { per_network: all, per_address: all, ..Limits::of(all) });
@@ -140,7 +152,7 @@ pub fn events(values: impl Stream<Item = serde_json::Value> + Send + 'static) ->
 fn router(Site { document, assets, api }: Site, access: Arc<Access>) -> Router {
     let exchange = move |headers| std::future::ready(access.exchange(&headers));
     let mut router = Router::new()
-        .route("/", get(async move || render(&document())))
+        .route("/", get(async move |headers| render(&document(), is_by_user(&headers))))
         .route("/credential", post(exchange))
         .nest("/api", api);
     for &(name, content) in ASSETS.iter().chain(assets) {
@@ -174,7 +186,14 @@ async fn converse(stream: TcpStream, slot: Slot, router: Router, access: Arc<Acc
     slot.displaced().run_until_cancelled(connection).await;
 }
 
-fn render(document: &Document) -> Markup {
+/// Returns `true` for a bookmark or a typed address, and not for a site's link or a preload (W3C,
+/// Fetch Metadata Request Headers).
+fn is_by_user(headers: &HeaderMap) -> bool {
+    headers.get("sec-fetch-site").is_some_and(|it| it == "none")
+        && !headers.contains_key("sec-purpose")
+}
+
+fn render(document: &Document, is_by_user: bool) -> Markup {
     html! {
         (DOCTYPE)
         html lang=(document.language) translate="no" {
@@ -187,7 +206,7 @@ fn render(document: &Document) -> Markup {
                 link rel="stylesheet" href="/page.css";
                 script type="module" src="/page.js" {}
             }
-            body {
+            body data-by-user[is_by_user] {
                 div role="alert" { p #disconnected .banner.bad hidden { (document.disconnected) } }
                 div #root {
                     main .card {
