@@ -103,8 +103,12 @@ async fn dispatch() -> Result<u8, CommandError> {
         Command::Run(settings) => return Box::pin(stay_online(global, options, settings)).await,
         Command::Chat { screen, run } => {
             telegraph_screen::check(&options.profile)?;
-            let client = unlocked(global, staying(options, run.online)?).await?;
-            return faces::screen(client, screen, run).await;
+            let profile = options.profile.clone();
+            let client = match control::is_listening(&profile).await {
+                true => faces::check_holder(global, options).await.map(|()| None)?,
+                false => Some(unlocked(global, staying(options, run.online)?).await?),
+            };
+            return faces::screen(global, &profile, client, screen, run).await;
         }
         Command::Events { after } => return print_events(&options.profile, after).await,
         other => return execute(global, options, other).await,
@@ -120,8 +124,8 @@ async fn stay_online(
     let RunSettings { online: online @ OnlineSettings { listen, advertise, .. }, notify, peek } =
         settings;
     let client = unlocked(global, staying(options, online)?).await?;
-    prompt::run(client, prompt::RunOptions { listen, advertise, notify, peek, json: global.json })
-        .await?;
+    let options = prompt::RunOptions { listen, advertise, notify, peek, json: global.json };
+    telegraph_page::host(&client, Box::pin(prompt::run(client.clone(), options))).await?;
     Ok(0)
 }
 

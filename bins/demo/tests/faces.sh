@@ -25,5 +25,6 @@ fi
 # Naming the tests of both programs has cargo build these as it does for all tests.
 cargo test --locked --workspace --no-run --test client --test manager --test programs
 tests=(cargo test --locked --workspace --test programs -- --skip={kills,nemesis,power_loss,reach,walkthrough}::)
+[[ ${1:-} != *speed ]] || export RUST_TEST_THREADS=1
 if (($#)); then exec "${tests[@]}" --include-ignored --nocapture "$@"; fi
-timeout --verbose 600 "${tests[@]}" --ignored --skip speed::
+timeout --verbose 1200 "${tests[@]}" --ignored --skip speed::

@@ -1,16 +1,17 @@
 // Effects of buttons and forms. `data-post` names a route, which gets `data-body` with the fields
 // of the form. `data-do` names one of the actions below, or else a dialog.
 
+import * as attachments from './attachments.js';
+import { comeBack } from './bookmark.js';
 import * as composer from './composer.js';
+import { bodyOf, showDialog } from './dialog.js';
 import { closeDialog, coalesce, fetchPart, report, say, signal, unmarkField } from './display.js';
+import * as emoji from './emoji.js';
 import * as timeline from './history.js';
-import { newId } from './journal.js';
 import { patchById } from './patch.js';
-import { showPreferences } from './preferences.js';
-import { $, $$, Disconnected, call, upload } from './session.js';
+import { answerOffer } from './preferences.js';
+import { $, $$, Disconnected, call } from './session.js';
 
-/** Files in the dialog that asks whether to send them: `{id, file}`. */
-let chosen = [];
 /** Number of the message below which the search shows its hits. */
 let hitsBefore;
 
@@ -20,26 +21,33 @@ function messageOf(control) {
   return at ? $(`#m${at}`) : $$('#messages > .message').at(-1);
 }
 
-function bodyOf(control) {
-  const body = JSON.parse(control.dataset.body ?? '{}');
-  for (const field of $$('[name]', control)) {
-    body[field.name] = field.type === 'checkbox' ? field.checked : field.value;
-  }
-  return body;
-}
-
 export async function showRoot(way) {
   $('#root').replaceChildren(await fetchPart('root', { way }));
   $('.card > form input:not([readonly])')?.focus();
 }
 
-async function showDialog(name, parameters = { whom: timeline.open.whom }) {
-  const [dialog, content] = [$('dialog'), await fetchPart(`dialog/${name}`, parameters)];
-  dialog.close();
-  dialog.replaceChildren(content);
-  dialog.dataset.name = name;
-  showPreferences();
-  dialog.showModal();
+const showHere = (name) => showDialog(name, { whom: timeline.open.whom });
+const showAbout = (name, control) => showDialog(name, { at: messageOf(control).dataset.at });
+
+function showMenu(row, anchor = $('[data-do=message]', row).getBoundingClientRect()) {
+  return showDialog('message', { at: row.dataset.at }, anchor);
+}
+
+/** Leaves the browser's own menu to links and selected text, and to a click with Shift. */
+function onContextMenu(event) {
+  const row = event.target.closest('#messages > .message');
+  const isSelected = row && getSelection().toString() && getSelection().containsNode(row, true);
+  if (!row || isSelected || event.target.closest('a') || (event.shiftKey && event.button > 0)) return;
+  event.preventDefault();
+  showMenu(row, event.button > 0 ? new DOMRect(event.x, event.y) : undefined).catch(report);
+}
+
+/** Hides the recipients that do not match, and chooses one who alone remains. */
+function filterRecipients(query) {
+  const fold = (text) => text.normalize('NFD').replace(/\p{M}|@/gu, '').toLowerCase().trim();
+  for (const it of $$('#recipients label')) it.hidden = !fold(it.textContent).includes(fold(query));
+  const shown = $$('#recipients :not([hidden]) > input');
+  for (const it of $$('#recipients input')) it.checked = shown.length === 1 && it === shown[0];
 }
 
 function go(destination) {
@@ -51,22 +59,6 @@ async function download(response, name) {
   const href = URL.createObjectURL(await response.blob());
   Object.assign(document.createElement('a'), { href, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(href), 60000);
-}
-
-function uploadFrom(form, path, details, file) {
-  const bar = Object.assign($('progress', form), { hidden: false });
-  const abort = new AbortController();
-  $('dialog').onclose = () => abort.abort();
-  return upload(path, details, file, (value) => bar.value = value, abort.signal)
-    .finally(() => bar.hidden = true);
-}
-
-async function choose(files) {
-  if (!files.length || !timeline.open.canWrite || $('dialog').open) return;
-  chosen = [...files].map((file) => ({ id: newId(), file }));
-  await showDialog('attach');
-  $('#chosen').textContent = chosen.map((it) => it.file.name).join('\n');
-  $('dialog .primary').focus();
 }
 
 async function find(at) {
@@ -85,10 +77,21 @@ const actions = {
   reveal: () => go({ whom: timeline.open.whom, reveal: true }),
   search: () => showDialog('search', {}),
   makeLink: (form) => showDialog('invite', bodyOf(form)),
-  searchHere: () => showDialog('search'),
+  searchHere: () => showHere('search'),
   find: (button) => find(button.dataset.at),
   firstHit: () => find().then(() => $('#hits .entry')?.click()),
-  message: (it) => messageOf(it) && showDialog('message', { at: messageOf(it).dataset.at }),
+  message: (it) => messageOf(it) && showMenu(messageOf(it)),
+  details: (it) => showAbout('details', it),
+  forward: (it) => showAbout('forward', it),
+  delete: (it) => showAbout('delete', it),
+  emoji: emoji.open,
+  emojiGroup: emoji.showGroup,
+  firstEmoji: emoji.pickFirst,
+  pick: emoji.pick,
+  allow: () => answerOffer(true),
+  refuse: () => answerOffer(false),
+  comeBack,
+  quit: () => call('quit', {}).catch(() => {}).then(() => signal('unattended')),
   reply: (it) => messageOf(it) && composer.begin('reply', messageOf(it)),
   edit: (it) => messageOf(it) && composer.begin('edit', messageOf(it)),
   send: composer.send,
@@ -107,17 +110,29 @@ const actions = {
     $('#text').focus();
     return timeline.refresh();
   },
+  async enlarge(button) {
+    const src = await timeline.loadPicture($('img', button));
+    if (!src) return;
+    await showAbout('enlarge', button);
+    $('#large').src = src;
+  },
+  async erase(form) {
+    const { whom } = bodyOf(form);
+    await composer.flush();
+    await call('request', { command: 'delete-conversation', whom, yes: true });
+    closeDialog();
+    if (timeline.open.whom === whom) timeline.close();
+    composer.erase(whom);
+    $('nav button').focus();
+    signal('changed');
+  },
   async copy(button) {
     await navigator.clipboard.writeText(button.dataset.text);
+    if (button.closest('#menu')) closeDialog();
     say($('#toast')?.dataset.copied ?? '✓');
   },
   async sendFiles(form) {
-    for (const files = chosen; files.length && form.checkVisibility(); files.shift()) {
-      const { id, file } = files[0];
-      const details = { ...bodyOf(form), id, name: file.name, size_bytes: file.size };
-      await uploadFrom(form, 'file', details, file);
-    }
-    if (!form.checkVisibility()) return;
+    if (!await attachments.send(form)) return;
     closeDialog();
     await actions.end();
   },
@@ -128,7 +143,8 @@ const actions = {
     say(decodeURIComponent(response.headers.get('telegraph-summary').replace(/../g, '%$&')), { form });
   },
   async import(form) {
-    const response = await uploadFrom(form, 'import', bodyOf(form), $('input', form).files[0]);
+    const [file] = $('input', form).files;
+    const response = await attachments.uploadFrom(form, 'import', bodyOf(form), file);
     form.reset();
     say((await response.json()).message, { form });
   },
@@ -138,7 +154,7 @@ async function post(control) {
   const place = () => `${timeline.open.whom} ${$('#text')?.value}`;
   const before = place();
   const response = await call(control.dataset.post, bodyOf(control));
-  const { message, open } = JSON.parse(await response.text() || '{}');
+  const { message = control.dataset.done, open } = JSON.parse(await response.text() || '{}');
   if (control.closest('dialog')) closeDialog();
   // A slow lookup must not change the recipient in the middle of a sentence.
   if (open && place() === before) return go({ whom: open });
@@ -157,7 +173,7 @@ export async function perform(name, control) {
   for (const old of $$('.outcome, #toast')) old.replaceChildren();
   unmarkField();
   try {
-    await (name ? actions[name] ?? (() => showDialog(name)) : post)(control);
+    await (name ? actions[name] ?? (() => showHere(name)) : post)(control);
   } catch (error) {
     const isAway = error instanceof Disconnected;
     if (isAway && $('#disconnected').hidden) return;
@@ -175,18 +191,10 @@ async function activate(control) {
 
 function onInput({ target }) {
   if (target.id === 'query') find().catch(report);
-  if (target.id === 'files') choose(target.files).catch(report);
+  if (target.id === 'filter') filterRecipients(target.value);
   const again = target.form && $('[data-repeats]', target.form);
   const differs = again && again.value !== target.form[again.dataset.repeats].value;
   again?.setCustomValidity(differs ? again.dataset.mismatch : '');
-}
-
-function onDrag(event) {
-  if (!event.dataTransfer.types.includes('Files') || event.target.type === 'file') return;
-  // The browser would open the file.
-  event.preventDefault();
-  $('#conversation')?.classList.toggle('dragging', event.type === 'dragover');
-  if (event.type === 'drop') choose(event.dataTransfer.files).catch(report);
 }
 
 const findAgain = coalesce(async () => $('#hits .entry') && find(hitsBefore));
@@ -206,10 +214,8 @@ export function installActions() {
   });
   addEventListener('input', onInput);
   addEventListener('rendered', updateDialog);
-  addEventListener('paste', ({ clipboardData: pasted }) => {
-    if (!pasted.getData('text')) choose(pasted.files).catch(report);
-  });
-  for (const type of ['dragover', 'dragleave', 'drop']) addEventListener(type, onDrag);
+  addEventListener('contextmenu', onContextMenu);
+  attachments.install();
   addEventListener('notified', (event) => go({ whom: event.detail }).catch(report));
   addEventListener('cancel', (event) => event.target.open && closeDialog(), true);
 }

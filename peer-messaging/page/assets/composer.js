@@ -12,7 +12,7 @@ const TYPING_INTERVAL_MS = 3000;
 /** Errors after which a message is handed over again, under the same id. */
 const PASSING_ERRORS = ['error-stopped', 'error-locked', 'error-maybe-sent'];
 
-/** Drafts by user: `{text, reply: {at}, edit: {at, text, original}, isUnsaved}`. */
+/** Drafts by user: `{text, reply: {at}, edit: {at, text, original}, isUnsaved, changedAt}`. */
 const drafts = new Map();
 /** Messages that the program does not have, oldest first: `{id, order, to, text, reply, error}`. */
 let outbox = [];
@@ -24,7 +24,7 @@ const draft = () => drafts.get(timeline.open.whom);
 const fits = (text) => new TextEncoder().encode(text).length <= $('#text').dataset.limit;
 
 function store(whom, fields) {
-  const changed = { ...drafts.get(whom), ...fields };
+  const changed = { ...drafts.get(whom), ...fields, changedAt: Date.now() };
   drafts.set(whom, changed);
   journal.put(`draft ${whom}`, (changed.isUnsaved || changed.reply || changed.edit) && changed);
 }
@@ -98,7 +98,7 @@ export const flush = coalesce(async () => {
     for (const [whom, { text, isUnsaved }] of drafts) {
       if (!isUnsaved || !fits(text)) continue;
       await request('conversation', { whom, draft: text });
-      if (drafts.get(whom).text === text) store(whom, { isUnsaved: false });
+      if (drafts.get(whom)?.text === text) store(whom, { isUnsaved: false });
     }
   } catch (error) {
     report(error);
@@ -183,10 +183,24 @@ export function install(records) {
   $('#text').addEventListener('input', onInput);
   addEventListener('rendered', renderOutbox);
   addEventListener('rendered', renderContext);
+  addEventListener('closed', ({ detail: whom }) => {
+    $('#text').value = '';
+    store(whom, { reply: undefined, edit: undefined });
+  });
   addEventListener('opened', () => {
-    if (!draft()) drafts.set(timeline.open.whom, { text: timeline.open.draft ?? '' });
+    // The screen may have changed the stored draft.
+    const [own, { whom, draft: stored, askedAt }] = [draft(), timeline.open];
+    const isNewer = own?.isUnsaved || own?.changedAt >= askedAt;
+    if (!isNewer) drafts.set(whom, { ...own, text: stored ?? '' });
     render();
   });
+}
+
+/** Drops what was typed for a conversation that is deleted. */
+export function erase(whom) {
+  drafts.delete(whom);
+  journal.put(`draft ${whom}`);
+  for (const { id } of outbox.filter((it) => it.to === whom)) discard(id);
 }
 
 export function close() {

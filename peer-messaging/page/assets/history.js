@@ -24,7 +24,7 @@ let knownTop = 0;
 let knownEdge = 0;
 /** Number of conversations that are being fetched in place of this one. */
 export let arriving = 0;
-/** Addresses of the pictures in memory, by the numbers of their messages. */
+/** Pictures in memory by the numbers of their messages: `{loading, url, isRefused}`. */
 const pictures = new Map();
 
 const rows = (root = document) => $$('#messages > .message', root);
@@ -61,18 +61,33 @@ function decorate(parts) {
   }
   const stop = document.activeElement.closest('.message') ?? (isAtEnd ? null : middleRow());
   markTabStop(all, all.find((it) => it.id === stop?.id) ?? all.at(-1));
-  for (const [number, url] of pictures) {
-    const image = $(`[data-picture="${number}"]`, parts);
-    if (image && url) image.src = url;
-    if (!image && pictures.delete(number)) URL.revokeObjectURL(url);
+  showPictures(parts);
+}
+
+/** Gives the images their pictures, and frees those that have none here. */
+function showPictures(root) {
+  for (const [number, { loading, url, isRefused }] of pictures) {
+    const image = $(`[data-picture="${number}"]`, root);
+    if (url && image && image.src !== url) image.src = url;
+    if (image && isRefused) image.parentElement.hidden = true;
+    if (!image && pictures.delete(number)) loading.then(URL.revokeObjectURL);
   }
 }
 
-async function loadPicture(image) {
-  const number = image.dataset.picture;
-  if (pictures.has(number)) return;
-  pictures.set(number, '');
-  pictures.set(number, image.src = URL.createObjectURL(await (await call(`file/${number}`)).blob()));
+/** Returns the address of a picture. A file that only claims to be one has none. */
+export function loadPicture({ dataset: { picture: number } }) {
+  if (pictures.has(number)) return pictures.get(number).loading;
+  const picture = {};
+  pictures.set(number, picture);
+  return picture.loading = call(`picture/${number}`).then((it) => it.blob()).then((blob) => {
+    picture.url = URL.createObjectURL(blob);
+  }, (error) => {
+    if (error.code) picture.isRefused = true;
+    else pictures.delete(number);
+  }).then(() => {
+    showPictures(document);
+    return picture.url;
+  });
 }
 
 const stateOf = (parts) => JSON.parse($('#heading', parts).dataset.state);
@@ -115,7 +130,7 @@ function settle() {
   const visible = visibleRows();
   $('#jumps').classList.toggle('scrolled', !isAtEnd);
   $('#jumps').classList.toggle('passed', open.unreadPlace < Number(visible[0]?.dataset.place));
-  for (const image of visible.flatMap((row) => $$('img', row))) loadPicture(image).catch(report);
+  for (const image of visible.flatMap((row) => $$('img', row))) loadPicture(image);
   markShown().catch(report);
 }
 
@@ -136,6 +151,7 @@ export const refresh = coalesce(async () => {
   const at = isAtEnd ? undefined : middleRow()?.dataset.at;
   const parts = await fetchPart('conversation', { whom, query, reveal, at });
   if (own !== turn) return;
+  if (stateOf(parts).isDeleted) return close();
   readPosition();
   offsetBanners();
   // The bubble stays, since the space above it depends on the message before.
@@ -155,14 +171,14 @@ export const refresh = coalesce(async () => {
 
 /** Opens a conversation at its first unread message, or the message `at` in its conversation. */
 export function show({ whom, at, query, reveal }) {
-  const own = ++turn;
+  const [own, askedAt] = [++turn, Date.now()];
   arriving++;
   const asked = fetchPart('conversation', { whom, at, query, reveal, unread: true });
   showing = asked.finally(() => arriving--).then((parts) => {
     if (own !== turn) return;
     const state = stateOf(parts);
     const divider = at && state.whom === open.whom ? open.divider : state.firstUnread;
-    open = { ...state, query, reveal, divider, target: at };
+    open = { ...state, query, reveal, divider, askedAt, target: at };
     turn++;
     $('#welcome').hidden = true;
     $('#conversation').hidden = false;
@@ -182,6 +198,21 @@ export function show({ whom, at, query, reveal }) {
     }));
   });
   return showing;
+}
+
+/** Leaves the conversation, and keeps nothing of it. */
+export function close() {
+  const { whom } = open;
+  turn++;
+  open = {};
+  for (const part of $$('#heading, #standing, #messages, #delay')) part.replaceChildren();
+  showPictures(document);
+  $('#welcome').hidden = false;
+  $('#conversation').hidden = true;
+  $('#app').classList.remove('chatting');
+  signal('rendered');
+  signal('closed', whom);
+  call('focus', {}).catch(report);
 }
 
 /** Stays at the newest message from the next refresh on. */

@@ -13,6 +13,7 @@ const SHORTCUTS = {
   'ctrl+shift+f': 'searchHere',
   'ctrl+j': 'end',
   'ctrl+d': 'message',
+  'ctrl+e': 'emoji',
   'ctrl+shift+r': 'reply',
   'ctrl+u': 'attach',
   'ctrl+,': 'settings',
@@ -43,8 +44,24 @@ function itemsAround(element) {
   return [items, items.findIndex((it) => it.contains(element))];
 }
 
+/** Returns the control of a popup to which an arrow leads. Emoji stand in rows. */
+function neighbour(name, target) {
+  if (target.id === 'emoji-query') return name === 'arrowdown' && $('#emoji-grid button');
+  const list = target.closest('#menu, #groups, #emoji-grid');
+  const step = { arrowleft: -1, arrowup: -1, arrowright: 1, arrowdown: 1 }[name];
+  if (!list || !step) return null;
+  const all = step > 0 ? $$('button', list) : $$('button', list).reverse();
+  const further = all.slice(all.indexOf(target) + 1);
+  if (/left|right/.test(name)) return further[0];
+  const otherRows = further.filter((it) => it.offsetTop !== target.offsetTop);
+  const wrapped = list.id === 'menu' ? all[0] : $(step < 0 ? '#emoji-query' : ':focus');
+  return otherRows.find((it) => it.offsetLeft === target.offsetLeft) ?? otherRows[0] ?? wrapped;
+}
+
 /** Returns the effect of a key, if it has one here. */
 function effectOf(name, target) {
+  const inPopup = neighbour(name, target);
+  if (inPopup) return () => inPopup.focus();
   const [items, at] = itemsAround(target);
   const next = { arrowup: at - 1, arrowdown: at + 1, home: 0, end: items.length - 1 }[name];
   if (at >= 0 && next === items.length && target.closest('.message')) return () => $('#text').focus();
@@ -55,6 +72,7 @@ function effectOf(name, target) {
   if (/^alt\+(shift\+)?arrow(up|down)$/.test(name)) return () => stepConversation(name);
   if (/^ctrl\+[1-9]$/.test(name)) return () => $$('#list [data-whom]')[name.at(-1) - 1]?.click();
   if (name === 'enter' && target.matches('.message')) return () => perform('message', target);
+  if (name === 'delete' && target.matches('.message')) return () => perform('delete', target);
   if (target.id !== 'text') return name === 'escape' && (() => $('#text').focus());
   if (name === 'escape') return () => perform('forget');
   if (name === 'enter') return () => $('#composer').requestSubmit();

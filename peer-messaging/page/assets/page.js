@@ -1,6 +1,7 @@
 // Start of the page, its events, and the list of conversations.
 
 import { installActions, showRoot } from './actions.js';
+import { askForPassword, remember } from './bookmark.js';
 import * as composer from './composer.js';
 import {
   closeDialog, coalesce, fetchHtml, markTabStop, report, toPart, wordTimes,
@@ -9,13 +10,14 @@ import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { installKeys } from './keys.js';
 import { patchById } from './patch.js';
-import { notify } from './preferences.js';
+import { notify, showOffer } from './preferences.js';
 import { $, $$, call, connect, pause } from './session.js';
 
 const ANNOUNCEMENTS = 10;
 const ANNOUNCEMENT_MS = 5000;
 
 let epoch;
+let starting;
 /** Everything on which the displayed list depends. */
 let listed;
 let isOpen = false;
@@ -25,6 +27,11 @@ let isWiped = false;
 async function reload() {
   await journal.settled();
   location.reload();
+}
+
+function showUnread({ unread, text }) {
+  document.title = unread ? `(${unread}) Telegraph` : 'Telegraph';
+  $('#unread')?.replaceChildren(unread ? text : '');
 }
 
 const refreshList = coalesce(async () => {
@@ -40,8 +47,7 @@ const refreshList = coalesce(async () => {
   const current = find(timeline.open.whom);
   current?.setAttribute('aria-current', 'true');
   markTabStop(entries, find(document.activeElement.dataset.whom) ?? current ?? entries[0]);
-  const unread = entries.reduce((sum, it) => sum + Number(it.dataset.unread ?? 0), 0);
-  document.title = unread ? `(${unread}) Telegraph` : 'Telegraph';
+  showUnread({ unread: Number($('#list', parts).dataset.unread) });
   patchById(parts);
 });
 
@@ -105,6 +111,8 @@ async function followLink() {
 async function start() {
   await showRoot();
   if (!$('#app')) return;
+  showOffer();
+  remember().catch(report);
   const records = await journal.open($('#app').dataset.key);
   $('#app').removeAttribute('data-key');
   composer.install(records);
@@ -113,6 +121,7 @@ async function start() {
   addEventListener('hashchange', followLink);
   addEventListener('changed', refresh);
   addEventListener('opened', () => journal.put('last', timeline.open.whom));
+  addEventListener('closed', () => journal.put('last'));
   setInterval(() => wordTimes(document, '[data-format=countdown]'), 1000);
   isOpen = true;
   call('focus', {}).catch(report);
@@ -128,9 +137,10 @@ installActions();
 watchInput();
 connect((event) => {
   if (event.arrival) announce(event.arrival);
+  else if ('unread' in event) starting.then(() => showUnread(event));
   else if (!('epoch' in event)) refresh();
-  else if (epoch === undefined) start().catch(report);
+  else if (epoch === undefined) starting = start().catch(report);
   else if (epoch !== event.epoch) reload();
   else if (isWiped) call('lock', {}).catch(reload);
   epoch ??= event.epoch;
-}, reload);
+}, reload).then(askForPassword);

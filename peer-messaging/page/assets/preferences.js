@@ -1,12 +1,12 @@
 // Preferences that belong to this browser: appearance, sound and notifications.
 
-import { signal } from './display.js';
+import { say, signal } from './display.js';
 import { $, $$ } from './session.js';
 
 const SOUND_INTERVAL_MS = 2000;
 
-const preferences = {
-  theme: 'system', contrast: 'system', size: 'normal', sound: 'off', notify: 'off',
+export const preferences = {
+  theme: 'system', contrast: 'system', size: 'normal', sound: 'off', notify: 'off', tone: '0',
   ...JSON.parse(localStorage.preferences ?? '{}'),
 };
 const moreContrast = matchMedia('(prefers-contrast: more)');
@@ -17,6 +17,26 @@ function apply() {
   const { theme, size, contrast: chosen } = preferences;
   const contrast = chosen === 'system' && moreContrast.matches ? 'high' : chosen;
   Object.assign(document.documentElement.dataset, { theme, size, contrast });
+}
+
+function save(changes) {
+  localStorage.preferences = JSON.stringify(Object.assign(preferences, changes));
+  apply();
+  showOffer();
+}
+
+/** Offers notifications until the user has decided, here or in the settings. */
+export function showOffer() {
+  $('#offer').hidden = preferences.hasDecided || preferences.notify !== 'off';
+}
+
+const isPermitted = async () => await window.Notification?.requestPermission() === 'granted';
+
+export async function answerOffer(isWanted) {
+  const sound = preferences.sound === 'off' ? 'others' : preferences.sound;
+  save({ hasDecided: true, ...isWanted && { notify: 'name', sound } });
+  $($('#text').checkVisibility() ? '#text' : 'nav button').focus();
+  if (isWanted && !await isPermitted()) say($('#offer').dataset.denied, { isError: true });
 }
 
 export function showPreferences() {
@@ -49,12 +69,10 @@ export function notify(arrival, isInSight) {
 
 addEventListener('change', async ({ target: { value, dataset: { preference } } }) => {
   if (!preference) return;
-  preferences[preference] = value;
-  localStorage.preferences = JSON.stringify(preferences);
-  apply();
+  save({ [preference]: value, ...preference === 'notify' && { hasDecided: true } });
   if (preference === 'sound' && value !== 'off') ring();
   if (preference !== 'notify') return;
-  $('#denied').hidden = value === 'off' || await Notification.requestPermission() === 'granted';
+  $('#denied').hidden = value === 'off' || await isPermitted();
 });
 moreContrast.onchange = apply;
 apply();

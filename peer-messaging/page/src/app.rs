@@ -9,6 +9,8 @@ use std::time::Duration;
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use serde::{Deserialize, Serialize};
+use telegraph_interface::commands::files::automatic;
 use telegraph_interface::text::language::Phrase;
 use telegraph_interface::view::online::Online;
 use telegraph_sdk::client::Client;
@@ -17,6 +19,7 @@ use telegraph_sdk::error::ClientError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::unix_ms;
 use tokio::sync::{Mutex, watch};
+use tokio_util::sync::CancellationToken;
 
 /// Interval at which the time of the lock and the end of the session are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -42,6 +45,25 @@ pub struct Settings {
     pub invitation: Option<Invitation>,
     /// Whether a relay may be used where no direct way works.
     pub uses_relay: bool,
+    /// Whether small pictures of contacts are accepted without asking, within a quota.
+    pub fetches_pictures: bool,
+}
+
+/// Settings that the user can change in the page without a new client.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(super) struct Choices {
+    pub(super) lock_after: Duration,
+    pub(super) fetches_pictures: bool,
+}
+
+impl Settings {
+    pub(super) fn choices(&self) -> Choices {
+        Choices { lock_after: self.lock_after, fetches_pictures: self.fetches_pictures }
+    }
+
+    pub(super) fn choose(&mut self, choices: Choices) {
+        (self.lock_after, self.fetches_pictures) = (choices.lock_after, choices.fetches_pictures);
+    }
 }
 
 impl Default for Settings {
@@ -55,6 +77,7 @@ impl Default for Settings {
             password_file: None,
             invitation: None,
             uses_relay: true,
+            fetches_pictures: true,
         }
     }
 }
@@ -64,7 +87,14 @@ pub(super) struct App {
     /// Options of the next client. Held while a client is started or ended.
     pub(super) options: Mutex<Options>,
     pub(super) stage: watch::Sender<Stage>,
+    /// Settings at the start.
     pub(super) settings: Settings,
+    pub(super) choices: watch::Sender<Choices>,
+    /// Whether the client is that of another face, which alone may restart it.
+    pub(super) is_hosted: bool,
+    /// Link that opens the page next.
+    pub(super) link: watch::Sender<String>,
+    pub(super) quit: CancellationToken,
     pub(super) profile: PathBuf,
     /// Link that the user has opened, and neither followed nor declined.
     invitation: watch::Sender<Option<Invitation>>,
@@ -111,17 +141,39 @@ impl App {
             uses_relay: AtomicBool::new(settings.uses_relay),
             options: Mutex::new(options),
             stage: watch::Sender::default(),
+            choices: watch::Sender::new(settings.choices()),
+            is_hosted: false,
+            link: watch::Sender::default(),
+            quit: CancellationToken::new(),
             settings,
             is_closing: AtomicBool::new(false),
             last_input_unix_ms: AtomicU64::new(0),
         }
     }
 
+    pub(super) fn hosted(online: Arc<Online>, settings: Settings) -> Self {
+        let app = Self { is_hosted: true, ..Self::new(online.client.options().clone(), settings) };
+        app.open(online);
+        app
+    }
+
+    /// Returns the settings with the user's changes.
+    pub(super) fn present_settings(&self) -> Settings {
+        let uses_relay = self.uses_relay.load(Ordering::SeqCst);
+        let mut settings = Settings { uses_relay, ..self.settings.clone() };
+        settings.choose(*self.choices.borrow());
+        settings
+    }
+
+    pub(super) fn lock_after_ms(&self) -> u128 {
+        self.choices.borrow().lock_after.as_millis()
+    }
+
     /// Returns the stage, after locking if that is due. The time counts while the machine sleeps.
     pub(super) fn current(&self) -> Stage {
         let is_open = self.stage.borrow().open().is_some();
         let idle_ms = unix_ms().abs_diff(self.last_input_unix_ms.load(Ordering::Relaxed));
-        if is_open && (1..u128::from(idle_ms)).contains(&self.settings.lock_after.as_millis()) {
+        if is_open && (1..u128::from(idle_ms)).contains(&self.lock_after_ms()) {
             self.lock();
         }
         self.stage.borrow().clone()
@@ -191,6 +243,26 @@ impl App {
             let turn = self.options.try_lock();
             if self.current().online.is_some_and(|it| it.ended.is_cancelled()) && turn.is_ok() {
                 let _ = self.leave().await;
+            }
+        }
+    }
+
+    /// Fetches the pictures of each client in turn, while the user wants that. Never returns.
+    pub(super) async fn fetch_pictures(&self) {
+        let (mut stages, mut choices) = (self.stage.subscribe(), self.choices.subscribe());
+        loop {
+            let online = stages.borrow_and_update().online.clone();
+            let is_wanted = choices.borrow_and_update().fetches_pictures;
+            let fetching = async {
+                if let Some(online) = online.filter(|_| is_wanted) {
+                    Box::pin(automatic::fetch_pictures(online.messenger.clone())).await;
+                }
+                std::future::pending().await
+            };
+            tokio::select! {
+                _ = stages.changed() => {}
+                _ = choices.changed() => {}
+                () = fetching => {}
             }
         }
     }

@@ -54,6 +54,9 @@ pub(super) struct Confirmation {
 }
 
 pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -> Outcome {
+    if app.is_hosted && (form.way != Way::Unlock || app.current().online.is_none()) {
+        return Err(Failure::of(phrase!("error-running")));
+    }
     let has_account = async || Profile::has_account(&app.options.lock().await.profile);
     let had_account = has_account().await;
     let link = match form.invitation.as_ref().filter(|it| is_link(&it.0)) {
@@ -148,6 +151,15 @@ pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientE
     }
     client.login(None, password).await?;
     app.go_online(client).await
+}
+
+/// Goes on with the session of a host that has ended. Never logs in: the host may have ended
+/// because its user logged out, or went to another device.
+pub(super) async fn succeed_host(app: &App, password: &Password) -> Result<(), ClientError> {
+    let options = app.options.lock().await;
+    let client = open_profile(options.clone()).await?;
+    client.unlock(password).await?;
+    app.go_online(client).await.map(|()| app.lock())
 }
 
 async fn resume(app: &App, client: &Client, password: &Password) -> Result<(), ClientError> {

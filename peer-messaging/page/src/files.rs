@@ -16,9 +16,11 @@ use serde_json::{Value, json};
 use telegraph_interface::commands::Request;
 use telegraph_interface::commands::messages::offer;
 use telegraph_interface::commands::storage::{Export, ExportFormat, Import};
+use telegraph_interface::response::picture::{is_displayable, location};
 use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
-use telegraph_sdk::local_file::failed;
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::local_file::{blocking, failed};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, DuplexStream, duplex};
 use tokio_util::io::{ReaderStream, SyncIoBridge};
@@ -29,6 +31,8 @@ use crate::failure::{Failure, Outcome};
 /// Size of buffers, of the longest line of JSON, and of the part in which a picture states its
 /// size.
 const CHUNK: usize = 256 << 10;
+/// Maximum size of a picture that is shown in the history.
+pub(super) const MAX_PICTURE_BYTES: u64 = 16 << 20;
 /// Folder in the profile for encrypted exports on their way.
 const SCRATCH: &str = "page-transfers";
 
@@ -38,6 +42,8 @@ struct NewFile {
     to: String,
     name: String,
     size_bytes: u64,
+    caption: String,
+    keeps_location: bool,
 }
 
 #[derive(Deserialize)]
@@ -50,17 +56,50 @@ pub(super) fn remove_leftovers(profile: &Path) {
 }
 
 pub(super) async fn send(Open(online): Open, body: Body) -> Outcome {
-    receive(body, |file: NewFile, mut content| async move {
+    receive(body, |mut file: NewFile, mut content| async move {
         let mut head = Vec::new();
         (&mut content).take(CHUNK as u64).read_to_end(&mut head).await.map_err(FileError::Io)?;
+        if !file.keeps_location && location::is_photo(&head) {
+            head = without_location(&file, head, &mut content).await?;
+            file.size_bytes = head.len() as u64;
+        }
         let offer = offer(file.name, file.size_bytes, Cursor::new(&head));
         let content = Read::chain(Cursor::new(head), SyncIoBridge::new(content));
         Ok(online
             .client
-            .send_file(file.id.parse()?, &file.to.parse()?, Default::default(), offer, content)
+            .send_file(file.id.parse()?, &file.to.parse()?, file.caption.into(), offer, content)
             .await?)
     })
     .await
+}
+
+/// Reads the rest of a photo. Fails rather than let a location through.
+async fn without_location(
+    file: &NewFile,
+    mut photo: Vec<u8>,
+    rest: &mut BufReader<DuplexStream>,
+) -> Outcome<Vec<u8>> {
+    let refusal = || Failure::of(phrase!("error-location", name = file.name));
+    if file.size_bytes > location::MAX_PHOTO_BYTES {
+        return Err(refusal());
+    }
+    rest.take(file.size_bytes).read_to_end(&mut photo).await.map_err(FileError::Io)?;
+    // A cancelled upload ends early.
+    if photo.len() as u64 != file.size_bytes {
+        return Err(FileError::Io(io::ErrorKind::UnexpectedEof.into()).into());
+    }
+    blocking(move || Ok(location::remove(photo))).await?.ok_or_else(refusal)
+}
+
+/// Answers with a file whose own bytes, not only its offer, say that a browser can show it.
+pub(super) async fn picture(Open(online): Open, number: extract::Path<u64>) -> Outcome<Response> {
+    let (_, content) = online.messenger.open_file(*number)?;
+    let bytes = blocking(move || {
+        let mut bytes = Vec::new();
+        content.take(MAX_PICTURE_BYTES).read_to_end(&mut bytes).map_err(FileError::Io)?;
+        is_displayable(&bytes).then_some(bytes).ok_or(ClientError::NotAPicture)
+    });
+    Ok(bytes.await?.into_response())
 }
 
 pub(super) async fn download(Open(online): Open, number: extract::Path<u64>) -> Outcome<Response> {

@@ -1,21 +1,21 @@
 //! Routes below `/api`. They belong to the page and may change; programs use the socket.
 
+mod settings;
+
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::extract::State;
+use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use clap::ValueEnum;
 use futures_util::stream;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use telegraph_interface::commands::invitation::{add, is_link};
 use telegraph_interface::commands::status::Done;
 use telegraph_interface::commands::{Request, Response};
-use telegraph_interface::config;
-use telegraph_interface::text::language::{Language, phrase, t};
+use telegraph_interface::text::language::{phrase, t};
 use telegraph_interface::view::online::{Arrival, Online};
 use telegraph_interface::view::timeline::attributed;
 use telegraph_sdk::client::invitation::Invitation;
@@ -23,26 +23,12 @@ use tokio::sync::mpsc;
 
 use crate::app::{App, Open};
 use crate::failure::{Failure, Outcome, wording};
-use crate::{entry, files, invitation, view};
+use crate::{bookmark, entry, files, invitation, view};
 
 /// Minimum time between two reports of a change.
 const CHANGE_INTERVAL: Duration = Duration::from_millis(60);
-
-#[derive(Deserialize)]
-struct Settings {
-    display_name: String,
-    language: String,
-    receipts: bool,
-    typing: bool,
-    hidden: bool,
-    relay: bool,
-    port_mapping: bool,
-}
-
-#[derive(Deserialize)]
-struct LanguageChoice {
-    language: String,
-}
+/// Interval at which a locked page counts. Following the changes would ask managers for presence.
+const COUNT_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Deserialize)]
 struct Focus {
@@ -57,14 +43,17 @@ pub(super) fn router(app: Arc<App>) -> Router {
         .route("/conversation", get(view::conversation))
         .route("/dialog/{name}", get(view::dialog))
         .route("/file/{number}", get(files::download))
+        .route("/picture/{number}", get(files::picture))
+        .route("/bookmark", post(bookmark::key))
+        .route("/quit", post(quit))
         .route("/enter", post(entry::enter))
         .route("/invitation", post(invitation::paste))
         .route("/decline", post(decline))
         .route("/confirm-code", post(entry::confirm_code))
-        .route("/language", post(choose_language))
+        .route("/language", post(settings::choose_language))
         .route("/request", post(request))
         .route("/begin", post(begin))
-        .route("/settings", post(save_settings))
+        .route("/settings", post(settings::save))
         .route("/file", post(files::send))
         .route("/export", post(files::export))
         .route("/import", post(files::import))
@@ -117,60 +106,22 @@ async fn begin(
     Ok(Json(json!({ "open": with.to_string(), "message": message })))
 }
 
+/// Ends the program, unless that would get around the lock.
+async fn quit(State(app): State<Arc<App>>) -> StatusCode {
+    let stage = app.current();
+    if stage.is_locked && stage.online.is_some() {
+        return StatusCode::LOCKED;
+    }
+    app.quit.cancel();
+    StatusCode::OK
+}
+
 async fn decline(State(app): State<Arc<App>>, Open(_): Open) {
     app.set_invitation(None);
 }
 
-async fn choose_language(
-    State(app): State<Arc<App>>,
-    Json(choice): Json<LanguageChoice>,
-) -> Outcome {
-    let language = parse_language(&choice.language)?;
-    config::save(&app.options.lock().await.profile, &[("language", choice.language.into())])
-        .map_err(Failure)?;
-    language.choose();
-    app.reload();
-    Ok(())
-}
-
-async fn save_settings(
-    State(app): State<Arc<App>>,
-    Open(online): Open,
-    Json(new): Json<Settings>,
-) -> Outcome {
-    let (language, mut options) = (parse_language(&new.language)?, app.options.lock().await);
-    online.messenger.set_display_name(new.display_name).await?;
-    let switches = [
-        ("receipts", options.read_receipts, new.receipts),
-        ("typing", options.typing, new.typing),
-        ("hidden", options.hidden, new.hidden),
-        ("relay", online.client.uses_relay(), new.relay),
-        ("port-mapping", options.port_mapping, new.port_mapping),
-    ];
-    let mut changed: Vec<_> =
-        switches.iter().filter(|it| it.1 != it.2).map(|it| (it.0, it.2.into())).collect();
-    let needs_restart = !changed.is_empty();
-    changed.extend((language != Language::current()).then(|| ("language", new.language.into())));
-    config::save(&options.profile, &changed).map_err(Failure)?;
-    language.choose();
-    if needs_restart {
-        (options.read_receipts, options.typing, options.hidden) =
-            (new.receipts, new.typing, new.hidden);
-        options.port_mapping = new.port_mapping;
-        app.uses_relay.store(new.relay, Ordering::SeqCst);
-        online.stop().await?;
-        app.go_online(online.client.reconfigure(options.clone()).await?).await?;
-    } else if !changed.is_empty() {
-        app.reload();
-    }
-    Ok(())
-}
-
-fn parse_language(tag: &str) -> Outcome<Language> {
-    Language::from_str(tag, true).map_err(|_| Failure::of(phrase!("error-usage")))
-}
-
 /// Streams `{epoch}` first and when it changes, `{}` for any other change, and `{arrival}`.
+/// A locked page gets `{unread}` in place of `{}`.
 async fn events(State(app): State<Arc<App>>) -> axum::response::Response {
     let (page, mut queue) = mpsc::channel(1);
     let mut stages = app.stage.subscribe();
@@ -195,10 +146,13 @@ async fn events(State(app): State<Arc<App>>) -> axum::response::Response {
     telegraph_web::events(stream::poll_fn(move |context| queue.poll_recv(context)))
 }
 
-/// Reports for ever. A locked page learns only that a message has come.
+/// Reports for ever. A locked page learns only that a message has come, and how many are unread.
 async fn report(online: &Online, is_locked: bool, page: &mpsc::Sender<Value>) {
     let changes = async {
-        let Some(mut changes) = (!is_locked).then(|| online.changes.subscribe()) else { return };
+        if is_locked {
+            return count_unread(online, page).await;
+        }
+        let mut changes = online.changes.subscribe();
         while page.send(json!({})).await.is_ok() {
             tokio::time::sleep(CHANGE_INTERVAL).await;
             let _ = changes.changed().await;
@@ -218,4 +172,16 @@ async fn report(online: &Online, is_locked: bool, page: &mpsc::Sender<Value>) {
         }
     };
     tokio::join!(changes, arrivals);
+}
+
+async fn count_unread(online: &Online, page: &mpsc::Sender<Value>) {
+    let mut last = None;
+    loop {
+        let all = online.conversations().await.ok();
+        if let Some(count) = all.map(|it| view::unread(&it)).filter(|it| last != Some(*it)) {
+            let _ = page.send(json!({ "unread": count, "text": t!("ui-unread", count) })).await;
+            last = Some(count);
+        }
+        tokio::time::sleep(COUNT_INTERVAL).await;
+    }
 }

@@ -4,14 +4,17 @@
 mod account;
 mod contact;
 mod conversation;
+mod emoji;
 mod frame;
 mod gate;
 mod help;
 mod invitation;
 mod list;
+mod menu;
 mod message;
 mod widgets;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use axum::extract::{Path, Query, State};
@@ -19,12 +22,15 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::language::phrase;
+use telegraph_interface::view::online::Online;
 use telegraph_interface::view::timeline::{Position, Timeline};
 
 use crate::app::{App, Open};
 use crate::entry::Way;
 use crate::failure::{Failure, Outcome};
 use crate::invitation::take_over;
+pub(super) use crate::view::gate::returning;
+pub(super) use crate::view::list::unread;
 
 /// Parameters of any part.
 #[derive(Default, Deserialize)]
@@ -42,6 +48,9 @@ pub(super) struct Parameters {
     /// Operator's code and managers' addresses for an invitation link.
     code: String,
     address: String,
+    /// Places of the chosen group and skin tone of emoji.
+    group: usize,
+    tone: usize,
 }
 
 pub(super) async fn root(
@@ -53,11 +62,11 @@ pub(super) async fn root(
     }
     let stage = app.current();
     let Some(online) = stage.open() else {
-        return Ok(gate::form(&stage, &*app.options.lock().await, it.way, app.invitation()));
+        return Ok(gate::form(&app, &stage, &*app.options.lock().await, it.way));
     };
     Ok(match online.client.kept_recovery_code().await? {
-        Some(code) => gate::recovery_code(&code, app.settings.lock_after.as_millis()),
-        None => frame::render(&online.client, app.settings.lock_after.as_millis()).await?,
+        Some(code) => gate::recovery_code(&code, app.lock_after_ms()),
+        None => frame::render(&online.client, app.lock_after_ms()).await?,
     })
 }
 
@@ -73,7 +82,7 @@ pub(super) async fn list(
         all.extend(begun.map(|it| ConversationRow::of(&online.messenger, &it)));
     }
     Ok(html! {
-        div #list { (list::conversations(&online, &all)) }
+        div #list data-unread=(unread(&all)) { (list::conversations(&online, &all)) }
         div #people { (list::people(&online, &all, own.as_str())) }
         div #warnings {
             @if let Some(link) = app.invitation() { (invitation::banner(&link, &all)) }
@@ -96,10 +105,12 @@ pub(super) async fn conversation(
 }
 
 pub(super) async fn dialog(
+    State(app): State<Arc<App>>,
     Open(online): Open,
     Path(name): Path<String>,
     Query(it): Query<Parameters>,
 ) -> Outcome<Markup> {
+    let message = || online.messenger.message(it.at.unwrap_or(0));
     Ok(match &*name {
         "begin" => contact::begin(&online).await?,
         "invite" => invitation::make(&online, &it.code, &it.address).await?,
@@ -108,12 +119,34 @@ pub(super) async fn dialog(
         "others" => list::others(&online, &online.conversations().await?),
         "search" => list::search(&it.whom),
         "hits" => list::hits(&online, it.whom, &it.query, it.at).await?,
-        "message" => message::details(&online.messenger.message(it.at.unwrap_or(0)).await?),
+        "message" => menu::actions(&(&message().await?).into()),
+        "details" => menu::details(&message().await?),
+        "delete" => menu::deletion(&(&message().await?).into()),
+        "enlarge" => menu::picture(&(&message().await?).into()),
+        "forward" => menu::forward(&(&message().await?).into(), &recipients(&online).await?),
+        "emoji" => emoji::picker(it.at, it.tone),
+        "emoji-grid" => emoji::grid(&it.query, it.group, it.tone),
         "attach" => frame::attach(&it.whom),
-        "settings" => account::settings(&online).await?,
-        "account" => account::account(&online).await?,
+        "settings" => account::settings(&app, &online).await?,
+        "account" => account::account(&app, &online).await?,
         "sessions" => account::sessions(&online).await?,
         "help" => help::render(),
         _ => return Err(Failure::of(phrase!("error-usage"))),
     })
+}
+
+/// Returns those with a conversation, then the other contacts and the user's own notes.
+async fn recipients(online: &Online) -> Outcome<Vec<ConversationRow>> {
+    let (mut all, own) = (online.conversations().await?, online.client.link().await?.username);
+    let contacts = online.messenger.contacts().await?;
+    let contacts = contacts.iter().map(|it| ConversationRow::of(&online.messenger, it));
+    let notes = ConversationRow {
+        username: Some(own.to_string()),
+        standing: "you".into(),
+        ..Default::default()
+    };
+    all.extend(contacts.chain([notes]));
+    let mut seen = HashSet::new();
+    all.retain(|it| it.is_accepted() && it.username.clone().is_some_and(|name| seen.insert(name)));
+    Ok(all)
 }

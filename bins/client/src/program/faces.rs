@@ -1,9 +1,12 @@
 //! `web` and `chat`: gives the page and the screen their flags, and ends them at a signal.
 
 use std::io::IsTerminal;
+use std::path::Path;
 use std::time::Duration;
 
+use telegraph_interface::commands::history::Shown;
 use telegraph_interface::commands::invitation::parse;
+use telegraph_interface::opening::executor::Executor;
 use telegraph_interface::text::language::t;
 use telegraph_interface::{CommandError, output};
 use telegraph_page::Event;
@@ -27,7 +30,7 @@ pub(super) async fn page(
     (settings.port, settings.opens_browser) = (page.page_port, !page.no_open);
     settings.lock_after = Duration::from_secs(page.lock_after.into());
     settings.password_file = global.password_file.clone();
-    settings.uses_relay = global.relay;
+    (settings.uses_relay, settings.fetches_pictures) = (global.relay, page.pictures);
     settings.invitation = (!link.is_empty()).then(|| parse(&link.join(" "))).transpose()?;
     let report = |event| match event {
         Event::Link(link) => {
@@ -35,6 +38,7 @@ pub(super) async fn page(
             let _ = output::print_text(if global.json { &event } else { &link });
         }
         Event::Serving => output::note(&t!("ui-serving")),
+        Event::Attached => output::note(&t!("ui-page-attached")),
         Event::AlreadyServed => output::note(&t!("ui-reopening")),
         Event::PortTaken(port) => output::note(&t!("ui-port-taken", port)),
         _ => {}
@@ -43,15 +47,31 @@ pub(super) async fn page(
     Ok(ended.map(|()| 0)?)
 }
 
+/// Fails if the program that holds the profile is less private than this one is asked to be.
+pub(super) async fn check_holder(global: &Global, options: Options) -> Result<(), CommandError> {
+    let holder = Executor::select(options, None, global.relay).await?;
+    holder.check_privacy(&Shown { numbers: Vec::new() }.into()).await
+}
+
+/// Shows a client, or without one attaches to the program that holds the profile.
 pub(super) async fn screen(
-    client: Client,
+    global: &Global,
+    profile: &Path,
+    client: Option<Client>,
     screen: ScreenSettings,
     run: RunSettings,
 ) -> Result<u8, CommandError> {
     let (mut settings, mut ended) = (telegraph_screen::Settings::default(), Ok(()));
     (settings.listen, settings.advertise) = (run.online.listen, run.online.advertise);
     (settings.theme, settings.notify, settings.peek) = (screen.theme, run.notify, run.peek);
-    telegraph_screen::run(client, settings, async { ended = termination().await }).await?;
+    settings.typing = global.typing;
+    let until = async { ended = termination().await };
+    if let Some(client) = client {
+        let showing = Box::pin(telegraph_screen::run(client.clone(), settings, until));
+        telegraph_page::host(&client, showing).await?;
+    } else {
+        Box::pin(telegraph_screen::attach(profile, settings, until)).await?;
+    }
     Ok(ended.map(|()| 0)?)
 }
 

@@ -46,7 +46,10 @@ fn a_fresh_profile_registers_writes_restarts_and_recovers() {
         .see(".outcome", "no user called bo")
         .check("begin")
         .keys("<esc>");
-    page.click("#people button", "bob").say("Hello Bob").see(".message", "delivered");
+    page.click("#people button", "bob")
+        .see("#list", "No messages yet")
+        .say("Hello Bob")
+        .see(".message", "delivered");
     assert_eq!(site.history("bob", "alice", "text"), ["Hello Bob"]);
     page.dialog("begin").press("Notes to yourself").see("#heading", "Notes");
     restart();

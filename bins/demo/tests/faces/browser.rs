@@ -16,13 +16,16 @@ use tokio::runtime::Runtime;
 use super::site::{eventually, link};
 
 /// Keys of WebDriver. A modifier is held until the end of the text.
-const KEYS: [(&str, &str); 8] = [
+const KEYS: [(&str, &str); 11] = [
     ("<ctrl>", "\u{e009}"),
     ("<shift>", "\u{e008}"),
     ("<alt>", "\u{e00a}"),
     ("<tab>", "\u{e004}"),
     ("<esc>", "\u{e00c}"),
     ("<up>", "\u{e013}"),
+    ("<left>", "\u{e012}"),
+    ("<right>", "\u{e014}"),
+    ("<del>", "\u{e017}"),
     ("<down>", "\u{e015}"),
     ("\n", "\u{e006}"),
 ];
@@ -220,6 +223,22 @@ impl Browser {
         self.click("button", label)
     }
 
+    /// Presses a button of the `mouse`, or a finger for `touch`, on the middle of an element.
+    #[track_caller]
+    pub(crate) fn point(&self, kind: &str, button: u8, css: &str) -> &Self {
+        let origin = self.see(css, "").eval(&format!("find({}, '')", json!(css)));
+        let steps = json!([
+            { "type": "pointerMove", "origin": origin, "x": 0, "y": 0 },
+            { "type": "pointerDown", "button": button },
+            { "type": "pointerUp", "button": button },
+        ]);
+        let actions = json!({ "actions": [{
+            "type": "pointer", "id": kind, "parameters": { "pointerType": kind }, "actions": steps,
+        }] });
+        self.runtime.block_on(self.client.issue_cmd(Extension("actions", actions))).unwrap();
+        self
+    }
+
     /// Opens a dialog by its button.
     #[track_caller]
     pub(crate) fn dialog(&self, name: &str) -> &Self {
@@ -314,6 +333,21 @@ impl Browser {
             found == json!([])
         });
         assert!(is_clean, "{name}: {found:#}");
+        self
+    }
+
+    /// Checks a state in the page's language: in English light, in Spanish dark, and both narrow.
+    #[track_caller]
+    pub(crate) fn check_looks(&self, name: &str) -> &Self {
+        let language = self.eval("$(':root').lang").as_str().unwrap().to_owned();
+        let scheme = if language == "en" { "light" } else { "dark" };
+        let features = json!([{ "name": "prefers-color-scheme", "value": scheme }]);
+        self.devtools("Emulation.setEmulatedMedia", json!({ "features": features }));
+        for (width, height, suffix) in [(340, 640, "-narrow"), (1000, 680, "")] {
+            self.resize(width, height);
+            self.until("$$('dialog').every((it) => it.offsetLeft + it.offsetWidth <= innerWidth)");
+            self.check(&format!("{name}-{language}{suffix}"));
+        }
         self
     }
 

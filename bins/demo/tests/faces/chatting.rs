@@ -17,6 +17,7 @@ fn two_people_write_reply_edit_react_and_delete() {
     let mut programs = ["alice", "bob"].map(|it| site.web(it));
     let alice = Browser::open(&mut programs[0]);
     alice
+        .press("No, thanks")
         .say("Are we still on for Saturday?")
         .see(".stage", "delivered")
         .see("#heading .presence.good", "online");
@@ -33,16 +34,16 @@ fn two_people_write_reply_edit_react_and_delete() {
         .until("$('#text').value == 'half'");
     alice.see(".message", "the mapedited").say("Wrong chat").see("#messages", "Wrong chat");
     bob.see(".message", "Wrong chat").until("$('#text').value == 'half'").dialog("message");
-    alice.dialog("message").click("summary", "Delete").press("Delete for both");
+    alice.dialog("message").press("Delete…").press("Delete for both");
     bob.see(".remark", "deleted").until("!document.body.innerHTML.includes('Wrong chat')");
-    alice.dialog("message").click("summary", "Delete").press("Delete for me").gone(".remark");
+    alice.dialog("message").press("Delete…").press("Delete for me").gone(".remark");
     site.ok("alice", &["send", "bob", "--markdown", "Forecast: **sunny**, 21 °C", "--wait=read"]);
     alice
         .see(".bold", "sunny")
         .say("Then I will bring the sandwiches 🥪")
         .see("#messages > :last-child", "🥪");
     alice.see("#messages > :last-child .read", "").see(".grouped", "").check("chat");
-    alice.dialog("message").see("dl", "attempts").see("dl", "delivered");
+    alice.dialog("message").press("Details").see("dl", "attempts").see("dl", "delivered");
     alice
         .see("dl code", site.ok("bob", &["whoami"])["account_id"].as_str().unwrap())
         .check("details")
@@ -84,7 +85,7 @@ fn files(site: &Site, alice: &Browser, bob: &Browser) {
     assert!(fs::read_to_string(bob.press("Download").downloaded("plan.html")).unwrap() == content);
     let picture = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("screenshots/chat.png");
     alice.choose("#files", text(&picture)).see("#chosen", "chat.png").keys("\n");
-    bob.see(".file", "chat.png").gone("img").press("Accept").until("$('img').naturalWidth == 1000");
+    bob.see(".file", "chat.png").until("$('img').naturalWidth == 1000");
     let markup = "<b>not bold</b> <img src=x> https://example.org/a?b=\"c\"&d";
     alice.say(markup);
     bob.see(".text", markup)

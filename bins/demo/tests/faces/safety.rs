@@ -68,14 +68,17 @@ fn another_page_can_neither_read_nor_send_nor_mark() {
     assert_eq!(site.history("alice", "bob", "stage"), ["unread"]);
     assert_eq!(page.eval("JSON.parse(localStorage.secrets)"), secrets);
     assert!(!heads.lock().unwrap().contains(secrets["credential"].as_str().unwrap()));
-    page.press("Use it here").see(".message:not(.unread)", "private").keys("x");
+    page.gone("#elsewhere p")
+        .press("Open Telegraph")
+        .see(".message:not(.unread)", "private")
+        .keys("x");
 
     // Idle connections do not keep a new tab out, which takes over.
     let _idle: Vec<_> = (0..200).map(|_| TcpStream::connect(&origin[7..]).unwrap()).collect();
     page.switch_window();
     page.go(origin);
-    page.press("Use it here").until("$('#text').value == 'x'").switch_window();
-    page.press("Use it here").see("#text:focus", "");
+    page.until("$('#text').value == 'x'").switch_window();
+    page.see("#elsewhere", "one tab").press("Open Telegraph").see("#text:focus", "");
 
     // A server that takes over the port gets no text, and is not believed.
     program.kill();
@@ -96,7 +99,7 @@ fn the_page_locks_on_request_with_the_profile_and_after_a_time() {
     page.see("#text:focus", "").keys("kept<ctrl><shift>l").see("#unlock", "").check("locked");
     // A second command leads to the same page, which stays locked.
     let again = site.ok("alice", &["web", "--no-open"]);
-    page.eval("delete localStorage.secrets");
+    page.eval("(delete localStorage.secrets, delete localStorage.bookmark)");
     page.reload();
     page.see("#needs-link", "").go(again["link"].as_str().unwrap());
     page.see("#unlock", "");

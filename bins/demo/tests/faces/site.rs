@@ -21,6 +21,7 @@ pub(crate) struct Site {
     pub(crate) root: TempDir,
     /// Flag with the address at which users listen.
     pub(crate) listen: &'static str,
+    pub(crate) language: &'static str,
 }
 
 pub(crate) fn patience() -> Duration {
@@ -57,7 +58,7 @@ impl Site {
         let (root, mut ports) = (tempfile::tempdir().unwrap(), Ports::free(managers));
         ports.iter_mut().for_each(|it| it.rest.set_ip(ip.into()));
         let system = System::at(root.path(), ports);
-        let mut site = Self { system, root, listen: "--listen=127.0.0.1:0" };
+        let mut site = Self { system, root, listen: "--listen=127.0.0.1:0", language: "en" };
         site.restart_managers(&[]);
         names.iter().for_each(|name| assert!(site.system.register(name)));
         site
@@ -84,10 +85,25 @@ impl Site {
         site
     }
 
+    /// Runs a story of alice and bob in each language.
+    pub(crate) fn in_both_languages(story: impl Fn(&Self)) {
+        for language in ["en", "es"] {
+            let site = Self { language, ..Self::at(Ipv4Addr::LOCALHOST, 1, &["alice", "bob"]) };
+            site.ok("alice", &["accept", "bob"]);
+            site.ok("bob", &["accept", "alice"]);
+            story(&site);
+        }
+    }
+
+    pub(crate) fn word<'a>(&self, english: &'a str, spanish: &'a str) -> &'a str {
+        if self.language == "en" { english } else { spanish }
+    }
+
     /// Returns the arguments of a command that stays online. A registered user's has the password.
     pub(crate) fn arguments(&self, name: &str, command: &[&str]) -> Vec<String> {
         let (profile, password) = (self.system.profile(name), self.system.password_file(name));
-        let flags = ["--profile", text(&profile), "--language=en", "--timeout=120", self.listen];
+        let language = format!("--language={}", self.language);
+        let flags = ["--profile", text(&profile), &language, "--timeout=120", self.listen];
         let password = password.exists().then(|| format!("--password-file={}", text(&password)));
         command.iter().chain(&flags).map(ToString::to_string).chain(password).collect()
     }

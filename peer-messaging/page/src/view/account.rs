@@ -4,15 +4,51 @@ use maud::{Markup, html};
 use serde_json::json;
 use telegraph_interface::response::reach::Reach;
 use telegraph_interface::text::language::{Language, t};
+use telegraph_interface::text::time::duration;
 use telegraph_interface::view::online::Online;
 
+use crate::app::App;
 use crate::failure::{Outcome, wording};
 use crate::view::widgets::{button, dialog, field, new_secret, submit, switch, time};
 
-pub(super) async fn settings(online: &Online) -> Outcome<Markup> {
+/// Times until the lock that are offered, in seconds.
+const LOCK_TIMES: [u32; 5] = [60, 300, 900, 3600, 8 * 3600];
+
+pub(super) async fn settings(app: &App, online: &Online) -> Outcome<Markup> {
     let (options, name) = (online.client.options(), online.messenger.display_name()?);
     let connection = connection(online).await;
+    let choices = *app.choices.borrow();
     let is_spanish = Language::current() == Language::Spanish;
+    Ok(dialog(
+        &t!("ui-settings"),
+        html! {
+            (preferences())
+            h3 { (t!("ui-profile")) }
+            form .stack data-post="settings" {
+                div .columns {
+                    label { (t!("ui-display-name")) input name="display_name" value=(name); }
+                    (lock_time(choices.lock_after.as_secs().try_into().unwrap_or(u32::MAX)))
+                }
+                (switch(&t!("ui-fetch-pictures"), "pictures", choices.fetches_pictures))
+                @if app.is_hosted { p .panel { (t!("ui-hosted-settings")) } }
+                fieldset .stack disabled[app.is_hosted] {
+                    label { (t!("ui-language")) select name="language" {
+                        option value="en" lang="en" { "English" }
+                        option value="es" lang="es" selected[is_spanish] { "Español" }
+                    } }
+                    (switch(&t!("ui-receipts"), "receipts", options.read_receipts))
+                    (switch(&t!("ui-share-typing"), "typing", options.typing))
+                    (switch(&t!("ui-hide"), "hidden", options.hidden))
+                    (connection)
+                }
+                (submit(&t!("ui-save")))
+            }
+        },
+    ))
+}
+
+/// Returns the settings that the browser keeps.
+fn preferences() -> Markup {
     let (system, normal) = (("system", t!("ui-system")), ("normal", t!("ui-normal")));
     let preferences = [
         (
@@ -46,32 +82,28 @@ pub(super) async fn settings(online: &Online) -> Outcome<Markup> {
             ],
         ),
     ];
-    Ok(dialog(
-        &t!("ui-settings"),
-        html! {
-            div .columns { @for (name, label, values) in preferences {
-                label { (label) select data-preference=(name) {
-                    @for (value, label) in values { option value=(value) { (label) } }
-                } }
+    html! {
+        div .columns { @for (name, label, values) in preferences {
+            label { (label) select data-preference=(name) {
+                @for (value, label) in values { option value=(value) { (label) } }
             } }
-            p #denied .bad role="alert" hidden { (t!("ui-denied")) }
-            h3 { (t!("ui-profile")) }
-            form .stack data-post="settings" {
-                div .columns {
-                    label { (t!("ui-display-name")) input name="display_name" value=(name); }
-                    label { (t!("ui-language")) select name="language" {
-                        option value="en" lang="en" { "English" }
-                        option value="es" lang="es" selected[is_spanish] { "Español" }
-                    } }
-                }
-                (switch(&t!("ui-receipts"), "receipts", options.read_receipts))
-                (switch(&t!("ui-share-typing"), "typing", options.typing))
-                (switch(&t!("ui-hide"), "hidden", options.hidden))
-                (connection)
-                (submit(&t!("ui-save")))
+        } }
+        p #denied .bad role="alert" hidden { (t!("ui-denied")) }
+    }
+}
+
+fn lock_time(chosen: u32) -> Markup {
+    let times = std::collections::BTreeSet::from_iter(LOCK_TIMES.into_iter().chain([chosen]));
+    html! { label { (t!("ui-lock-after")) select name="lock_after" {
+        @for seconds in times { @if let Some(typed) = duration(seconds) {
+            option value=(typed) selected[seconds == chosen] {
+                @if seconds.is_multiple_of(3600) { (seconds / 3600) " h" }
+                @else if seconds.is_multiple_of(60) { (seconds / 60) " min" }
+                @else { (seconds) " s" }
             }
-        },
-    ))
+        } }
+        option value="off" selected[chosen == 0] { (t!("ui-never")) }
+    } } }
 }
 
 async fn connection(online: &Online) -> Markup {
@@ -86,7 +118,7 @@ async fn connection(online: &Online) -> Markup {
     }
 }
 
-pub(super) async fn account(online: &Online) -> Outcome<Markup> {
+pub(super) async fn account(app: &App, online: &Online) -> Outcome<Markup> {
     let who = online.client.link().await?.username;
     let [logout, passwd, delete] =
         ["logout", "passwd", "delete-account"].map(|it| json!({ "command": it }));
@@ -96,6 +128,9 @@ pub(super) async fn account(online: &Online) -> Outcome<Markup> {
             div .row {
                 button data-do="sessions" { (t!("ui-sessions")) }
                 (button(&t!("ui-logout"), &logout))
+                button data-do="quit" {
+                    @if app.is_hosted { (t!("ui-detach")) } @else { (t!("ui-quit-page")) }
+                }
             }
             details #passwd name="account" {
                 summary { (t!("ui-passwd")) }

@@ -82,6 +82,13 @@ pub(super) async fn settings(online: &Online, whom: &str) -> Outcome<Markup> {
                     _ => (decision(&t!("ui-block"), "block", whom)),
                 }
             }
+            details #erasure {
+                summary .bad { (t!("ui-delete-conversation")) "…" }
+                form .stack data-do="erase" data-body=(json!({ "whom": whom })) {
+                    p { (t!("ui-delete-conversation-note")) }
+                    (submit(&t!("ui-delete-conversation")))
+                }
+            }
         },
     ))
 }

@@ -9,12 +9,13 @@ use telegraph_interface::view::online::availability::Availability;
 use telegraph_interface::view::timeline::{Timeline, title};
 
 use crate::view::message;
-use crate::view::widgets::{avatar, decision, icon, next_try, presence, time, tool};
+use crate::view::widgets::{avatar, decision, icon, names, next_try, presence, time, tool};
 
 pub(super) fn render(online: &Online, timeline: &Timeline, query: &str) -> Markup {
     let with = &timeline.conversation;
     let state = serde_json::json!({
         "whom": with.whom(),
+        "isDeleted": with.deleted && with.standing != "blocked",
         "draft": with.draft,
         "firstUnread": timeline.first_unread,
         "unreadPlace": timeline.first_unread.map(|it| timeline.order.place(it)),
@@ -70,7 +71,7 @@ fn heading(online: &Online, with: &ConversationRow, path: Option<&str>) -> Marku
         (tool("back", &t!("ui-conversations")))
         (avatar(with.whom()))
         div .lines {
-            h2 tabindex="-1" { (title(with)) }
+            h2 tabindex="-1" { (names(with)) }
             small {
                 (presence(online, with))
                 @if let Availability::Offline { last_seen_unix_ms: Some(seen) } = availability {

@@ -7,14 +7,15 @@ use telegraph_interface::text::language::t;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
 
-use crate::view::widgets::{avatar, dialog, stage, submit, tool};
+use crate::view::widgets::{avatar, dialog, display_name, stage, submit, switch, tool};
 
 pub(super) async fn render(client: &Client, lock_after_ms: u128) -> Result<Markup, ClientError> {
     let (own, key) =
         (client.link().await?.username, hex::encode(*client.key_for("page-journal").await?));
+    let name = client.messenger().await?.display_name()?;
     Ok(html! {
         div #app data-key=(key) data-lock-after=(lock_after_ms) {
-            header { h1 .unseen { "Telegraph" } div #warnings {} }
+            header { h1 .unseen { "Telegraph" } div #warnings {} (offer()) }
             nav aria-label=(t!("ui-conversations")) {
                 div .bar {
                     h2 { (t!("ui-conversations")) }
@@ -25,7 +26,7 @@ pub(super) async fn render(client: &Client, lock_after_ms: u128) -> Result<Marku
                 div .bar {
                     button .entry data-do="account" title=(t!("ui-account")) {
                         (avatar(own.as_str()))
-                        span .lines { b { (own) } " " small {
+                        span .lines { span { b { (own) } (display_name(&name)) } " " small {
                             (t!("ui-account")) @if client.options().hidden { " · " (t!("hidden")) }
                         } }
                     }
@@ -50,6 +51,14 @@ pub(super) async fn render(client: &Client, lock_after_ms: u128) -> Result<Marku
     })
 }
 
+fn offer() -> Markup {
+    html! { div #offer .banner.row hidden data-denied=(t!("ui-denied")) {
+        p { (t!("ui-offer")) }
+        button .primary data-do="allow" { (t!("ui-offer-yes")) }
+        button data-do="refuse" { (t!("ui-offer-no")) }
+    } }
+}
+
 fn conversation() -> Markup {
     html! { div #conversation hidden data-drop=(t!("ui-drop")) {
         div #heading .bar {}
@@ -70,6 +79,7 @@ fn conversation() -> Markup {
             textarea #text rows="1" dir="auto" autocomplete="off" aria-label=(t!("ui-message"))
                 aria-describedby="context-text" placeholder=(t!("ui-message"))
                 data-limit=(MAX_TEXT_BYTES) data-too-long=(t!("ui-too-long")) {}
+            (tool("emoji", &t!("ui-emoji")))
             button .primary { (t!("ui-send")) }
         }
     } }
@@ -100,7 +110,12 @@ pub(super) fn attach(who: &str) -> Markup {
         &t!("ui-attach-to", who),
         html! {
             form .stack data-do="sendFiles" data-body=(json!({ "to": who })) {
-                p #chosen .panel.text {}
+                ul #chosen .panel {}
+                label {
+                    (t!("ui-caption"))
+                    input name="caption" dir="auto" autocomplete="off" autofocus;
+                }
+                (switch(&t!("ui-keep-location"), "keeps_location", false))
                 small { (t!("ui-attach-note")) }
                 progress hidden aria-label=(t!("ui-attach")) {}
                 (submit(&t!("ui-send")))

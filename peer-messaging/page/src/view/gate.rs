@@ -7,18 +7,15 @@ use telegraph_sdk::client::invitation::Invitation;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::profile::Profile;
 
-use crate::app::Stage;
+use crate::app::{App, Stage};
 use crate::entry::Way;
 use crate::view::widgets::{field, new_secret, submit, switch};
 
-pub(super) fn form(
-    stage: &Stage,
-    options: &Options,
-    way: Option<Way>,
-    link: Option<Invitation>,
-) -> Markup {
+pub(super) fn form(app: &App, stage: &Stage, options: &Options, way: Option<Way>) -> Markup {
+    let link = app.invitation();
     let owner = Profile::settings_of(&options.profile).and_then(|it| it.username);
     let ways: &[Way] = match (&owner, &stage.online) {
+        _ if app.is_hosted => &[Way::Unlock],
         (None, _) => &[Way::Register, Way::Login, Way::Recover],
         (_, None) => &[Way::Unlock, Way::Login, Way::Recover],
         _ => &[Way::Unlock, Way::Recover],
@@ -33,8 +30,6 @@ pub(super) fn form(
         Way::Recover => ("recover", t!("ui-recover")),
     };
     let (name, title) = describe(way);
-    let is_english = Language::current() == Language::English;
-    let (tag, language) = if is_english { ("es", "Español") } else { ("en", "English") };
     html! { main .card {
         h1 { "Telegraph" }
         p {
@@ -42,15 +37,14 @@ pub(super) fn form(
             @else if stage.has_ended && owner.is_some() { (t!("ui-ended")) }
             @else { (t!("ui-welcome")) }
         }
+        @if app.is_hosted { small { (t!("ui-hosted")) } }
+        b #unread role="status" {}
         @if let Some(why) = &stage.ending { p #ending .banner role="alert" { (why) } }
         @if owner.is_none() { (invitation(link.as_ref())) }
         form #(name) .stack data-post="enter" data-body=(json!({ "way": name })) {
             h2 { (title) }
             @if let Some(owner) = &owner {
-                label {
-                    (t!("ui-username"))
-                    input name="username" value=(owner) autocomplete="username" readonly;
-                }
+                (own_name(owner.as_str()))
             } @else {
                 (field(&t!("ui-username"), "username", "username"))
             }
@@ -69,17 +63,43 @@ pub(super) fn form(
             @if way == Way::Login || (way == Way::Unlock && stage.has_ended) {
                 small { (t!("ui-login-note")) }
             }
+            @if way == Way::Register && !options.hidden { small { (t!("ui-listed")) } }
             (submit(&title))
         }
         div .row {
             @for (name, title) in ways.iter().filter(|it| **it != way).map(|it| describe(*it)) {
                 button .link data-do="way" data-way=(name) { (title) }
             }
-            button .link lang=(tag) data-post="language" data-body=(json!({ "language": tag })) {
-                (language)
-            }
+            @if !app.is_hosted { (other_language()) }
+            @if stage.online.is_none() { button .link data-do="quit" { (t!("ui-quit")) } }
         }
     } }
+}
+
+/// Asks a browser without the credential for the password.
+pub(crate) fn returning(stage: &Stage, owner: &str) -> Markup {
+    html! { form #return .stack data-do="comeBack" {
+        @if let Some(why) = &stage.ending { p .banner role="alert" { (why) } }
+        (own_name(owner))
+        (field(&t!("password"), "password", "current-password"))
+        @if stage.has_ended { small { (t!("ui-login-note")) } }
+        (submit(&t!("ui-unlock")))
+        small { (t!("ui-return-note")) }
+    } }
+}
+
+fn own_name(owner: &str) -> Markup {
+    html! { label {
+        (t!("ui-username"))
+        input name="username" value=(owner) autocomplete="username" readonly;
+    } }
+}
+
+fn other_language() -> Markup {
+    let is_english = Language::current() == Language::English;
+    let (tag, language) = if is_english { ("es", "Español") } else { ("en", "English") };
+    let body = json!({ "language": tag });
+    html! { button .link lang=(tag) data-post="language" data-body=(body) { (language) } }
 }
 
 fn theft() -> Markup {

@@ -7,11 +7,11 @@ use telegraph_interface::response::keys::is_lasting;
 use telegraph_interface::response::row::{ConversationRow, MessageRow};
 use telegraph_interface::text::language::t;
 use telegraph_interface::view::online::Online;
-use telegraph_interface::view::timeline::{attributed, author, excerpt, shorten, title};
+use telegraph_interface::view::timeline::{attributed, author, excerpt, shorten};
 
 use crate::failure::{Outcome, wording};
 use crate::view::message;
-use crate::view::widgets::{avatar, decision, dialog, next_try, presence, time};
+use crate::view::widgets::{avatar, decision, dialog, names, next_try, presence, time};
 
 /// Number of hits on a page, and of requests that stand before the conversations.
 const HITS: usize = 30;
@@ -31,15 +31,24 @@ pub(super) fn conversations(online: &Online, all: &[ConversationRow]) -> Markup 
     }
 }
 
+/// Counts what waits for the user, outside the conversations that are muted or put away.
+pub(crate) fn unread(all: &[ConversationRow]) -> u64 {
+    all.iter().filter(|it| !it.muted && !it.is_put_away()).map(waiting).sum()
+}
+
+fn waiting(it: &ConversationRow) -> u64 {
+    if it.is_accepted() { it.unread } else { it.is_request().into() }
+}
+
 fn entry(online: &Online, it: &ConversationRow) -> Markup {
-    let count = if it.is_accepted() { it.unread } else { it.is_request().into() };
+    let count = waiting(it);
     let summary = match (&it.draft, &it.last_message) {
         _ if it.is_request() => t!("note-request"),
         _ if it.new_account_id.is_some() => t!("ui-key-changed"),
         (Some(draft), _) => t!("draft", text = shorten(draft)),
         (_, Some(last)) if last.is_own() => attributed(last),
         (_, Some(last)) => excerpt(last),
-        _ if it.is_accepted() => String::new(),
+        _ if it.is_accepted() || it.standing == "stranger" => t!("ui-no-messages"),
         _ => t!("standing", standing = it.standing),
     };
     html! {
@@ -47,7 +56,7 @@ fn entry(online: &Online, it: &ConversationRow) -> Markup {
             data-unread=[(count > 0 && !it.muted).then_some(count)] {
             (avatar(it.whom()))
             span .lines {
-                span { b { (title(it)) } " " (presence(online, it)) } " "
+                span .who { span { (names(it)) } " " (presence(online, it)) } " "
                 small {
                     @if it.unconfirmed { b { (t!("mark-unconfirmed")) } " · " }
                     @if it.pinned { (t!("mark-pinned")) " · " }

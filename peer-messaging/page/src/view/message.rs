@@ -1,21 +1,18 @@
-//! One message: in the history, in a list of hits, and with its details.
+//! One message: in the history, and in a list of hits.
 
 use maud::{Markup, html};
-use peer_messaging::Message;
 use serde_json::{Value, json};
 use telegraph_interface::output::file::{progress, size};
 use telegraph_interface::response::row::{ContentRow, MessageRow};
 use telegraph_interface::text::language::t;
-use telegraph_interface::view::rich_text::runs;
+use telegraph_interface::view::rich_text::{runs, target};
 use telegraph_interface::view::timeline::{Timeline, attributed, author, excerpt, remark, shorten};
 use unicode_segmentation::UnicodeSegmentation;
 
 use crate::failure::wording;
-use crate::view::widgets::{button, dialog, stage, time, tool};
+use crate::files::MAX_PICTURE_BYTES;
+use crate::view::widgets::{button, stage, time, tool};
 
-const REACTIONS: [&str; 6] = ["👍", "❤️", "😂", "😮", "😢", "🙏"];
-/// Maximum size of a picture that is shown in the history.
-const MAX_PICTURE_BYTES: u64 = 16 << 20;
 /// Number of characters that a snippet shows before the first hit.
 const LEAD: usize = 20;
 
@@ -53,7 +50,7 @@ pub(super) fn render(row: &MessageRow, timeline: &Timeline, query: &str) -> Mark
                     div .row { (delivery_actions(row)) }
                 }
             }
-            div .tools { (tool("reply", &t!("ui-reply"))) (tool("message", &t!("ui-details"))) }
+            div .tools { (tool("reply", &t!("ui-reply"))) (tool("message", &t!("ui-actions"))) }
         }
     }
 }
@@ -62,7 +59,9 @@ fn text(row: &MessageRow, query: &str) -> Markup {
     html! { @for run in runs(row, query) {
         @let class = Vec::from_iter(run.styles.iter().copied()).join(" ");
         @if run.styles.contains("link") {
-            a .(class) href=(run.text) target="_blank" rel="noreferrer" dir="ltr" { (run.text) }
+            a .(class) href=(target(run.text)) target="_blank" rel="noreferrer" dir="ltr" {
+                (run.text)
+            }
         } @else if run.styles.contains("hit") {
             mark .(class) { (run.text) }
         } @else if class.is_empty() {
@@ -102,9 +101,11 @@ fn file(row: &MessageRow) -> Markup {
     };
     let state = &*transfer.state;
     let is_active = ["waiting", "transferring", "disk-full", "disk-error"].contains(&state);
-    html! { div .file {
+    html! { div .file.complete[state == "complete"] {
         @if transfer.stored && *width > 0 && *size_bytes <= MAX_PICTURE_BYTES {
-            img data-picture=(row.number) alt=(t!("ui-picture"));
+            button .picture data-do="enlarge" title=(t!("ui-enlarge")) {
+                img data-picture=(row.number) alt=(t!("ui-picture"));
+            }
         }
         b { bdi { (name) } }
         small { (size(*size_bytes)) " · " (progress(row).unwrap_or_default()) }
@@ -122,80 +123,14 @@ fn file(row: &MessageRow) -> Markup {
     } }
 }
 
-fn request(row: &MessageRow, command: &str) -> Value {
+pub(super) fn request(row: &MessageRow, command: &str) -> Value {
     json!({ "command": command, "message": row.number })
 }
 
-fn delivery_actions(row: &MessageRow) -> Markup {
+pub(super) fn delivery_actions(row: &MessageRow) -> Markup {
     html! {
         @if let Some(cause) = &row.progress.cause { small { (wording(cause)) } }
         (button(&t!("ui-retry"), &request(row, "retry")))
         (button(&t!("ui-cancel"), &request(row, "cancel")))
-    }
-}
-
-pub(super) fn details(message: &Message) -> Markup {
-    let row = &MessageRow::from(message);
-    let times = [
-        (t!("label-written"), Some(row.composed_unix_ms)),
-        (t!("ui-last-sent"), row.last_attempt_unix_ms),
-        (t!("label-next-attempt"), row.next_attempt_unix_ms),
-        (t!("stage", stage = "delivered"), row.delivered_unix_ms),
-        (t!("stage", stage = "read"), row.read_unix_ms),
-        (t!("note-edited"), row.edited_unix_ms),
-        (t!("label-expires"), row.expires_unix_ms),
-    ];
-    dialog(
-        &t!("ui-details"),
-        html! {
-            p .panel dir="auto" { (attributed(row)) }
-            div .stack data-at=(row.number) data-excerpt=(attributed(row)) { (actions(row)) }
-            dl {
-                @if row.is_own() {
-                    dt { (t!("ui-state")) } dd { (stage(&row.progress.stage)) }
-                    dt { (t!("label-attempts")) } dd { (row.attempts) }
-                }
-                @for (label, at) in times {
-                    @if let Some(at) = at { dt { (label) } dd { (time(at, "exact")) } }
-                }
-                dt { (t!("ui-key-of", who = row.with)) } dd { code { (message.with.account_id) } }
-            }
-            a href={ "#m" (row.number) } { (t!("ui-permalink")) }
-        },
-    )
-}
-
-fn actions(row: &MessageRow) -> Markup {
-    let with = |command, name: &str, value: Value| {
-        let mut body = request(row, command);
-        body[name] = value;
-        body
-    };
-    let has_content = remark(row).is_none();
-    html! {
-        @if has_content {
-            div .row role="group" aria-label=(t!("ui-react")) { @for emoji in REACTIONS {
-                @let is_set = row.own_reaction.as_deref() == Some(emoji);
-                @let body = with("react", "emoji", (!is_set).then_some(emoji).into());
-                button aria-pressed=(is_set) data-post="request" data-body=(body) { (emoji) }
-            } }
-            div .row {
-                button data-do="reply" { (t!("ui-reply")) }
-                button data-do="copy" data-text=(row.text) { (t!("ui-copy")) }
-                @if row.is_own() && row.content == ContentRow::Text {
-                    button data-do="edit" { (t!("ui-edit")) }
-                }
-                @if row.is_waiting() || row.progress.stage == "failed" { (delivery_actions(row)) }
-            }
-        }
-        details {
-            summary { (t!("ui-delete")) }
-            div .row {
-                (button(&t!("ui-delete-here"), &request(row, "delete")))
-                @if row.is_own() && has_content {
-                    (button(&t!("ui-delete-both"), &with("delete", "for_both", true.into())))
-                }
-            }
-        }
     }
 }

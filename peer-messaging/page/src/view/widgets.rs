@@ -7,7 +7,7 @@ use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::language::t;
 use telegraph_interface::view::online::Online;
 use telegraph_interface::view::online::availability::Availability;
-use telegraph_interface::view::timeline::stage_name;
+use telegraph_interface::view::timeline::{shorten, stage_name, title};
 
 pub(super) fn icon(name: &str) -> Markup {
     let path = match name {
@@ -24,6 +24,7 @@ pub(super) fn icon(name: &str) -> Markup {
         "contact" | "message" => "M4 12h1m6.5 0h1m6.5 0h1",
         "attach" => "M17 7v9a5 5 0 0 1-10 0V6a3 3 0 0 1 6 0v10",
         "reply" => "M9 6l-5 5 5 5M4 11h10q6 0 6 7",
+        "emoji" => "M12 3a9 9 0 1 0 .01 0M9 10v0m6 0v0M8.5 14.5q3.5 3.5 7 0",
         "back" => "M15 5l-7 7 7 7",
         _ => "M6 6l12 12M18 6L6 18",
     };
@@ -53,6 +54,25 @@ pub(super) fn dialog(title: &str, content: Markup) -> Markup {
         div .stack { (content) (outcome()) }
         div .unseen role="log" {}
     }
+}
+
+/// Returns a dialog that stands at its control, and shows no heading.
+pub(super) fn popup(title: &str, content: Markup) -> Markup {
+    html! {
+        h2 #dialog-title .unseen { (title) }
+        div .stack.popup { (content) (outcome()) }
+        div .unseen role="log" {}
+    }
+}
+
+/// Returns the username, which is unique, and then the name that a contact has chosen.
+pub(super) fn names(with: &ConversationRow) -> Markup {
+    let chosen = with.display_name.as_deref().filter(|_| with.standing == "known");
+    html! { b { (title(with)) } (display_name(chosen.unwrap_or_default())) }
+}
+
+pub(super) fn display_name(name: &str) -> Markup {
+    html! { @if !name.is_empty() { " " bdi .chosen-name { (shorten(name)) } } }
 }
 
 /// Returns the place where the result of an action is announced.

@@ -1,0 +1,115 @@
+//! The page on its port, in whichever process holds the profile.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use raft_core_disk::RealDisk;
+use telegraph_interface::CommandError;
+use telegraph_interface::text::language::{phrase, t};
+use telegraph_sdk::error::ClientError;
+use telegraph_sdk::local_file::failed;
+use telegraph_web::{Document, Server, Site};
+
+use crate::app::App;
+use crate::{bookmark, files, routes};
+
+pub(super) const LOG: &str = "telegraph_client::web";
+
+macro_rules! assets {
+    ($($name:literal),*) => { &[$(($name, include_str!(concat!("../assets/", $name)))),*] };
+}
+
+const ASSETS: &[(&str, &str)] = assets!(
+    "page.css",
+    "page.js",
+    "actions.js",
+    "attachments.js",
+    "bookmark.js",
+    "composer.js",
+    "dialog.js",
+    "display.js",
+    "emoji.js",
+    "history.js",
+    "journal.js",
+    "keys.js",
+    "preferences.js"
+);
+
+/// News for the user, which the caller of [`run`](crate::run) shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Event {
+    /// The port of the last time is taken. The page moves, without what the browser has kept.
+    PortTaken(u16),
+    /// The page is ready, and links follow.
+    Serving,
+    /// Another program serves this profile's page. Only its link is passed on.
+    AlreadyServed,
+    /// Secret link that opens the page once. A new one follows when it is used.
+    Link(String),
+    /// The page is ready, as a face of another program that holds the profile. Links follow.
+    Attached,
+}
+
+/// Serves until the user quits in the page.
+pub(super) async fn serve(server: Server, app: &Arc<App>, report: impl Fn(Event)) {
+    files::remove_leftovers(&app.profile);
+    let announce = |link: &str| {
+        app.link.send_replace(link.into());
+        report(Event::Link(link.into()));
+    };
+    let site = Site { document, assets: ASSETS, api: routes::router(app.clone()) };
+    let public = bookmark::router(app.clone());
+    tokio::select! {
+        () = server.serve_with(site, public, app.settings.opens_browser, announce) => {}
+        () = app.supervise() => {}
+        () = app.fetch_pictures() => {}
+        () = app.quit.cancelled() => {}
+    }
+}
+
+/// Prefers the port of the last time, under which the browser keeps unsaved text and preferences.
+pub(super) async fn bind(
+    profile: &Path,
+    port: Option<u16>,
+    report: impl Fn(Event),
+) -> Result<Server, CommandError> {
+    let refused = |why: std::io::Error| CommandError::usage(phrase!("error-page-port", why));
+    if let Some(port) = port {
+        return Server::bind(port).await.map_err(refused);
+    }
+    let file = profile.join("page-port");
+    if let Some(port) =
+        std::fs::read_to_string(&file).ok().and_then(|it| it.trim().parse::<u16>().ok())
+    {
+        match Server::bind(port).await {
+            Ok(server) => return Ok(server),
+            Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
+                report(Event::PortTaken(port));
+            }
+            Err(error) => {
+                tracing::warn!(target: LOG, %error, port, "the page moves to another port")
+            }
+        }
+    }
+    // Outgoing connections get higher ports, and so never take this one meanwhile.
+    let port = 10_000 + (getrandom::u32().unwrap_or_default() % 20_000) as u16;
+    let server = match Server::bind(port).await {
+        Ok(server) => server,
+        Err(_) => Server::bind(0).await.map_err(refused)?,
+    };
+    let saved =
+        raft_core_disk::replace(&RealDisk, &file, server.address().port().to_string().as_bytes());
+    saved.map(|()| server).map_err(failed(&file)).map_err(ClientError::into)
+}
+
+fn document() -> Document {
+    Document {
+        language: t!("language-tag"),
+        title: "Telegraph",
+        needs_link: t!("ui-needs-link"),
+        elsewhere: t!("ui-elsewhere"),
+        use_here: t!("ui-use-here"),
+        disconnected: t!("ui-disconnected"),
+    }
+}
