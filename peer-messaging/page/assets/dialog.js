@@ -53,6 +53,12 @@ export function bodyOf(control) {
 addEventListener('resize', place);
 addEventListener('click', dismiss);
 addEventListener('contextmenu', dismiss);
+// The first click of two may have brought a button that deletes under the pointer.
+addEventListener('click', (event) => {
+  if (event.detail < 2 || !event.target.matches(':is(#erasure, [data-name=delete]) button')) return;
+  event.preventDefault();
+  event.stopImmediatePropagation();
+}, true);
 addEventListener('toggle', ({ target }) => {
   if (target.matches('dialog details[open]')) target.scrollIntoView({ block: 'nearest' });
 }, true);

@@ -109,6 +109,8 @@ fn links_and_names(site: &Site, page: &Browser) {
 
 fn deletion(site: &Site, page: &Browser) {
     page.click("#text", "").keys("unsent").dialog("contact").click("#erasure summary", "");
+    let second_click = "new MouseEvent('click', { detail: 2, cancelable: true })";
+    assert_eq!(page.eval(&format!("$('#erasure button').dispatchEvent({second_click})")), false);
     page.check_looks("erase").press(site.word("Delete the conv", "Eliminar la conv"));
     page.see("#welcome", "").gone("#list [data-whom=bob]");
     page.until("!document.body.innerHTML.includes('example.org')").reload();

@@ -26,7 +26,9 @@ pub fn target(link: &str) -> String {
 
 /// Finds addresses on the web, and those of e-mail.
 pub(super) fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
-    text.split(is_separator).filter(|it| it.contains(['.', ':'])).flat_map(move |word| {
+    let may_have_link = |it: &&str| it.contains('.') || it.contains(':');
+    let words = text.split_ascii_whitespace().filter(may_have_link);
+    words.flat_map(|it| it.split(is_separator)).filter(may_have_link).flat_map(move |word| {
         let word = word.trim_start_matches(['\'', '`', '*', '_', '{', '(']);
         let at = word.as_ptr().addr() - text.as_ptr().addr();
         in_word(word).into_iter().map(move |it| at + it.start..at + it.end)
