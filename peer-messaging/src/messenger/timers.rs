@@ -50,13 +50,14 @@ pub(crate) async fn remove_old(context: &MessengerContext, retains: bool) {
     }
 }
 
-/// Removes the remaining messages of deleted conversations.
+/// Removes the remaining messages of deleted conversations, and those that expire meanwhile.
 pub(super) async fn finish_deletions(context: &MessengerContext) -> Result<(), StoreError> {
     while context.store.read_now(|view| view.next_deletion())?.is_some() {
         let origin = context.origin();
         for (peer, id) in context.store.write(move |view| view.continue_deletion(origin)).await? {
             context.report_stage(peer, id, DeliveryStage::Cancelled, false);
         }
+        remove_expired(context).await?;
     }
     Ok(())
 }

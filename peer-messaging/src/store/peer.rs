@@ -295,7 +295,8 @@ impl<C: WritableRows> View<'_, C> {
                 let first = peer.new_public_key.unwrap_or(contact.public_key);
                 peer.state.shown_account = first.account_id().as_bytes().to_vec();
             }
-            peer.state.is_gone = false;
+            // The warning stands in the conversation, so a deleted one returns.
+            (peer.state.is_gone, peer.state.is_deleted) = (false, false);
             peer.new_public_key = Some(contact.public_key);
             self.journal_conversation(&peer);
             self.put_peer(&peer)?;

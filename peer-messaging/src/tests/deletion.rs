@@ -1,5 +1,7 @@
 //! Tests for the deletion of a whole conversation.
 
+use std::time::Duration;
+
 use futures_util::future::join_all;
 
 use crate::DeliveryStage;
@@ -111,4 +113,40 @@ async fn an_interrupted_deletion_is_finished_before_anything_is_sent() {
     assert_eq!(after.stage, DeliveryStage::Delivered);
     assert_eq!(bob.received().await, ["after"]);
     assert!(!bob.message(after.id).await.has_gap);
+}
+
+#[tokio::test]
+async fn a_new_key_brings_a_deleted_conversation_back() {
+    let (alice, mut bob) = contacts().await;
+    bob.stop().await;
+    // What stands in for this message causes another lookup.
+    alice.send(&bob, "waits").await;
+    alice.messenger().delete_conversation("bob").await.unwrap();
+    assert!(!lists(&alice, &bob).await);
+    let mut other = Person::new(&bob.directory, "bob");
+    other.start().await;
+    alice.messenger().report_online(&bob.name);
+    eventually("she is warned", async || lists(&alice, &bob).await.then_some(())).await;
+}
+
+#[tokio::test]
+async fn messages_disappear_on_time_during_a_long_deletion() {
+    let (alice, mut bob) = contacts().await;
+    let (hers, carol) = (alice.messenger(), Person::online(&bob.directory, "carol").await);
+    hers.set_timer(&carol.name, 86_400).await.unwrap();
+    alice.deliver(&carol, "secret").await;
+    bob.stop().await;
+    join_all((0..12 * CHUNK).map(|_| alice.send(&bob, "x"))).await;
+    let cursor = hers.last_cursor();
+    // The first step of the clock draws the task of the timers into the deletion.
+    let clock = async {
+        for (chunks, seconds) in [(1, 1), (3, 86_400)] {
+            while hers.last_cursor() < cursor + chunks * CHUNK as u64 {
+                tokio::task::yield_now().await;
+            }
+            alice.config.clock.advance(Duration::from_secs(seconds));
+        }
+    };
+    tokio::join!(hers.delete_conversation("bob"), clock).0.unwrap();
+    assert!(found(&alice, "secret").await.is_empty());
 }
