@@ -27,8 +27,6 @@ pub const STORE: &str = "messages.redb";
 pub const STORE_FILES: &str = "messages.redb.files";
 #[doc(hidden)]
 pub const RESTORING: &str = "restoring";
-/// Name of the file with a sealed recovery code that the user has yet to confirm.
-pub(crate) const RECOVERY_CODE: &str = "recovery-code";
 /// Name of the file with the relays and the pass, which is of no use without the account key.
 pub(crate) const RELAYS: &str = "relays.json";
 
@@ -275,12 +273,24 @@ impl Profile {
         self.save_settings(&settings)
     }
 
+    /// Returns the name of the file for a sealed recovery code that the user has yet to confirm.
+    /// Under its earlier name, the user may have saved the code itself.
+    pub(crate) fn code_file(&self) -> &'static str {
+        const EARLIER: &str = "recovery-code";
+        /// Nonce, code and tag.
+        const SEALED_BYTES: usize = 24 + 39 + 16;
+        match self.read(EARLIER) {
+            Ok(Some(it)) if it.len() == SEALED_BYTES && str::from_utf8(&it).is_err() => EARLIER,
+            _ => "unconfirmed-code.sealed",
+        }
+    }
+
     /// Removes keys, messages and files.
     #[doc(hidden)]
     pub fn remove_secrets(&self) -> Result<(), ProfileError> {
         let store = [STORE, "messages.redb.wal", "messages.redb.new"];
         let keys = [HANDOVERS, KEY_LOG, KEY_SIGNATURES, KEY_EVIDENCE, KEY_CURSOR];
-        for name in store.into_iter().chain(keys).chain([RECOVERY_CODE, RELAYS, "vault.json"]) {
+        for name in store.into_iter().chain(keys).chain([self.code_file(), RELAYS, "vault.json"]) {
             self.remove(name)?;
             self.remove(&format!("{name}.{}", Replacement::EXTENSION))?;
         }
@@ -427,6 +437,20 @@ mod tests {
         profile.save_authority(b"new", None).unwrap();
         assert_eq!(profile.authority(None).unwrap().unwrap(), b"new");
         assert!(!root.path().join(OTHER_AUTHORITY).exists());
+    }
+
+    #[test]
+    fn a_saved_recovery_code_stays_and_an_earlier_sealed_one_is_found() {
+        let root = tempfile::tempdir().unwrap();
+        let profile = Profile::open(root.path()).unwrap();
+        let code = peer_messaging::RecoveryCode::generate().unwrap().to_string().into_bytes();
+        let sealed = vault::seal(&[1; 32], "recovery-code", &code).unwrap().0;
+        for (content, is_ours) in [(code, false), (sealed, true)] {
+            profile.write("recovery-code", &content).unwrap();
+            assert_eq!(profile.code_file() == "recovery-code", is_ours);
+            profile.remove_secrets().unwrap();
+            assert_eq!(profile.read("recovery-code").unwrap().is_none(), is_ours);
+        }
     }
 
     #[test]

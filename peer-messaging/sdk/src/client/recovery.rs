@@ -14,7 +14,7 @@ use crate::client::derived_keys::derive_keys;
 use crate::client::enrol::{Enrolled, profile_username};
 use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
-use crate::profile::{RECOVERY_CODE, vault};
+use crate::profile::vault;
 
 const LOG: &str = "telegraph_client::client::recovery";
 
@@ -23,6 +23,9 @@ const SALT: &str = "recovery-salt";
 
 /// File of an unfinished change of key: the id of the account that it ends.
 pub(super) const RETIRING: &str = "recovery-retiring";
+
+/// Purpose for which an unconfirmed code is sealed.
+const RECOVERY_CODE: &str = "recovery-code";
 
 impl Client {
     /// Sets a new password by the recovery code, ends all sessions, and returns the code that
@@ -85,7 +88,7 @@ impl Client {
 
     /// Records that the user has the new code. The old one then leads nowhere.
     pub fn finish_recovery(&self) -> Result<(), ClientError> {
-        Ok([RETIRING, SALT, RECOVERY_CODE]
+        Ok([RETIRING, SALT, self.profile().code_file()]
             .into_iter()
             .try_for_each(|it| self.profile().remove(it))?)
     }
@@ -98,14 +101,14 @@ impl Client {
 
     fn seal_code(&self, key: &AccountKey, new: &Enrolled) -> Result<(), ClientError> {
         let sealed = vault::seal(&key.local_key(), RECOVERY_CODE, new.recovery_code.as_bytes())?;
-        Ok(self.profile().write(RECOVERY_CODE, &sealed.0)?)
+        Ok(self.profile().write(self.profile().code_file(), &sealed.0)?)
     }
 
     /// Returns the code that the user has yet to confirm.
     #[doc(hidden)]
     pub async fn kept_recovery_code(&self) -> Result<Option<Zeroizing<String>>, ClientError> {
-        let (key, sealed) =
-            (self.state().await.account()?.key.local_key(), self.profile().read(RECOVERY_CODE)?);
+        let key = self.state().await.account()?.key.local_key();
+        let sealed = self.profile().read(self.profile().code_file())?;
         let code = sealed.and_then(|it| vault::open(&key, RECOVERY_CODE, &Base64(it)).ok());
         Ok(code.map(|it| String::from_utf8_lossy(&it).into_owned().into()))
     }
