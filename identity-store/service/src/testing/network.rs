@@ -1,10 +1,11 @@
 //! Ports for managers, and clients that trust them.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::ops::Range;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::{fs, io};
+use std::sync::{Arc, Mutex};
+use std::{fs, io, mem};
 
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject as _;
@@ -24,13 +25,29 @@ pub fn reserve(ip: Ipv4Addr, port: u16) -> io::Result<TcpSocket> {
     Ok(socket)
 }
 
-/// Returns a free port that this process has not returned before. It is below those that the system
+/// Returns a free port that no running process has got from here. It is below those that the system
 /// gives to connections, so that it stays free while its manager is down.
 pub fn free_port() -> u16 {
+    static LEFT: Mutex<Range<u16>> = Mutex::new(0..0);
+    let mut left = LEFT.lock().expect("ports are left");
+    loop {
+        match left.find(|port| reserve(Ipv4Addr::LOCALHOST, *port).is_ok()) {
+            Some(port) => return port,
+            None => *left = claim_ports(),
+        }
+    }
+}
+
+/// Claims a hundred ports until this process ends, by a UDP socket on the first. Returns the rest.
+fn claim_ports() -> Range<u16> {
     static NEXT: AtomicU32 = AtomicU32::new(0);
-    let next = || (std::process::id() * 100 + NEXT.fetch_add(1, Ordering::Relaxed)) % 20_000;
-    let mut ports = (0..20_000).map(|_| 10_000 + next() as u16);
-    ports.find(|port| reserve(Ipv4Addr::LOCALHOST, *port).is_ok()).expect("a free port")
+    let claim = |_| {
+        let block = (std::process::id() + NEXT.fetch_add(1, Ordering::Relaxed)) % 200;
+        let first = 10_000 + 100 * block as u16;
+        mem::forget(UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).ok()?);
+        Some(first + 1..first + 100)
+    };
+    (0..200).find_map(claim).expect("a free port")
 }
 
 pub fn free_address() -> SocketAddr {
