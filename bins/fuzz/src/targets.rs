@@ -9,6 +9,7 @@ mod log;
 mod member;
 mod messenger;
 mod peers;
+mod photo;
 mod records;
 mod relay;
 mod replies;
@@ -64,11 +65,12 @@ pub(crate) static TARGETS: &[Target] = &[
     target("rest-request", 4000, rest::request_seeds, rest::request_run),
     target("rest-reply", 3000, rest::reply_seeds, rest::reply_run),
     target("relay", 1000, relay::seeds, relay::run),
-    target("udp", 12000, small::udp_seeds, small::udp_run),
+    target("udp", 7000, small::udp_seeds, small::udp_run),
     target("certificate", 8500, small::certificate_seeds, small::certificate_run),
     target("archive", 300, archive::seeds, archive::run),
     target("control", 4000, local::control_seeds, local::control_run),
     target("typed-line", 100, local::line_seeds, local::line_run),
     target("invitation", 1000, local::invitation_seeds, local::invitation_run),
     target("text", 2900, local::text_seeds, local::text_run),
+    target("photo", 5000, photo::seeds, photo::run),
 ];
