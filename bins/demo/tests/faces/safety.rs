@@ -106,6 +106,7 @@ fn the_page_locks_on_request_with_the_profile_and_after_a_time() {
     let status = "(await fetch('/api/list', { headers: {
         authorization: 'Bearer ' + JSON.parse(localStorage.secrets).credential } })).status";
     assert_eq!(page.eval(status), 423);
+    assert_eq!(page.eval(&status.replace("list', {", "quit', { method: 'POST',")), 423);
     page.fill(&["a wrong one"])
         .see(".outcome", "Wrong password")
         .fill(&[&password("alice")])

@@ -61,11 +61,12 @@ impl Faults {
         let others: Vec<NodeId> = ids.iter().copied().filter(|other| *other != id).collect();
         let (minority, rest) = others.split_at((ids.len() - 1) / 2);
         self.log("restored directory", &format!("{id} gets old data, {minority:?} miss writes"));
-        self.world.cluster.partition(&[minority, &[rest, &[id]].concat()]);
-        sleep(self.world.plan.stretch(Duration::from_millis(500))).await;
+        self.partition(minority, &[rest, &[id]].concat());
+        self.probe_cuts(self.world.plan.stretch(Duration::from_millis(500))).await;
         self.world.exchange(id, Some(copy.data)).await;
         // It is started again and again before it meets another member.
-        self.world.cluster.isolate(id);
+        self.isolate(id);
+        self.probe_cuts(self.world.plan.stretch(Duration::from_millis(100))).await;
         for _ in 0..self.random.below(12) {
             self.world.interrupt(id, self.random.below(START_CHANGES)).await;
         }

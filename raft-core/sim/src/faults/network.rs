@@ -18,10 +18,7 @@ impl Faults {
                 let cut = 1 + self.random.below(ids.len() as u64 - 1) as usize;
                 let (some, others) = ids.split_at(cut);
                 self.log("partition", &format!("{some:?} | {others:?}"));
-                self.cuts.extend(some.iter().flat_map(|a| others.iter().map(|b| (*a, *b))));
-                if self.world.bug != Some(Bug::IdlePartitions) {
-                    cluster.partition(&[some, others]);
-                }
+                self.partition(some, others);
             }
             Strike::OneWay => {
                 self.log("one way", &format!("{} no longer hears {}", ids[1], ids[0]));
@@ -48,12 +45,23 @@ impl Faults {
         }
     }
 
+    pub(super) fn partition(&mut self, some: &[NodeId], others: &[NodeId]) {
+        self.cuts.extend(some.iter().flat_map(|a| others.iter().map(|b| (*a, *b))));
+        if self.world.bug != Some(Bug::IdlePartitions) {
+            self.world.cluster.partition(&[some, others]);
+        }
+    }
+
+    pub(super) fn isolate(&mut self, alone: NodeId) {
+        self.world.cluster.isolate(alone);
+        let others = self.world.on_duty().into_keys().filter(|id| *id != alone);
+        self.cuts.extend(others.map(|id| (alone, id)));
+    }
+
     pub(super) fn isolate_leader(&mut self) {
         if let Some(leader) = self.leader() {
             self.log("lone leader", &format!("leader {leader} is alone"));
-            self.world.cluster.isolate(leader);
-            let others = self.world.on_duty().into_keys().filter(|id| *id != leader);
-            self.cuts.extend(others.map(|id| (leader, id)));
+            self.isolate(leader);
         }
     }
 
