@@ -5,12 +5,12 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use crate::DeliveryStage;
-use crate::model::conversation::{ContactStanding, Preferences, UpdateKind};
+use crate::model::conversation::{ContactStanding, Preferences, Subject, UpdateKind};
 use crate::model::envelope::Sender;
 use crate::model::file::FileAction;
 use crate::store::message::CHUNK;
 use crate::store::outbox::Origin;
-use crate::tests::harness::{Person, TestDirectory, contacts, eventually};
+use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts, eventually};
 use crate::tests::search::found;
 
 async fn lists(person: &Person, other: &Person) -> bool {
@@ -134,7 +134,7 @@ async fn messages_disappear_on_time_during_a_long_deletion() {
     let (alice, mut bob) = contacts().await;
     let (hers, carol) = (alice.messenger(), Person::online(&bob.directory, "carol").await);
     hers.set_timer(&carol.name, 86_400).await.unwrap();
-    alice.deliver(&carol, "secret").await;
+    let secret = Subject::Gone(alice.deliver(&carol, "secret").await.number);
     bob.stop().await;
     join_all((0..12 * CHUNK).map(|_| alice.send(&bob, "x"))).await;
     let cursor = hers.last_cursor();
@@ -147,6 +147,9 @@ async fn messages_disappear_on_time_during_a_long_deletion() {
             alice.config.clock.advance(Duration::from_secs(seconds));
         }
     };
-    tokio::join!(hers.delete_conversation("bob"), clock).0.unwrap();
+    let ends = tokio::join!(hers.delete_conversation("bob"), tokio::time::timeout(TIMEOUT, clock));
+    assert!(matches!(ends, (Ok(()), Ok(()))), "{ends:?}");
+    let early = hers.updates(cursor, 10 * CHUNK).await.unwrap();
+    assert!(early.iter().any(|it| it.kind == UpdateKind::Removed && it.subject == secret));
     assert!(found(&alice, "secret").await.is_empty());
 }

@@ -209,3 +209,20 @@ async fn a_stranger_stays_a_stranger_and_a_blocked_user_blocked() {
     change(&alice, &code, THIRD).await;
     assert_eq!(follows(&bob, &alice).await.standing, ContactStanding::Blocked);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_conversation_follows_a_confirmed_key_and_returns_with_a_message() {
+    let site = Site::new();
+    let (_manager, alice) = (signed(&site).await, site.client("alice"));
+    let (code, bob) = (enrol(&alice, "alice").await, site.online("bob").await);
+    deliver(&bob, "alice", "before").await;
+    let his = bob.messenger().await.unwrap();
+    his.delete_conversation("alice").await.unwrap();
+    change(&alice, &code, SECOND).await;
+    bob.check_keys().await.unwrap();
+    let key = id(&alice).await;
+    until("the deletion follows", async || his.is_conversation_deleted(&key)).await;
+    deliver(&alice, "bob", "after").await;
+    follows(&bob, &alice).await;
+    assert_eq!(texts(&bob, "alice").await, ["after"]);
+}

@@ -222,3 +222,19 @@ async fn an_unfinished_recovery_does_not_pass_for_a_change_of_key() {
     change(&alice, &code, THIRD).await;
     assert_eq!(alice.own_accounts().await.unwrap().len(), 3);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recovery_leaves_a_code_that_is_saved_in_the_profile_alone() {
+    let (site, _manager) = Site::running().await;
+    let alice = site.client("alice");
+    let (code, saved) = (enrol(&alice, "alice").await, alice.directory().join("recovery-code"));
+    std::fs::write(&saved, code.to_string()).unwrap();
+    let new = Box::pin(alice.recover(None, &code, &password(SECOND))).await.unwrap();
+    Box::pin(alice.login(None, &password(SECOND))).await.unwrap();
+    alice.keep_recovery_code(&new).await.unwrap();
+    let kept = alice.kept_recovery_code().await.unwrap().unwrap();
+    assert_eq!(kept.as_str(), new.recovery_code.as_str());
+    alice.finish_recovery().unwrap();
+    assert!(alice.kept_recovery_code().await.unwrap().is_none());
+    assert_eq!(std::fs::read_to_string(saved).unwrap(), code.to_string());
+}
