@@ -58,7 +58,9 @@ tables() {
     printf ' | `%s`' "${kinds[@]}"
     printf ' |\n|---|---%s|\n' "$(printf '|---%.0s' "${kinds[@]}")"
     while IFS='|' read -r name is_simulated paths; do
-      changed=$(git log -1 --format=%h -- $paths ':!*/tests/*' ':!*/tests.rs' ':!*/fuzzing.rs' ':!*/testing/*')
+      # The last commit that changes a line other than a comment.
+      changed=$(git log -1 --format=%h --text --no-renames -G'^[[:space:]]*([^/[:space:]]|/([^/]|$))' \
+        -- $paths ':!*/tests/*' ':!*/tests.rs' ':!*/fuzzing.rs' ':!*/testing/*')
       printf '| %s | %s' "$name" "$changed"
       for kind in "${kinds[@]}"; do
         [[ $kind$is_simulated == seedsno ]] && printf ' | not simulated' || printf ' | %s' "$(count_since "$kind" "$changed")"

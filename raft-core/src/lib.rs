@@ -282,7 +282,7 @@
 //! # The life of a member
 //!
 //! [`Node::add_learner`] adds a node without a vote, and [`Node::promote`] gives it one when it has
-//! caught up. [`Node::replace`] exchanges two nodes in one joint change, and [`Node::remove`]
+//! caught up. [`Node::replace`] exchanges two nodes in one change, and [`Node::remove`]
 //! removes a member permanently (`node/membership.rs`, `consensus/membership/change.rs`). Every
 //! node follows the membership in its log (`node/monitor/membership.rs`). It determines which
 //! callers are accepted (`membership/registry.rs`) and where the other members are reached

@@ -34,7 +34,8 @@ impl Messenger {
 
     /// Removes the messages with a user like [`Messenger::delete_for_me`], and the draft. Key,
     /// verification, standing, nickname, muting and timer stay. The conversation is listed again
-    /// after a message, a new key, [`Messenger::accept`] or [`Messenger::set_preferences`].
+    /// after a message, a key that must be accepted, [`Messenger::accept`] or
+    /// [`Messenger::set_preferences`].
     ///
     /// If this is interrupted, the running or the next messenger finishes it. Fails like
     /// [`Messenger::conversation`].

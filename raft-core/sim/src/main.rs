@@ -62,6 +62,7 @@ mod observer;
 mod operator;
 mod plan;
 mod process;
+mod quorum;
 mod record;
 mod remote;
 mod run;

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft_core::membership::{ClusterId, MemberRecord, NodeId, Role};
+use raft_core::membership::{ClusterId, NodeId, Role};
 use raft_core::{Node, Position, Status};
 use tokio::time::sleep;
 
+use crate::quorum::is_on_quorum;
 use crate::world::World;
 
 /// Interval between two checks.
@@ -67,7 +68,7 @@ impl Observer {
         self.last.insert(id, (start, now));
     }
 
-    /// Panics unless a majority of the voters has the last committed entry on disk, or had it
+    /// Panics unless a quorum of the voters has the last committed entry on disk, or had it
     /// before the loss of that disk.
     fn check_holders(&self, node: &Node) {
         let (members, committed) = (node.members(), node.status().committed);
@@ -79,18 +80,15 @@ impl Observer {
         }
         let lives = self.world.on_duty();
         let holders = self.world.witness.holders(committed);
-        let lacks = |voter: &MemberRecord| {
-            let id = voter.member.id;
-            match lives.iter().find(|(_, life)| life.node_id == Some(id)) {
-                Some((host, _)) => !holders.contains(host),
-                // A member that was removed is a voter only in the view of one that lags behind.
-                None => self.world.lost(id).is_some_and(|last| last < committed.index),
-            }
+        let lacks = |id: NodeId| match lives.iter().find(|(_, life)| life.node_id == Some(id)) {
+            Some((host, _)) => !holders.contains(host),
+            // A member that was removed is a voter only in the view of one that lags behind.
+            None => self.world.lost(id).is_some_and(|last| last < committed.index),
         };
-        let lacking = members.voters.iter().filter(|voter| lacks(voter)).count();
+        let voters: Vec<NodeId> = members.voters.iter().map(|voter| voter.member.id).collect();
         assert!(
-            lacking * 2 < members.voters.len(),
-            "{committed} is committed, and only {holders:?} hold it, of {lives:?}"
+            is_on_quorum(&voters, || self.world.witness.memberships_after(committed), lacks),
+            "{committed} is committed, and only {holders:?} hold it, of {voters:?} in {lives:?}"
         );
     }
 }

@@ -9,6 +9,8 @@
 #[allow(dead_code, reason = "the program uses the rest")]
 #[path = "../src/model.rs"]
 mod model;
+#[path = "../src/quorum.rs"]
+mod quorum;
 #[allow(dead_code, reason = "the program uses the rest")]
 #[path = "../src/record.rs"]
 mod record;
@@ -77,6 +79,21 @@ fn porcupine_rejects_runs_with_stale_reads_or_doubled_writes() {
             "{bug}"
         );
     }
+}
+
+#[test]
+fn half_of_the_voters_are_a_quorum_only_with_a_majority_of_the_next_membership() {
+    let (four, five) = (vec![1, 2, 3, 4], vec![1, 2, 3, 4, 5]);
+    let is_enough = |holders: &[u64], later: &[Vec<Vec<u64>>]| {
+        quorum::is_on_quorum(&four, || later.to_vec(), |id| !holders.contains(&id))
+    };
+    assert!(is_enough(&[1, 2, 4], &[]));
+    assert!(is_enough(&[2, 4, 5], &[vec![five.clone()]]));
+    assert!(is_enough(&[2, 4], &[vec![vec![1, 2, 4]]]));
+    assert!(!is_enough(&[2, 4, 5], &[]), "a learner counts");
+    assert!(!is_enough(&[2, 4], &[vec![five.clone()]]));
+    assert!(!is_enough(&[2, 4, 5], &[vec![four.clone(), five]]), "one set of two is enough");
+    assert!(!is_enough(&[4, 5], &[vec![vec![4, 5]]]), "1, 2 and 3 could elect without it");
 }
 
 #[test]

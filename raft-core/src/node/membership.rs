@@ -100,7 +100,7 @@ impl Node {
         self.change(MembershipChange::Promote(id), deadline).await
     }
 
-    /// Replaces a member by a learner in one joint change, so that the number of voters never
+    /// Replaces a member by a learner in one change, so that the number of voters never
     /// changes. If the old member has a vote, the learner must have kept up as for
     /// [`Node::promote`]. The old member need not be alive.
     ///

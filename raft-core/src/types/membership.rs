@@ -131,9 +131,9 @@ pub(crate) enum MembershipChange {
     AddLearner(MemberRecord),
     /// Adds a node as a learner that will replace the given member, whose name or address it has.
     AddSuccessor(MemberRecord, NodeId),
-    /// Promotes a learner to voter, in a joint change.
+    /// Promotes a learner to voter.
     Promote(NodeId),
-    /// Replaces `old` with the learner `new`, in a single joint change.
+    /// Replaces `old` with the learner `new`, in a single change.
     Replace {
         /// Member that leaves.
         old: NodeId,
@@ -141,14 +141,14 @@ pub(crate) enum MembershipChange {
         new: NodeId,
     },
     /// Makes the learner `to` a voter in the place of `from`, which becomes a learner, in a single
-    /// joint change.
+    /// change.
     PassVote {
         /// Voter that becomes a learner.
         from: NodeId,
         /// Learner that becomes a voter.
         to: NodeId,
     },
-    /// Removes a member, in a joint change if it is a voter.
+    /// Removes a member.
     Remove(NodeId),
     /// Updates the records of members without changing their roles.
     Update(Vec<MemberRecord>),

@@ -18,7 +18,8 @@ use raft_core::membership::NodeId;
 use raft_core::testing::{
     Durable, Environment, LogOpener, LogPosition, LogState, LogStats, LogStore, OpenedLog, Record,
 };
-use telegraph_proto::raft::Vote;
+use telegraph_proto::raft::entry::Payload;
+use telegraph_proto::raft::{Entry, Vote};
 
 /// Time at which a log reports data as durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,6 +111,20 @@ impl Witness {
                 || book.purged.is_some_and(|purged| purged.index >= at.index)
         };
         self.logs.iter().filter(|(_, seen)| holds(seen)).map(|(id, _)| *id).collect()
+    }
+
+    /// Returns the sets of voters of each membership that any log has appended after an entry.
+    pub(crate) fn memberships_after(&self, at: Position) -> Vec<Vec<Vec<NodeId>>> {
+        let appended = self.logs[&1].appended.lock().unwrap();
+        appended
+            .iter()
+            .filter(|((index, term), _)| *index > at.index && *term >= at.term)
+            .filter_map(|(_, (entry, _))| match Entry::decode(entry.clone()).unwrap().payload {
+                Some(Payload::Membership(membership)) => Some(membership.voter_sets),
+                _ => None,
+            })
+            .map(|sets| sets.into_iter().map(|set| set.node_ids).collect())
+            .collect()
     }
 
     /// Returns the index of the last entry in a member's log, or in its snapshot.

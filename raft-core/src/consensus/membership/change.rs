@@ -1,9 +1,9 @@
 //! Reads the membership from openraft, and changes it.
 //!
-//! openraft changes voters in two steps (Raft paper §6): an entry with the old and the new set of
-//! voters, then an entry with the new set only. This module plans a change and checks it against
-//! the committed membership. openraft writes the change only if no other membership entry was
-//! written meanwhile.
+//! openraft changes voters in one entry if each old majority overlaps each new one (dissertation
+//! §4.1). Otherwise it takes two steps (§4.3): both sets of voters, then the new one only. This
+//! module plans a change and checks it against the committed membership. openraft writes the change
+//! only if no other membership entry was written meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
