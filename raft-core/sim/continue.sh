@@ -29,10 +29,10 @@ declare -A methods=(
 )
 # Name, whether the simulation runs its code, paths.
 layers='log and disk|yes|raft-core/log/src raft-core/disk/src
-node|yes|raft-core/src raft-core/rpc/src raft-core/types/src raft-core/net/src raft-core/discovery/src proto
+node|yes|raft-core/src raft-core/client/src raft-core/rpc/src raft-core/types/src raft-core/net/src raft-core/discovery/src proto
 account directory|yes|identity-store/src
 manager|no|bins/manager/src identity-store/service/src
-client and message store|no|bins/client/src peer-messaging/src peer-messaging/*/src
+client, message store and relay|no|bins/client/src bins/relay/src peer-messaging/src peer-messaging/*/src
 dependencies|yes|Cargo.lock'
 
 # Sum of the batches of a kind that passed on a commit or after it. Of soaks, the longest counts.

@@ -107,6 +107,12 @@ pub(crate) enum Bug {
     IgnoredPriorities,
     /// The simulation announces a partition, and cuts no link.
     IdlePartitions,
+    /// The simulation announces a reset, and breaks no connection.
+    IdleResets,
+    /// The simulation announces a delay, and delays no packet.
+    IdleDelays,
+    /// The simulation announces a loss, and loses no packet.
+    IdleLosses,
 }
 
 impl Bug {
@@ -155,6 +161,9 @@ impl Bug {
             Bug::MissedWakeUps => "does not fire",
             Bug::IgnoredPriorities => "no preferred member",
             Bug::IdlePartitions => "has no effect",
+            Bug::IdleResets => "outlives its reset",
+            Bug::IdleDelays => "no probe is late",
+            Bug::IdleLosses => "no probe is lost",
         }
     }
 

@@ -48,7 +48,6 @@ mod batch;
 mod bugs;
 mod disaster;
 mod disk_copy;
-mod duplicates;
 mod faults;
 mod journal;
 mod leaders;
@@ -70,6 +69,7 @@ mod services;
 mod serving;
 mod shrink;
 mod system;
+mod taps;
 #[allow(dead_code, reason = "tests on real time use the rest")]
 #[path = "../../tests/chaos/witness.rs"]
 mod witness;

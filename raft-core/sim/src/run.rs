@@ -5,6 +5,7 @@ use std::{panic, process, thread};
 
 use anyhow::{Context as _, anyhow};
 use raft_core::Config;
+use raft_core::Position;
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, NodeId};
 use raft_core::state_machine::OnDiskStateMachine;
@@ -12,7 +13,6 @@ use raft_core::testing::{Cluster, Crash, LogKind, PlantedBug, Random, simulate_o
 use tokio::time::{Instant, timeout};
 
 use crate::bugs::{Bug, BuggyLedger};
-use crate::duplicates::Recordings;
 use crate::faults::Faults;
 use crate::load::Load;
 use crate::machines::{MachineState, Machines};
@@ -22,6 +22,7 @@ use crate::plan::{Disaster, Plan};
 use crate::process::{Report, Run};
 use crate::services::Services;
 use crate::serving::Serving;
+use crate::taps::Recordings;
 use crate::witness::{Pace, Witness};
 use crate::world::World;
 use crate::{disaster, leaders, system};
@@ -119,6 +120,10 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
         leaders::check_preference(&world).await;
     }
     world.journal.add("truncation", world.witness.truncations());
+    let memberships = world.witness.memberships_after(Position::default());
+    world
+        .journal
+        .add("joint change", memberships.iter().filter(|sets| sets.len() > 1).count() as u64);
 
     // The other disasters destroy what was committed.
     if plan.disaster != Disaster::Twin {
@@ -162,7 +167,7 @@ fn world(seed: u64, bug: Option<Bug>) -> World {
     let (watch, taps) = (witness.watch(), recordings.clone());
     let hosts = hosts.timeout(plan.stretch(LONGEST) / 2).environment(move |id, environment| {
         watch(id, environment);
-        environment.transport = taps.tap(environment.transport.clone());
+        environment.transport = taps.tap(id, environment.transport.clone());
     });
     let hosts = hosts.configure(move |id, config| {
         config.segment_bytes = plan.segment_bytes;

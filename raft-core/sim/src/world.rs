@@ -16,10 +16,10 @@ use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::{Instant, sleep};
 
 use crate::bugs::Bug;
-use crate::duplicates::Recordings;
 use crate::journal::Journal;
 use crate::machines::{MachineState, Machines};
 use crate::plan::Plan;
+use crate::taps::Recordings;
 use crate::witness::Witness;
 
 /// Timeout of the question whether a leader is one.

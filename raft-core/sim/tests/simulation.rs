@@ -82,7 +82,7 @@ fn porcupine_rejects_runs_with_stale_reads_or_doubled_writes() {
 }
 
 #[test]
-fn half_of_the_voters_are_a_quorum_only_with_a_majority_of_the_next_membership() {
+fn half_of_the_voters_are_a_quorum_only_with_a_majority_of_a_later_membership() {
     let (four, five) = (vec![1, 2, 3, 4], vec![1, 2, 3, 4, 5]);
     let is_enough = |holders: &[u64], later: &[Vec<Vec<u64>>]| {
         quorum::is_on_quorum(&four, || later.to_vec(), |id| !holders.contains(&id))

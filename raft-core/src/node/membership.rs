@@ -152,7 +152,7 @@ impl Node {
     }
 
     /// Fails if a change would leave the cluster without a majority that answers. Such a change
-    /// could not even be completed: its second step needs that majority (Raft paper §6). Only
+    /// could not even be completed: its last entry needs that majority (Raft paper §6). Only
     /// answers to heartbeats sent from now on count, because a voter may have died a moment ago.
     async fn check_quorum(
         &self,

@@ -43,7 +43,11 @@ async fn a_promotion_takes_one_entry_and_its_majority_commits_earlier_ones() {
     witness.hold_back(3 - leads);
     let (written, promoted) =
         tokio::join!(leader.propose(Bytes::from("earlier"), cluster.timeout()), async {
-            cluster.wait("the write", || witness.last(3) > last).await;
+            let is_durable = || {
+                let at = leader.status().last_log;
+                at.index > last && witness.holders(at) == [leads, 3]
+            };
+            cluster.wait("the write", || is_durable() && leader.lag(3) == Some(0)).await;
             assert_eq!(leader.applied().index, last, "a learner commits nothing");
             leader.promote(3, cluster.timeout()).await
         });
@@ -73,7 +77,8 @@ async fn a_joint_change_needs_both_majorities_and_is_ended_after_a_restart_in_it
         }
         let is_written = || (1..=4).all(|id| witness.last(id) > before.index);
         let is_answered = || leader.members().changing && leader.lag(prompt) == Some(0);
-        cluster.wait("the first step", || is_written() && is_answered()).await;
+        let is_durable = || witness.holders(leader.members().position).contains(&leads);
+        cluster.wait("the first step", || is_written() && is_answered() && is_durable()).await;
         let (status, members) = (leader.status(), leader.members());
         drop(leader);
         for id in [leads, prompt, stays, slow] {

@@ -373,8 +373,6 @@ async fn a_node_that_stops_does_not_deny_a_change_that_is_under_way() {
     assert!(!refused.may_have_happened());
 }
 
-/// Also checks that the majority of only one of the two sets cannot commit an entry (in
-/// openraft#1802, it did).
 /// openraft#1802: an entry was committed although only two of five voters had it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_committed_that_fewer_than_a_majority_holds() {

@@ -2,12 +2,16 @@
 
 use std::time::Duration;
 
-use futures_util::future::select_all;
+use futures_util::future::{join_all, select_all};
 use raft_core::membership::NodeId;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::bugs::Bug;
 use crate::faults::{Faults, Strike};
+use crate::world::World;
+
+/// Longer than two delays, and shorter than the pause before a lost packet is sent again.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(150);
 
 impl Faults {
     pub(super) fn disturb_network(&mut self, strike: Strike, on_duty: &[NodeId]) {
@@ -28,7 +32,13 @@ impl Faults {
             Strike::LoneLeader => self.isolate_leader(),
             Strike::Reset => {
                 self.log("reset", &format!("connections of {} and {} break", ids[0], ids[1]));
-                cluster.reset(ids[0], ids[1]);
+                if self.world.bug != Some(Bug::IdleResets) {
+                    cluster.reset(ids[0], ids[1]);
+                }
+                for (from, to) in [(ids[0], ids[1]), (ids[1], ids[0])] {
+                    let open = self.world.recordings.expect_reset(from, to);
+                    self.world.journal.add("reset connection", open);
+                }
             }
             // Only sessions protect a write from a duplicate, which TCP and TLS rule out.
             Strike::Duplicates if self.world.plan.once => {
@@ -39,8 +49,13 @@ impl Faults {
                 let longest = Duration::from_millis(self.random.below(60));
                 let lost = self.random.below(30) as u16;
                 self.log("bad links", &format!("up to {longest:?} late, {lost} of 1000 lost"));
-                cluster.delay(Duration::ZERO..=longest);
-                cluster.lose(lost);
+                if self.world.bug != Some(Bug::IdleDelays) {
+                    cluster.delay(Duration::ZERO..=longest);
+                }
+                if self.world.bug != Some(Bug::IdleLosses) {
+                    cluster.lose(lost);
+                }
+                tokio::spawn(probe_bad_links(self.world.clone(), longest, lost));
             }
         }
     }
@@ -79,4 +94,19 @@ impl Faults {
         assert!(answered.is_none(), "the cut of {answered:?} has no effect");
         self.world.journal.add("probed cut", cuts.len() as u64);
     }
+}
+
+/// Checks that calls meet the delay and the loss, which apply to all links. A host of their own
+/// keeps distance and cuts out of their times.
+async fn probe_bad_links(world: World, longest: Duration, lost_per_mille: u16) {
+    let (host, began) = (world.cluster.network().host("probe"), Instant::now());
+    // A call takes two packets, so 24 should be lost. None is, in one of 10¹⁰ probes.
+    let calls = 12_000_u16.checked_div(lost_per_mille).unwrap_or(100);
+    let times = join_all((0..calls).map(|_| async {
+        timeout(PROBE_TIMEOUT, host.connect("probe:9")).await.ok().map(|_| began.elapsed())
+    }))
+    .await;
+    assert!(times.iter().flatten().any(|time| *time >= longest), "no probe is late by {longest:?}");
+    assert!(lost_per_mille == 0 || times.contains(&None), "no probe is lost");
+    world.journal.add("probed bad links", 1);
 }

@@ -1,5 +1,7 @@
-//! Duplicated calls. A stream never delivers a packet twice, so whole connections are repeated:
-//! their votes, entries, snapshots and proposals arrive again, possibly terms and restarts later.
+//! Taps on the members' connections, which repeat them and see that resets break them.
+//!
+//! A stream never delivers a packet twice, so whole connections are repeated: their votes, entries,
+//! snapshots and proposals arrive again, possibly terms and restarts later.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,6 +11,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use raft_core::membership::NodeId;
 use raft_core::testing::{Acceptor, AnyConnection, Random, Transport};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf, copy, sink, split};
 use tokio::time::sleep;
@@ -28,12 +31,28 @@ struct Recording {
     from: Arc<dyn Transport>,
     to: String,
     writes: Vec<Vec<u8>>,
+    caller: NodeId,
+    is_open: bool,
+    is_reset: bool,
 }
 
 impl Recordings {
     /// Returns a transport whose outgoing connections are recorded.
-    pub(crate) fn tap(&self, transport: Arc<dyn Transport>) -> Arc<dyn Transport> {
-        Arc::new(Tap { transport, recordings: self.clone() })
+    pub(crate) fn tap(&self, caller: NodeId, transport: Arc<dyn Transport>) -> Arc<dyn Transport> {
+        Arc::new(Tap { caller, transport, recordings: self.clone() })
+    }
+
+    /// Demands that the open connections from one host to another carry no more data. Returns
+    /// their number.
+    pub(crate) fn expect_reset(&self, from: NodeId, to: NodeId) -> u64 {
+        let (host, mut count) = (format!("node-{to}:"), 0);
+        for one in self.all().iter_mut() {
+            if one.is_open && one.caller == from && one.to.starts_with(&host) {
+                one.is_reset = true;
+                count += 1;
+            }
+        }
+        count
     }
 
     /// Repeats a random connection in the background.
@@ -63,6 +82,7 @@ impl Recording {
 
 #[derive(Debug)]
 struct Tap {
+    caller: NodeId,
     transport: Arc<dyn Transport>,
     recordings: Recordings,
 }
@@ -70,11 +90,13 @@ struct Tap {
 impl Transport for Tap {
     fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<AnyConnection>> {
         let (from, to) = (Arc::clone(&self.transport), address.to_owned());
-        let recordings = self.recordings.clone();
+        let (caller, recordings) = (self.caller, self.recordings.clone());
         Box::pin(async move {
             let connection = from.connect(&to).await?;
             let number = recordings.all().len();
-            recordings.all().push(Recording { from, to, writes: Vec::new() });
+            let one =
+                Recording { from, to, writes: Vec::new(), caller, is_open: true, is_reset: false };
+            recordings.all().push(one);
             Ok(Box::new(Tapped { connection, recordings, number }) as AnyConnection)
         })
     }
@@ -90,13 +112,30 @@ struct Tapped {
     number: usize,
 }
 
+impl Tapped {
+    /// Passes on the result of a read or write, which must be an error after a reset.
+    fn check<T>(&self, result: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        let Recording { caller, to, is_reset, .. } = &self.recordings.all()[self.number];
+        let has_failed = matches!(result, Poll::Ready(Err(_)));
+        assert!(has_failed || !is_reset, "a connection of {caller} to {to} outlives its reset");
+        result
+    }
+}
+
+impl Drop for Tapped {
+    fn drop(&mut self) {
+        self.recordings.all()[self.number].is_open = false;
+    }
+}
+
 impl AsyncRead for Tapped {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         to: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.connection).poll_read(context, to)
+        let result = Pin::new(&mut self.connection).poll_read(context, to);
+        self.check(result)
     }
 }
 
@@ -106,7 +145,8 @@ impl AsyncWrite for Tapped {
         context: &mut Context<'_>,
         from: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let written = ready!(Pin::new(&mut self.connection).poll_write(context, from))?;
+        let result = Pin::new(&mut self.connection).poll_write(context, from);
+        let written = ready!(self.check(result))?;
         let writes = &mut self.recordings.all()[self.number].writes;
         if writes.len() < WRITES_MAX {
             writes.push(from[..written].to_vec());
