@@ -119,11 +119,7 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
     if plan.services && plan.priorities {
         leaders::check_preference(&world).await;
     }
-    world.journal.add("truncation", world.witness.truncations());
-    let memberships = world.witness.memberships_after(Position::default());
-    world
-        .journal
-        .add("joint change", memberships.iter().filter(|sets| sets.len() > 1).count() as u64);
+    count_log_events(&world);
 
     // The other disasters destroy what was committed.
     if plan.disaster != Disaster::Twin {
@@ -138,6 +134,12 @@ async fn play(Run { seed, without, bug }: Run) -> anyhow::Result<Report> {
         acknowledged: summary.acknowledged,
         happened: world.journal.counts(),
     })
+}
+
+fn count_log_events(World { journal, witness, .. }: &World) {
+    journal.add("truncation", witness.truncations());
+    let memberships = witness.memberships_after(Position::default());
+    journal.add("joint change", memberships.iter().filter(|sets| sets.len() > 1).count() as u64);
 }
 
 async fn end_in_disaster(world: &World, spare: NodeId) {
