@@ -32,13 +32,19 @@ async fn a_conversation_is_deleted_only_with_yes_in_a_shell_and_at_the_prompt() 
         events.ask(json!({ "command": "subscribe" }));
         prompt.types("@bob hello\r");
         let number = events.until("added")["number"].clone();
-        prompt.types(format!("/react {number} hello\r/react {number} :+1:\r"));
+        let long = "hello".repeat(30);
+        prompt.types(format!("/react {number} {long}\r/react {number} :+1:\r"));
         prompt.until(no_emoji);
         assert_eq!(events.until("reacted")["message"]["own_reaction"], "👍");
-        let output = alice.does(&["react", "1", "hello", "--language", language]);
+        let output = alice.does(&["react", "1", &long, "--language", language]);
         assert!(String::from_utf8_lossy(&output.stderr).contains(no_emoji), "{output:?}");
         Socket::of(&alice).ask(json!({ "command": "react", "message": number, "emoji": "ok" }));
         assert_eq!(events.until("reacted")["message"]["own_reaction"], "ok");
+        for text in ["+1", "ok", "✓", "👍👍", ":unknown:"] {
+            let output = alice.does(&["react", &number.to_string(), text]);
+            assert!(output.status.success(), "{output:?}");
+            assert_eq!(events.until("reacted")["message"]["own_reaction"], text);
+        }
 
         prompt.types("/delete-conversation bob\r");
         prompt.until(refused);

@@ -139,8 +139,8 @@ entries!(
         client: &Client,
         /// Number or id of the message.
         message: MessageRef,
-        /// One emoji, or a short code such as :+1:. Without it, your former reaction is removed.
-        /// In JSON: any short text, which is sent as it is.
+        /// An emoji, a short code such as :+1:, or a short text. Without it, your former reaction
+        /// is removed. Short codes are not translated in JSON.
         #[arg(value_parser = reaction::argument)]
         emoji: Option<String>,
     ) -> OneOf<Phrase> {

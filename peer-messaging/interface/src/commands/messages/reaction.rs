@@ -2,14 +2,20 @@
 
 use icu_properties::CodePointSetData;
 use icu_properties::props::{EmojiComponent, ExtendedPictographic, RegionalIndicator};
+use peer_messaging::content::MAX_LABEL_BYTES;
 use unicode_segmentation::UnicodeSegmentation;
 
 use crate::text::escape::preview;
 use crate::text::language::{Phrase, phrase};
 
-/// Parses the argument of `react`.
+/// Parses the argument of `react`. Scripts also react with text such as `+1`, so what is no emoji
+/// is sent as it is, unless it is too long for a reaction.
 pub(super) fn argument(typed: &str) -> Result<String, String> {
-    parse(typed).map(Into::into).map_err(|why| why.to_string())
+    match parse(typed) {
+        Ok(emoji) => Ok(emoji.into()),
+        Err(_) if typed.len() <= MAX_LABEL_BYTES => Ok(typed.into()),
+        Err(why) => Err(why.to_string()),
+    }
 }
 
 /// Returns the emoji that is meant, which is empty for none, or the reason why there is none.
