@@ -10,13 +10,13 @@ const BEGIN: &str = "<!-- compare -->";
 const END: &str = "<!-- end -->";
 const RATE: &str = "operations/s";
 
-/// Rows by number of clients: label, workload, use of TLS, and figure.
-const LOADS: [(&str, &str, bool, &str); 16] = [
+/// Rows by number of clients: label, workload, use of TLS, and figure. No row has TLS, because
+/// `compare` does not set etcd up for it as its makers advise.
+const LOADS: [(&str, &str, bool, &str); 15] = [
     ("writes/s", "write", false, RATE),
     ("their p99, µs", "write", false, "p99, us"),
     ("their CPU, s per 1,000", "write", false, "CPU s/1,000"),
     ("their bytes to disk per byte", "write", false, "disk B/user B"),
-    ("writes/s over mutual TLS", "write", true, RATE),
     ("writes/s through a `Packer`", "packed", false, RATE),
     ("writes/s, 128 in a command or transaction", "bulk", false, RATE),
     ("the same by `propose_batch`", "batch", false, RATE),
@@ -102,7 +102,10 @@ fn events(all: &[Summary]) -> String {
             (workload, "time, ms") => &format!("{workload}, ms"),
             _ => return None,
         };
-        Some(format!("| {label} | {} |\n", cell(summary)?))
+        let cell = cell(summary)?;
+        // etcd runs with longer election timeouts, so a ratio of times would compare settings.
+        let shown = if summary.workload == "idle" { &cell } else { cell.split(' ').next()? };
+        Some(format!("| {label} | {shown} |\n"))
     };
     format!("| | median |\n|---|--:|\n{}", String::from_iter(all.iter().filter_map(row)))
 }
