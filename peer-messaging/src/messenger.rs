@@ -15,6 +15,8 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::identity::SignedStatement;
 use telegraph_proto::peer::KnockRequest;
@@ -75,47 +77,67 @@ impl Messenger {
         directory: Arc<dyn Directory>,
         cluster_id: [u8; 16],
     ) -> Result<Self, MessengerError> {
-        config.validate().map_err(MessengerError::Config)?;
-        let sender = Sender { account_id: key.account_id(), device_id };
-        let (own, former) = (key.public_key(), store.former_keys.clone());
-        let claim = store.write(move |view| {
-            view.inherit(sender, &former)?;
-            view.claim(sender, cluster_id)?;
-            view.retire_own(sender, &own, &former)
-        });
-        claim.await?;
-        let address = config.listen;
-        let listen = |source| MessengerError::Listen { address, source };
-        let bind = || limited_listener(raft_core_net::listen(address)?, config.connections);
-        let incoming = (!config.hidden).then(bind).transpose().map_err(listen)?;
-        let nowhere = Ok(SocketAddr::new(address.ip(), 0));
-        let local_addr = incoming.as_ref().map_or(nowhere, |it| it.local_addr()).map_err(listen)?;
-        let identity = Identity::new(&key)?;
-        let parts = MessengerParts { config, store, identity, sender, cluster_id, directory };
-        let context = Arc::new(MessengerContext::new(parts));
-        let tasks = TaskTracker::new();
-        let (stop, kill) = (CancellationToken::new(), CancellationToken::new());
-        let delivery = Delivery::new(context.clone(), tasks.clone(), stop.clone());
-        let tokens = StopTokens { stop: stop.clone(), kill: kill.clone() };
-        let listener = Listener::new(context.clone(), delivery.clone(), tasks.clone(), tokens)?;
-        // First, so that no message of a half deleted conversation is sent.
-        timers::remove_old(&context, true).await;
-        delivery.resume().await?;
-        tasks.spawn(stop.clone().run_until_cancelled_owned(listener.clone().keep_ways_back()));
-        if let Some(incoming) = incoming {
-            tasks.spawn(stop.clone().run_until_cancelled_owned(listener.clone().keep_lines()));
-            tasks.spawn(listener.run(incoming));
-        }
-        let timers = timers::run(context.clone(), delivery.clone(), context.unix_ms());
-        tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
-        let transfers = transfer::run(context.clone(), delivery.clone(), tasks.clone());
-        tasks.spawn(stop.clone().run_until_cancelled_owned(transfers));
-        tasks.spawn(stop.clone().run_until_cancelled_owned(delivery.clone().follow_new_keys()));
-        let (ended, follow) = (stop.clone(), delivery.clone().follow_store());
-        tasks.spawn(async move { ended.run_until_cancelled(follow).await });
-        let end = [stop.clone().drop_guard(), kill.clone().drop_guard()];
-        let inner = Inner { context, delivery, local_addr, tasks, stop, kill, _end: end };
-        Ok(Self { inner: Arc::new(inner) })
+        Self::bind_boxed(config, store, key, device_id, directory, cluster_id).await
+    }
+
+    fn bind_boxed(
+        config: MessengerConfig,
+        store: Store,
+        key: AccountKey,
+        device_id: DeviceId,
+        directory: Arc<dyn Directory>,
+        cluster_id: [u8; 16],
+    ) -> BoxFuture<'static, Result<Self, MessengerError>> {
+        Box::pin(async move {
+            config.validate().map_err(MessengerError::Config)?;
+            let sender = Sender { account_id: key.account_id(), device_id };
+            let (own, former) = (key.public_key(), store.former_keys.clone());
+            let claim = store.write(move |view| {
+                view.inherit(sender, &former)?;
+                view.claim(sender, cluster_id)?;
+                view.retire_own(sender, &own, &former)
+            });
+            claim.await?;
+            let address = config.listen;
+            let listen = |source| MessengerError::Listen { address, source };
+            let bind = || limited_listener(raft_core_net::listen(address)?, config.connections);
+            let incoming = (!config.hidden).then(bind).transpose().map_err(listen)?;
+            let nowhere = Ok(SocketAddr::new(address.ip(), 0));
+            let local_addr =
+                incoming.as_ref().map_or(nowhere, |it| it.local_addr()).map_err(listen)?;
+            let identity = Identity::new(&key)?;
+            let parts = MessengerParts { config, store, identity, sender, cluster_id, directory };
+            let context = Arc::new(MessengerContext::new(parts));
+            let tasks = TaskTracker::new();
+            let (stop, kill) = (CancellationToken::new(), CancellationToken::new());
+            let delivery = Delivery::new(context.clone(), tasks.clone(), stop.clone());
+            let tokens = StopTokens { stop: stop.clone(), kill: kill.clone() };
+            let listener = Listener::new(context.clone(), delivery.clone(), tasks.clone(), tokens)?;
+            // First, so that no message of a half deleted conversation is sent.
+            timers::remove_old(&context, true).await;
+            delivery.resume().await?;
+            tasks.spawn(
+                stop.clone().run_until_cancelled_owned(listener.clone().keep_ways_back()).boxed(),
+            );
+            if let Some(incoming) = incoming {
+                tasks.spawn(
+                    stop.clone().run_until_cancelled_owned(listener.clone().keep_lines()).boxed(),
+                );
+                tasks.spawn(listener.run(incoming).boxed());
+            }
+            let timers = timers::run(context.clone(), delivery.clone(), context.unix_ms());
+            tasks.spawn(stop.clone().run_until_cancelled_owned(timers).boxed());
+            let transfers = transfer::run(context.clone(), delivery.clone(), tasks.clone());
+            tasks.spawn(stop.clone().run_until_cancelled_owned(transfers).boxed());
+            tasks.spawn(
+                stop.clone().run_until_cancelled_owned(delivery.clone().follow_new_keys()).boxed(),
+            );
+            let (ended, follow) = (stop.clone(), delivery.clone().follow_store());
+            tasks.spawn(async move { ended.run_until_cancelled(follow).await }.boxed());
+            let end = [stop.clone().drop_guard(), kill.clone().drop_guard()];
+            let inner = Inner { context, delivery, local_addr, tasks, stop, kill, _end: end };
+            Ok(Self { inner: Arc::new(inner) })
+        })
     }
 
     /// Returns the address of the listener. A hidden messenger has none, and returns port 0.

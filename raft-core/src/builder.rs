@@ -209,7 +209,7 @@ impl NodeBuilder {
             config.listen = listening.address();
             environment.transport = Arc::new(listening);
         }
-        let node = Node::start_with(config, machine, services, environment).await?;
+        let node = Node::start_with(config, Box::new(machine), services, environment).await?;
         node.set_leader_priority(leader_priority);
         Ok(node)
     }

@@ -99,7 +99,7 @@ pub(crate) mod testing {
         services: Routes,
         environment: Environment,
     ) -> Result<Node, StartError> {
-        Node::start_with(config, machine, services, environment).await
+        Node::start_with(config, Box::new(machine), services, environment).await
     }
 
     impl Cluster {

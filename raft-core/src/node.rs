@@ -50,6 +50,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use raft_core_metrics::Family;
 use raft_core_types::member::{ClusterId, Member, NodeId};
 use raft_core_types::position::Position;
@@ -90,19 +91,23 @@ impl Node {
         config: Config,
         machine: impl OnDiskStateMachine,
     ) -> Result<Node, StartError> {
-        Node::start_with(config, machine, Routes::default(), Environment::default()).await
+        Node::start_with(config, Box::new(machine), Routes::default(), Environment::default()).await
     }
 
     /// [`Node::start`] with the application's own gRPC services and a given [`Environment`].
-    pub(crate) async fn start_with<M: OnDiskStateMachine>(
+    ///
+    /// It is neither generic nor `async`, so that it is compiled once, and not for each machine.
+    pub(crate) fn start_with(
         config: Config,
-        machine: M,
+        machine: Box<dyn OnDiskStateMachine>,
         services: Routes,
         environment: Environment,
-    ) -> Result<Node, StartError> {
-        let started = start::start(config, machine, services, environment);
-        let running = Box::pin(started.instrument(tasks::node_span())).await?;
-        Ok(Node { running: Arc::new(running) })
+    ) -> BoxFuture<'static, Result<Node, StartError>> {
+        Box::pin(async move {
+            let started = start::start(config, machine, services, environment);
+            let running = Box::pin(started.instrument(tasks::node_span())).await?;
+            Ok(Node { running: Arc::new(running) })
+        })
     }
 
     /// Forms the cluster of `config.members`, or returns once the cluster exists. Call it on any or

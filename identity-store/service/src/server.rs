@@ -17,6 +17,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use identity_store::{Command, IdentityReader};
 use raft_core::error::{BootstrapError, StopReason};
 use raft_core::membership::Role;
@@ -93,13 +94,20 @@ impl Manager {
     ///
     /// If a later step fails, everything that was started is stopped again.
     pub async fn bind(config: ManagerConfig) -> Result<Self, ManagerError> {
-        start::mending_view(config, |config| Self::start(config, true)).await
+        Self::bind_boxed(config, true).await
     }
 
     /// Works like [`Manager::bind`], but only warns if the address for discovery is taken. Its
     /// default port is also that of mDNS.
     pub async fn bind_with_optional_discovery(config: ManagerConfig) -> Result<Self, ManagerError> {
-        start::mending_view(config, |config| Self::start(config, false)).await
+        Self::bind_boxed(config, false).await
+    }
+
+    fn bind_boxed(
+        config: ManagerConfig,
+        needs_discovery: bool,
+    ) -> BoxFuture<'static, Result<Self, ManagerError>> {
+        Box::pin(start::mending_view(config, move |config| Self::start(config, needs_discovery)))
     }
 
     async fn start(config: ManagerConfig, needs_discovery: bool) -> Result<Self, ManagerError> {

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use peer_messaging::Messenger;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -187,24 +188,30 @@ impl Client {
     /// Returns the same as [`Client::whoami`], with the state of the session as the managers report
     /// it. Waits for them only for a short time.
     pub async fn whoami_confirmed(&self) -> Result<WhoAmI, ClientError> {
-        let mut who = self.whoami().await?;
-        // The session's token is locked together with the profile.
-        if who.account_id.is_none() || !who.logged_in {
-            return Ok(who);
-        }
-        let asked = self.managers().sessions();
-        who.session = match self.managers().distance().briefly(LOOKUP_TIMEOUT, asked).await {
-            Some(Ok(sessions)) => {
-                let current = sessions.iter().find(|session| session.current);
-                let until_unix_ms = current.map_or(0, |session| session.expires_unix_ms);
-                SessionState::Live { until_unix_ms }
+        self.whoami_confirmed_boxed().await
+    }
+
+    fn whoami_confirmed_boxed(&self) -> BoxFuture<'_, Result<WhoAmI, ClientError>> {
+        Box::pin(async move {
+            let mut who = self.whoami().await?;
+            // The session's token is locked together with the profile.
+            if who.account_id.is_none() || !who.logged_in {
+                return Ok(who);
             }
-            Some(Err(ManagerError::SessionEnded(why))) => SessionState::Over { why },
-            Some(Err(error)) => SessionState::Unconfirmed { why: error.to_string() },
-            None => SessionState::Unconfirmed { why: "the managers are away".into() },
-        };
-        who.logged_in = who.session.may_be_live();
-        Ok(who)
+            let asked = self.managers().sessions();
+            who.session = match self.managers().distance().briefly(LOOKUP_TIMEOUT, asked).await {
+                Some(Ok(sessions)) => {
+                    let current = sessions.iter().find(|session| session.current);
+                    let until_unix_ms = current.map_or(0, |session| session.expires_unix_ms);
+                    SessionState::Live { until_unix_ms }
+                }
+                Some(Err(ManagerError::SessionEnded(why))) => SessionState::Over { why },
+                Some(Err(error)) => SessionState::Unconfirmed { why: error.to_string() },
+                None => SessionState::Unconfirmed { why: "the managers are away".into() },
+            };
+            who.logged_in = who.session.may_be_live();
+            Ok(who)
+        })
     }
 
     /// Returns the state of the session as far as this profile knows it.

@@ -6,6 +6,7 @@
 use std::future::Future;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use openraft::{AsyncRuntime, OptionalSend};
 use tracing::Instrument as _;
 use tracing::instrument::WithSubscriber as _;
@@ -39,10 +40,11 @@ impl AsyncRuntime for Runtime {
         T::Output: OptionalSend + 'static,
     {
         let marked = future.in_current_span();
-        match log_filter::inherited() {
-            Some(subscriber) => Tokio::spawn(marked.with_subscriber(subscriber)),
-            None => Tokio::spawn(marked),
-        }
+        // Boxed, so that tokio's task is compiled once for each type of output.
+        Tokio::spawn(match log_filter::inherited() {
+            Some(subscriber) => marked.with_subscriber(subscriber).boxed(),
+            None => marked.boxed(),
+        })
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {

@@ -48,7 +48,7 @@ use crate::types::status::{Role, Status};
 #[expect(clippy::too_many_lines, reason = "older than this check")]
 pub(crate) async fn start(
     config: Config,
-    machine: impl OnDiskStateMachine,
+    machine: Box<dyn OnDiskStateMachine>,
     services: Routes,
     environment: Environment,
 ) -> Result<Running, StartError> {

@@ -131,7 +131,7 @@ async fn a_task_that_panics_stops_the_node_with_that_reason() {
     let keep = tempfile::tempdir().unwrap();
     let config = alone(keep.path());
     let environment = Environment { transport: Arc::new(Trapped), ..Environment::default() };
-    let started = Node::start_with(config, Nothing, Routes::default(), environment).await;
+    let started = Node::start_with(config, Box::new(Nothing), Routes::default(), environment).await;
     let node = started.unwrap();
     let stopped = tokio::time::timeout(TIMEOUT, node.stopped()).await.unwrap();
     let StopReason::Failed(cause) = stopped else { panic!("{stopped}") };

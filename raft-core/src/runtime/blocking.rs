@@ -28,6 +28,11 @@ pub(crate) fn is_simulated() -> bool {
 pub(crate) fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
+    spawn_boxed(Box::new(work))
+}
+
+/// Takes a box, so that tokio's task is compiled once for each type of result.
+fn spawn_boxed<T: Send + 'static>(work: Box<dyn FnOnce() -> T + Send>) -> JoinHandle<T> {
     match is_simulated() {
         true => tokio::spawn(async move { work() }),
         false => tokio::task::spawn_blocking(work),
@@ -39,8 +44,9 @@ pub(crate) fn track_blocking<T: Send + 'static>(
     tracker: &TaskTracker,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
-    match is_simulated() {
-        true => tracker.spawn(async move { work() }),
-        false => tracker.spawn_blocking(work),
-    }
+    let token = tracker.token();
+    spawn_blocking(move || {
+        let _token = token;
+        work()
+    })
 }

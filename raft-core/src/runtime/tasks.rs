@@ -9,6 +9,7 @@ use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use raft_core_types::member::{ClusterId, NodeId};
 use thiserror::Error;
 use tokio::runtime::{EnterGuard, Handle};
@@ -113,6 +114,11 @@ impl TaskSet {
     /// Spawns a task for a single connection from any host. Like [`TaskSet::spawn`], but a panic
     /// only ends that connection.
     pub(crate) fn spawn_aside(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed(Box::pin(task));
+    }
+
+    /// Takes a box, because tokio compiles hundreds of functions for each type of task.
+    fn spawn_boxed(&self, task: BoxFuture<'static, ()>) {
         let ended = self.ended.clone();
         let task = async move {
             ended.run_until_cancelled_owned(task).await;

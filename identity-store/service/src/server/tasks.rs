@@ -9,6 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -41,7 +42,7 @@ impl Tasks {
         what: &'static str,
         task: impl Future<Output = Result<(), E>> + Send + 'static,
     ) {
-        let running = tokio::spawn(task);
+        let running = tokio::spawn(task.boxed());
         let Self { ending, failure, .. } = self.clone();
         self.tracker.spawn(async move {
             let ended = running.await;

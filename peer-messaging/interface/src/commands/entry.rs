@@ -129,7 +129,14 @@ macro_rules! requests {
 
         /// Performs a request, for the socket and for this process alike.
         pub async fn perform(client: &Client, request: Request) -> Result<Response, ClientError> {
-            match request { $(Request::$variant(it) => it.perform(client).await),+ }
+            perform_boxed(client, request).await
+        }
+
+        fn perform_boxed(
+            client: &Client,
+            request: Request,
+        ) -> futures_util::future::BoxFuture<'_, Result<Response, ClientError>> {
+            match request { $(Request::$variant(it) => Box::pin(it.perform(client))),+ }
         }
 
         $(impl From<$entry> for Request {

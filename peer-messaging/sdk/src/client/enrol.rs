@@ -5,6 +5,7 @@ mod opening;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use peer_messaging::{AccountKey, Derived, RecoveryCode};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::{Base64, LoginRequest, Secret};
@@ -59,36 +60,47 @@ impl Client {
         password: &Password,
         invitation: Option<Secret>,
     ) -> Result<Enrolled, ClientError> {
-        password.check_new()?;
-        let mut state = self.state().await;
-        let unconfirmed_vault = self.unconfirmed_vault(&state, username)?;
-        let cluster_id = self.cluster_id(&mut state).await?;
-        let derived = keys_for_vault(unconfirmed_vault.as_ref(), password, username).await?;
-        let (account, code) = match unconfirmed_vault {
-            Some(vault) => self.resume(&state, cluster_id, username, &derived, vault)?,
-            None => self.prepare(&state, cluster_id, username, &derived)?,
-        };
-        // Everything is on disk before the first byte is sent, so that a lost reply does not lose a
-        // key.
-        account.save()?;
-        state.settings.username = Some(username.clone());
-        self.save_settings(&mut state)?;
-        match self.managers().register(&registration(&account, &derived, invitation)?).await {
-            Ok(()) => {}
-            Err(
-                error @ (ManagerError::NameTaken(_)
-                | ManagerError::Refused { .. }
-                | ManagerError::StaleSequence(_)),
-            ) => {
-                self.profile().forget_account()?;
-                state.settings.username = None;
-                return Err(error.into());
+        self.register_invited_boxed(username, password, invitation).await
+    }
+
+    fn register_invited_boxed<'a>(
+        &'a self,
+        username: &'a Username,
+        password: &'a Password,
+        invitation: Option<Secret>,
+    ) -> BoxFuture<'a, Result<Enrolled, ClientError>> {
+        Box::pin(async move {
+            password.check_new()?;
+            let mut state = self.state().await;
+            let unconfirmed_vault = self.unconfirmed_vault(&state, username)?;
+            let cluster_id = self.cluster_id(&mut state).await?;
+            let derived = keys_for_vault(unconfirmed_vault.as_ref(), password, username).await?;
+            let (account, code) = match unconfirmed_vault {
+                Some(vault) => self.resume(&state, cluster_id, username, &derived, vault)?,
+                None => self.prepare(&state, cluster_id, username, &derived)?,
+            };
+            // Everything is on disk before the first byte is sent, so that a lost reply does not
+            // lose a key.
+            account.save()?;
+            state.settings.username = Some(username.clone());
+            self.save_settings(&mut state)?;
+            match self.managers().register(&registration(&account, &derived, invitation)?).await {
+                Ok(()) => {}
+                Err(
+                    error @ (ManagerError::NameTaken(_)
+                    | ManagerError::Refused { .. }
+                    | ManagerError::StaleSequence(_)),
+                ) => {
+                    self.profile().forget_account()?;
+                    state.settings.username = None;
+                    return Err(error.into());
+                }
+                Err(error) => return Err(error.into()),
             }
-            Err(error) => return Err(error.into()),
-        }
-        account.confirm()?;
-        state.account = Some(Arc::new(account));
-        Ok(Enrolled { recovery_code: code })
+            account.confirm()?;
+            state.account = Some(Arc::new(account));
+            Ok(Enrolled { recovery_code: code })
+        })
     }
 
     /// Opens a session. The sessions of other devices end. In a new profile, this restores the
@@ -102,75 +114,94 @@ impl Client {
         username: Option<&Username>,
         password: &Password,
     ) -> Result<(), ClientError> {
-        let mut state = self.state().await;
-        let username = profile_username(&state, username)?;
-        disconnect(&mut state).await?;
-        let cluster_id = self.cluster_id(&mut state).await?;
-        let mut derived = derive_keys(password, &username).await?;
-        let mut request = LoginRequest {
-            username: username.to_string(),
-            password: Secret(derived.auth.to_string()),
-            device_id: state.settings.device_id.to_string(),
-            device_name: device_name(&self.options().device_name),
-            ip: None,
-            port: None,
-            address_statement: None,
-        };
-        let mut reply = self.managers().login_with_handovers(&request).await;
-        let mut renewed = None;
-        let mut forms = password.earlier_forms();
-        while let Err(ManagerError::WrongCredentials(_)) = &reply
-            && let Some(form) = forms.next()
-        {
-            let earlier = derive_from(&form, &username).await?;
-            request.password = Secret(earlier.auth.to_string());
-            reply = self.managers().login_with_handovers(&request).await;
-            renewed.get_or_insert(std::mem::replace(&mut derived, earlier));
-        }
-        // Earlier versions could no longer log in with a file whose mark was dropped.
-        let renewed = renewed.filter(|_| password.bare() == password.expose());
-        let (reply, handovers) = reply?;
-        let token = reply.token.clone();
-        let sequence = reply.account.sequence;
-        let account =
-            self.open_after_login(&state, cluster_id, &username, &derived, &reply, &handovers)?;
-        account.raise_sequence(sequence);
-        account.confirm()?;
-        account.set_token(self.managers(), Some(token))?;
-        state.settings.username = Some(username);
-        self.save_settings(&mut state)?;
-        let account = Arc::new(account);
-        state.account = Some(account.clone());
-        if let Some(renewed) = renewed
-            && let Err(error) = self.replace_password(&account, &derived, &renewed).await
-        {
-            tracing::debug!(
-                target: LOG, %error,
-                "the password stays as it was typed when it was chosen"
-            );
-        }
-        Ok(())
+        self.login_boxed(username, password).await
+    }
+
+    fn login_boxed<'a>(
+        &'a self,
+        username: Option<&'a Username>,
+        password: &'a Password,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let mut state = self.state().await;
+            let username = profile_username(&state, username)?;
+            disconnect(&mut state).await?;
+            let cluster_id = self.cluster_id(&mut state).await?;
+            let mut derived = derive_keys(password, &username).await?;
+            let mut request = LoginRequest {
+                username: username.to_string(),
+                password: Secret(derived.auth.to_string()),
+                device_id: state.settings.device_id.to_string(),
+                device_name: device_name(&self.options().device_name),
+                ip: None,
+                port: None,
+                address_statement: None,
+            };
+            let mut reply = self.managers().login_with_handovers(&request).await;
+            let mut renewed = None;
+            let mut forms = password.earlier_forms();
+            while let Err(ManagerError::WrongCredentials(_)) = &reply
+                && let Some(form) = forms.next()
+            {
+                let earlier = derive_from(&form, &username).await?;
+                request.password = Secret(earlier.auth.to_string());
+                reply = self.managers().login_with_handovers(&request).await;
+                renewed.get_or_insert(std::mem::replace(&mut derived, earlier));
+            }
+            // Earlier versions could no longer log in with a file whose mark was dropped.
+            let renewed = renewed.filter(|_| password.bare() == password.expose());
+            let (reply, handovers) = reply?;
+            let token = reply.token.clone();
+            let sequence = reply.account.sequence;
+            let account =
+                self.open_after_login(&state, cluster_id, &username, &derived, &reply, &handovers)?;
+            account.raise_sequence(sequence);
+            account.confirm()?;
+            account.set_token(self.managers(), Some(token))?;
+            state.settings.username = Some(username);
+            self.save_settings(&mut state)?;
+            let account = Arc::new(account);
+            state.account = Some(account.clone());
+            if let Some(renewed) = renewed
+                && let Err(error) = self.replace_password(&account, &derived, &renewed).await
+            {
+                tracing::debug!(
+                    target: LOG, %error,
+                    "the password stays as it was typed when it was chosen"
+                );
+            }
+            Ok(())
+        })
     }
 
     /// Opens the account's key and messages without asking managers. Fails with
     /// [`ClientError::WrongPassword`], with [`ClientError::NoAccount`] in a profile without an
     /// account, and with [`ClientError::Unconfirmed`] while the registration is not finished.
     pub async fn unlock(&self, password: &Password) -> Result<(), ClientError> {
-        let mut state = self.state().await;
-        if state.account.is_some() {
-            return Ok(());
-        }
-        let username = state.settings.username.clone().ok_or(ClientError::NoAccount)?;
-        let vault = self.profile().vault()?.ok_or(ClientError::NoAccount)?;
-        let cluster_id = state.settings.cluster_id.ok_or(ClientError::NoAccount)?;
-        if vault.is_unconfirmed() {
-            return Err(ClientError::Unconfirmed(username.to_string()));
-        }
-        let derived = keys_for_vault(Some(&vault), password, &username).await?;
-        let account = self.open_vault(&state, cluster_id, &username, &derived, vault)?;
-        self.managers().set_token(account.token()?);
-        state.account = Some(Arc::new(account));
-        Ok(())
+        self.unlock_boxed(password).await
+    }
+
+    fn unlock_boxed<'a>(
+        &'a self,
+        password: &'a Password,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move {
+            let mut state = self.state().await;
+            if state.account.is_some() {
+                return Ok(());
+            }
+            let username = state.settings.username.clone().ok_or(ClientError::NoAccount)?;
+            let vault = self.profile().vault()?.ok_or(ClientError::NoAccount)?;
+            let cluster_id = state.settings.cluster_id.ok_or(ClientError::NoAccount)?;
+            if vault.is_unconfirmed() {
+                return Err(ClientError::Unconfirmed(username.to_string()));
+            }
+            let derived = keys_for_vault(Some(&vault), password, &username).await?;
+            let account = self.open_vault(&state, cluster_id, &username, &derived, vault)?;
+            self.managers().set_token(account.token()?);
+            state.account = Some(Arc::new(account));
+            Ok(())
+        })
     }
 
     /// Opens a new session if the one of this profile has expired or was replaced by another

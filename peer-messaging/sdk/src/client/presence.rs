@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use peer_messaging::{MessageQuota, Messenger, MessengerConfig, Store};
 use raft_core_discovery::Discovery;
 use tokio::sync::Mutex;
@@ -46,43 +47,53 @@ impl Client {
         listen: SocketAddr,
         advertise: Option<SocketAddr>,
     ) -> Result<SocketAddr, ClientError> {
-        let mut state = self.state().await;
-        let account = state.account()?.clone();
-        if account.token()?.is_none() {
-            return Err(ClientError::NotLoggedIn);
-        }
-        disconnect(&mut state).await?;
-        let (messenger, directory, pass) = self.open_messenger(&account, listen).await?;
-        let manager = self.manager_address(&state.settings).await;
-        let Options { hidden, port_mapping, .. } = *self.options();
-        let is_mapped = port_mapping && !hidden && advertise.is_none();
-        let keys = self.key_watch(&account, &directory, &messenger)?;
-        state.directory = Some(directory.clone());
-        let context = PresenceContext {
-            is_hidden: hidden,
-            mapper: PortMapper::start(
-                is_mapped.then(|| messenger.local_addr()),
-                &account.data_key(),
-            ),
-            advertise,
-            account,
-            managers: self.managers().clone(),
-            directory,
-            messenger: messenger.clone(),
-            events: self.inner.events.clone(),
-        };
-        match Box::pin(Presence::start(context, manager, pass, keys)).await {
-            Ok(presence) => {
-                let address = presence.address().unwrap_or(messenger.local_addr());
-                state.messenger = Some(messenger);
-                state.presence = Some(presence);
-                Ok(address)
+        self.go_online_boxed(listen, advertise).await
+    }
+
+    fn go_online_boxed(
+        &self,
+        listen: SocketAddr,
+        advertise: Option<SocketAddr>,
+    ) -> BoxFuture<'_, Result<SocketAddr, ClientError>> {
+        Box::pin(async move {
+            let mut state = self.state().await;
+            let account = state.account()?.clone();
+            if account.token()?.is_none() {
+                return Err(ClientError::NotLoggedIn);
             }
-            Err(error) => {
-                messenger.shutdown().await;
-                Err(error)
+            disconnect(&mut state).await?;
+            let (messenger, directory, pass) = self.open_messenger(&account, listen).await?;
+            let manager = self.manager_address(&state.settings).await;
+            let Options { hidden, port_mapping, .. } = *self.options();
+            let is_mapped = port_mapping && !hidden && advertise.is_none();
+            let keys = self.key_watch(&account, &directory, &messenger)?;
+            state.directory = Some(directory.clone());
+            let context = PresenceContext {
+                is_hidden: hidden,
+                mapper: PortMapper::start(
+                    is_mapped.then(|| messenger.local_addr()),
+                    &account.data_key(),
+                ),
+                advertise,
+                account,
+                managers: self.managers().clone(),
+                directory,
+                messenger: messenger.clone(),
+                events: self.inner.events.clone(),
+            };
+            match Box::pin(Presence::start(context, manager, pass, keys)).await {
+                Ok(presence) => {
+                    let address = presence.address().unwrap_or(messenger.local_addr());
+                    state.messenger = Some(messenger);
+                    state.presence = Some(presence);
+                    Ok(address)
+                }
+                Err(error) => {
+                    messenger.shutdown().await;
+                    Err(error)
+                }
             }
-        }
+        })
     }
 
     /// Stops the heartbeats and the messenger, and notifies the managers if they answer at once.
@@ -160,16 +171,22 @@ impl Client {
     /// it gives access to the history and keeps messages to be sent, and its address is not
     /// announced.
     pub async fn messenger(&self) -> Result<Messenger, ClientError> {
-        let mut state = self.state().await;
-        if let Some(messenger) = &state.messenger {
-            return Ok(messenger.clone());
-        }
-        let account = state.account()?.clone();
-        let (messenger, directory, _) =
-            self.open_messenger(&account, (Ipv4Addr::LOCALHOST, 0).into()).await?;
-        state.directory = Some(directory);
-        state.messenger = Some(messenger.clone());
-        Ok(messenger)
+        self.messenger_boxed().await
+    }
+
+    fn messenger_boxed(&self) -> BoxFuture<'_, Result<Messenger, ClientError>> {
+        Box::pin(async move {
+            let mut state = self.state().await;
+            if let Some(messenger) = &state.messenger {
+                return Ok(messenger.clone());
+            }
+            let account = state.account()?.clone();
+            let (messenger, directory, _) =
+                self.open_messenger(&account, (Ipv4Addr::LOCALHOST, 0).into()).await?;
+            state.directory = Some(directory);
+            state.messenger = Some(messenger.clone());
+            Ok(messenger)
+        })
     }
 
     async fn open_messenger(

@@ -14,20 +14,22 @@ use crate::types::timers::WakeUp;
 
 /// Wrapper that passes the lineage id to the machine as soon as it is known and needed. A node that
 /// discovers its cluster starts without a lineage id, but receives entries only after it has one.
-pub(crate) struct Attached<M, L> {
-    machine: M,
+pub(crate) struct Attached<L> {
+    machine: Box<dyn OnDiskStateMachine>,
     lineage: L,
     is_notified: bool,
     wake_ups: watch::Sender<Option<WakeUp>>,
 }
 
-impl<M, L> Attached<M, L>
+impl<L> Attached<L>
 where
-    M: OnDiskStateMachine,
     L: Fn() -> ClusterId + Send + 'static,
 {
     /// Wraps a machine. `lineage` returns the lineage id, which is all zeros while it is unknown.
-    pub(crate) fn new(machine: M, lineage: L) -> (Attached<M, L>, watch::Receiver<Option<WakeUp>>) {
+    pub(crate) fn new(
+        machine: Box<dyn OnDiskStateMachine>,
+        lineage: L,
+    ) -> (Attached<L>, watch::Receiver<Option<WakeUp>>) {
         let (wake_ups, receiver) = watch::channel(None);
         (Attached { machine, lineage, is_notified: false, wake_ups }, receiver)
     }
@@ -46,9 +48,8 @@ where
     }
 }
 
-impl<M, L> OnDiskStateMachine for Attached<M, L>
+impl<L> OnDiskStateMachine for Attached<L>
 where
-    M: OnDiskStateMachine,
     L: Fn() -> ClusterId + Send + 'static,
 {
     fn belongs_to(&mut self, lineage: ClusterId) -> Result<(), MachineError> {

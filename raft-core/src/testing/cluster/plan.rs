@@ -181,7 +181,7 @@ impl ClusterPlan {
         let services = self.services;
         let launch: Launch = Box::new(move |id, directory, config, environment| {
             let machine = open(id, directory);
-            Box::pin(Node::start_with(config, machine, services(id), environment))
+            Node::start_with(config, Box::new(machine), services(id), environment)
         });
         Cluster {
             shared: Arc::new(Shared {
