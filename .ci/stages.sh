@@ -1,9 +1,6 @@
 # shellcheck shell=bash
 # The commands of the stages that `.ci/run` lists. As root on Debian, each installs what it needs.
 
-# Each crate is built once and no debugger follows, so both would only cost time. A panic still names
-# its line.
-export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
 tools=$PWD/target/tmp
 
 # Cargo passes /dev/null to rustc as a program to read. If it is missing, the first redirection of
@@ -24,6 +21,8 @@ stage_lint() {
   need_compiler
   [[ ${RUSTC_WORKSPACE_WRAPPER:-} == "$PWD/.ci/clippy" ]] || missing clippy
   cargo build --locked --all-targets
+  # That leaves out the suites that `cargo test` does not build.
+  cargo build --locked --test '*'
 }
 
 stage_scripts() {
@@ -44,6 +43,59 @@ stage_tests() {
   ((${#lacking[@]} == 0)) || missing "${lacking[*]} for a few tests; the others have passed"
 }
 
+# The README's first command and `cargo build` use the libraries that `cargo test` has compiled.
+stage_build_once() {
+  need_compiler
+  local tested others
+  tested=$(libraries test --no-run)
+  others=$(libraries build --bin telegraph-demo && libraries build)
+  # Those that no test needs are not compiled twice.
+  awk 'NR == FNR { crates[$1]; files[$0]; next } $1 in crates && !($0 in files) { print; found = 1 }
+    END { exit found }' <(echo "$tested") <(echo "$others") || {
+    echo "These are compiled twice. Compare 'cargo tree --format \"{p} {f}\"' with and without"
+    echo "'--edges no-dev', and add the features that differ to tests/features/Cargo.toml."
+    return 1
+  }
+}
+
+stage_workflow() {
+  conda_tool actionlint 1.7.12
+  actionlint
+}
+
+stage_licences() {
+  deny deny.toml licenses sources
+}
+
+# Fetches RustSec's advisories, unless ADVISORY_DB names a directory with a copy of them.
+stage_advisories() {
+  if [[ -z ${ADVISORY_DB:-} ]]; then
+    git ls-remote https://github.com/RustSec/advisory-db HEAD || missing "the network, or ADVISORY_DB"
+    deny deny.toml advisories
+    return
+  fi
+  # cargo-deny reads only a git repository, in a folder that is named after the usual URL.
+  local copy=$tools/advisories/advisory-db-3157b0e258782691
+  rm -rf "$copy"
+  git init --quiet "$copy"
+  cp -r "$ADVISORY_DB/crates" "$copy"
+  git -C "$copy" -c user.name=gate -c user.email=gate@localhost commit --quiet --allow-empty --message Copy
+  sed "/^\[advisories\]/a db-path = '$tools/advisories'" deny.toml >"$tools/advisories/deny.toml"
+  deny "$tools/advisories/deny.toml" --disable-fetch advisories
+}
+
+stage_bench_programs() {
+  need_compiler
+  cargo test --locked --bin={abuse,compare,plot,scale}
+}
+
+# The tests of which `cargo test` runs a smaller case.
+stage_large_counts() {
+  need_compiler
+  KILLS=30 ORDERS=20 cargo test --locked --lib --test={client,nodes,programs} -- --include-ignored five_nodes_started \
+    a_million_generated every_three_changes of_ten_thousand_messages kills_of_either_side killing_any_process
+}
+
 stage_alerts() {
   unpack prometheus
   "$tools/prometheus/usr/bin/promtool" test rules deploy/monitoring/alerts_test.yml
@@ -54,7 +106,7 @@ stage_features() {
   need_compiler
   cargo clippy --version >/dev/null || missing clippy
   # The fuzzer is outside the workspace, and no stage builds it.
-  cargo tree --locked --manifest-path bins/fuzz/Cargo.toml >/dev/null
+  cargo tree --locked --manifest-path tests/fuzz/Cargo.toml >/dev/null
   cargo clippy --locked --workspace --all-targets --all-features -- -D warnings
 }
 
@@ -85,8 +137,8 @@ stage_nat() {
   need_namespaces
   need ip iproute2
   need nft nftables
-  cargo build --locked --bins --test programs
-  cargo test --locked --test programs -- --ignored reach::matrix:: reach::faults::
+  cargo build --locked --bins --test faults
+  cargo test --locked --test faults -- --ignored reach::matrix:: reach::faults::
 }
 
 # The real programs, on disks that lose what was not synced. Broken syncs have to be found.
@@ -94,7 +146,7 @@ stage_power_losses() {
   need_compiler
   [[ -w /dev/fuse ]] || missing "access to /dev/fuse"
   ((EUID == 0)) || need fusermount3 fuse3
-  POWER_LOSS_SEED=1 timeout --kill-after 60 1200 bins/demo/tests/power_loss.sh
+  POWER_LOSS_SEED=1 timeout --kill-after 60 1200 tests/slow/power_loss.sh
 }
 
 # Clusters under faults, in virtual time. A run has to be the same when it is repeated, and a planted
@@ -120,7 +172,7 @@ stage_browser() {
   need ip iproute2
   need chromedriver chromium chromium-driver fonts-dejavu-core fonts-noto-color-emoji
   python3 -m pip --version >/dev/null || install_packages python3-pip || missing "pip, for axe-core"
-  bins/demo/tests/faces.sh
+  tests/slow/faces.sh
 }
 
 # Five managers and two clients under each fault of processes, clocks, disks and network, once.
@@ -130,7 +182,7 @@ stage_real_faults() {
   losetup --find >/dev/null || missing "loop devices"
   local packages=(iproute2 nftables e2fsprogs procps libfaketime)
   install_packages "${packages[@]}" || missing "Debian's ${packages[*]}"
-  NEMESIS_SEED=1 timeout --kill-after 60 1500 bins/demo/tests/nemesis.sh
+  NEMESIS_SEED=1 timeout --kill-after 60 1500 tests/slow/nemesis.sh
 }
 
 stage_containers() {
@@ -141,11 +193,11 @@ stage_containers() {
   timeout --kill-after 60 900 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
 }
 
-# The last release beside the present code.
+# The releases beside the present code.
 stage_releases() {
   need_compiler
   [[ $(git rev-parse --is-shallow-repository) == false ]] || missing "the history: git fetch --unshallow"
-  bins/compatibility/mixed.sh
+  tests/compatibility/mixed.sh
 }
 
 stage_rustdoc() {
@@ -184,6 +236,28 @@ stage_systems() {
   PATH=$tools/cross/bin:$PATH
   bins/release/test-systems.sh macos
   bins/release/test-systems.sh windows
+}
+
+# Runs a cargo command, and prints the package and the file of each library that it uses.
+libraries() {
+  cargo "$@" --locked --message-format json-render-diagnostics |
+    sed -nE 's/.*"package_id":"([^"]*)".*"([^"]*\.rmeta)".*/\1 \2/p' | grep .
+}
+
+# Runs checks of cargo-deny with a configuration, on each workspace that has a lock file.
+deny() {
+  conda_tool cargo-deny 0.19.0
+  local lock
+  for lock in $(files '*Cargo.lock'); do
+    cargo-deny --locked --log-level error --manifest-path "${lock%.lock}.toml" check --config "$(realpath "$1")" "${@:2}"
+  done
+}
+
+# Takes a program from conda-forge in the given version, unless it is installed.
+conda_tool() {
+  PATH=$PATH:$tools/$1/bin
+  command -v "$1" >/dev/null || micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "$1=$2" ||
+    missing "$1 $2, or micromamba to install it"
 }
 
 # Prints the files that match, but for those that are older than their lint.

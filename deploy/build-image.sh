@@ -32,7 +32,8 @@ mkdir "$context"/{manager,client,relay}
 install -d -m 700 "$context"/owned-by-manager/{data,certs,backups,relay,socket} "$context/owned-by-client/profile"
 
 if [[ -z $programs && -z $profile ]]; then
-  docker build --quiet --file deploy/Dockerfile.source --tag telegraph-source .
+  docker build --quiet --file deploy/Dockerfile.source --tag telegraph-source \
+    --build-arg "TELEGRAPH_COMMIT=$(git describe --always --abbrev=7 --exclude='*' --dirty=.dirty 2>/dev/null)" .
   programs=$context/compiled
   container=$(docker create telegraph-source)
   docker cp --follow-link "$container:/programs" "$programs"

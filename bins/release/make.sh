@@ -60,7 +60,7 @@ ${name#telegraph-}.toml share/$name/${name#telegraph-}.toml
 FILES
   if [[ -f deploy/desktop/$name.desktop ]]; then
     install -D -m 644 -t "$tree/share/applications" "deploy/desktop/$name.desktop"
-    install -D -m 644 bins/web/assets/icon.svg "$tree/share/icons/hicolor/scalable/apps/$name.svg"
+    install -D -m 644 peer-messaging/web/assets/icon.svg "$tree/share/icons/hicolor/scalable/apps/$name.svg"
     # Unlike lib, this is also searched below ~/.local.
     install -D -m 644 -t "$tree/share/systemd/user" "deploy/desktop/$name.service"
     install -m 644 -t "$tree/share/doc/$name" docs/staying-online.md
@@ -128,7 +128,7 @@ done
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH
 version=$(field . version)
-# Releases are commits, and may share a version. The time lets dpkg tell which is the newer.
+# Builds of different commits may share a version. The time lets dpkg tell which is the newer.
 revision=$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).$(git rev-parse --short=7 HEAD)
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

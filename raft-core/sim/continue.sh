@@ -80,12 +80,12 @@ seeds() {
 }
 
 power-losses() {
-  POWER_LOSS_SEED=$1 POWER_LOSS_CYCLES=$2 bins/demo/tests/power_loss.sh under_load --nocapture | tee "$output" || failed=1
+  POWER_LOSS_SEED=$1 POWER_LOSS_CYCLES=$2 tests/slow/power_loss.sh under_load --nocapture | tee "$output" || failed=1
   grep -q 'cycle 1:' "$output"
 }
 
 nemesis() {
-  NEMESIS_SEED=$1 bins/demo/tests/nemesis.sh --release "$2" | tee "$output" || failed=1
+  NEMESIS_SEED=$1 tests/slow/nemesis.sh --release "$2" | tee "$output" || failed=1
   grep -q 'cycle 1:' "$output"
 }
 
@@ -94,7 +94,7 @@ faults() { NEMESIS_FAULTS=all NEMESIS_CYCLES=$2 nemesis "$1" faults_lose_nothing
 soak-minutes() { NEMESIS_SOAK_MINUTES=$2 nemesis "$1" soak; }
 
 inputs() {
-  bins/fuzz/fuzz.sh --seed "$1" --inputs "$2" | tee "$output" || failed=1
+  tests/fuzz/fuzz.sh --seed "$1" --inputs "$2" | tee "$output" || failed=1
   grep -q '^[0-9]* inputs, ' "$output"
 }
 

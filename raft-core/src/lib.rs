@@ -378,6 +378,7 @@ pub mod metric {
     pub use raft_core_metrics::{Family, Kind, Series};
 
     pub use crate::node::health::StorageHealth;
+    pub use crate::telemetry::metrics::build::{build, set_build};
 }
 
 /// Reads by remote clients; see the [guide](guide::queries).

@@ -40,7 +40,7 @@ pub(crate) struct Arguments {
 impl Arguments {
     /// Parses the arguments of this process, with the settings file, and chooses the language. Ends
     /// the process on wrong usage and on a request for help, including `telegraph help --help`.
-    pub(crate) fn read() -> Result<(Self, Vec<Setting>), CommandError> {
+    pub(crate) fn read(version: &'static str) -> Result<(Self, Vec<Setting>), CommandError> {
         let words: Vec<OsString> = std::env::args_os().collect();
         let profile =
             config::early(&words, "profile").map_or_else(Options::default_profile, Into::into);
@@ -48,7 +48,7 @@ impl Arguments {
         config::language(&words, file.as_ref().ok()).choose();
         let file = file?;
         config::check_switches(&words)?;
-        let command = telegraph_input::any_case(Self::command());
+        let command = telegraph_input::any_case(Self::command().version(version));
         let command = help::translate(file.apply(command)?, Language::current());
         let matches = command.clone().try_get_matches_from(&words).or_else(|error| {
             let unknown = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);

@@ -17,7 +17,7 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let code = runtime.block_on(Box::pin(program::run()));
+    let code = runtime.block_on(program::run_as(telegraph_version::version!()));
     runtime.shutdown_timeout(LAST_WAIT);
     code
 }

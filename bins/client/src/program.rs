@@ -13,6 +13,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{CommandFactory, ValueEnum};
+use futures_util::future::LocalBoxFuture;
 use peer_messaging::{MAX_TEXT_BYTES, MessageId};
 use telegraph_interface::commands::Request;
 use telegraph_interface::commands::account::{
@@ -53,7 +54,16 @@ use crate::prompt;
 /// Parses the command line, runs the command and prints the result. Wrong usage ends the process
 /// with code 2.
 pub async fn run() -> ExitCode {
-    match Box::pin(dispatch()).await {
+    run_as(env!("CARGO_PKG_VERSION")).await
+}
+
+/// Works like [`run`], and answers `--version` with `version`.
+pub fn run_as(version: &'static str) -> LocalBoxFuture<'static, ExitCode> {
+    Box::pin(dispatch_and_report(version))
+}
+
+async fn dispatch_and_report(version: &'static str) -> ExitCode {
+    match Box::pin(dispatch(version)).await {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
             if config::wants_json(&std::env::args_os().collect::<Vec<_>>()) {
@@ -73,8 +83,8 @@ pub async fn run() -> ExitCode {
     }
 }
 
-async fn dispatch() -> Result<u8, CommandError> {
-    let (Arguments { global, command }, settings) = Arguments::read()?;
+async fn dispatch(version: &'static str) -> Result<u8, CommandError> {
+    let (Arguments { global, command }, settings) = Arguments::read(version)?;
     let is_covered = matches!(command, Command::Chat { .. }) && io::stderr().is_terminal();
     telemetry::start(if is_covered { "off" } else { &global.log });
     let (global, options) = (&global, options(&global)?);

@@ -1,9 +1,1 @@
-#!/usr/bin/env bash
-# Cuts the power of real managers and clients. Needs Linux, /dev/fuse, and root or fusermount3. Arguments
-# go to the tests: a part of their names, or --nocapture to see each power loss. power_loss/suite.rs lists the
-# variables.
-set -euo pipefail
-cd "$(dirname "$0")/../../.."
-# A test of one package does not rebuild the programs of others.
-cargo build --locked --workspace --bin telegraph --bin telegraph-manager --test programs
-cargo test --locked --workspace --test programs -- --ignored --skip={faces,nemesis,reach}:: "$@"
+../../../tests/slow/power_loss.sh

@@ -2,7 +2,6 @@
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Output, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
 use telegraph_service::testing::Child;
@@ -10,15 +9,8 @@ use telegraph_service::testing::Child;
 /// Path of the demo program.
 const DEMO: &str = env!("CARGO_BIN_EXE_telegraph-demo");
 
-/// Serializes the tests, because the demo reports durations that a parallel run would change.
-fn alone() -> MutexGuard<'static, ()> {
-    static TURN: Mutex<()> = Mutex::new(());
-    TURN.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 #[test]
 fn the_story_holds_and_says_so_as_json() {
-    let _turn = alone();
     for (arguments, managers, stopped) in [(&[][..], 3, 1), (&["--managers", "5"], 5, 2)] {
         let told = Command::new(DEMO).arg("--json").args(arguments).output();
         let result = check(&told.expect("the demo runs"));
@@ -52,7 +44,6 @@ fn check(told: &Output) -> Value {
 
 #[test]
 fn kept_managers_say_how_to_reach_them_and_stop_at_an_interrupt() {
-    let _turn = alone();
     let demo =
         Command::new(DEMO).arg("--keep").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
     let mut demo = Child(demo.expect("the demo starts"));

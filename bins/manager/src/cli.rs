@@ -45,7 +45,7 @@ const UNREACHABLE: u8 = 69;
 /// (`--config`) under its own name. Flags take precedence over the environment, and the environment
 /// over the file.
 #[derive(Debug, Parser)]
-#[command(name = "telegraph-manager", version)]
+#[command(name = "telegraph-manager", version = raft_core::metric::build())]
 pub(crate) struct Program {
     #[command(subcommand)]
     command: Command,

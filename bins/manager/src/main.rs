@@ -15,6 +15,7 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 #[tokio::main]
 async fn main() -> ExitCode {
+    raft_core::metric::set_build(telegraph_version::version!());
     match cli::run(cli::Program::read()).await {
         Ok(code) => code,
         Err(error) => {

@@ -17,7 +17,7 @@ use crate::settings::{Operations, Settings, SettingsError};
 ///
 /// Exit codes: 0 done; 1 failed; 2 wrong usage or settings; 69 no relay answers.
 #[derive(Debug, Parser)]
-#[command(name = "telegraph-relay", version)]
+#[command(name = "telegraph-relay", version = telegraph_version::version!())]
 enum Command {
     /// Run a relay until SIGTERM or Ctrl-C. People use it once the managers name it with --relay.
     Serve(Box<Settings>),

@@ -1,4 +1,4 @@
-//! Entry points for `bins/fuzz`.
+//! Entry points for `tests/fuzz`.
 
 use telegraph_proto::rest;
 

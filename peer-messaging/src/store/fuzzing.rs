@@ -1,4 +1,4 @@
-//! The store's logic over rows in memory, for `bins/fuzz`: without a file or a thread.
+//! The store's logic over rows in memory, for `tests/fuzz`: without a file or a thread.
 
 use std::cell::RefCell;
 

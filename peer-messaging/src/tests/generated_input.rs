@@ -1,5 +1,5 @@
-//! Test with a million generated envelopes. All pass the parser, and one batch in 500 also
-//! takes the whole way, through TLS into the store. With `DELIVER_EVERY=1`, all do.
+//! Tests with generated envelopes. All pass the parser, and a hundred batches also take the whole
+//! way, through TLS into the store. With `DELIVER_EVERY=1`, all do.
 
 use prost::Message as _;
 use telegraph_proto::peer::receipt::Outcome;
@@ -12,7 +12,6 @@ use crate::tests::harness::{Person, contacts, draw, numbers, seed};
 use crate::tests::malformed_input::caller_as;
 use crate::tests::search::found;
 
-const INPUTS: u64 = 1_000_000;
 const BATCH: u64 = 20;
 
 fn mutate(seed: &mut u64, bytes: &mut Vec<u8>, others: &[Vec<u8>]) {
@@ -50,8 +49,19 @@ fn generate(seed: &mut u64, batch: u64, mut envelope: Envelope, contents: &[Vec<
 }
 
 #[tokio::test]
+async fn generated_envelopes_are_taken_or_refused_and_the_store_stays_sound() {
+    try_envelopes(20_000).await;
+}
+
+#[tokio::test]
+#[ignore = "a large count: .ci/run large-counts"]
 async fn a_million_generated_envelopes_are_taken_or_refused_and_the_store_stays_sound() {
-    let every: u64 = std::env::var("DELIVER_EVERY").map_or(500, |it| it.parse().unwrap());
+    try_envelopes(1_000_000).await;
+}
+
+async fn try_envelopes(inputs: u64) {
+    let every: u64 =
+        std::env::var("DELIVER_EVERY").map_or(inputs / BATCH / 100, |it| it.parse().unwrap());
     let (mut seed, (alice, mut bob)) = (seed(), contacts().await);
     bob.restart(|config| config.unread_per_sender = u64::MAX).await;
     let (stranger, own) = (Person::new(&bob.directory, "mallory"), bob.key.account_id());
@@ -63,7 +73,7 @@ async fn a_million_generated_envelopes_are_taken_or_refused_and_the_store_stays_
     let mut contents = every_kind().map(|(name, _)| golden(name)).to_vec();
     contents.push(golden("newer-version"));
     let mut valid = 0;
-    for batch in 0..INPUTS / BATCH {
+    for batch in 0..inputs / BATCH {
         let (template, client, from) = &mut callers[draw(&mut seed, 4).min(1) as usize];
         let next = |sequence| {
             generate(&mut seed, batch, Envelope { sequence, ..template.clone() }, &contents)
@@ -99,7 +109,7 @@ async fn a_million_generated_envelopes_are_taken_or_refused_and_the_store_stays_
         let typed = [tonic::Code::InvalidArgument, tonic::Code::FailedPrecondition];
         assert!(knock.iter().chain(&read).all(|status| typed.contains(&status.code())));
     }
-    assert!((INPUTS / 4..INPUTS * 3 / 4).contains(&valid), "{valid} are valid");
+    assert!((inputs / 4..inputs * 3 / 4).contains(&valid), "{valid} are valid");
 
     assert!(bob.conversation(&stranger).await.request_messages <= 3);
     let mut from = 0;

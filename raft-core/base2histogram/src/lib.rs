@@ -1,14 +1,9 @@
-//! No-op replacement for the histogram crate that openraft uses: the same names without the data.
+//! No-op replacement for the crate `base2histogram`: the same names without the data.
 //!
-//! openraft collects statistics that are only accessible with its feature `runtime-stats`.
-//! raft-core leaves that feature off, because it has its own metrics. The first histogram that
-//! openraft creates fills lookup tables for every resolution from 1 to 16 bits, of which one is
-//! used. They take 26 MiB in each process, more than everything else in an idle member. With
-//! `runtime-stats`, openraft does not compile against this crate.
-//!
-//! `[patch]` in the workspace's `Cargo.toml` puts it in place, so it affects this workspace's
-//! programs only. Other programs that embed raft-core may do the same. It can be removed once the
-//! tables are created on demand.
+//! The real crate fills 26 MiB of lookup tables for its first histogram. raft-core creates none, so
+//! embedders do not need this crate, but a `[patch]` that names it still works. This workspace uses
+//! it for raft-log in the bench `wal`. With its feature `runtime-stats`, openraft does not compile
+//! against this crate.
 
 use std::fmt;
 use std::marker::PhantomData;

@@ -1,4 +1,4 @@
-//! Entry points for `bins/fuzz`. Each panics if a property is violated, and returns `true` if the
+//! Entry points for `tests/fuzz`. Each panics if a property is violated, and returns `true` if the
 //! input was accepted.
 
 use crate::datagram::{self, DiscoveryReply};

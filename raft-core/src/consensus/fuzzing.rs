@@ -1,4 +1,4 @@
-//! Entry points for `bins/fuzz` that need the engine's types. Each panics if a property is
+//! Entry points for `tests/fuzz` that need the engine's types. Each panics if a property is
 //! violated, and returns `true` if the input was accepted.
 
 use std::collections::BTreeMap;

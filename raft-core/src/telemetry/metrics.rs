@@ -4,6 +4,7 @@
 //! `metrics/node_page.rs` adds what is known elsewhere: the state of the node, its log, its disk
 //! and its queues.
 
+pub(crate) mod build;
 pub(crate) mod labels;
 pub(crate) mod node_page;
 pub(crate) mod peer;

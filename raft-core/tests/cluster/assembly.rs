@@ -29,7 +29,7 @@ fn order(size: usize, seed: usize) -> Vec<usize> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn five_nodes_started_at_once_in_any_order_form_one_cluster() {
     let begun = Instant::now();
-    for seed in 0..20 {
+    for seed in 0..std::env::var("ORDERS").map_or(3, |it| it.parse().unwrap()) {
         let fleet = Fleet::prepare(5, 5).await;
         for place in order(5, seed) {
             fleet.start(place).await;

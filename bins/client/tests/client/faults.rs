@@ -89,7 +89,7 @@ async fn kills_of_either_side_lose_no_message_show_none_twice_as_new_and_corrupt
     let (people, original, is_over) =
         (contacts(&site), random_file(&site, 12 << 20), AtomicBool::new(false));
     let ([alice, bob], kills) =
-        (&people, std::env::var("KILLS").map_or(30, |it| it.parse().unwrap()));
+        (&people, std::env::var("KILLS").map_or(8, |it| it.parse().unwrap()));
     let (mut running, mut screen) = ([alice.run(), bob.run()], Vec::new());
     let expected = std::thread::scope(|scope| {
         let work = scope.spawn(|| {

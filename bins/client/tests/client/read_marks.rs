@@ -15,8 +15,6 @@ use crate::harness::{Site, TIMEOUT, anywhere, name};
 use crate::messaging::reaches;
 use crate::program::{Person, code, json, person, registered};
 
-/// Number of messages for each way of reading.
-const MANY: usize = 2500;
 /// Maximum number of messages marked with one durable write. As many may be shown again after a
 /// kill.
 const PAGE: usize = 100;
@@ -68,9 +66,9 @@ fn bob_who_knows_alice(site: &Site) -> Person {
     bob
 }
 
-/// Sends [`MANY`] messages that begin with `what`, and waits until they are delivered.
-async fn send(alice: &Client, what: &str) -> (BTreeSet<String>, Vec<MessageId>) {
-    let texts: Vec<String> = (0..MANY).map(|n| format!("{what} {n}")).collect();
+/// Sends `many` messages that begin with `what`, and waits until they are delivered.
+async fn send(alice: &Client, what: &str, many: usize) -> (BTreeSet<String>, Vec<MessageId>) {
+    let texts: Vec<String> = (0..many).map(|n| format!("{what} {n}")).collect();
     let mut ids = Vec::new();
     for some in texts.chunks(PAGE) {
         let bob = &name("bob");
@@ -104,52 +102,63 @@ fn set(texts: &[String]) -> BTreeSet<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn of_several_pages_of_messages_each_is_shown_once_or_still_unread() {
+    interrupt_the_reader(3 * PAGE).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "a large count: .ci/run large-counts"]
 async fn of_ten_thousand_messages_each_is_shown_once_or_still_unread() {
+    interrupt_the_reader(2500).await;
+}
+
+/// Interrupts a reader in four ways, each time amid `many` messages.
+async fn interrupt_the_reader(many: usize) {
     let (site, _manager) = Site::running().await;
     let alice = site.online("alice").await;
     let bob = bob_who_knows_alice(&site);
 
     // The reader pauses.
     let mut stream = Stream::of(&bob);
-    let (texts, ids) = send(&alice, "paused").await;
+    let (texts, ids) = send(&alice, "paused", many).await;
     assert_eq!(told_read(&alice, &ids).await, 0, "nobody has seen one of them");
-    assert_eq!(set(&stream.messages(MANY)), texts);
+    assert_eq!(set(&stream.messages(many)), texts);
     all_are_read(&alice, &ids).await;
 
     // The program is suspended for a while.
     stream.child.signal("STOP");
     let sent = tokio::spawn({
         let alice = alice.clone();
-        async move { send(&alice, "stopped").await }
+        async move { send(&alice, "stopped", many).await }
     });
     stream.child.signal("CONT");
-    let shown = tokio::task::block_in_place(|| stream.messages(MANY));
+    let shown = tokio::task::block_in_place(|| stream.messages(many));
     let (texts, ids) = sent.await.unwrap();
     assert_eq!(set(&shown), texts);
     all_are_read(&alice, &ids).await;
 
     // The reader closes the pipe early, as `head` does.
-    let (texts, ids) = send(&alice, "enough").await;
-    let first = stream.messages(500);
+    let (texts, ids) = send(&alice, "enough", many).await;
+    let first = stream.messages(many / 5);
     let Stream { child, lines } = &mut stream;
     drop(std::mem::replace(lines, BufReader::with_capacity(1, nothing())));
     let status = tokio::task::block_in_place(|| child.wait_for_exit());
     assert_eq!(status.code(), Some(1));
     let mut stream = Stream::of(&bob);
-    let rest = stream.messages(MANY - 500);
+    let rest = stream.messages(many - many / 5);
     assert!(set(&first).is_disjoint(&set(&rest)), "shown twice");
     assert_eq!(set(&[first, rest].concat()), texts);
     all_are_read(&alice, &ids).await;
 
     // The program is killed.
-    let (texts, ids) = send(&alice, "killed").await;
-    let first = stream.messages(700);
+    let (texts, ids) = send(&alice, "killed", many).await;
+    let first = stream.messages(many * 7 / 25);
     drop(stream);
-    assert!(told_read(&alice, &ids).await <= 700);
+    assert!(told_read(&alice, &ids).await <= many * 7 / 25);
     let mut stream = Stream::of(&bob);
     let mut all = set(&first);
     let mut again = 0;
-    while all.len() < MANY {
+    while all.len() < many {
         again += usize::from(!all.insert(stream.messages(1).remove(0)));
     }
     assert_eq!(all, texts);

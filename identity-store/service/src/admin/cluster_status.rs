@@ -29,7 +29,7 @@ pub(super) fn describe(edge: &Edge) -> ManagerStatus {
     ManagerStatus {
         node_id: status.node_id,
         name: node.own_member().name,
-        version: env!("CARGO_PKG_VERSION").into(),
+        version: raft_core::metric::build().into(),
         cluster_id: id_of_cluster(node),
         term: status.term,
         leader_node_id: status.leader.unwrap_or(0),

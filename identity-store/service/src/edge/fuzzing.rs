@@ -1,4 +1,4 @@
-//! The extractors and conversions of the edge without a manager behind them, for `bins/fuzz`.
+//! The extractors and conversions of the edge without a manager behind them, for `tests/fuzz`.
 
 use std::net::Ipv4Addr;
 

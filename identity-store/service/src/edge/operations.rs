@@ -159,7 +159,7 @@ pub(super) async fn cluster(
         leader: status.leader.filter(|_| edge.api.node.reaches_leader()).unwrap_or(0),
         voters: u32::try_from(members.len()).unwrap_or(u32::MAX),
         managers: members.iter().map(|member| member.service_address.clone()).collect(),
-        version: if shows_version { env!("CARGO_PKG_VERSION") } else { "" }.into(),
+        version: if shows_version { raft_core::metric::build() } else { "" }.into(),
         instance_id: edge.api.node.cluster_id().to_string(),
         authorities: edge.api.authorities(),
     };

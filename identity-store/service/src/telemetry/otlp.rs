@@ -56,7 +56,7 @@ impl Exporter {
         let channel = endpoint.timeout(TIMEOUT).connect_timeout(TIMEOUT).connect_lazy();
         let attributes = [
             ("service.name", SERVICE.to_owned()),
-            ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
+            ("service.version", raft_core::metric::build().to_owned()),
             ("service.instance.id", instance),
         ];
         let own = attributes.clone().map(|(key, value)| opentelemetry::KeyValue::new(key, value));

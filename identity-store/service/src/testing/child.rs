@@ -93,8 +93,7 @@ pub fn built(binary: &str) -> PathBuf {
         let missing = |name: &str| !directory.join(name).exists();
         if missing("telegraph-manager") || missing("telegraph") || missing("telegraph-relay") {
             let status = Command::new(env!("CARGO"))
-                .args(["build", "-p", "telegraph-manager", "-p", "telegraph-client"])
-                .args(["-p", "telegraph-relay-program"])
+                .args(["build", "--workspace", "--bin", "telegraph*"])
                 .status();
             assert!(status.is_ok_and(|status| status.success()), "the programs build");
         }

@@ -1,4 +1,4 @@
-//! The inside of a container's encryption, for `bins/fuzz`.
+//! The inside of a container's encryption, for `tests/fuzz`.
 
 use std::fs;
 use std::io::{self, Cursor};

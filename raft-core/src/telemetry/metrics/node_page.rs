@@ -7,6 +7,7 @@ use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
 
 use crate::storage::disk_space::LowDisk;
+use crate::telemetry::metrics::build::build;
 use crate::telemetry::metrics::labels::PeerLabels;
 use crate::telemetry::metrics::{Metrics, peer};
 use crate::types::status::{Role, Status};
@@ -37,8 +38,8 @@ pub(crate) struct PageInput<'a> {
 /// Formats all metrics as one page in the Prometheus text format.
 pub(crate) fn expose(input: &PageInput<'_>) -> String {
     let mut page = Page::new("raft_");
-    let version = concat!("version=\"", env!("CARGO_PKG_VERSION"), "\"");
-    page.gauge("build_info", version, "1, for the version of the library.", 1);
+    let labels = format!(r#"version="{}",build="{}""#, env!("CARGO_PKG_VERSION"), build());
+    page.gauge("build_info", &labels, "1, for the library's version and the program's build.", 1);
     expose_status(&mut page, input);
     expose_calls(&mut page, input.metrics);
     input.metrics.expose(&mut page);

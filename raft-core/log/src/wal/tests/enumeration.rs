@@ -161,6 +161,7 @@ fn every_crash_state_of_every_two_changes_at_the_end_of_a_segment_is_recovered()
     assert!(tried > 5_000, "{tried} states");
 }
 
+#[ignore = "a large count: .ci/run large-counts"]
 #[test]
 fn every_crash_state_of_every_three_changes_is_recovered() {
     let start = nearly_full();

@@ -1,0 +1,27 @@
+# Calls the gate. This workflow passes actionlint, but has not run on a hosted service.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 3 * * *"
+
+permissions:
+  contents: read
+
+jobs:
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The mixed-release tests build earlier commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+      - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+      # Stages install packages, and create network namespaces and loop devices.
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ github.event_name == 'schedule' && '--full' || '' }}

@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# Records in releases/COMMIT what a release stores and offers, from its own programs and sources.
+# Needs git, GNU tar and faketime, and the tools of the scripts in record/.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+here=$PWD/tests/compatibility
+: "${1:?usage: add-release.sh COMMIT}"
+hash faketime
+cargo build --locked --bins --examples --test compatibility
+release=$("$here/build-release.sh" "$1")
+records=$here/releases/$(basename "$release")
+if [[ -e $records ]]; then
+  echo "$records exists, and the records of a release never change" >&2
+  exit 1
+fi
+mkdir -p "$records"
+trap 'rm -r "$records"' EXIT
+
+# The data is dated a century ahead, so that its sessions and timers never run out in a test.
+RELEASE_PROGRAMS=$release/programs RELEASE_RECORDS=$records cargo test --locked --test compatibility \
+  --config 'target."cfg(unix)".runner = "faketime -m --exclude-monotonic -f +100y"' \
+  -- --ignored stored::record
+"$here/record/surface.sh" "$release/source" "$release/programs" "$records"
+"$here/record/api.sh" "$release/source" "$records"
+trap - EXIT
+echo "recorded in $records"

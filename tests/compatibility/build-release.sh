@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# Builds a release from git, unless it is built, and prints the directory with its `source` and its
+# `programs`: target/releases/COMMIT.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+commit=$(git rev-parse --verify --quiet "${1:?usage: build-release.sh COMMIT}^{commit}") || {
+  echo "$1 is not in this clone; a shallow one needs 'git fetch --unshallow'" >&2
+  exit 1
+}
+checkout=$PWD
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+release=$target/releases/${commit:0:7}
+
+# Third-party crates are copied from the present build. Cargo would take our present crates for
+# those of the release, so the two builds share neither a directory nor hard links.
+copy_dependencies() {
+  [[ -d $target/debug/deps ]] || return 0
+  mkdir -p target/debug/deps
+  [[ ! -f $target/CACHEDIR.TAG ]] || cp "$target/CACHEDIR.TAG" target
+  {
+    flock 8
+    cp -a "$target"/debug/{.fingerprint,build} target/debug
+    find "$target/debug/deps" -name 'lib*' -exec cp -a -t target/debug/deps {} +
+  } 8>>"$target/debug/.cargo-lock"
+  cargo clean --locked --workspace
+}
+
+build() {
+  rm -rf "$release"
+  mkdir -p "$release/source" "$release/unfinished/examples"
+  git archive "$commit" | tar -x --touch -C "$release/source"
+  cd "$release/source"
+  export CARGO_TARGET_DIR=$PWD/target CARGO_BUILD_BUILD_DIR=$PWD/target
+  export RUSTC_WORKSPACE_WRAPPER='' CARGO_INCREMENTAL=0
+  copy_dependencies
+  # They are only of use with the present profile.
+  sed -i '/^\[profile.dev\]/,$d' Cargo.toml
+  sed -n '/^\[profile.dev\]/,$p' "$checkout/Cargo.toml" >>Cargo.toml
+  # With examples, the dependencies have the same features as in `cargo test`.
+  cargo build --locked --bin 'telegraph*' --bin 'raft-core*' --examples
+  find target/debug -maxdepth 1 -type f -executable -exec mv -t ../unfinished {} +
+  find target/debug/examples -type f -executable -exec mv -t ../unfinished/examples {} +
+  rm -r target
+  mv ../unfinished ../programs
+}
+
+mkdir -p "$target/releases"
+exec 9>"$release.lock"
+flock 9
+[[ -d $release/programs ]] || build >&2
+echo "$release"

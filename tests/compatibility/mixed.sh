@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# Runs the programs of releases beside the present ones: those below, or the commits in RELEASE.
+# Arguments go to the tests, for example --nocapture.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+# A test of one package does not rebuild the programs of others.
+cargo build --locked --bins --example upgrade-build-1 --test compatibility
+for commit in ${RELEASE:-4261216 9dc68c5}; do
+  release=$(tests/compatibility/build-release.sh "$commit")
+  RELEASE_PROGRAMS=$release/programs cargo test --locked --test compatibility -- --ignored mixed:: "$@"
+done

@@ -1,0 +1,49 @@
+//! The programs of one build.
+
+use std::path::Path;
+use std::process::Output;
+
+use serde_json::Value;
+use telegraph_service::testing::{built, run, shown, text};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Programs {
+    /// A release, in the directory that `RELEASE_PROGRAMS` names.
+    Old,
+    /// The present code.
+    New,
+}
+
+impl Programs {
+    pub(crate) fn path(self, name: &str) -> String {
+        let release = || std::env::var("RELEASE_PROGRAMS").expect("the script names the release");
+        let path = match self {
+            Self::Old => Path::new(&release()).join(name),
+            Self::New => built(name),
+        };
+        assert!(path.exists(), "no {}: run `cargo build --bins --examples`", path.display());
+        text(&path).into()
+    }
+
+    pub(crate) fn run(self, name: &str, arguments: &[impl AsRef<str>]) -> Output {
+        run(&self.path(name), &arguments.iter().map(AsRef::as_ref).collect::<Vec<_>>())
+    }
+
+    /// Returns `true` for 25291cc, which has only the basic commands.
+    pub(crate) fn is_first_release(self) -> bool {
+        self == Self::Old && !self.run("telegraph", &["help", "backup"]).status.success()
+    }
+
+    /// Returns `true` from 4261216 on, which also brought the relay, tables, packs and key limits.
+    pub(crate) fn has_key_log(self) -> bool {
+        self.run("telegraph-manager", &["help", "roster"]).status.success()
+    }
+}
+
+/// Returns what a successful program has printed: one JSON value, or a list of several.
+pub(crate) fn printed(output: &Output) -> Value {
+    assert!(output.status.success(), "{}", shown(output));
+    let values = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
+    let mut values: Vec<Value> = values.map(Result::unwrap).collect();
+    if values.len() == 1 { values.remove(0) } else { values.into() }
+}

@@ -1,0 +1,195 @@
+//! A cluster of one of raft-core's example programs.
+
+use std::fs;
+use std::io::Write as _;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use telegraph_service::testing::{Process, eventually, free_address, text};
+
+use crate::site::programs::{Programs, printed};
+use crate::site::request;
+
+/// A number of entries before a snapshot that no test reaches.
+pub(crate) const NEVER: &str = "1000000";
+
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Kind {
+    /// Three members of a typed machine, which holds a set of numbers.
+    Typed,
+    /// Three members of `kv_service`.
+    Kv,
+    /// One member of `kv_service` that has written enough to use a file of its log again.
+    Recycled,
+    /// One member of `kv_service` with packs and a table of idempotency keys.
+    Packed,
+    /// Three members of `job_queue`, which keeps typed tables in redb.
+    Tables,
+}
+
+impl Kind {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Typed => "typed",
+            Self::Kv => "kv",
+            Self::Recycled => "recycled",
+            Self::Packed => "packed",
+            Self::Tables => "tables",
+        }
+    }
+
+    pub(super) fn ids(self) -> RangeInclusive<usize> {
+        1..=if matches!(self, Self::Recycled | Self::Packed) { 1 } else { 3 }
+    }
+}
+
+pub(crate) struct Members {
+    pub(super) root: PathBuf,
+    pub(crate) processes: Vec<Process>,
+    kind: Kind,
+    /// Programs of each member.
+    pub(crate) programs: [Programs; 3],
+    pub(crate) raft: Vec<String>,
+    http: Vec<String>,
+}
+
+impl Members {
+    pub(crate) fn prepare(root: &Path, kind: Kind, programs: Programs) -> Self {
+        let free = || kind.ids().map(|_| free_address().to_string()).collect();
+        Self {
+            root: root.into(),
+            processes: Vec::new(),
+            kind,
+            programs: [programs; 3],
+            raft: free(),
+            http: free(),
+        }
+    }
+
+    /// Starts all members. Only `kv_service` takes snapshots by itself.
+    pub(crate) fn start(&mut self, snapshot_after: &str) {
+        self.processes.clear();
+        for id in self.kind.ids() {
+            let (program, arguments) = if self.kind == Kind::Typed {
+                let own = [id.to_string(), text(&self.data(id)).into()];
+                ("examples/upgrade-build-1", [&own, &self.raft[..]].concat())
+            } else if self.kind == Kind::Tables {
+                let (all, data) = (self.raft.join(","), self.data(id));
+                let words =
+                    ["--members", &all, "member", &id.to_string(), text(&data), "127.0.0.1:0"];
+                ("examples/job_queue", words.map(String::from).into())
+            } else {
+                let arguments = vec![
+                    format!("--id={id}"),
+                    format!("--data={}/{id}", text(&self.root)),
+                    format!("--http={}", self.http[id - 1]),
+                    format!("--members={}", self.list().join(",")),
+                    format!("--snapshot-after={snapshot_after}"),
+                    "--plaintext".into(),
+                ];
+                ("examples/kv_service", arguments)
+            };
+            let log = self.root.join(format!("{id}.stderr"));
+            let mut process = Process::new(&self.programs[id - 1].path(program), arguments, log);
+            process.screen = self.root.join(format!("{id}.stdout"));
+            process.start();
+            self.processes.push(process);
+        }
+    }
+
+    pub(super) fn data(&self, id: usize) -> PathBuf {
+        self.root.join(format!("{id}/raft"))
+    }
+
+    /// Replaces the data of all members by that of the backup.
+    pub(super) fn restore(&self) {
+        for id in self.kind.ids() {
+            fs::remove_dir_all(self.root.join(id.to_string())).unwrap();
+            let mut arguments = vec![
+                "--json".into(),
+                "restore".into(),
+                format!("{}/members.backup", text(&self.root)),
+                format!("--data-dir={}", text(&self.data(id))),
+                format!("--node-id={id}"),
+            ];
+            arguments.extend(self.list().iter().map(|member| format!("--member={member}")));
+            printed(&self.programs[id - 1].run("raft-core", &arguments));
+        }
+    }
+
+    pub(super) fn write(&mut self, number: u64) {
+        match self.kind {
+            Kind::Typed => self.ask(&format!("1 add {number}")),
+            Kind::Tables => self.ask(&format!("1 submit {number}")),
+            _ => self.ask(&format!("1 PUT /kv/{number} value ñ {number}")),
+        };
+    }
+
+    pub(super) fn assert_all_have(&mut self, number: u64) {
+        for id in self.kind.ids() {
+            let (question, wanted) = match self.kind {
+                Kind::Typed => (format!("{id} read"), number.to_string()),
+                Kind::Tables => (format!("{id} show {number}"), "Job(Some(".into()),
+                _ => (format!("{id} GET /kv/{number}"), number.to_string()),
+            };
+            let found = self.ask(&question);
+            assert!(found.to_string().contains(&wanted), "member {id}: {found}");
+        }
+    }
+
+    /// Answers `ID INSTRUCTION` of the typed machine or the queue, or `ID METHOD ROUTE [BODY]`.
+    /// Repeats it while there is no leader.
+    pub(crate) fn ask(&mut self, question: &str) -> Value {
+        let (id, question) = question.split_once(' ').unwrap();
+        let index = id.parse::<usize>().unwrap() - 1;
+        eventually(question, || {
+            self.processes.iter_mut().for_each(Process::assert_running);
+            match self.kind {
+                Kind::Typed => instruct(&mut self.processes[index], question),
+                Kind::Tables => ask_queue(self.programs[index], &self.raft[index], question),
+                _ => call(&self.http[index], question),
+            }
+        })
+    }
+
+    fn list(&self) -> Vec<String> {
+        self.kind.ids().zip(&self.raft).map(|(id, address)| format!("{id}={address}")).collect()
+    }
+}
+
+fn instruct(process: &mut Process, instruction: &str) -> Option<Value> {
+    let output_after = |process: &mut Process, before: &str| {
+        eventually(instruction, || {
+            process.assert_running();
+            let output = fs::read_to_string(&process.screen).unwrap();
+            let is_complete = output.ends_with('\n') && !output.ends_with("\"started\"\n");
+            (is_complete && output != before).then_some(output)
+        })
+    };
+    let before = output_after(process, "");
+    writeln!(process.child.as_mut()?.stdin.as_mut()?, "{instruction}").unwrap();
+    let output = output_after(process, &before);
+    let answer = output[before.len()..].trim_end();
+    let has_failed =
+        ["unread", "unsure", "refused", "held"].iter().any(|it| answer.starts_with(it));
+    (!has_failed).then(|| json!(answer))
+}
+
+fn ask_queue(programs: Programs, address: &str, command: &str) -> Option<Value> {
+    let words = Vec::from_iter(["--members", address].into_iter().chain(command.split(' ')));
+    let output = programs.run("examples/job_queue", &words);
+    output.status.success().then(|| json!(String::from_utf8_lossy(&output.stdout).trim()))
+}
+
+/// Sends a request. A change that was made before gets its first reply, from the stored session.
+fn call(address: &str, question: &str) -> Option<Value> {
+    let mut words = question.splitn(3, ' ');
+    let method = words.next().unwrap().parse().unwrap();
+    let url = format!("http://{address}{}", words.next().unwrap());
+    let body = words.next().unwrap_or_default().to_owned();
+    let reply = request::send(None, |client| {
+        client.request(method, url).header("idempotency-key", "once").body(body)
+    });
+    reply.map(|reply| json!(reply))
+}

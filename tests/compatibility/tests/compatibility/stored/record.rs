@@ -1,0 +1,296 @@
+//! Recording of a release: its programs write data, are stopped, and answer questions about it.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use telegraph_service::testing::{PATIENCE, Process, free_port, text, wait_until};
+use telegraph_system_tests::registration::registration;
+
+use crate::site::programs::Programs::Old;
+use crate::site::programs::printed;
+use crate::site::{Site, steps};
+use crate::stored::members::{Kind, Members, NEVER};
+use crate::stored::records::{Records, remove};
+use crate::stored::{answer, formats, keys, remote, story};
+
+/// Keys whose values are not stored: wording, and the circumstances of one run.
+const NOT_STORED: [&str; 6] =
+    ["message", "reason", "managers", "path", "next_attempt_unix_ms", "recovery_code"];
+
+/// Packs a directory. The reserve of disk space is random bytes, which a node makes anew.
+const PACK: &str = "cp -a --sparse=always \"$1/.\" . && find . -type s -delete &&
+    tar -c --sparse --sort=name --owner=0 --group=0 --numeric-owner --exclude=reserve \
+    --exclude=./certs --exclude=./logs --exclude='*.std???' -I 'gzip -9' -f \"$2\" .";
+
+#[test]
+#[ignore = "writes the records of a release: add-release.sh"]
+fn a_release_is_recorded() {
+    let records = Records(Path::new(&std::env::var("RELEASE_RECORDS").unwrap()).join("stored"));
+    fs::create_dir(&records.0).unwrap();
+    let first_port = free_port();
+    if Old.has_key_log() {
+        record_members(&records, Kind::Packed);
+        record_tables(&records);
+        record_keys(&records);
+    }
+    record_messenger(&records);
+    record_members(&records, Kind::Typed);
+    record_members(&records, Kind::Kv);
+    if !Old.is_first_release() {
+        record_members(&records, Kind::Recycled);
+    }
+    let ports: Vec<u16> = (first_port..free_port()).collect();
+    fs::write(records.0.join("ports.json"), format!("{}\n", json!(ports))).unwrap();
+}
+
+fn record_messenger(records: &Records) {
+    let root = tempfile::tempdir().unwrap();
+    let mut site = Site::prepare(root.path(), Old);
+    fs::write(site.root.join("secret"), "another long secret 5c1e\n").unwrap();
+    fs::write(site.root.join("attachment"), Vec::from_iter(0..=u8::MAX).repeat(4)).unwrap();
+    fs::copy(site.system.authority(), site.root.join("authority.pem")).unwrap();
+
+    // The later, longer lifetime makes the managers extend these sessions.
+    site.start(&[["--snapshot-after", "3"], ["--session-lifetime", "1d"]]);
+    let mut accounts = script(story::DIRECTORY_QUESTIONS) + &change_accounts(&mut site, "1");
+    site.play("alice register alice \n bob register bob");
+    site.save_code("carol register carol");
+    open_session(&site);
+    stop(&mut site.system.managers);
+    site.start(&[["--snapshot-after", NEVER]]);
+    accounts += &change_accounts(&mut site, "2");
+    site.play(&script(story::CONVERSATION));
+    let token = fs::read_to_string(site.root.join("token")).unwrap();
+    note(records, "addresses", "alice \n bob", |name| {
+        site.rest(1, &format!("/users/{name}"), &token, None)["content"]["address_statement"].take()
+    });
+    site.play(&(script(story::PARTING) + "alice killed"));
+    wait_until("all leases have ended", PATIENCE, || {
+        (1..=3).all(|it| !site.rest(it, "/peers", &token, None).to_string().contains("username"))
+    });
+    site.play(&script(["", "operator backup ~/managers.backup"]));
+    stop(&mut site.system.managers);
+    if Old.is_first_release() {
+        back_up(&site.system.data(1), &site.root.join("managers.backup"));
+    }
+    pack(records, "messenger", &site.root);
+
+    site.start(&[]);
+    note(records, "profiles", &script(story::PROFILE_QUESTIONS), |it| answer(&site, it));
+    note(records, "accounts", &accounts, |it| answer(&site, it));
+    if !Old.is_first_release() {
+        note(records, "archives", story::ARCHIVE_QUESTIONS, |it| answer(&site, it));
+    }
+}
+
+/// Records a cluster with a roster and a relay. Both are bound to keys, so these are kept too.
+fn record_keys(records: &Records) {
+    let root = tempfile::tempdir().unwrap();
+    let mut site = Site::prepare(root.path(), Old);
+    fs::write(site.root.join("secret"), "another long secret 5c1e\n").unwrap();
+    for name in keys::KEPT {
+        fs::copy(site.root.join("certs").join(name), site.root.join(name)).unwrap();
+    }
+    let ((_relay, address), key) = (site.relay(Old), site.root.join("relay.key"));
+    let mut questions = String::from("bob read carol --peek");
+    for (round, snapshot_after) in [("1", "3"), ("2", NEVER)] {
+        site.start(&[
+            ["--snapshot-after", snapshot_after],
+            ["--relay", &address],
+            ["--relay-key", text(&key)],
+        ]);
+        if round == "1" {
+            site.play("alice register alice");
+        }
+        for name in ["robbed", "regretful", "erased"] {
+            site.save_code(&format!("{name}{round} register {name}{round}"));
+        }
+        site.play(&story::KEYS.replace('%', round));
+        questions += &story::KEY_QUESTIONS.replace('%', round);
+        if round == "1" {
+            site.play("bob register bob \n carol register carol");
+            site.play(&story::RELAYED.replace('%', round));
+        } else {
+            site.play("operator backup ~/managers.backup");
+        }
+        stop(&mut site.system.managers);
+    }
+    pack(records, "keys", &site.root);
+    site.start(&[]);
+    note(records, "keys", &questions, |it| answer(&site, it));
+}
+
+/// Plays one round of changes, and returns the questions about it.
+fn change_accounts(site: &mut Site, round: &str) -> String {
+    site.save_code(&format!("forgetful{round} register forgetful{round}"));
+    site.play(&script(story::ACCOUNTS).replace('%', round));
+    let mut questions = script(story::ACCOUNT_QUESTIONS).replace('%', round);
+    if !Old.is_first_release() {
+        // Only an invitation that is still there can be revoked.
+        let invited = site.ask("operator account invite");
+        let code = invited["code"].as_str().unwrap();
+        questions += &format!("operator account revoke-invitation {code}\n");
+        questions += &format!("! operator account revoke-invitation {code}\n");
+    }
+    questions
+}
+
+/// Registers an account without a profile, and saves the token of its session.
+fn open_session(site: &Site) {
+    let cluster = site.rest(1, "/cluster", "", None);
+    let cluster = hex::decode(cluster["content"]["cluster_id"].as_str().unwrap()).unwrap();
+    let account = registration("observer", cluster.try_into().unwrap());
+    site.rest(1, "/register", "", Some(json!(account)));
+    let login = json!({
+        "username": account.username, "password": account.password,
+        "device_id": account.device_id, "device_name": "a script",
+    });
+    let session = site.rest(1, "/login", "", Some(login));
+    fs::write(site.root.join("token"), session["content"]["token"].as_str().unwrap()).unwrap();
+}
+
+fn record_members(records: &Records, kind: Kind) {
+    let root = tempfile::tempdir().unwrap();
+    let mut members = Members::prepare(root.path(), kind, Old);
+    let at_all = |it: &str| kind.ids().map(|id| format!("{id} {it}\n")).collect::<String>();
+    members.start("3");
+    let questions = if kind == Kind::Typed {
+        members.ask("1 form");
+        (0..20).for_each(|power| members.write(3_u64.pow(power)));
+        steps(&(at_all("read") + &at_all("snapshot"))).for_each(|it| drop(members.ask(it)));
+        at_all("read")
+    } else {
+        members.write(0);
+        members.ask("1 DELETE /kv/0");
+        if kind == Kind::Recycled {
+            fill_until_recycled(&mut members);
+        }
+        if kind == Kind::Packed {
+            limit_keys_and_pack(&mut members, 20);
+        }
+        (1..10).for_each(|number| members.write(number));
+        stop(&mut members.processes);
+        members.start(NEVER);
+        if kind == Kind::Packed {
+            limit_keys_and_pack(&mut members, 30);
+        }
+        let changes = "1 DELETE /kv/1 \n 1 PUT /kv/2 replaced \n 1 PUT /kv/3";
+        steps(changes).for_each(|it| drop(members.ask(it)));
+        let reads: String = (0..=15).map(|key| at_all(&format!("GET /kv/{key}"))).collect();
+        let packed = "1 GET /kv/21 \n 1 GET /kv/31 \n 1 DELETE /kv/20 \n 1 DELETE /kv/30";
+        reads
+            + "1 DELETE /kv/0 \n 1 DELETE /kv/1 \n"
+            + if kind == Kind::Packed { packed } else { "" }
+    };
+    (10..=15).for_each(|number| members.write(number));
+    members.assert_all_have(15);
+    if kind == Kind::Typed {
+        // This program has no handler for SIGTERM, and stops at the end of its input.
+        members.processes.pop().unwrap().kill();
+        for process in &mut members.processes {
+            assert!(process.child.take().unwrap().wait().unwrap().success());
+        }
+    } else {
+        stop(&mut members.processes);
+    }
+    if kind != Kind::Recycled {
+        back_up(&members.data(1), &members.root.join("members.backup"));
+    }
+    pack(records, kind.name(), &members.root);
+    members.start(NEVER);
+    note(records, kind.name(), &questions, |it| members.ask(it));
+}
+
+/// Sets key limits, writes two pairs in a pack, and deletes the first under an idempotency key.
+fn limit_keys_and_pack(members: &mut Members, first: u32) {
+    // This read waits for the election.
+    members.ask("1 GET /kv/0");
+    let status = members.ask("1 GET /status");
+    let status: Value = serde_json::from_str(status[1].as_str().unwrap()).unwrap();
+    remote::set_key_limits(&members.raft[0], status["cluster"].as_str().unwrap(), first * 100);
+    let puts = [first, first + 1].map(|key| (0_u8, key.to_string(), "packed"));
+    remote::propose(&members.raft, 2, &puts.to_vec());
+    assert_eq!(members.ask(&format!("1 DELETE /kv/{first}"))[0], 204);
+}
+
+/// Records the job queue. Both its snapshot and the log behind that have a job in each state.
+fn record_tables(records: &Records) {
+    // The variants of the example's `Command`.
+    let [submit, take, complete] = [0_u8, 1, 2];
+    let root = tempfile::tempdir().unwrap();
+    let mut members = Members::prepare(root.path(), Kind::Tables, Old);
+    for (oldest, new) in [("1", 1..=3), ("3", 4..=6)] {
+        members.start(NEVER);
+        new.for_each(|number| members.write(number));
+        let [lease, _] = [(); 2].map(|()| remote::propose(&members.raft, 1, &(take, u32::MAX)));
+        remote::propose(&members.raft, 1, &(complete, oldest, lease, "done ñ"));
+        // Names that are too long fill the log, but not the tables.
+        while formats::newest_version(&members.data(1), b"RAFTSNAP").is_none() {
+            remote::propose(&members.raft, 1, &(submit, "x".repeat(500_000)));
+        }
+        members.assert_all_have(3);
+        members.processes.pop().unwrap().kill();
+        for process in &mut members.processes {
+            let mut child = process.child.take().unwrap();
+            child.signal("INT");
+            assert!(child.wait_for_exit().success());
+        }
+        let backup = members.root.join("members.backup");
+        back_up(&members.data(1), &backup);
+        if oldest == "1" {
+            // This keeps the snapshot, and drops the 64 MiB of log before it.
+            members.restore();
+            fs::remove_file(backup).unwrap();
+        }
+    }
+    pack(records, Kind::Tables.name(), &members.root);
+    members.start(NEVER);
+    let jobs = ["", "1", "2", "3", "4", "5", "6", "7"];
+    let questions = (1..=3).flat_map(|id| jobs.map(|job| format!("{id} show {job}\n")));
+    note(records, Kind::Tables.name(), &String::from_iter(questions), |it| members.ask(it));
+}
+
+/// Writes zeros, which take no room in an archive, until the log goes on in a used file.
+fn fill_until_recycled(members: &mut Members) {
+    let mut length = 500_000;
+    wait_until("a file of the log is used again", PATIENCE, || {
+        length += 1;
+        members.ask(&format!("1 PUT /kv/filling {}", "\0".repeat(length)));
+        formats::newest_version(&members.data(1), formats::LOG) >= Some(2)
+    });
+    members.ask("1 DELETE /kv/filling");
+}
+
+/// Kills the last process, and lets the others end in good order.
+fn stop(processes: &mut [Process]) {
+    let (last, others) = processes.split_last_mut().unwrap();
+    last.kill();
+    others.iter_mut().for_each(|process| assert!(process.terminate().success()));
+}
+
+/// Takes the whole log, since a member that was killed may not know what was committed.
+fn back_up(data: &Path, file: &Path) {
+    printed(&Old.run("raft-core", &["--json", "backup", "--whole-log", text(data), text(file)]));
+}
+
+fn script([basic, later]: story::Script) -> String {
+    format!("{basic}\n{}\n", if Old.is_first_release() { "" } else { later })
+}
+
+fn pack(records: &Records, name: &str, root: &Path) {
+    let copy = tempfile::tempdir().unwrap();
+    let mut shell = Command::new("sh");
+    shell.args(["-c", PACK, "pack"]).arg(root).arg(records.archive(name));
+    assert!(shell.current_dir(&copy).status().unwrap().success());
+}
+
+fn note(records: &Records, name: &str, questions: &str, mut ask: impl FnMut(&str) -> Value) {
+    let lines = steps(questions).map(|question| {
+        let mut answer = ask(question);
+        remove(&mut answer, &NOT_STORED);
+        format!("{}\n", json!([question, answer]))
+    });
+    fs::write(records.answers(name), lines.collect::<String>()).unwrap();
+}

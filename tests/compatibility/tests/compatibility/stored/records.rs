@@ -1,0 +1,126 @@
+//! The files in `releases/COMMIT/stored`, and the comparison with them.
+
+use std::fs::{self, File};
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::sync::Once;
+use std::thread;
+
+use flate2::read::GzDecoder;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+pub(super) struct Records(pub(super) PathBuf);
+
+impl Records {
+    pub(super) fn release(&self) -> &str {
+        self.0.parent().unwrap().file_name().unwrap().to_str().unwrap()
+    }
+
+    pub(super) fn archive(&self, name: &str) -> PathBuf {
+        self.0.join(format!("{name}.tar.gz"))
+    }
+
+    pub(super) fn answers(&self, name: &str) -> PathBuf {
+        self.0.join(format!("{name}.jsonl"))
+    }
+
+    pub(super) fn unpack(&self, name: &str) -> TempDir {
+        let root = tempfile::tempdir().unwrap();
+        let file = GzDecoder::new(File::open(self.archive(name)).unwrap());
+        tar::Archive::new(file).unpack(&root).unwrap();
+        root
+    }
+
+    /// Asks the recorded questions in their order, and requires every recorded value.
+    pub(super) fn compare(&self, name: &str, mut ask: impl FnMut(&str) -> Value) {
+        let lines = fs::read_to_string(self.answers(name)).unwrap();
+        assert!(!lines.is_empty());
+        let mut all = Vec::new();
+        for line in lines.lines() {
+            let (question, recorded): (String, Value) = serde_json::from_str(line).unwrap();
+            all.extend(differences(&format!("`{question}`"), &recorded, &ask(&question)));
+        }
+        assert!(all.is_empty(), "{name} of {}:\n{}", self.release(), all.join("\n"));
+    }
+
+    /// Takes the ports that the data names, so that calls to them reach no other test.
+    fn occupy_ports(&self) {
+        let ports = fs::read(self.0.join("ports.json")).unwrap();
+        for port in serde_json::from_slice::<Vec<u16>>(&ports).unwrap() {
+            if let Ok(listener) = TcpListener::bind(("127.0.0.1", port)) {
+                thread::spawn(move || listener.incoming().for_each(drop));
+            }
+        }
+    }
+}
+
+#[allow(clippy::print_stdout, reason = "the output of a failed test names the release")]
+pub(super) fn for_each_release(mut test: impl FnMut(&Records)) {
+    static OCCUPIED: Once = Once::new();
+    let releases = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("releases")).unwrap();
+    let releases = releases.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir());
+    let all: Vec<_> = releases.map(|path| Records(path.join("stored"))).collect();
+    assert!(all.len() >= 3, "the records of a release are missing");
+    OCCUPIED.call_once(|| all.iter().for_each(Records::occupy_ports));
+    for records in &all {
+        println!("release {}", records.release());
+        test(records);
+    }
+}
+
+/// Runs a test for each release that has the archive `name`. At least one must have it.
+pub(super) fn for_each_release_with(name: &str, test: impl Fn(&Records)) {
+    let mut has_run = false;
+    for_each_release(|records| {
+        if records.archive(name).exists() {
+            has_run = true;
+            test(records);
+        }
+    });
+    assert!(has_run, "no release has recorded {name}");
+}
+
+/// Removes keys at every depth.
+pub(super) fn remove(value: &mut Value, keys: &[&str]) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(|item| remove(item, keys)),
+        Value::Object(fields) => fields.retain(|key, field| {
+            remove(field, keys);
+            !keys.contains(&key.as_str())
+        }),
+        _ => {}
+    }
+}
+
+/// Lists the recorded values that are missing or changed. An object may have gained keys.
+fn differences(at: &str, recorded: &Value, found: &Value) -> Vec<String> {
+    match (recorded, found) {
+        (Value::Object(fields), Value::Object(_)) => fields
+            .iter()
+            .filter(|(key, _)| !is_of_new_attempt(key, recorded, found))
+            .flat_map(|(key, it)| differences(&format!("{at}.{key}"), it, &found[key]))
+            .collect(),
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => (0..old.len())
+            .flat_map(|it| differences(&format!("{at}[{it}]"), &old[it], &new[it]))
+            .collect(),
+        _ if recorded == found => Vec::new(),
+        _ => vec![format!("{at} was {recorded}, and is {found}")],
+    }
+}
+
+/// Any command that opens a store may try once more to deliver what is pending.
+fn is_of_new_attempt(key: &str, recorded: &Value, found: &Value) -> bool {
+    ["attempts", "last_attempt_unix_ms"].contains(&key)
+        && recorded["stage"] == "pending"
+        && found["attempts"].as_u64() > recorded["attempts"].as_u64()
+}
+
+#[test]
+fn only_a_new_key_is_no_difference() {
+    let count = |found| differences("", &json!([{ "text": "a" }]), &found).len();
+    assert_eq!(count(json!([{ "text": "a", "new": 1 }])), 0);
+    for found in [json!([{ "text": "b" }]), json!([{}]), json!([]), json!([{ "text": "a" }, {}])] {
+        assert_eq!(count(found), 1);
+    }
+}

@@ -1,0 +1,120 @@
+//! `telegraph chat`.
+
+use std::fs;
+
+use telegraph_service::testing::text;
+use telegraph_system_tests::site::{Site, eventually};
+use telegraph_system_tests::terminal::Terminal;
+use vt100::{Color, MouseProtocolMode};
+
+#[test]
+fn a_request_becomes_a_conversation_with_replies_files_and_verification() {
+    let site = Site::start(&["alice", "bob"]);
+    // The first lookup leaves a warning on the screen if a manager is slow.
+    site.ok("alice", &["verify", "bob"]);
+    let (_bob, mut alice) = (site.online("bob"), Terminal::start(&site, "alice", &[]));
+    alice.see("/to NAME");
+    site.ok("bob", &["send", "alice", "Are we still on for Saturday?", "--wait=pending"]);
+    alice.see("(1) bob").keys("\x1b[<0;5;1M").matches("request");
+    alice.keys("/read\r").see("Saturday").keys("/accept\r").see("may write");
+    alice
+        .keys("\x12Yes!\x1b\rAt nein\r")
+        .see("delivered")
+        .keys("\x1be\x7f\x7f\x7fine\r")
+        .see("edited");
+    site.ok("bob", &["read"]);
+    alice.keys("I will the map\x1b[1;5D\x1b[1;5D").see("I will the map");
+    site.ok(
+        "bob",
+        &[
+            "send",
+            "alice",
+            "--wait=read",
+            "Good. The forecast says that it will be sunny all day long.",
+        ],
+    );
+    alice
+        .keys("bring ")
+        .matches("chat")
+        .resize(40, 14)
+        .matches("narrow")
+        .resize(80, 24)
+        .matches("chat");
+    alice
+        .keys("\x06saturday\r")
+        .matches("search")
+        .keys("\r")
+        .see("▶ Are we")
+        .see("│I will bring the map");
+    // Letters in the list of people choose, and reach no draft.
+    alice.keys("\x0fnot\r").see("╭ Notes").keys(&format!("top{}end", "\n".repeat(9))).see("│end");
+    alice.keys(&"\x7f".repeat(11)).see("│top").keys("\x0fbo\r").see("│I will bring the map ");
+    let number = site.ok("bob", &["verify", "alice"]);
+    alice.keys("\x18verify\r").see("█▀▀▀▀▀█").see(&number["digits"].as_str().unwrap()[..5]);
+    alice
+        .keys("\x18verify --confirm\r")
+        .see("✓ Verified")
+        .see("bob is verified")
+        .keys("\r/help\r")
+        .matches("help");
+    let file = site.file("the plan.txt", b"north");
+    alice.keys(&format!("/file {}\r", text(&file))).see("accepted");
+    site.ok("bob", &["files", "accept", "5"]);
+    alice.see("complete");
+    site.ok("bob", &["send", "alice", "\x1b[2Jplain"]);
+    alice.see("\\u{1b}[2Jplain").keys("\x1b[200~/quit\rnow\x1b[201~\r").see("▎ /quit").keys("\x03");
+    assert!(alice.child.wait().unwrap().success());
+    assert!(eventually(|| !alice.screen().alternate_screen()
+        && alice.screen().mouse_protocol_mode() == MouseProtocolMode::None));
+}
+
+#[test]
+fn what_the_composer_has_shown_survives_kills() {
+    let (mut site, mut typed) = (Site::with_contacts(), String::from("│"));
+    for word in ["one", " two", " three"] {
+        Terminal::start(&site, "alice", &[]).see(&typed).keys(word).see(&format!("{typed}{word}"));
+        typed += word;
+    }
+    let alice = Terminal::start(&site, "alice", &[]);
+    alice.keys("\rfour").see("queued").see("bob is offline");
+    site.system.managers.iter_mut().for_each(|it| it.kill());
+    alice.see("0 of 3").see("status unknown").keys("\r").see("2 messages waiting");
+    drop(alice);
+    assert_eq!(site.history("alice", "bob", "text"), ["one two three", "four"]);
+}
+
+#[test]
+fn scrolling_keys_themes_and_notifications_work() {
+    let site = Site::start(&[]);
+    site.fill(&[120]);
+    fs::write(site.system.profile("alice").join("keys.toml"), "latest = ['f2']").unwrap();
+    let dark = ("TELEGRAPH_THEME", "dark");
+    let plain = Terminal::start(&site, "alice", &[dark, ("NO_COLOR", "1")]);
+    assert!(!plain.has_written("8;5;"));
+    drop(plain);
+    let alice = Terminal::start(&site, "alice", &[dark, ("TELEGRAPH_NOTIFY", "desktop")]);
+    assert_eq!(alice.screen().cell(10, 10).unwrap().bgcolor(), Color::Idx(234));
+    alice.see("#120").keys("\x1b[<64;50;9M").see("f2 Latest");
+    alice.keys(&"\x1b[5~".repeat(40)).see("#1\n").keys("away").see("away");
+    site.ok("user0", &["send", "alice", "Hello"]);
+    alice.see("↓ 1 new").see("#1\n");
+    assert!(eventually(|| alice.has_written("\x1b]9;Telegraph: message from user0\x1b\\\x07")));
+    alice.keys("\x1bOQ").see("New messages").see("▎ Hello").see("› user0");
+    // The answer comes after the report that the window has lost the focus.
+    alice.keys("\x18name Alice\r\x1b[O").see("gets the name");
+    for text in ["Unseen", "Still unseen"] {
+        site.ok("user0", &["send", "alice", text]);
+        alice.see(text);
+    }
+    alice.see("(2) user0").keys("\x1b[I").see("› user0");
+    alice.keys("\x06hel\r").see("user0: Hello");
+    site.ok("alice", &["delete", "121"]);
+    alice.see("› deleted").keys("\r").see("› user0");
+    for (columns, rows) in [(2, 2), (5, 6), (3, 20), (80, 24)] {
+        alice.resize(columns, rows).keys("!");
+        let draft = || site.ok("alice", &["conversations"])["conversations"][0]["draft"].clone();
+        assert!(eventually(|| draft() == "away!"));
+        alice.keys("\x7f");
+        assert!(eventually(|| draft() == "away"));
+    }
+}

@@ -1,0 +1,39 @@
+//! An operator can tell builds apart.
+
+use std::path::Path;
+use std::process::Command;
+
+use telegraph_service::testing::{System, http_client, run, shown, text};
+
+fn version(program: &str) -> String {
+    let printed = String::from_utf8(run(program, &["--version"]).stdout).unwrap();
+    printed.strip_prefix(program).unwrap().trim().into()
+}
+
+#[test]
+fn each_program_names_its_release_and_a_commit_of_this_repository() {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.git");
+    let has = |commit: &str| {
+        let arguments = ["--git-dir", text(&repository), "cat-file", "commit", commit];
+        Command::new("git").args(arguments).output().is_ok_and(|it| it.status.success())
+    };
+    for version in ["telegraph", "telegraph-manager", "telegraph-relay"].map(version) {
+        let (release, build) = version.split_once('+').unwrap_or((&version, ""));
+        assert_eq!(release, env!("CARGO_PKG_VERSION"));
+        assert_eq!(has(build.trim_end_matches(".dirty")), has("HEAD"), "{version}");
+    }
+}
+
+#[tokio::test]
+async fn status_and_metrics_name_the_build_of_a_manager() {
+    let (root, version) = (tempfile::tempdir().unwrap(), version("telegraph-manager"));
+    let mut system = System::prepare(root.path(), 1);
+    system.managers[0].start();
+    system.await_manager(0);
+    let status = run("telegraph-manager", &["status", "--data-dir", text(&system.data(1))]);
+    assert!(shown(&status).contains(&version), "{}", shown(&status));
+    let client = http_client(Some(&system.authority())).build().unwrap();
+    let reply = client.get(format!("https://{}/metrics", system.addresses()[0])).send().await;
+    let page = reply.unwrap().text().await.unwrap();
+    assert!(page.contains(&format!(r#",build="{version}"}} 1"#)), "{page}");
+}
