@@ -197,6 +197,7 @@ stage_containers() {
 stage_releases() {
   need_compiler
   [[ $(git rev-parse --is-shallow-repository) == false ]] || missing "the history: git fetch --unshallow"
+  need faketime faketime
   tests/compatibility/mixed.sh
 }
 

@@ -175,8 +175,7 @@ impl OnDiskStateMachine for IdentityStore {
         };
         // Rounded, so that it does not change with every command.
         let time = now.saturating_add(interval_ms).checked_next_multiple_of(1000);
-        let interval = Duration::from_millis(interval_ms);
-        Ok(time.map(|time| WakeUp::new(time, tick).at_most_every(interval)))
+        Ok(time.map(|time| WakeUp::new(time, tick)))
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {

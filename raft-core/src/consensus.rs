@@ -33,7 +33,9 @@ pub(crate) mod fuzzing;
 pub(crate) mod in_flight;
 mod leader_contact;
 pub(crate) mod log;
+pub(crate) mod log_clock;
 mod log_filter;
+mod log_time;
 mod membership;
 pub(crate) mod outcome;
 pub(crate) mod propose;
@@ -74,6 +76,7 @@ use crate::consensus::apply::recovery::not_started;
 use crate::consensus::apply::{Applier, Raft, recovery};
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log::Log;
+use crate::consensus::log_clock::{LogClock, StampSignals};
 use crate::consensus::log_filter::LogScope;
 use crate::consensus::membership::change::ChangeLock;
 use crate::consensus::refusal::NotLeading;
@@ -89,7 +92,6 @@ use crate::error::StartError;
 use crate::identity::high_water::LostEntries;
 use crate::identity::retired::Retirement;
 use crate::membership::client::MemberClient;
-use crate::runtime::clock::WallClock;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::offer::SnapshotOffers;
 use crate::telemetry::observer::Observer;
@@ -111,8 +113,8 @@ pub(crate) struct EngineParts {
     pub(crate) members: MemberClient,
     /// Handle that shuts this node down permanently.
     pub(crate) retirement: Retirement,
-    /// Wall clock of this node.
-    pub(crate) clock: Arc<dyn WallClock>,
+    /// Clocks of this node.
+    pub(crate) clock: Arc<LogClock>,
     /// Receiver of measurements, events and faults.
     pub(crate) observer: Observer,
 }
@@ -131,8 +133,9 @@ pub(crate) struct Engine {
     receiver: Arc<Receiver>,
     compaction: Compaction,
     offers: SnapshotOffers,
-    clock: Arc<dyn WallClock>,
+    clock: Arc<LogClock>,
     clocks: Arc<MemberClocks>,
+    stamps: Arc<StampSignals>,
     quiet_term: Arc<AtomicU64>,
     observer: Observer,
     change_lock: ChangeLock,
@@ -177,6 +180,8 @@ impl Engine {
                 .guarded(recovered.engine_state.records.applied, parts.retirement);
         let offers = SnapshotOffers::new(newest);
         let config = &progress.volume.pace(config, recovered.is_paced, &offers);
+        let resumed = progress.volume.resume(&**log.store(), &offers, applied.unwrap_or_default());
+        resumed.map_err(|error| StartError::Damaged(error.into()))?;
         let applier = Applier::new(
             parts.machine.clone(),
             Some(log.clone()),
@@ -190,7 +195,10 @@ impl Engine {
         .writing_snapshots_in(config.snapshot_share_percent);
         let observer = parts.observer;
         let sent = (offers.clone(), Arc::clone(&progress));
-        let outbound = OutboundCalls::new(parts.members, sent, config, observer.clone());
+        // Equal to the leader lease, after which the other members may elect another leader.
+        let heard = LeaderContact::new(config.election_timeout_max);
+        let shared = (Arc::clone(&parts.clock), heard.clone());
+        let outbound = OutboundCalls::new(parts.members, sent, shared, config, observer.clone());
         let settings = Arc::new(settings::settings(config)?);
         let (clocks, quiet_term) = (Arc::clone(&outbound.clocks), Arc::clone(&outbound.quiet_term));
         let network = Network(Arc::new(outbound));
@@ -213,8 +221,6 @@ impl Engine {
             config.snapshot_stall_timeout,
             observer.clone(),
         );
-        // Equal to the leader lease, after which the other members may elect another leader.
-        let heard = LeaderContact::new(config.election_timeout_max);
         let inbound = InboundCalls {
             raft: raft.clone(),
             log_scope: log_scope.clone(),
@@ -244,6 +250,7 @@ impl Engine {
             offers,
             clock: parts.clock,
             clocks,
+            stamps: Arc::default(),
             quiet_term,
             observer,
             rebuilds: u64::from(recovered.rebuilt),
@@ -252,7 +259,7 @@ impl Engine {
 
     /// Returns the time of this node's clock, in milliseconds since 1970.
     pub(crate) fn now_unix_ms(&self) -> u64 {
-        self.clock.now_unix_ms()
+        self.clock.wall.now_unix_ms()
     }
 
     /// Returns the receiver of measurements, events and faults.

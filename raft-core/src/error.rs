@@ -19,6 +19,7 @@ use thiserror::Error;
 pub use crate::config::ConfigError;
 pub use crate::state_machine::MachineError;
 pub use crate::types::key_limits::KeyLimitsError;
+pub use crate::types::log_time::AcceptClockError;
 pub use crate::types::membership::{ChangeError, Unsuitable};
 
 /// Error of starting a node.

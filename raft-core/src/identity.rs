@@ -9,6 +9,7 @@
 //! DATA/starts      its last starts, which distinguish it from a copy (`starts.rs`)
 //! DATA/retired     the reason why the node must never start again (`retired.rs`), if any
 //! DATA/reached     how far the log had reached (`high_water.rs`)
+//! DATA/clock       the gap between wall clock and log time (`clock_gap.rs`), if any
 //! DATA/lost        the entries that the log has lost (`high_water.rs`), if any
 //! DATA/peers       the known incarnation of each member (`known_incarnations.rs`)
 //! DATA/addresses   last known addresses of the cluster (`formation/joiner.rs`), if it was searched
@@ -23,6 +24,7 @@
 //! May use `config`, `error`, `runtime`.
 
 pub(crate) mod adoption;
+pub(crate) mod clock_gap;
 pub(crate) mod cluster_line;
 pub(crate) mod high_water;
 pub(crate) mod known_incarnations;

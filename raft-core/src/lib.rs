@@ -370,6 +370,7 @@ pub mod leader {
     pub use crate::node::leading::lead::Lead;
     pub use crate::node::leading::task::LeaderTask;
     pub use crate::typed::lead::TypedLead;
+    pub use crate::types::log_time::LogTime;
     pub use crate::types::timers::{Timers, WakeUp};
 }
 

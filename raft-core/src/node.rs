@@ -5,7 +5,8 @@
 //! - `schema.rs`: checks the types of a typed service against the stored data.
 //! - `bootstrap.rs`, `formation.rs`: the first start of a cluster.
 //! - `proposals.rs`, `reads.rs`, `session.rs`, `membership.rs`, `operations.rs`, `backup.rs`,
-//!   `health.rs`, `key_limits.rs`, `leadership.rs`, `stop.rs`: methods of [`Node`] by topic.
+//!   `health.rs`, `key_limits.rs`, `leadership.rs`, `log_time.rs`, `stop.rs`: methods of [`Node`]
+//!   by topic.
 //! - `monitor.rs`: tasks that run as long as the node: membership, addresses, disk, certificate.
 //! - `leading.rs`: the application's tasks and timers on the leader.
 //! - `shutdown.rs`: shutdown, halt, and the end after a fatal error.
@@ -23,6 +24,7 @@ pub(crate) mod health;
 mod key_limits;
 mod leadership;
 pub(crate) mod leading;
+mod log_time;
 mod lost_entries;
 mod membership;
 mod monitor;
@@ -41,6 +43,7 @@ mod shutdown;
 mod start;
 mod stop;
 pub(crate) mod storage;
+mod support;
 
 #[cfg(test)]
 mod tests;
@@ -309,6 +312,7 @@ impl Node {
             metrics: &running.observer.metrics,
             low_disk: &running.observer.low_disk,
             log: running.log.stats(),
+            time_gap_ms: self.log_time().map_or(0, |time| time.gap_ms),
             purged_index: running.log.state().purged.map_or(0, |purged| purged.index),
             replicated: running.engine.replicated(),
             labels: PeerLabels::of(running.members.registry.members().values()),

@@ -170,9 +170,8 @@ pub trait OnDiskStateMachine: Send + 'static {
 pub struct Entry {
     /// Position in the log.
     pub position: Position,
-    /// Log time in milliseconds since 1970. The leader sets it to a time that the clocks of a
-    /// majority of voters have reached. It never decreases, and increases by at most one hour from
-    /// one command to the next.
+    /// [Log time](crate::guide::guarantees#log-time) in milliseconds since 1970. It never goes
+    /// back, and measures elapsed time. It can differ from the date after clocks were wrong.
     pub time_unix_ms: u64,
     /// Version of the payload's format, as declared by the proposer.
     pub version: u32,

@@ -75,6 +75,7 @@ mod chaos {
     mod failover;
     mod hanging;
     mod leading;
+    mod lifetimes;
     mod narrow;
     mod overlap;
     mod partitions;

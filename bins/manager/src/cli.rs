@@ -131,6 +131,14 @@ enum Command {
     /// Copy a running manager's view of the accounts into smaller files. Managers do this by
     /// themselves when it is worth it.
     Compact(SocketArgs),
+    /// Move log time forward to the managers' clocks, if `doctor` says that it is behind.
+    AcceptClock {
+        /// Confirm that the clocks are right. This cannot be undone.
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        socket: SocketArgs,
+    },
     /// Show the settings in force, or describe all of them.
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -164,6 +172,7 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Account(command) => account::run(command).await,
         Command::LogLevel { filter, socket } => maintenance::log_level(filter, &socket).await,
         Command::Compact(socket) => maintenance::compact(&socket).await,
+        Command::AcceptClock { yes, socket } => maintenance::accept_clock(yes, &socket).await,
         Command::Config(command) => Ok(config::run(command, &innermost_arguments())?),
         Command::Completions { shell } => {
             let mut script = Vec::new();

@@ -20,4 +20,4 @@ pub(crate) mod socket;
 
 pub use audit_log::Act;
 pub use membership::name;
-pub use socket::{AdminError, connect, connect_trust};
+pub use socket::{AdminError, connect, connect_clock, connect_trust};

@@ -15,7 +15,6 @@ pub(crate) mod directory;
 pub(crate) mod error;
 pub(crate) mod group_commit;
 pub(crate) mod key_log;
-mod log_time;
 pub(crate) mod notary;
 pub(crate) mod passwords;
 pub(crate) mod recovery;
@@ -39,7 +38,6 @@ use crate::api::error::ApiError;
 use crate::api::group_commit::GroupCommit;
 use crate::api::notary::Notary;
 use crate::api::passwords::{Password, PasswordCheck, PasswordHasher};
-use crate::clock::LogTimeEstimate;
 use crate::config::RegistrationPolicy;
 use crate::config::relays::Relays;
 use crate::limits::limiter::{AttemptKey, Limiter};
@@ -73,7 +71,6 @@ pub(crate) struct Api {
     /// Maximum time that an action waits for a leader and for consensus.
     pub(crate) deadline: Duration,
     pub(crate) session_lifetime: Duration,
-    pub(crate) log_time: LogTimeEstimate,
 }
 
 impl Api {

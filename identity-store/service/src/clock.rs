@@ -1,33 +1,9 @@
 //! Wall-clock time at the edge, and its text format. Replicated code never reads this clock. It
 //! uses log time, which comes from the leader.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use chrono::{DateTime, SecondsFormat, Utc};
-use tokio::sync::Mutex;
-
-/// This manager's knowledge of log time.
-#[derive(Debug, Default)]
-pub(crate) struct LogTimeEstimate {
-    /// Time by which this manager's clock was last found to be ahead of a majority's, in
-    /// milliseconds.
-    pub(crate) ahead_ms: AtomicU64,
-    /// Lock held by the request that advances log time for all waiting requests.
-    pub(crate) update_lock: Mutex<()>,
-}
-
-impl LogTimeEstimate {
-    /// Estimates what log time would be if it did not stand still, in milliseconds since 1970.
-    /// `own_unix_ms` is the time of this manager's clock.
-    pub(crate) fn now_unix_ms(&self, own_unix_ms: u64, log_time_unix_ms: u64) -> u64 {
-        // Log time is never ahead of a majority's clocks. This manager's clock is therefore ahead
-        // of them by at most its lead over log time. This also detects a clock that was corrected.
-        let ahead_max = own_unix_ms.saturating_sub(log_time_unix_ms);
-        let ahead = self.ahead_ms.fetch_min(ahead_max, Ordering::Relaxed).min(ahead_max);
-        own_unix_ms.saturating_sub(ahead).max(log_time_unix_ms)
-    }
-}
 
 /// Returns the current time in milliseconds since 1970; 0 if the clock is set to an earlier time.
 #[must_use]
@@ -62,17 +38,5 @@ mod tests {
     #[test]
     fn no_time_is_too_late_to_be_written() {
         assert!(rfc3339(u64::MAX).ends_with('Z'));
-    }
-
-    #[test]
-    fn a_clock_that_is_ahead_is_reckoned_with_until_it_is_set_right() {
-        const HOUR: u64 = 60 * 60 * 1000;
-        let (log_time, time) = (1000 * HOUR, LogTimeEstimate::default());
-        assert_eq!(time.now_unix_ms(log_time + HOUR, log_time), log_time + HOUR);
-        assert_eq!(time.now_unix_ms(log_time - HOUR, log_time), log_time);
-        time.ahead_ms.store(500 * HOUR, Ordering::Relaxed);
-        assert_eq!(time.now_unix_ms(log_time + 501 * HOUR, log_time), log_time + HOUR);
-        assert_eq!(time.now_unix_ms(log_time + 2, log_time), log_time);
-        assert_eq!(time.now_unix_ms(log_time + HOUR, log_time), log_time + HOUR - 2);
     }
 }

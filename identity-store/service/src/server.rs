@@ -36,7 +36,6 @@ use crate::api::Api;
 use crate::api::group_commit::GroupCommit;
 use crate::api::key_log::PAGE_LIMIT;
 use crate::certs::tls;
-use crate::clock::LogTimeEstimate;
 use crate::config::{ConfigError, ManagerConfig};
 use crate::edge::connection::Purpose;
 use crate::edge::listener::HttpsListener;
@@ -153,7 +152,6 @@ impl Manager {
             metrics,
             deadline: config.consensus_deadline,
             session_lifetime: config.session_lifetime,
-            log_time: LogTimeEstimate::default(),
         };
         let manager =
             Self::serve(&config, api, listeners, tls, health, admin, needs_discovery).await;

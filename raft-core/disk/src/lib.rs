@@ -50,4 +50,6 @@ pub use read_only::ReadOnlyDisk;
 pub use real::RealDisk;
 pub use replacement::Replacement;
 pub use stream::{FileReader, FileWriter};
+#[doc(hidden)]
+pub use system::time_suspended;
 pub use whole::{exists, read, remove, remove_unsynced, replace, replace_unsynced};

@@ -181,6 +181,18 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// append. Does nothing by default.
     fn release_space(&self) {}
 
+    /// Returns about how many bytes the written entries from `from` to `to_exclusive` take. By
+    /// default it reads them, and fails like [`LogStore::read`].
+    fn bytes_between(&self, mut from: u64, to_exclusive: u64) -> io::Result<u64> {
+        let mut bytes = 0;
+        while from < to_exclusive {
+            let records = self.read(from, to_exclusive, 1 << 20)?;
+            bytes += records.iter().map(|record| record.payload.len() as u64).sum::<u64>();
+            from = records.last().map_or(to_exclusive, |last| last.index + 1);
+        }
+        Ok(bytes)
+    }
+
     /// Returns counters and sizes, for metrics.
     fn stats(&self) -> LogStats;
 

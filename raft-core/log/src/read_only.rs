@@ -7,11 +7,11 @@ use std::sync::Arc;
 use raft_core_disk::{Disk, DiskLock};
 
 use crate::log_store::{LogPosition, LogState, Record};
-use crate::wal::LOCK_NAME;
 use crate::wal::checked::{CheckedLog, TornTail, examine, read_whole};
 use crate::wal::error::WalError;
 use crate::wal::group::{GroupHeader, GroupKind};
 use crate::wal::index::LogIndex;
+use crate::wal::opening::LOCK_NAME;
 use crate::wal::reader::{ReadResult, Reader, damaged};
 use crate::wal::record::{Frame, Kind};
 use crate::wal::scan::{Rebuilt, scan_with};

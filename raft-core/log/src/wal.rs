@@ -141,6 +141,7 @@ pub(crate) mod error;
 pub(crate) mod group;
 pub(crate) mod index;
 mod little_endian;
+pub(crate) mod opening;
 mod range;
 pub(crate) mod reader;
 pub(crate) mod record;
@@ -166,18 +167,13 @@ use raft_core_disk::Disk;
 use tracing::Span;
 
 use crate::log_store::{Durable, LogPosition, LogState, LogStats, LogStore, Record};
-use crate::wal::checked::TornTail;
 use crate::wal::config::WalConfig;
 use crate::wal::error::WalError;
-use crate::wal::reader::Reader;
-use crate::wal::recovery::{Recovered, Recovery, recover};
+use crate::wal::opening::prepare;
+use crate::wal::recovery::Recovery;
 use crate::wal::shared::Shared;
-use crate::wal::spares::Spares;
 use crate::wal::state::WalState;
 use crate::wal::writer::Writer;
-
-/// Name of the file that is locked while the log is open.
-pub(crate) const LOCK_NAME: &str = "wal.lock";
 
 /// An open log. Dropping it closes it, which waits for the writer.
 pub struct Wal {
@@ -261,50 +257,6 @@ impl fmt::Debug for Wal {
     }
 }
 
-/// Locks and recovers the log, and builds the shared state and the writer.
-fn prepare(
-    dir: &Path,
-    disk: Arc<dyn Disk>,
-    config: WalConfig,
-) -> Result<(Writer, Arc<Shared>, Recovery), WalError> {
-    let io =
-        |operation, path: &Path, source| WalError::Io { operation, path: path.to_owned(), source };
-    disk.create_dir(dir).map_err(|source| io("create", dir, source))?;
-    disk.restrict_dir(dir);
-    let lock_path = dir.join(LOCK_NAME);
-    let lock = disk.lock(&lock_path).map_err(|source| io("lock", &lock_path, source))?;
-    let lock = lock.ok_or(WalError::Locked { path: lock_path })?;
-    let Recovered { rebuilt, active, active_start_bytes, next_group, report } =
-        recover(&*disk, dir)?;
-    if let Some(torn) = &report.torn_tail {
-        let TornTail { file, offset, bytes } = torn;
-        tracing::warn!(file = %file.display(), offset, bytes, "cut a torn tail off the log");
-    }
-    if report.zeros > 0 {
-        let bytes = report.zeros;
-        tracing::info!(dir = %dir.display(), bytes, "cut zeros off a log that was not closed");
-    }
-    let carried = rebuilt.carried.clone();
-    let reader = Reader::new(Arc::clone(&disk), dir.to_owned());
-    let state = WalState::new(config.clone(), rebuilt.index, rebuilt.carried);
-    let shared = Arc::new(Shared::new(state, config.backlog_max_bytes, reader));
-    let writer = Writer {
-        shared: Arc::clone(&shared),
-        disk,
-        dir: dir.to_owned(),
-        config,
-        active,
-        active_start_bytes,
-        next_group,
-        carried,
-        usual_group_bytes: 0,
-        next_buffer: Vec::new(),
-        spares: Spares::default(),
-        _lock: lock,
-    };
-    Ok((writer, shared, report))
-}
-
 impl LogStore for Wal {
     fn state(&self) -> LogState {
         self.shared.lock().state()
@@ -368,6 +320,11 @@ impl LogStore for Wal {
         if self.shared.lock().stats.spare_bytes > 0 {
             self.shared.submit(Box::new(drop), WalState::release_spares);
         }
+    }
+
+    fn bytes_between(&self, from: u64, to_exclusive: u64) -> io::Result<u64> {
+        let index = &self.shared.lock().index;
+        Ok(index.bytes_from(from).saturating_sub(index.bytes_from(to_exclusive)))
     }
 
     fn stats(&self) -> LogStats {

@@ -17,5 +17,6 @@ mod tables {
     mod process;
     mod reads;
     mod recovery;
+    mod restarts;
     mod versions;
 }

@@ -163,11 +163,7 @@ pub(crate) async fn check_preference(world: &World) {
     all.iter().for_each(|id| prefer(world, *id, priority(*id)));
     let highest = all.iter().map(|id| priority(*id)).max();
     let is_favourite = |id: NodeId| Some(priority(id)) == highest;
-    // A far favourite that has its votes still loses if the voters time out before they hear of it.
-    let leads = |id: NodeId| {
-        let leader = Some(cluster.node(id).status().node_id);
-        all.iter().all(|other| cluster.node(*other).status().leader == leader)
-    };
+    let leads = |id: NodeId| cluster.node(id).status().role == Role::Leader;
     let has_it = || all.iter().any(|id| is_favourite(*id) && leads(*id));
     world.journal.add("preferred leader", 1);
     let handover = cluster.config(all[0]).election_timeout_max * HANDOVER;
@@ -176,11 +172,9 @@ pub(crate) async fn check_preference(world: &World) {
             sleep(world.plan.stretch(LOOK)).await;
         }
     };
-    // It may go by way of a member whose priority was heard first. A far favourite can lose the
-    // election to a near member, and each further attempt waits twice as long.
-    let limit = handover * if world.plan.one_far { 60 } else { 3 };
-    assert!(timeout(limit, moved).await.is_ok(), "no preferred member leads");
-    let term = cluster.node(all[0]).status().term;
+    // It may go by way of a member whose priority was heard first.
+    assert!(timeout(handover * 3, moved).await.is_ok(), "no preferred member leads");
+    let term = cluster.agree().await.term;
     sleep(handover).await;
     assert_eq!(cluster.agree().await.term, term, "the preferred leader does not stay");
     all.iter().for_each(|id| cluster.node(*id).set_leader_priority(0));

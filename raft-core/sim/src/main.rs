@@ -35,6 +35,9 @@
 //! (`alarms.rs`, `serving.rs`) and a remote client (`remote.rs`). An outside checker judges the
 //! history of every run, too (`record.rs`).
 //!
+//! Every second seed then takes a new cluster through months of idle days, outages, restarts and
+//! steps of its clocks (`months.rs`, `leases.rs`).
+//!
 //! **The same seed gives the same run**, down to the last event, because everything that a node
 //! asks its surroundings for is simulated, and each run has a process of its own.
 //!
@@ -51,12 +54,14 @@ mod disk_copy;
 mod faults;
 mod journal;
 mod leaders;
+mod leases;
 #[allow(dead_code, reason = "tests on real time use the rest")]
 #[path = "../../tests/chaos/ledger.rs"]
 mod ledger;
 mod load;
 mod machines;
 mod model;
+mod months;
 mod observer;
 mod operator;
 mod plan;

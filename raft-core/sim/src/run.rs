@@ -25,7 +25,7 @@ use crate::serving::Serving;
 use crate::taps::Recordings;
 use crate::witness::{Pace, Witness};
 use crate::world::World;
-use crate::{disaster, leaders, system};
+use crate::{disaster, leaders, months, system};
 
 /// Number of hosts beside the members: two replace some of them, and the last one runs a copy.
 const RESERVES: u64 = 3;
@@ -56,12 +56,22 @@ pub(crate) fn run(run: Run) -> anyhow::Result<Report> {
 
 fn simulate(run: Run) -> anyhow::Result<Report> {
     simulate_on_this_thread();
+    let has_months = run.seed.is_multiple_of(2) && run.bug.is_none();
+    let longest = Plan::of(run.seed).stretch(LONGEST);
+    let mut report =
+        in_virtual_time(async { timeout(longest, play(run)).await })?.expect("the run ends")?;
+    if has_months {
+        in_virtual_time(months::live(&mut report))?;
+    }
+    Ok(report)
+}
+
+/// Runs `work` on a runtime of its own, and then drops all tasks that it has left.
+fn in_virtual_time<T>(work: impl Future<Output = T>) -> anyhow::Result<T> {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_time().start_paused(true).build().context("no runtime")?;
-    runtime.block_on(async {
-        tokio::spawn(system::move_clocks());
-        timeout(Plan::of(run.seed).stretch(LONGEST), play(run)).await.expect("the run ends")
-    })
+    runtime.spawn(system::move_clocks());
+    Ok(runtime.block_on(work))
 }
 
 /// Runs a cluster through its formation, faults and recovery, and checks all promises.

@@ -17,7 +17,7 @@ use std::time::Duration;
 use raft_core::testing::Random;
 #[cfg(target_os = "linux")]
 use rustix::time::{ClockId, clock_gettime as real_time};
-use tokio::time::{Instant, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval};
 
 /// Time at which runs begin, in seconds on every clock.
 #[cfg(target_os = "linux")]
@@ -42,9 +42,11 @@ pub(crate) fn simulate(seed: u64) {
 /// Makes the clocks follow tokio's time.
 pub(crate) async fn move_clocks() {
     let (began, mut ticks) = (Instant::now(), interval(TICK));
+    let before_ms = SIMULATED_MS.load(Ordering::Relaxed);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     loop {
         ticks.tick().await;
-        SIMULATED_MS.store(began.elapsed().as_millis() as i64, Ordering::Relaxed);
+        SIMULATED_MS.store(before_ms + began.elapsed().as_millis() as i64, Ordering::Relaxed);
     }
 }
 

@@ -29,6 +29,8 @@ pub(crate) struct Contact {
 pub(crate) struct LeaderContact {
     last: Arc<watch::Sender<Option<Contact>>>,
     disconnected: Arc<Notify>,
+    /// Term, deadline and id of the candidate that this node waits for.
+    awaited: watch::Sender<Option<(u64, Instant, NodeId)>>,
     /// Time without a message after which a leader counts as unavailable.
     pub(crate) silence: Duration,
 }
@@ -36,7 +38,12 @@ pub(crate) struct LeaderContact {
 impl LeaderContact {
     /// Creates the record of a node that has heard no leader.
     pub(crate) fn new(silence: Duration) -> LeaderContact {
-        LeaderContact { last: Arc::default(), disconnected: Arc::default(), silence }
+        LeaderContact {
+            last: Arc::default(),
+            disconnected: Arc::default(),
+            awaited: watch::Sender::default(),
+            silence,
+        }
     }
 
     /// Returns a receiver of the last message.
@@ -62,6 +69,31 @@ impl LeaderContact {
                 true
             }
         });
+    }
+
+    /// Records that this node has granted its vote in `term`.
+    pub(crate) fn record_vote(&self, candidate: NodeId, term: u64) {
+        self.await_candidate(candidate, term, self.silence);
+    }
+
+    /// Records that the leader of `term` has asked a successor to campaign. Its request for votes
+    /// can take four round trips, because it may first have to connect.
+    pub(crate) fn record_transfer(&self, successor: NodeId, term: u64) {
+        self.await_candidate(successor, term + 1, self.silence * 2);
+    }
+
+    fn await_candidate(&self, candidate: NodeId, term: u64, time: Duration) {
+        let new = Some((term, Instant::now() + time, candidate));
+        self.awaited.send_modify(|awaited| *awaited = new.max(*awaited));
+    }
+
+    /// Returns the candidate of a vote or transfer, while its first message as leader may
+    /// be under way. That can take longer than the shortest election timeout, and openraft gives a
+    /// vote no lease. So this node neither starts nor supports another election meanwhile.
+    pub(crate) fn awaited_candidate(&self) -> Option<NodeId> {
+        let (term, deadline, candidate) = (*self.awaited.borrow())?;
+        let is_open = self.last.borrow().is_none_or(|last| last.term < term);
+        (is_open && Instant::now() < deadline).then_some(candidate)
     }
 
     /// Records that the leader hands over, so that an election may begin without delay.

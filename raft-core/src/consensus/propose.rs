@@ -15,7 +15,6 @@ use crate::consensus::Engine;
 use crate::consensus::in_flight::Permit;
 use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
 use crate::consensus::refusal::NotLeading;
-use crate::consensus::replication::clocks::LeaderTime;
 use crate::consensus::responder::Timed;
 use crate::consensus::types::{CommittedLeader, LogId, Proposal, TypeConfig, position};
 
@@ -108,34 +107,6 @@ impl Engine {
             return NotLeading::NotNow;
         }
         NotLeading::NotLeader(to.leader_id.or(seen.leader))
-    }
-
-    /// Returns the log time of the last applied command; 0 before the first.
-    pub(crate) fn log_time(&self) -> u64 {
-        self.progress.log_time()
-    }
-
-    /// Returns the timestamp for a command that this node proposes as leader. This is the highest
-    /// time that the clocks of a majority of voters have reached, or the applied log time if that
-    /// is later or if the majority's time is unknown.
-    ///
-    /// Fails if this node does not lead, or if neither time is known. Otherwise the clock of a
-    /// single node would determine where log time begins.
-    pub(crate) fn stamp(&self) -> Result<u64, NotLeading> {
-        let seen = self.view.seen();
-        if !seen.leads {
-            return Err(NotLeading::NotLeader(seen.leader));
-        }
-        let own = self.now_unix_ms();
-        let (us, log_time) = (self.view.us(), self.progress.log_time());
-        let voters = seen.membership.membership().get_joint_config();
-        match self.clocks.stamp(us, own, voters) {
-            LeaderTime::Reached(unix_ms) => Ok(unix_ms.max(log_time)),
-            _ if log_time > 0 => Ok(log_time),
-            // Older programs start log time with their own clock.
-            LeaderTime::Unsaid => Ok(own),
-            LeaderTime::Unheard => Err(NotLeading::NotNow),
-        }
     }
 }
 

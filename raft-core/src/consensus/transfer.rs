@@ -45,13 +45,18 @@ impl Engine {
     pub(crate) async fn transfer_leadership(&self, to: NodeId) -> bool {
         self.last_transfer.send_replace(Some((self.term(), to)));
         self.observer.handed_over_until.send_replace(Some(Instant::now() + HOLD));
-        self.raft.trigger().transfer_leader(to).await.is_ok()
+        self.ask_successor(to).await
     }
 
     /// Requests a transfer for which no other successor would do.
     pub(crate) async fn transfer_to_favourite(&self, to: NodeId) {
         // Fails only if consensus has stopped.
-        let _ = self.raft.trigger().transfer_leader(to).await;
+        self.ask_successor(to).await;
+    }
+
+    async fn ask_successor(&self, to: NodeId) -> bool {
+        self.inbound.heard.record_transfer(to, self.term());
+        self.raft.trigger().transfer_leader(to).await.is_ok()
     }
 
     /// Returns whether a change of the members is under way.
@@ -79,7 +84,7 @@ impl Engine {
                     continue;
                 };
                 tracing::warn!(?tried, to, "no successor has come: another one is asked");
-                if self.raft.trigger().transfer_leader(to).await.is_err() {
+                if !self.ask_successor(to).await {
                     return;
                 }
                 tried.push(to);

@@ -157,8 +157,8 @@ pub(crate) fn read_stored(
 impl Proposal {
     /// Encodes a command.
     pub(crate) fn new(command: &proto::Command) -> Proposal {
-        if sets_key_limits(command) {
-            // A program without the table of keys stops here, instead of applying differently.
+        if is_fenced(command) {
+            // A release that lacks this command stops here, instead of applying differently.
             let fenced = proto::Command { version: u32::MAX, ..command.clone() };
             return Proposal(fenced.encode_to_vec().into());
         }
@@ -168,15 +168,18 @@ impl Proposal {
     /// Decodes the command. Its payload shares these bytes. Fails if they are not a command.
     pub(crate) fn command(&self) -> Result<proto::Command, Malformed> {
         let mut command = proto::Command::decode(self.0.clone())?;
-        if sets_key_limits(&command) {
+        if is_fenced(&command) {
             command.version = 1;
         }
         Ok(command)
     }
 }
 
-fn sets_key_limits(command: &proto::Command) -> bool {
-    command.session.as_ref().is_some_and(|session| session.key_limits.is_some())
+fn is_fenced(command: &proto::Command) -> bool {
+    command
+        .session
+        .as_ref()
+        .is_some_and(|session| session.key_limits.is_some() || session.accepts_clock)
 }
 
 /// `Entry` of `raft.proto` without decoding its command: in protobuf, a nested message is encoded

@@ -4,17 +4,14 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::try_join_all;
-use raft_core_rpc::propose::{Propose as _, RETRY_PAUSE, deadline, wire_command};
+use raft_core_rpc::propose::{Propose as _, deadline, wire_command};
 use raft_core_types::command::Command;
-use raft_core_types::member::NodeId;
 use telegraph_proto::raft as proto;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::consensus::apply::sessions::keys::KEYS_MAX;
-use crate::error::{KeyLimitsError, ProposeError, ReadError};
+use crate::error::KeyLimitsError;
 use crate::node::Node;
-use crate::types::read_level::ReadLevel;
 
 /// Bounds of the time for which keys are kept. Values outside are taken for a wrong unit.
 const KEEP_FOR: RangeInclusive<Duration> =
@@ -24,7 +21,8 @@ impl Node {
     /// Gives the keys of [`propose_once`](Node::propose_once) a table of their own, on all members
     /// and for all clients. It holds `keys` keys, each for `keep_for` of log time after its command
     /// (rounded up to seconds), and so sustains `keys / keep_for` new ones. While it is full, new
-    /// keys fail with [`ProposeError::Overloaded`]; none is forgotten early.
+    /// keys fail with [`Overloaded`](crate::error::ProposeError::Overloaded);
+    /// none is forgotten early.
     ///
     /// ```no_run
     /// # use std::time::Duration;
@@ -51,17 +49,15 @@ impl Node {
         }
         let (began, deadline) = (Instant::now(), deadline(timeout));
         let keep_seconds = keep_for.as_secs() as u32 + u32::from(keep_for.subsec_nanos() > 0);
-        self.wait_for_read(ReadLevel::Linearizable, timeout).await.map_err(not_proposed)?;
+        self.read_before_proposing(timeout).await?;
         let metrics = &self.running.observer.metrics;
         let in_force = [metrics.keys_limit.get(), metrics.keys_keep.get()];
         if in_force == [keys, keep_seconds].map(u64::from) {
             return Ok(());
         }
         if metrics.keys_limit.get() == 0 {
-            let members = self.running.engine.all_members().0;
-            let mut others: Vec<NodeId> = members.iter().map(|record| record.member.id).collect();
-            others.retain(|id| *id != self.running.config.node_id);
-            try_join_all(others.into_iter().map(|id| self.check_knows_keys(id, deadline))).await?;
+            let errors = [KeyLimitsError::Outdated, KeyLimitsError::Unreachable];
+            self.check_all_support(|hello| hello.knows_key_limits, errors, deadline).await?;
         }
         let key_limits = Some(proto::KeyLimits { keys, keep_seconds });
         let session =
@@ -69,23 +65,5 @@ impl Node {
         let command = wire_command(Command::new(Bytes::new()), Some(session));
         self.record(began, self.attempt(command, deadline).await)?;
         Ok(())
-    }
-
-    async fn check_knows_keys(&self, id: NodeId, deadline: Instant) -> Result<(), KeyLimitsError> {
-        while Instant::now() < deadline {
-            match self.running.members.hello(id, deadline - Instant::now()).await {
-                Ok(reply) if reply.knows_key_limits => return Ok(()),
-                Ok(_) => return Err(KeyLimitsError::Outdated(id)),
-                Err(_) => sleep(RETRY_PAUSE).await,
-            }
-        }
-        Err(KeyLimitsError::Unreachable(id))
-    }
-}
-
-fn not_proposed(error: ReadError) -> ProposeError {
-    match error {
-        ReadError::Stopped(reason) => ProposeError::Stopped { reason, proposed: false },
-        other => ProposeError::NoLeader { detail: other.to_string() },
     }
 }

@@ -2,6 +2,7 @@
 
 mod address;
 mod certificate;
+mod clock;
 mod disk;
 mod distance;
 mod member_list;
@@ -59,6 +60,8 @@ pub(crate) fn start(
     tasks.spawn(engine.clone().run_timer(config.clone()));
     tasks.spawn(distance::watch(members.clone(), config.clone(), observer.events.clone()));
     tasks.spawn(engine.clone().run_failover(members.channels.clone(), config.heartbeat_interval));
+    tasks.spawn(engine.clone().keep_time());
+    tasks.spawn(clock::watch(engine.clone(), storage.directory.files.clone()));
     watch_snapshots(engine, tasks);
     follow_upgrades(members, tasks);
     let (handing_over, timeout) = (engine.clone(), config.election_timeout_max);

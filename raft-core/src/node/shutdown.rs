@@ -139,6 +139,9 @@ impl Shutdown {
             let _ = server.await;
         }
         self.tasks.end().await;
+        if in_order && let Err(error) = self.engine.save_gap(&self.directory.files).await {
+            tracing::warn!(%error, "failed to persist the gap to log time");
+        }
         let directory = self.directory;
         let closed = spawn_blocking(move || directory.files.close()).await;
         if closed.is_err() {

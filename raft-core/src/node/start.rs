@@ -13,10 +13,11 @@ use crate::config::Config;
 use crate::consensus::apply::attached::Attached;
 use crate::consensus::apply::history::History;
 use crate::consensus::apply::machine::Machine;
+use crate::consensus::log_clock::LogClock;
 use crate::consensus::{Engine, EngineParts};
 use crate::error::StartError;
 use crate::identity::retired::Retirement;
-use crate::identity::schema_file;
+use crate::identity::{clock_gap, schema_file};
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
@@ -105,6 +106,7 @@ pub(crate) async fn start(
     let machine = Machine::start(machine).map_err(|error| {
         StartError::Engine(format!("no thread for the machine: {error}").into())
     })?;
+    let saved_gap_ms = clock_gap::read(&storage.directory.files);
     let parts = EngineParts {
         log: Arc::clone(&storage.log),
         machine: machine.clone(),
@@ -113,7 +115,7 @@ pub(crate) async fn start(
         snapshots: storage.snapshots.clone(),
         members: members.clone(),
         retirement,
-        clock: Arc::clone(&environment.clock),
+        clock: Arc::new(LogClock::new(Arc::clone(&environment.clock), saved_gap_ms)),
         observer: storage.observer.clone(),
     };
     let engine = match start_engine(&config, parts, &storage).await {

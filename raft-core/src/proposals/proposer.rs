@@ -69,7 +69,7 @@ impl Proposer {
     /// Submits commands to consensus in this order. Commands that arrive while consensus is busy
     /// share its next append.
     pub(crate) async fn submit_all(&self, commands: Vec<Command>) -> Vec<Pending> {
-        let (stamp, mut pending) = (self.engine.stamp(), Vec::with_capacity(commands.len()));
+        let (stamp, mut pending) = (self.engine.stamp().await, Vec::with_capacity(commands.len()));
         for command in commands {
             pending.push(self.submit(command, stamp, None).await);
         }
@@ -82,6 +82,10 @@ impl Proposer {
         stamp: Result<u64, NotLeading>,
         term: Option<u64>,
     ) -> Pending {
+        let stamp = match command.session.as_ref().is_some_and(|session| session.accepts_clock) {
+            true => stamp.and(self.engine.wall_of_majority().ok_or(NotLeading::NotNow)),
+            false => stamp,
+        };
         // Only a leader may refuse a command for good.
         let time_unix_ms = match stamp {
             Ok(time_unix_ms) => time_unix_ms,
@@ -129,7 +133,7 @@ impl Proposer {
         term: Option<u64>,
         deadline: Instant,
     ) -> ProposalResult {
-        let mut pending = self.submit(command, self.engine.stamp(), term).await;
+        let mut pending = self.submit(command, self.engine.stamp().await, term).await;
         timeout_at(deadline, self.answer(&mut pending)).await.unwrap_or_else(|_| late())
     }
 

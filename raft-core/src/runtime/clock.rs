@@ -9,13 +9,18 @@
 )]
 
 use std::fmt;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
-/// Returns the time of day, which may jump or run backwards. Only commands are stamped with it, and
-/// log time takes the maximum.
+/// Returns the time of day, which may jump or run backwards. Log time begins with it, and
+/// measures an outage of all nodes by it.
 pub trait WallClock: fmt::Debug + Send + Sync + 'static {
     /// Milliseconds since 1970; 0 before.
     fn now_unix_ms(&self) -> u64;
+
+    /// Time for which the machine has been suspended, which the monotonic clock does not count.
+    fn time_suspended(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// The machine's clock.
@@ -26,5 +31,9 @@ impl WallClock for SystemClock {
     fn now_unix_ms(&self) -> u64 {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+    }
+
+    fn time_suspended(&self) -> Duration {
+        raft_core_disk::time_suspended()
     }
 }

@@ -60,6 +60,7 @@ impl Service {
             oldest_readable_version: FORMAT,
             newest_readable_version: FORMAT,
             knows_key_limits: true,
+            can_accept_clock: true,
             fresh: self.engine.is_fresh(),
             leader_node_id: self.engine.leader().unwrap_or_default(),
             time_unix_ms: self.engine.now_unix_ms(),

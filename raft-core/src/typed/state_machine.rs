@@ -76,7 +76,7 @@ pub trait StateMachine:
     fn apply(&mut self, command: Self::Command, context: &Context) -> Self::Reply;
 
     /// Returns a log time, usually [`Timers::wake_up_time`](crate::leader::Timers::wake_up_time),
-    /// and a command that the leader proposes when the clocks of a majority have reached it. It is
+    /// and a command that the leader proposes when that time has come. It is
     /// asked after each batch of commands, and must be fast. By default, there is none.
     ///
     /// The command may come early or twice, so `apply` must compare the timers with
@@ -124,9 +124,8 @@ pub struct Context {
     /// after a restore reuse the indexes of commands after the backup
     /// ([`recipes`](crate::guide::recipes)).
     pub position: Position,
-    /// Log time, in milliseconds since 1970. The leader sets it to a time that the clocks of a
-    /// majority of the voters have reached. It never goes back, and advances by at most an hour
-    /// from one command to the next.
+    /// [Log time](crate::guide::guarantees#log-time) in milliseconds since 1970. It never goes
+    /// back, and measures elapsed time. It can differ from the date after clocks were wrong.
     pub time_unix_ms: u64,
     /// Version of the command's encoding, as proposed.
     pub version: u32,

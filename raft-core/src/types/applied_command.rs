@@ -11,10 +11,9 @@ use raft_core_types::position::Position;
 pub struct AppliedCommand {
     /// Position of the command in the log.
     pub position: Position,
-    /// Time at which the leader proposed the command, in milliseconds since 1970, according to what
-    /// a majority of the voters' clocks had reached. The state machine received it as log time,
-    /// with two exceptions: log time does not go back if this value is behind, and it advances by
-    /// at most an hour per command if this value is far ahead.
+    /// Log time that the leader gave the command, in milliseconds since 1970. The state machine
+    /// received another time if this one is behind that of the entry before, or if a leader before
+    /// 0.1.1 set it more than an hour ahead of that.
     pub time_unix_ms: u64,
     /// Version of the payload's format, as declared by the proposer.
     pub version: u32,

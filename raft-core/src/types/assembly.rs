@@ -41,7 +41,8 @@ pub struct Assembly {
     /// Time for which a voter must be silent before a standby, a member beyond `bootstrap_expect`,
     /// gets its vote; at least `replace_after`. The default, 5 minutes, counts as `replace_after`
     /// if that is longer. The silent member is a standby itself when it returns. `Duration::MAX`
-    /// leaves it its vote forever.
+    /// leaves it its vote forever. A leader counts only the silence that it has observed itself, so
+    /// keep this well below the time between restarts.
     pub dead_after: Duration,
 }
 

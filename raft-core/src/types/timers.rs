@@ -29,7 +29,7 @@ impl WakeUp {
     }
 
     /// Makes the leader also wait this long, in real time, after its election and its last wake-up.
-    /// A recurring timer then does not rush log time after clocks that are far ahead.
+    /// A new leader does not wait with a wake-up that is overdue by as much.
     #[must_use]
     pub fn at_most_every(self, spacing: Duration) -> WakeUp {
         WakeUp { spacing, ..self }
@@ -75,8 +75,8 @@ impl<K: Ord + Clone> Timers<K> {
     /// Returns the time for [`next_wake_up`](crate::StateMachine::next_wake_up): that of the
     /// earliest timer, but at most half an hour after the last [`pop_due`](Timers::pop_due).
     ///
-    /// This keeps log time current. With [`next`](Timers::next), an idle cluster writes nothing,
-    /// but after hours of that, a timer set for "in a minute" lies in the past and fires at once.
+    /// [`next`](Timers::next) is enough once all members run 0.1.1 or later. Older leaders need the
+    /// further wake-ups to keep log time current.
     #[must_use]
     pub fn wake_up_time(&self) -> u64 {
         self.next().unwrap_or(u64::MAX).min(self.checked_unix_ms.saturating_add(IDLE_MAX_MS))

@@ -78,7 +78,7 @@ async fn one_wrong_clock_even_the_leaders_moves_log_time_by_no_more_than_seconds
         }
         session.propose(Bytes::from_static(b"mine"), limit).await.unwrap();
     }
-    // The other members' clocks advance by two days, and log time follows them.
+    // The other members' clocks advance by two days, and log time follows once that is accepted.
     let named = cluster.node(wrong).open_session_as("before", limit).await.unwrap();
     let session = cluster.node(wrong).open_session(limit).await.unwrap();
     let opened_as = session.id();
@@ -87,7 +87,10 @@ async fn one_wrong_clock_even_the_leaders_moves_log_time_by_no_more_than_seconds
         cluster.clock(member).shift_ms(48 * HOUR_MS);
     }
     let mut commands = 0;
+    tick(&cluster, wrong).await;
+    assert!(newest(&ledgers) < now_unix_ms() + SLACK_MS);
     loop {
+        let _ = cluster.node(wrong).accept_clock(limit).await;
         tick(&cluster, wrong).await;
         commands += 1;
         assert!(commands < 1000, "log time does not follow the majority");

@@ -79,7 +79,7 @@ pub(super) async fn order(cluster: &TypedCluster<Alarms>, order: Order) -> u64 {
 }
 
 /// Waits for `count` alarms, at the same positions on all members. Returns their keys and times.
-async fn rung(cluster: &TypedCluster<Alarms>, count: usize) -> Vec<(u8, u64)> {
+pub(super) async fn rung(cluster: &TypedCluster<Alarms>, count: usize) -> Vec<(u8, u64)> {
     let (member, began) = (cluster.member(cluster.leader().await), Instant::now());
     while member.read(LONG, |alarms| alarms.rung.len()).await.unwrap().value < count {
         assert!(began.elapsed() < LONG, "no alarm");
@@ -218,12 +218,40 @@ async fn a_wake_up_without_effect_is_repeated_ever_more_slowly() {
 #[tokio::test(start_paused = true)]
 async fn a_timer_that_is_set_after_an_idle_night_takes_its_time() {
     let (cluster, _) = running().await;
-    (1..=3).for_each(|id| cluster.clock(id).shift_ms(8 * 3600 * 1000));
+    tokio::time::advance(SECOND * 8 * 3600).await;
     sleep(SECOND * 2).await;
     let began = Instant::now();
     order(&cluster, Order::Set(1, 2000)).await;
     rung(&cluster, 1).await;
     assert!(began.elapsed() > SECOND * 19 / 10);
+}
+
+#[tokio::test(start_paused = true)]
+async fn leadership_reaches_a_member_at_the_promised_distance_in_one_election() {
+    transfer_far_away(3).await;
+    transfer_far_away(5).await;
+}
+
+async fn transfer_far_away(size: u64) {
+    simulate_on_this_thread();
+    let plan = Cluster::of(size).log(LogKind::Simulated).configure(|_, config| {
+        config.election_timeout_min = Config::default().election_timeout_min;
+        config.election_timeout_max = Config::default().election_timeout_max;
+    });
+    let cluster = plan.start_typed::<Alarms>().await;
+    cluster.network().set_distance("node-3", SECOND * 72 / 1000..=SECOND * 73 / 1000);
+    for _ in 0..12 {
+        if let leader @ 2.. = cluster.leader().await {
+            cluster.node(leader).transfer_leadership(Some(1)).await.unwrap();
+        }
+        // A member draws its election timeout when it starts.
+        cluster.crash(2).await;
+        cluster.start(2).await;
+        sleep(SECOND).await;
+        let term = cluster.agree().await.term;
+        cluster.node(1).transfer_leadership(Some(3)).await.unwrap();
+        assert_eq!((cluster.agree().await.term, cluster.leader().await), (term + 1, 3));
+    }
 }
 
 #[tokio::test(start_paused = true)]

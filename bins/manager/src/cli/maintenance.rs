@@ -1,9 +1,10 @@
-//! `log-level` and `compact`: changes of the one manager that is asked.
+//! `log-level`, `compact` and `accept-clock`.
 
 use std::process::ExitCode;
 
 use serde_json::json;
-use telegraph_proto::admin::{CompactReply, CompactRequest, LogFilter};
+use telegraph_proto::admin::{AcceptClockRequest, CompactReply, CompactRequest, LogFilter};
+use telegraph_service::admin::connect_clock;
 use telegraph_service::operator::query::refusal;
 
 use crate::print;
@@ -28,5 +29,20 @@ pub(crate) async fn compact(socket: &SocketArgs) -> anyhow::Result<ExitCode> {
     let sizes = json!({ "before_bytes": before_bytes, "after_bytes": after_bytes });
     let text = format!("the view took {before:.1} MB, and takes {after:.1} MB");
     print::result(socket.json, &sizes, &text);
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Moves log time forward to the clocks.
+pub(crate) async fn accept_clock(yes: bool, socket: &SocketArgs) -> anyhow::Result<ExitCode> {
+    anyhow::ensure!(
+        yes,
+        "this ends the sessions and invitations, and erases the deleted accounts, whose time runs \
+         out within the gap. It also rules out a rollback to a release before 0.1.1. If the \
+         managers' clocks are right, repeat the command with --yes"
+    );
+    let mut manager = connect_clock(&socket.data_dir()?).await?;
+    manager.accept_clock(AcceptClockRequest {}).await.map_err(refusal)?;
+    let text = "log time has moved to the clocks of a majority of the managers";
+    print::result(socket.json, &json!({ "accepted": true }), text);
     Ok(ExitCode::SUCCESS)
 }

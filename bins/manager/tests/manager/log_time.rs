@@ -11,6 +11,7 @@ use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
 use sha2::{Digest, Sha256};
 use telegraph_manager::ManagerConfig;
 use telegraph_proto::account::{AccountId, DeviceId};
+use telegraph_service::testing::{run, shown, text, wait_until};
 
 use crate::harness::{STEP_TIMEOUT, TestEnvironment, TestManager};
 use crate::user::TestUser;
@@ -30,13 +31,12 @@ async fn start(environment: &TestEnvironment) -> TestManager {
     server
 }
 
-/// Sets log time back, as after a pause of the given length.
-fn set_back(environment: &TestEnvironment, pause: Duration) {
+/// Sets log time back, as after a pause of the given length that followed `command`.
+fn set_back(environment: &TestEnvironment, pause: Duration, command: Bytes) {
     let view = environment.data_dir(1).join("view");
     let (mut store, reader) = IdentityStore::open(&view, [0; 16]).unwrap();
     let time_unix_ms = now_unix_ms() - pause.as_millis() as u64;
-    // Contains no command, so it changes nothing but the clock.
-    let entry = Entry::new(reader.position(), time_unix_ms, 1, Bytes::new());
+    let entry = Entry::new(reader.position(), time_unix_ms, 1, command);
     let record = (b"time".to_vec(), Some(time_unix_ms.to_be_bytes().to_vec()));
     store.apply(&[entry], &|_| vec![record.clone()]).unwrap();
     assert_eq!(reader.log_time_unix_ms(), time_unix_ms);
@@ -49,7 +49,7 @@ async fn start_after_pause(of: Duration) -> (TestEnvironment, TestManager, TestU
     alice.register(&server).await;
     server.manager.shutdown().await.unwrap();
     drop(server);
-    set_back(&environment, of);
+    set_back(&environment, of, Bytes::new());
     let server = start(&environment).await;
     (environment, server, alice)
 }
@@ -73,9 +73,9 @@ async fn a_session_that_begins_after_a_long_silence_lives_for_its_lifetime() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_that_expired_in_a_long_silence_is_over_and_not_extended() {
-    let (_environment, server, alice) = start_after_pause(100 * HOUR).await;
-    // Created at the old log time, which each command advances by only an hour. The session expired
-    // days ago, but one command is not enough to find out.
+    let (environment, server, alice) = start_after_pause(Duration::ZERO).await;
+    server.manager.shutdown().await.unwrap();
+    drop(server);
     let bytes = [7; 32];
     let token = format!("tg_{}", URL_SAFE_NO_PAD.encode(bytes));
     let login = Command::CreateSession {
@@ -89,7 +89,8 @@ async fn a_session_that_expired_in_a_long_silence_is_over_and_not_extended() {
         address: None,
         password_hash: None,
     };
-    server.manager.node().propose(login.encode(), STEP_TIMEOUT).await.unwrap();
+    set_back(&environment, 100 * HOUR, login.encode());
+    let server = start(&environment).await;
     let beat =
         server.send_request("POST", "/heartbeat", Some(&token), Some(alice.heartbeat_body())).await;
     assert_eq!(beat.status, 401, "{beat:?}");
@@ -102,16 +103,35 @@ async fn an_idle_directory_ticks_but_does_not_rush_after_its_clock() {
     let (environment, server, _) = start_after_pause(HOUR).await;
     server.manager.shutdown().await.unwrap();
     drop(server);
-    set_back(&environment, 100_000 * HOUR);
+    set_back(&environment, 100_000 * HOUR, Bytes::new());
     let view = environment.data_dir(1).join("view");
     let (store, reader) = IdentityStore::open(&view, [0; 16]).unwrap();
     let (before, began) = (reader.log_time_unix_ms(), std::time::Instant::now());
     let mut config = environment.config(1).node;
     config.readable_version = Command::NEWEST_VERSION;
     let node = raft_core::Node::start(config, store.ticking(interval)).await.unwrap();
-    let hours = || ((reader.log_time_unix_ms() - before) / HOUR.as_millis() as u64) as u32;
-    let mut status = node.watch_status();
-    tokio::time::timeout(STEP_TIMEOUT, status.wait_for(|_| hours() >= 10)).await.unwrap().unwrap();
-    assert!(interval * hours() <= began.elapsed());
+    let passed = || Duration::from_millis(reader.log_time_unix_ms() - before);
+    wait_until("two ticks", STEP_TIMEOUT, || passed() >= 10 * interval);
+    assert!(passed() <= began.elapsed() + interval);
     node.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gap_of_27_years_costs_a_login_nothing_and_is_shown_until_the_clock_is_accepted() {
+    let (environment, server, alice) = start_after_pause(27 * 8766 * HOUR).await;
+    let (token, data) = (alice.login(&server).await, environment.data_dir(1));
+    let operator = |command: &[&str]| {
+        shown(&run("telegraph-manager", &[command, &["--data-dir", text(&data)]].concat()))
+    };
+    assert!(operator(&["accept-clock"]).contains("with --yes"));
+    assert!(operator(&["status"]).contains("behind this manager's clock"));
+    assert!(server.manager.node().metrics().contains("raft_log_time_gap_seconds 85205"));
+    assert_eq!(server.send_request("GET", "/account", Some(&token), None).await.status, 200);
+
+    assert!(operator(&["accept-clock", "--yes"]).contains("log time has moved"));
+    assert!(!operator(&["status"]).contains("log time"));
+    assert_eq!(server.send_request("GET", "/account", Some(&token), None).await.status, 401);
+    alice.login(&server).await;
+    assert!(server.manager.reader().position().index < 50);
+    server.manager.shutdown().await.unwrap();
 }

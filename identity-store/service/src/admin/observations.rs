@@ -1,6 +1,7 @@
 //! Measurements of a manager's disk and network, judged against its timing, and of its key log.
 
 use raft_core::Node;
+use raft_core::leader::LogTime;
 use raft_core::membership::Role;
 use raft_core::metric::StorageHealth;
 use telegraph_proto::admin::Check;
@@ -8,6 +9,7 @@ use telegraph_proto::key_log::MAX_ENTRIES;
 
 use crate::api::Api;
 use crate::api::roster::RosterHealth;
+use crate::clock::rfc3339;
 use crate::telemetry::troubleshooting::advice_on_distance;
 
 const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is (docs/roster.md)";
@@ -17,7 +19,8 @@ const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.
                         a leader may have been broken into. See docs/roster.md";
 
 pub(super) fn of(api: &Api, health: StorageHealth, roster: &RosterHealth) -> Vec<Check> {
-    distance(&api.node).into_iter().chain(alarms(health)).chain(trust(api, roster)).collect()
+    let timing = distance(&api.node).into_iter().chain(log_time(&api.node));
+    timing.chain(alarms(health)).chain(trust(api, roster)).collect()
 }
 
 fn trust(api: &Api, roster: &RosterHealth) -> Option<Check> {
@@ -45,6 +48,20 @@ fn distance(node: &Node) -> Option<Check> {
     let mut detail = format!("round trips take up to {longest:.1?}, the timing allows {limit:?}");
     detail.extend(advised.map(|it| format!(": {}", advice_on_distance(it))));
     Some(Check { name: "distance".into(), is_met: advised.is_none(), detail })
+}
+
+fn log_time(node: &Node) -> Option<Check> {
+    let time = node.log_time().filter(LogTime::has_lasting_gap)?;
+    let (side, remedy) = match time.gap_ms > 0 {
+        true => ("behind", "run `telegraph-manager accept-clock`"),
+        false => ("ahead of", "only the dates of sessions and accounts are affected"),
+    };
+    let (now, seconds) = (rfc3339(time.now_unix_ms), time.gap_ms.unsigned_abs() / 1000);
+    let detail = format!(
+        "log time is {now}, {seconds} s {side} this manager's clock. If the clock is right, \
+         {remedy} (docs/runbook.md)"
+    );
+    Some(Check { name: "log-time".into(), is_met: false, detail })
 }
 
 fn alarms(health: StorageHealth) -> impl Iterator<Item = Check> {

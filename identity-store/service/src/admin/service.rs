@@ -1,5 +1,6 @@
 //! The gRPC service for administration.
 
+mod clock;
 mod trust;
 
 use std::path::PathBuf;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use hyper_util::rt::TokioIo;
 use raft_core_net::{accept_with, connect_local, listen_local};
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
+use telegraph_proto::admin::clock_service_client::ClockServiceClient;
 use telegraph_proto::admin::trust_service_client::TrustServiceClient;
 use tokio::net::UnixListener;
 use tokio_stream::wrappers::ReceiverStream;
@@ -66,6 +67,11 @@ pub async fn connect_trust(data_dir: &Path) -> Result<TrustServiceClient<Channel
     channel(data_dir).await.map(TrustServiceClient::new)
 }
 
+/// Works like [`connect`], for log time.
+pub async fn connect_clock(data_dir: &Path) -> Result<ClockServiceClient<Channel>, AdminError> {
+    channel(data_dir).await.map(ClockServiceClient::new)
+}
+
 async fn channel(data_dir: &Path) -> Result<Channel, AdminError> {
     let path = data_dir.join(SOCKET);
     let failed = |source| AdminError {
@@ -101,7 +107,10 @@ pub(crate) async fn serve(listener: UnixListener, admin: AdminHandle, stop: Canc
             }
         }
     };
-    let server = Server::builder().add_service(admin.for_owner()).add_service(admin.for_trust());
+    let server = Server::builder()
+        .add_service(admin.for_owner())
+        .add_service(admin.for_trust())
+        .add_service(admin.for_clock());
     let serving =
         server.serve_with_incoming_shutdown(ReceiverStream::new(accepted), stop.cancelled());
     tokio::select! {

@@ -52,8 +52,6 @@ impl Api {
 
     /// Creates an invitation with a code that cannot be guessed.
     pub(crate) async fn invite(&self, code: &str, lifetime_ms: u64) -> Result<(), ApiError> {
-        // The lifetime begins at the current log time.
-        self.refresh_log_time().await?;
         let code_hash = invitation_hash(code);
         self.administer(AdminAction::Invite { code_hash, lifetime_ms }).await
     }

@@ -1,6 +1,6 @@
 //! Authentication of callers by the tokens of their sessions.
 
-use identity_store::{Account, Session, SessionEnd, SessionOwner};
+use identity_store::{Account, Command, Session, SessionEnd, SessionOwner};
 
 use crate::api::Api;
 use crate::api::error::ApiError;
@@ -25,9 +25,10 @@ impl Api {
         token: Option<PresentedToken>,
     ) -> Result<AuthenticatedUser, ApiError> {
         let token = token.ok_or(ApiError::Unauthenticated)?;
-        let token_hash = token.hash;
+        let (token_hash, log_time) = (token.hash, self.node.log_time());
+        let now = log_time.map_or_else(clock::unix_ms, |time| time.now_unix_ms);
         if let Some(owner) = self.reader.session_owner(&token_hash)?
-            && self.current_log_time_unix_ms() < owner.expires_unix_ms
+            && now.max(self.reader.log_time_unix_ms()) < owner.expires_unix_ms
         {
             return Ok(AuthenticatedUser { token_hash, owner });
         }
@@ -35,8 +36,10 @@ impl Api {
         let (key, log_time) = (self.reader.token_key()?, self.reader.log_time_unix_ms());
         let session = match self.reader.session(&token_hash)? {
             Some(session) => {
-                // Boxed because it is large and rare, and every request contains this future.
-                Box::pin(self.update_log_time_for(&session)).await;
+                if session.is_live(log_time) {
+                    // Boxed because it is large and rare, and every request contains this future.
+                    Box::pin(self.confirm_expiry()).await;
+                }
                 session
             }
             None if key.is_some_and(|key| !token.is_made_since(&key, log_time)) => {
@@ -79,29 +82,28 @@ impl Api {
         if let Some(end) = session.ended {
             return Err(ApiError::SessionEnded(describe_end(end, &account)));
         }
-        if !session.is_live(self.reader.log_time_unix_ms()) {
+        if !session.is_live(self.current_log_time_unix_ms()) {
             let when = clock::rfc3339(session.expires_unix_ms);
             return Err(ApiError::SessionEnded(format!("it expired at {when}")));
         }
         Ok(account)
     }
 
-    /// Returns `true` if a session is live by log time, but would have expired if log time were up
-    /// to date. Log time stands still while nothing is written.
-    fn may_have_expired(&self, session: &Session) -> bool {
-        session.is_live(self.reader.log_time_unix_ms())
-            && !session.is_live(self.current_log_time_unix_ms())
-    }
-
-    /// Advances log time until it shows whether a session has expired. If that fails, the old log
-    /// time decides.
-    async fn update_log_time_for(&self, session: &Session) {
-        let updated = self.advance_log_time(|| self.may_have_expired(session));
-        if !matches!(tokio::time::timeout(self.deadline, updated).await, Ok(Ok(()))) {
+    /// Waits for a command without effect, so that the leader's time ends a session for good, and
+    /// not this manager's clock. If that fails, the last time known from a leader decides.
+    async fn confirm_expiry(&self) {
+        // Always rejected, because no leader has term 0.
+        let tick = Command::ChangePresence { term: 0, transitions: Vec::new() }.encode();
+        if self.node.propose(tick, self.deadline).await.is_err() || self.barrier().await.is_err() {
             tracing::debug!(
                 target: LOG, "a session that may have expired is judged by an old time"
             );
         }
+    }
+
+    /// Returns the present log time, or that of the last command until a leader has been heard.
+    pub(super) fn current_log_time_unix_ms(&self) -> u64 {
+        self.node.log_time().map_or_else(|| self.reader.log_time_unix_ms(), |it| it.now_unix_ms)
     }
 }
 

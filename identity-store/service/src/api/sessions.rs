@@ -107,7 +107,7 @@ impl Api {
     ) -> Result<(NewToken, u64), ApiError> {
         let mut new = new_token(&account, device.id, device.key.as_deref())?;
         if let Some(earlier) = self.reader.session(&token::hash(&new.secret))? {
-            if earlier.is_live(self.reader.log_time_unix_ms()) {
+            if earlier.is_live(self.current_log_time_unix_ms()) {
                 return Ok((new, earlier.expires_unix_ms));
             }
             new = new_token(&account, device.id, None)?;
@@ -116,8 +116,6 @@ impl Api {
             self.verify_address(&account, device.id, address)?;
         }
         self.ensure_token_key().await?;
-        // The lifetime of the session begins at the current log time.
-        self.refresh_log_time().await?;
         let command = Command::CreateSession {
             account_id: account.account_id,
             credential_version: account.credential_version,
@@ -159,10 +157,7 @@ impl Api {
             token_hash: user.token_hash,
             lifetime_ms: self.lifetime_ms(),
         };
-        let extended = async {
-            self.refresh_log_time().await?;
-            self.propose_expecting_done(&command).await
-        };
+        let extended = self.propose_expecting_done(&command);
         match tokio::time::timeout(EXTEND_TIMEOUT, Box::pin(extended)).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!(target: LOG, %error, "a session is not extended yet"),
@@ -193,7 +188,7 @@ impl Api {
 
     /// Returns the live sessions of an account, oldest first.
     pub(crate) fn live_sessions(&self, account: &AccountId) -> Result<Vec<Session>, ApiError> {
-        let log_time = self.reader.log_time_unix_ms();
+        let log_time = self.current_log_time_unix_ms();
         let mut sessions = self.reader.sessions_of(account)?;
         sessions.retain(|session| session.is_live(log_time));
         sessions.sort_by_key(|session| (session.created_unix_ms, session.session_id));

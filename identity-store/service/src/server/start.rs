@@ -20,7 +20,7 @@ use crate::storage::data_dir;
 
 const LOG: &str = "telegraph_manager::server::start";
 
-/// Longest time for which log time stands still, and sessions with it.
+/// Longest time without a command, which also removes expired sessions and deleted accounts.
 const TICK_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
 /// Parts that are created where blocking is allowed.

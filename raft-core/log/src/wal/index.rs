@@ -126,6 +126,18 @@ impl LogIndex {
         }
     }
 
+    /// Returns the bytes in the segments from entry `index` on. The newest file may be allocated
+    /// ahead, so it counts up to the start of its last entry.
+    pub(crate) fn bytes_from(&self, index: u64) -> u64 {
+        let newest_first = self.segments.iter().rev().enumerate();
+        let sizes = newest_first.filter_map(|(age, SegmentRun { bytes, run, .. })| {
+            let offsets = run.offsets_from(index.max(run.first));
+            let end = if age == 0 { u64::from(*offsets.last()?) } else { *bytes };
+            end.checked_sub(u64::from(*offsets.first()?))
+        });
+        sizes.sum()
+    }
+
     /// Position of the last entry, or else the purge point.
     pub(crate) fn last(&self) -> Option<LogPosition> {
         self.last.and_then(|index| self.position(index)).or(self.purged)

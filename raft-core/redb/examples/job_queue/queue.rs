@@ -4,8 +4,7 @@ use raft_core::{Context, Position};
 use raft_core_redb::{MachineError, RedbMachine, RedbQueries, Table};
 use serde::{Deserialize, Serialize};
 
-/// Longest time between two wake-ups. A command advances log time by an hour at most, so after an
-/// idle night, a new lease would have expired already.
+/// Longest time between two wake-ups. Leaders before 0.1.1 need them to keep log time current.
 const IDLE_MS: u64 = 30 * 60 * 1000;
 
 /// Maximum size of a name, so that every command about a job fits into the log.

@@ -174,6 +174,7 @@ async fn an_idle_queue_keeps_its_log_time_current() {
     let mut commands = cluster.node(1).subscribe(Some(Position::default()));
     let evening = commands.next().await.unwrap().unwrap().time_unix_ms;
     cluster.clock(1).shift_ms(10 * HOUR_MS as i64);
+    cluster.node(1).accept_clock(TIMEOUT).await.unwrap();
     until("the morning", async || {
         commands.next().await.unwrap().unwrap().time_unix_ms > evening + 9 * HOUR_MS
     })

@@ -144,7 +144,11 @@ impl DecidedBatch {
         engine_state.records.version = engine_state.records.version.max(command.version);
         let time_unix_ms = engine_state.records.advance_time(command.time_unix_ms);
         if let Some(session) = &command.session {
-            // The leader never proposes such a stamp. All replicas reject it in the same way.
+            if session.accepts_clock {
+                engine_state.records.time_unix_ms = time_unix_ms.max(command.time_unix_ms);
+                return EntryReply::Now(ProposalOutcome::default());
+            }
+            // With such a stamp, a leader only advances log time. Every release rejects it.
             let Some(stamp) = stamp(session) else {
                 return EntryReply::Now(ProposalOutcome::Refused(SessionRejection::Expired));
             };

@@ -32,11 +32,8 @@ const HISTORY: &[u8] = b"history";
 
 /// Maximum increase of log time from one command to the next, in milliseconds (one hour).
 ///
-/// This is a second safeguard. A leader does not use a timestamp that the clocks of a majority have
-/// not reached (`consensus/replication/clocks.rs`). If most clocks are years ahead, the limit
-/// prevents all sessions from expiring at once. After a longer period without commands, log time
-/// catches up by at most an hour per command, so sessions expire late.
-const LEAP_MAX_MS: u64 = 60 * 60 * 1000;
+/// It is part of the format. A leader stays within it (`consensus/log_time.rs`).
+pub(crate) const LEAP_MAX_MS: u64 = 60 * 60 * 1000;
 
 /// Decoded records of the engine, except for sessions and skipped commands.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -1,14 +1,17 @@
 //! Measures the applied commands in bytes, for the limits that a number of entries cannot express:
 //! ten thousand entries have a megabyte, or ten gigabytes.
 
+use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use raft_core_log::LogStore;
+use raft_core_types::position::Position;
 use tokio::sync::Notify;
 
 use crate::config::Config;
 use crate::storage::snapshot::offer::SnapshotOffers;
 
-/// Divides the commands that were applied since the start into stretches of at least
+/// Divides the applied commands into stretches of at least
 /// `stretch_bytes`. At the end of each, a snapshot is due, unless a [`Pace`] postpones it.
 #[derive(Debug)]
 pub(crate) struct Volume {
@@ -73,6 +76,24 @@ impl Volume {
         config
     }
 
+    /// Counts the entries behind the newest snapshot that were `applied` before this start. A state
+    /// machine on disk does not apply them again.
+    pub(crate) fn resume(
+        &self,
+        log: &dyn LogStore,
+        offers: &SnapshotOffers,
+        applied: Position,
+    ) -> io::Result<()> {
+        let snapshot = offers.newest().map(|last| last.upto().index);
+        let bytes = log.bytes_between(snapshot.unwrap_or(0) + 1, applied.index + 1)?;
+        let mut stretches = self.stretches();
+        (stretches.bytes, stretches.ends) = (bytes, [None, snapshot]);
+        if let Some(pace) = &mut stretches.pace {
+            pace.bytes = bytes;
+        }
+        Ok(())
+    }
+
     /// Counts commands of that size, which were applied up to `index`.
     pub(crate) fn add(&self, bytes: u64, index: u64) {
         let mut stretches = self.stretches();
@@ -124,6 +145,22 @@ mod tests {
         assert_eq!(count(&default, false, 1 << 30), (32, 50_000));
         let chosen = Config { snapshot_after_entries: 70, ..default };
         assert_eq!(count(&chosen, true, 1 << 30), (32, 70));
+    }
+
+    #[test]
+    fn the_log_of_earlier_runs_counts_towards_half_of_the_last_snapshot() {
+        let log = raft_core_log::MemoryLog::default();
+        let record = |index| raft_core_log::Record { index, term: 1, payload: vec![0; 100].into() };
+        log.append((0..10).map(record).collect(), Box::new(drop));
+        for (index, is_due) in [(4, false), (5, true)] {
+            let meta = SnapshotMeta { length: 1000, ..SnapshotMeta::default() };
+            let offers = SnapshotOffers::new(Some(SnapshotFile::unread("last".into(), meta)));
+            let volume = Volume::new(u64::MAX);
+            volume.pace(&Config::default(), true, &offers);
+            volume.resume(&log, &offers, Position { term: 1, index }).unwrap();
+            volume.add(1, 50_000);
+            assert_eq!(volume.snapshot_due.notified().now_or_never().is_some(), is_due);
+        }
     }
 
     #[test]

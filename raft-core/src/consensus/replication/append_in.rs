@@ -27,6 +27,7 @@ use crate::consensus::apply::Raft;
 use crate::consensus::apply::progress::Progress;
 use crate::consensus::leader_contact::LeaderContact;
 use crate::consensus::log::{Log, id_of};
+use crate::consensus::log_clock::LogClock;
 use crate::consensus::log_filter::LogScope;
 use crate::consensus::types::{LogEntry, LogId, Payload, TypeConfig, Vote, position};
 use crate::consensus::wire::{
@@ -35,7 +36,6 @@ use crate::consensus::wire::{
 };
 use crate::identity::high_water::LostEntries;
 use crate::runtime::blocking::spawn_blocking;
-use crate::runtime::clock::WallClock;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
 
@@ -61,8 +61,8 @@ pub(crate) struct InboundCalls {
     pub(crate) progress: Arc<Progress>,
     /// State of this node's disk and of its calls to the leader, which is sent with replies.
     pub(crate) observer: Observer,
-    /// Wall clock of this node.
-    pub(crate) clock: Arc<dyn WallClock>,
+    /// Clocks of this node.
+    pub(crate) clock: Arc<LogClock>,
 }
 
 impl InboundCalls {
@@ -78,7 +78,9 @@ impl InboundCalls {
             return Err(Status::invalid_argument("a candidate asks for votes for itself"));
         }
         let last_log = read_log_id_option(request.last_log)?;
-        if !self.lost.permits(last_log.map(position)) || (pre && self.heard.has_restored_lease()) {
+        let is_bound = self.heard.has_restored_lease()
+            || self.heard.awaited_candidate().is_some_and(|candidate| candidate != from);
+        if !self.lost.permits(last_log.map(position)) || (pre && is_bound) {
             let ours = self.log.clone().read_vote().await.map_err(raft_storage)?;
             return Ok(proto::VoteReply {
                 vote: Some(ours.as_ref().map(wire_vote).unwrap_or_default()),
@@ -100,6 +102,9 @@ impl InboundCalls {
             false => self.log_scope.wrap(self.raft.vote(asked)).await,
         };
         let reply = reply.map_err(raft_stopped)?;
+        if reply.vote_granted && !pre {
+            self.heard.record_vote(from, vote.leader_id.term);
+        }
         Ok(proto::VoteReply {
             vote: Some(wire_vote(&reply.vote)),
             granted: reply.vote_granted,
@@ -122,6 +127,7 @@ impl InboundCalls {
         let transfer = self.raft.handle_transfer_leader(asked);
         let reply = self.log_scope.wrap(transfer).await.map_err(stopped)?;
         if reply.is_ok() {
+            self.heard.record_transfer(request.to_node_id, vote.leader_id.term);
             self.heard.end_lease();
         }
         Ok(proto::TransferLeaderReply { accepted: reply.is_ok() })
@@ -167,7 +173,7 @@ impl InboundCalls {
         request: proto::AppendRequest,
     ) -> Result<AppendEntriesRequest<TypeConfig>, Status> {
         let acknowledged = request.acknowledged.map(read_position);
-        let digest = request.digest;
+        let (digest, log_clock) = (request.digest, request.log_clock_unix_ms);
         let request = read_append(from, request)?;
         if let Some(had) = acknowledged {
             self.remember(had).await?;
@@ -176,6 +182,7 @@ impl InboundCalls {
         let agrees = self.log.check_agrees(term, request.prev_log_id, &request.entries).await;
         agrees.map_err(|error| Status::data_loss(error.to_string()))?;
         self.heard.record(from, term);
+        self.clock.set(term, log_clock);
         if let Some(digest) = digest {
             self.progress.history.receive(digest);
             self.progress.history.compare(&self.observer);
@@ -197,10 +204,13 @@ impl InboundCalls {
     }
 
     fn answer(&self, answer: AppendResult<TypeConfig>) -> proto::AppendReply {
+        let clocks = self.clock.read(self.progress.log_time());
         proto::AppendReply {
             result: Some(wire_answer(answer)),
             low_disk: self.observer.low_disk.is_low(),
-            time_unix_ms: self.clock.now_unix_ms(),
+            time_unix_ms: clocks.wall_ms,
+            log_clock_unix_ms: clocks.log_ms,
+            log_clock_term: clocks.term,
             applied_index: self.progress.applied.borrow().map_or(0, |applied| applied.index),
             leader_unreachable: self.observer.misses_leader.load(Ordering::Relaxed),
             leader_priority: self.observer.metrics.leader_priority.get() as u32,

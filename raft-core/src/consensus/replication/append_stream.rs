@@ -86,6 +86,7 @@ impl AppendStream {
                 caller: peer.caller(),
                 acknowledged: peer.metrics.acknowledged(term).map(wire_position),
                 digest: next_digest(&mut digest_due, peer),
+                log_clock_unix_ms: log_clock(peer, term),
                 ..wire_request(first)
             };
             push(&requests, first)?;
@@ -112,7 +113,11 @@ impl AppendStream {
     ) -> Result<(), NetworkError<TypeConfig>> {
         let digest = next_digest(&mut self.digest_due, peer);
         self.unanswered.push_back(Span::of(request));
-        push(&self.requests, proto::AppendRequest { digest, ..wire_request(request) })
+        let log_clock_unix_ms = log_clock(peer, self.term);
+        push(
+            &self.requests,
+            proto::AppendRequest { digest, log_clock_unix_ms, ..wire_request(request) },
+        )
     }
 
     /// Receives the next reply and records what the member says about itself. Fails if it does not
@@ -131,7 +136,7 @@ impl AppendStream {
         let result = read_reply(reply).map_err(malformed)?;
         asked.check(&result).map_err(malformed)?;
         peer.answered();
-        peer.outbound.clocks.record(peer.id, reply.time_unix_ms);
+        peer.outbound.clocks.record(peer.id, self.term, &reply);
         peer.metrics.low_disk.store(reply.low_disk, Ordering::Relaxed);
         peer.metrics.applied.set(reply.applied_index);
         peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);
@@ -177,6 +182,7 @@ pub(crate) fn wire_request(request: &Request) -> proto::AppendRequest {
         caller: None,
         acknowledged: None,
         digest: None,
+        log_clock_unix_ms: 0,
         vote: Some(wire_vote(&request.vote)),
         previous: request.prev_log_id.map(wire_log_id),
         leader_commit: request.leader_commit.map(wire_log_id),
@@ -201,6 +207,11 @@ pub(crate) fn read_reply(reply: proto::AppendReply) -> Result<AppendResult<TypeC
 
 fn missing(what: &str) -> Malformed {
     Malformed(format!("{what} is missing"))
+}
+
+/// Returns this leader's log clock, or 0 until it has set that in `term`.
+fn log_clock(peer: &PeerClient, term: u64) -> u64 {
+    peer.outbound.clock.in_term(term, peer.outbound.progress.log_time()).unwrap_or_default()
 }
 
 #[cfg(test)]

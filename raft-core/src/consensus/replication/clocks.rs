@@ -1,170 +1,193 @@
-//! Tracks the voters' clocks, which a leader learns from their replies. A leader never gives a
-//! command a timestamp that a majority of the voters' clocks has not reached.
-//!
-//! A single wrong clock, even the leader's own, thus cannot move log time beyond the range of the
-//! correct clocks. Of five voters, two may be years ahead or years behind.
+//! The voters' clocks, which a leader learns from their replies, and the time that they agree on.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use raft_core_types::member::NodeId;
+use telegraph_proto::raft::AppendReply;
 use tokio::time::Instant;
+
+use crate::consensus::log_clock::Reading;
 
 /// Age at which a reading expires, because the clock may have been adjusted since. Members reply
 /// several times a second.
 const READING_MAX_AGE: Duration = Duration::from_secs(60);
 
-/// Clocks of the other members.
+/// Difference up to which two times count as the same, in milliseconds.
+const SKEW_MS: u64 = 5000;
+
+/// Longest outage that is believed, in milliseconds: 180 days. A wrong year is beyond that.
+const OUTAGE_MAX_MS: u64 = 180 * 24 * 60 * 60 * 1000;
+
+/// The last reading of each other member, with the term and the moment in which it arrived.
 #[derive(Debug, Default)]
-pub(crate) struct MemberClocks(Mutex<BTreeMap<NodeId, ClockReading>>);
+pub(crate) struct MemberClocks(Mutex<BTreeMap<NodeId, (u64, Instant, Reading)>>);
 
-/// Reading of a member's clock, with the time at which it arrived. Both clocks are assumed to have
-/// advanced equally since then. This node's wall clock is not used, because it may be adjusted in
-/// the meantime.
-#[derive(Clone, Copy, Debug)]
-struct ClockReading {
-    /// Time of the member's clock, or `None` if its program is too old to report it.
-    unix_ms: Option<u64>,
-    heard: Instant,
-}
-
-/// Timestamp that a leader may give to a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LeaderTime {
-    /// Latest time that the clocks of a majority have reached.
-    Reached(u64),
-    /// A majority has replied recently, but too many of these members did not report their time,
-    /// because they run an older program.
-    Unsaid,
-    /// No majority has replied recently.
-    Unheard,
-}
+/// The clocks of each set of voters, as far as they are known. A joint membership has two sets.
+#[derive(Debug)]
+pub(crate) struct VoterClocks(Vec<Vec<Option<Reading>>>);
 
 impl MemberClocks {
-    /// Records the time in a member's reply; 0 means that it reported none.
-    pub(crate) fn record(&self, id: NodeId, unix_ms: u64) {
-        let reading =
-            ClockReading { unix_ms: (unix_ms > 0).then_some(unix_ms), heard: Instant::now() };
+    /// Records a member's reply to this leader of `term`.
+    pub(crate) fn record(&self, id: NodeId, term: u64, reply: &AppendReply) {
+        let wall_ms = reply.time_unix_ms;
+        let log_ms = if reply.log_clock_unix_ms == 0 { wall_ms } else { reply.log_clock_unix_ms };
+        let reading = Reading { wall_ms, log_ms, term: reply.log_clock_term };
         let mut readings = self.readings();
-        if readings.insert(id, reading).is_none() {
+        if readings.insert(id, (term, Instant::now(), reading)).is_none() {
             // Remove the readings of members that may have left the cluster.
-            readings.retain(|_, reading| reading.heard.elapsed() < READING_MAX_AGE);
+            readings.retain(|_, (_, heard, _)| heard.elapsed() < READING_MAX_AGE);
         }
     }
 
-    /// Returns the timestamp that a command may get now. `us` is the leader, with the clock
-    /// `own_unix_ms`. There is one set of voters, or two during a joint membership change.
-    pub(crate) fn stamp(
+    /// Returns the present clocks of the voters. `us` leads `term`, and has the clocks `own`.
+    pub(crate) fn of_voters(
         &self,
-        us: NodeId,
-        own_unix_ms: u64,
-        voter_sets: &[BTreeSet<NodeId>],
-    ) -> LeaderTime {
+        (us, own): (NodeId, Reading),
+        term: u64,
+        sets: &[BTreeSet<NodeId>],
+    ) -> VoterClocks {
         let readings = self.readings();
         let clock = |id: &NodeId| {
             if *id == us {
-                return Some(Some(own_unix_ms));
+                return Some(own);
             }
-            let reading = readings.get(id)?;
-            let since = reading.heard.elapsed();
-            let passed = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
-            let now = reading.unix_ms.map(|unix_ms| unix_ms.saturating_add(passed));
-            (since < READING_MAX_AGE).then_some(now)
+            let (_, heard, reading) = *readings.get(id).filter(|it| it.0 == term)?;
+            let age = Some(heard.elapsed()).filter(|age| *age < READING_MAX_AGE)?;
+            let [wall_ms, log_ms] = [reading.wall_ms, reading.log_ms]
+                .map(|it| it.saturating_add(age.as_millis() as u64));
+            // The first release reports no time, and trusts that of the leader.
+            Some(if reading.wall_ms == 0 { own } else { Reading { wall_ms, log_ms, ..reading } })
         };
-        let each = voter_sets.iter().map(|voters| {
-            let heard: Vec<Option<u64>> = voters.iter().filter_map(clock).collect();
-            reached(voters.len(), &heard)
-        });
-        // Use the result that holds for both sets: the less certain one, or the earlier time.
-        each.reduce(LeaderTime::lesser).unwrap_or(LeaderTime::Unheard)
+        VoterClocks(sets.iter().map(|set| set.iter().map(clock).collect()).collect())
     }
 
-    fn readings(&self) -> MutexGuard<'_, BTreeMap<NodeId, ClockReading>> {
+    /// Forgets the readings that arrived before `moment`.
+    pub(crate) fn forget_before(&self, moment: Instant) {
+        self.readings().retain(|_, (_, heard, _)| *heard >= moment);
+    }
+
+    fn readings(&self) -> MutexGuard<'_, BTreeMap<NodeId, (u64, Instant, Reading)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl LeaderTime {
-    fn lesser(self, other: LeaderTime) -> LeaderTime {
-        match (self, other) {
-            (LeaderTime::Reached(one), LeaderTime::Reached(other)) => {
-                LeaderTime::Reached(one.min(other))
-            }
-            (LeaderTime::Unheard, _) | (_, LeaderTime::Unheard) => LeaderTime::Unheard,
-            (LeaderTime::Unsaid, _) | (_, LeaderTime::Unsaid) => LeaderTime::Unsaid,
+impl VoterClocks {
+    /// Returns the latest time that the wall clocks of a majority have reached.
+    pub(crate) fn wall(&self) -> Option<u64> {
+        self.reached(|reading| Some(reading?.wall_ms))
+    }
+
+    /// Returns the time at which a new leader's log clock starts, given that of the last command.
+    /// It is `None` until a majority has replied and, if it `can_wait`, while the rest matter.
+    pub(crate) fn start(&self, applied_ms: u64, can_wait: bool) -> Option<u64> {
+        let resumed = |reading: Option<Reading>| Some(after_outage(reading?, applied_ms));
+        let earliest = self.reached(resumed)?;
+        // Messages take time, so the highest copy of the last leader's clock is the best one.
+        let running = self.0.iter().flatten().flatten().map(|it| (it.term, it.log_ms)).max();
+        if let Some((1.., unix_ms)) = running {
+            return Some(unix_ms);
         }
+        let latest = self.reached(|reading| resumed(reading).or(Some(u64::MAX)))?;
+        if can_wait && latest - earliest > SKEW_MS {
+            return None;
+        }
+        let is_wrong_date = applied_ms > 0 && earliest - applied_ms > OUTAGE_MAX_MS;
+        Some(if is_wrong_date { applied_ms } else { earliest })
+    }
+
+    /// Returns the highest value that a majority of each set has reached.
+    fn reached(&self, value: impl Fn(Option<Reading>) -> Option<u64>) -> Option<u64> {
+        let of_set = |set: &Vec<Option<Reading>>| {
+            let mut values = Vec::from_iter(set.iter().copied().map(&value));
+            values.sort_unstable_by_key(|it| Reverse(*it));
+            *values.get(set.len() / 2)?
+        };
+        self.0.iter().map(of_set).min()?
     }
 }
 
-/// Returns the latest time that a majority of `voters` clocks has reached, given the clocks of
-/// those that have replied.
-fn reached(voters: usize, heard: &[Option<u64>]) -> LeaderTime {
-    let majority = voters / 2 + 1;
-    let mut said: Vec<u64> = heard.iter().copied().flatten().collect();
-    said.sort_unstable_by_key(|unix_ms| std::cmp::Reverse(*unix_ms));
-    match said.get(majority - 1) {
-        Some(unix_ms) => LeaderTime::Reached(*unix_ms),
-        None if heard.len() >= majority => LeaderTime::Unsaid,
-        None => LeaderTime::Unheard,
-    }
+/// Returns the log time according to a member that has restarted. Its wall clock may have kept its
+/// gap, or may have been corrected. Of the two, this takes the shorter outage that is possible.
+fn after_outage(reading: Reading, applied_ms: u64) -> u64 {
+    let possible = |time: &u64| time.saturating_add(SKEW_MS) >= applied_ms;
+    let times = [reading.wall_ms, reading.log_ms].into_iter();
+    times.filter(possible).min().unwrap_or_default().max(applied_ms)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const NOW: u64 = 1_700_000_000_000;
+    const NOW: u64 = 1_800_000_000_000;
     const DAY: u64 = 24 * 60 * 60 * 1000;
+    const LAST: u64 = NOW - DAY;
 
-    fn all(clocks: &[u64]) -> LeaderTime {
-        let heard: Vec<Option<u64>> = clocks.iter().copied().map(Some).collect();
-        reached(clocks.len(), &heard)
+    /// Returns the reading of a member that has just started; 0 stands for no reply.
+    fn restarted(wall_ms: u64) -> Option<Reading> {
+        (wall_ms > 0).then_some(Reading { wall_ms, log_ms: wall_ms, term: 0 })
+    }
+
+    fn voters(walls: &[u64]) -> VoterClocks {
+        VoterClocks(vec![walls.iter().copied().map(restarted).collect()])
     }
 
     #[test]
-    fn a_minority_of_wrong_clocks_moves_the_stamp_no_further_than_the_right_ones() {
-        assert_eq!(all(&[NOW]), LeaderTime::Reached(NOW));
-        assert_eq!(all(&[NOW + DAY, NOW]), LeaderTime::Reached(NOW));
-        for wrong in [NOW - DAY, NOW + DAY, 1, u64::MAX] {
-            assert_eq!(all(&[wrong, NOW, NOW]), LeaderTime::Reached(NOW));
-            assert_eq!(all(&[NOW, wrong, NOW, wrong, NOW]), LeaderTime::Reached(NOW));
+    fn a_minority_of_wrong_clocks_does_not_decide() {
+        let (ahead, behind) = (NOW + 999 * DAY, NOW - 999 * DAY);
+        for walls in [
+            &[NOW][..],
+            &[ahead, NOW, behind],
+            &[NOW, NOW, 0],
+            &[ahead, ahead, NOW, NOW],
+            &[behind, behind, NOW, NOW, NOW],
+        ] {
+            assert_eq!([voters(walls).wall(), voters(walls).start(LAST, true)], [Some(NOW); 2]);
         }
-        // With an even number of voters, half of the clocks may be ahead.
-        assert_eq!(all(&[NOW, NOW, NOW + DAY, NOW + DAY]), LeaderTime::Reached(NOW));
+        assert_eq!(voters(&[NOW, 0, 0]).start(LAST, false), None);
+        for (wrong, safe) in [(ahead, NOW), (behind, LAST)] {
+            let starts = [true, false].map(|waits| voters(&[wrong, NOW, 0]).start(LAST, waits));
+            assert_eq!(starts, [None, Some(safe)]);
+        }
     }
 
     #[test]
-    fn what_is_not_known_of_a_majority_is_not_stamped() {
-        assert_eq!(reached(3, &[Some(NOW)]), LeaderTime::Unheard);
-        assert_eq!(reached(3, &[Some(NOW), None]), LeaderTime::Unsaid);
-        assert_eq!(reached(3, &[Some(NOW), Some(NOW - 5)]), LeaderTime::Reached(NOW - 5));
-        assert_eq!(reached(5, &[Some(NOW), Some(NOW)]), LeaderTime::Unheard);
-        assert_eq!(reached(4, &[Some(NOW), Some(NOW)]), LeaderTime::Unheard);
+    fn an_outage_is_the_shortest_that_the_clock_allows_and_a_wrong_year_is_none() {
+        for (wall_ms, log_ms, expected) in [
+            (NOW + 9 * DAY, NOW, NOW),
+            (NOW - 9 * DAY, NOW, NOW),
+            (NOW, NOW + 9 * DAY, NOW),
+            (NOW, NOW - 9 * DAY, NOW),
+            (1, 1, LAST),
+            (NOW + 365 * DAY, NOW + 365 * DAY, LAST),
+        ] {
+            let clocks = VoterClocks(vec![vec![Some(Reading { wall_ms, log_ms, term: 0 })]]);
+            assert_eq!(clocks.start(LAST, true), Some(expected), "{clocks:?}");
+        }
+    }
+
+    #[test]
+    fn the_running_clock_of_the_newest_term_outweighs_all_wall_clocks() {
+        let running = |term, log_ms| Some(Reading { wall_ms: NOW + DAY, log_ms, term });
+        let all = vec![restarted(NOW + DAY), running(3, NOW + 5), running(4, NOW), running(4, 9)];
+        assert_eq!(VoterClocks(vec![all]).start(LAST, true), Some(NOW));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_reading_goes_on_by_itself_and_is_forgotten_after_a_while() {
-        let clocks = MemberClocks::default();
-        let voters = [BTreeSet::from([1, 2, 3])];
-        assert_eq!(clocks.stamp(1, NOW + DAY, &voters), LeaderTime::Unheard);
-        clocks.record(2, NOW);
-        tokio::time::advance(Duration::from_secs(30)).await;
-        assert_eq!(clocks.stamp(1, NOW + DAY, &voters), LeaderTime::Reached(NOW + 30_000));
-        tokio::time::advance(Duration::from_secs(30)).await;
-        assert_eq!(clocks.stamp(1, NOW + DAY, &voters), LeaderTime::Unheard);
-        clocks.record(2, 0);
-        assert_eq!(clocks.stamp(1, NOW + DAY, &voters), LeaderTime::Unsaid);
-        assert_eq!(clocks.stamp(1, NOW, &[BTreeSet::from([1])]), LeaderTime::Reached(NOW));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn in_a_joint_change_both_majorities_must_have_reached_it() {
-        let clocks = MemberClocks::default();
-        let joint = [BTreeSet::from([1, 2, 3]), BTreeSet::from([1, 4])];
-        clocks.record(2, NOW);
-        assert_eq!(clocks.stamp(1, NOW, &joint), LeaderTime::Unheard);
-        clocks.record(4, NOW - 7);
-        assert_eq!(clocks.stamp(1, NOW, &joint), LeaderTime::Reached(NOW - 7));
+    async fn readings_age_and_count_in_their_term_and_in_both_sets_of_a_change() {
+        let (clocks, joint) = (MemberClocks::default(), [[1, 2, 3].into(), [1, 4, 5].into()]);
+        let wall = |term| clocks.of_voters((1, restarted(NOW + DAY)?), term, &joint).wall();
+        let reply = |time_unix_ms| AppendReply { time_unix_ms, ..AppendReply::default() };
+        clocks.record(2, 7, &reply(NOW));
+        assert_eq!(wall(7), None);
+        clocks.record(4, 7, &reply(NOW - 5));
+        tokio::time::advance(READING_MAX_AGE / 2).await;
+        assert_eq!([wall(7), wall(8)], [Some(NOW + 29_995), None]);
+        tokio::time::advance(READING_MAX_AGE / 2).await;
+        assert_eq!(wall(7), None);
+        [2, 4].into_iter().for_each(|id| clocks.record(id, 7, &reply(0)));
+        assert_eq!(wall(7), Some(NOW + DAY));
     }
 }

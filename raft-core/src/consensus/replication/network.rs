@@ -85,6 +85,9 @@ impl NetVote<TypeConfig> for MemberNetwork {
         request: VoteRequest<TypeConfig>,
         _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, CallError> {
+        if self.peer.outbound.heard.awaited_candidate().is_some() {
+            return Ok(VoteResponse::new(Vote::new(0, 0), None, false));
+        }
         let call = ask_vote(&self.peer, request, true);
         self.peer.within(self.peer.outbound.call_timeout, RPCTypes::Vote, call).await
     }

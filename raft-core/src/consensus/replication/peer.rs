@@ -15,6 +15,8 @@ use tonic::{Code, Status};
 
 use crate::config::Config;
 use crate::consensus::apply::progress::Progress;
+use crate::consensus::leader_contact::LeaderContact;
+use crate::consensus::log_clock::LogClock;
 use crate::consensus::replication::clocks::MemberClocks;
 use crate::consensus::types::TypeConfig;
 use crate::consensus::wire::Malformed;
@@ -46,6 +48,10 @@ pub(crate) struct OutboundCalls {
     pub(crate) offers: SnapshotOffers,
     /// Progress of this node's applier.
     pub(crate) progress: Arc<Progress>,
+    /// Clocks of this node.
+    pub(crate) clock: Arc<LogClock>,
+    /// Messages from leaders and candidates.
+    pub(crate) heard: LeaderContact,
     /// Clock readings of the members.
     pub(crate) clocks: Arc<MemberClocks>,
     /// Receiver of measurements, events and faults.
@@ -57,6 +63,7 @@ impl OutboundCalls {
     pub(crate) fn new(
         members: MemberClient,
         (offers, progress): (SnapshotOffers, Arc<Progress>),
+        (clock, heard): (Arc<LogClock>, LeaderContact),
         config: &Config,
         observer: Observer,
     ) -> OutboundCalls {
@@ -71,6 +78,8 @@ impl OutboundCalls {
             quiet_term: Arc::default(),
             offers,
             progress,
+            clock,
+            heard,
             clocks: Arc::default(),
             observer,
         }

@@ -1,4 +1,4 @@
-//! Proposes the state machine's wake-up when the clocks of a majority have reached its time.
+//! Proposes the state machine's wake-up when its log time has come.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(10);
 /// Longest pause after a wake-up that had no effect.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 
-/// Longest time between two looks at the clocks, which may be adjusted.
+/// Longest time between two looks at log time, which jumps after a suspend.
 const LOOK_MAX: Duration = Duration::from_secs(1);
 
 type WakeUps = watch::Receiver<Option<WakeUp>>;
@@ -31,15 +31,13 @@ pub(crate) async fn run(leading: Leading, mut wake_ups: WakeUps) {
 
 async fn wake(lead: Lead, mut wake_ups: WakeUps) {
     let engine = &lead.forward.engine;
-    let mut pause = PAUSE_MIN;
-    while let Some(due) = due(engine, &mut wake_ups).await {
+    let (mut pause, mut is_first) = (PAUSE_MIN, true);
+    while let Some(due) = due(engine, &mut wake_ups, std::mem::take(&mut is_first)).await {
         let outcome = lead.propose(due.command.clone(), PATIENCE).await;
         sleep(PAUSE_MIN).await;
-        // A command advances log time by at most an hour, so it may take many to reach a timer.
-        let is_early = engine.log_time() < due.time_unix_ms;
         let is_other = |next: &Option<WakeUp>| next.as_ref() != Some(&due);
         let why = match outcome {
-            Ok(_) if is_early || is_other(&wake_ups.borrow()) => {
+            Ok(_) if is_other(&wake_ups.borrow()) => {
                 pause = PAUSE_MIN;
                 continue;
             }
@@ -55,15 +53,19 @@ async fn wake(lead: Lead, mut wake_ups: WakeUps) {
 }
 
 /// Waits until a wake-up is due; `None` once the state machine has ended.
-async fn due(engine: &Engine, wake_ups: &mut WakeUps) -> Option<WakeUp> {
+async fn due(engine: &Engine, wake_ups: &mut WakeUps, is_first: bool) -> Option<WakeUp> {
     let began = Instant::now();
     loop {
         let next = wake_ups.wait_for(Option::is_some).await.ok()?.clone()?;
-        let left = match engine.stamp() {
-            Ok(now) => Duration::from_millis(next.time_unix_ms.saturating_sub(now)),
-            Err(_) => PAUSE_MIN,
-        };
-        let left = left.max(next.spacing.saturating_sub(began.elapsed()));
+        let left = engine.stamp().await.map_or(PAUSE_MIN, |now| {
+            let mut waited = began.elapsed();
+            // Otherwise frequent elections would postpone it for ever.
+            if is_first {
+                waited = waited.max(Duration::from_millis(now.saturating_sub(next.time_unix_ms)));
+            }
+            let left = Duration::from_millis(next.time_unix_ms.saturating_sub(now));
+            left.max(next.spacing.saturating_sub(waited))
+        });
         if left.is_zero() {
             return Some(next);
         }

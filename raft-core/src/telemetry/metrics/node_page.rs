@@ -23,6 +23,8 @@ pub(crate) struct PageInput<'a> {
     pub(crate) low_disk: &'a LowDisk,
     /// Statistics of the log.
     pub(crate) log: LogStats,
+    /// Lead of the wall clock over log time, in milliseconds.
+    pub(crate) time_gap_ms: i64,
     /// Index of the last purged log entry.
     pub(crate) purged_index: u64,
     /// Last entry replicated to each other member; empty unless this node leads.
@@ -40,6 +42,8 @@ pub(crate) fn expose(input: &PageInput<'_>) -> String {
     let mut page = Page::new("raft_");
     let labels = format!(r#"version="{}",build="{}""#, env!("CARGO_PKG_VERSION"), build());
     page.gauge("build_info", &labels, "1, for the library's version and the program's build.", 1);
+    let help = "Lead of the system clock over log time; 0 while that is unknown.";
+    page.gauge("log_time_gap_seconds", "", help, input.time_gap_ms as f64 / 1e3);
     expose_status(&mut page, input);
     expose_calls(&mut page, input.metrics);
     input.metrics.expose(&mut page);

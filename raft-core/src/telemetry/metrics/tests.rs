@@ -53,6 +53,7 @@ fn full() -> String {
         low_disk: &LowDisk::default(),
         log,
         purged_index: 5,
+        time_gap_ms: -1500,
         replicated: vec![(1, None), (2, Some(Position { term: 3, index: 10 })), (3, None)],
         labels: PeerLabels::of(&[named]),
         queues: vec![("proposals", 1, 16)],

@@ -12,7 +12,7 @@ use crate::telemetry::troubleshooting::{REMOVED, STARTING, WAS_REMOVED};
 
 /// Maximum time for the manager's answer: more than it waits for the others.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
-/// Difference between clocks from which on sessions end noticeably early or late.
+/// Difference between clocks that shows the lack of a time server.
 const CLOCK_OFFSET_MS: i64 = 1000;
 
 /// State of the manager of a data directory.

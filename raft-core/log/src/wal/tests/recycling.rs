@@ -5,6 +5,7 @@ use raft_core_disk::sim::Crash;
 use super::*;
 use crate::wal::group::GROUP_HEADER_BYTES;
 use crate::wal::record::{self, RECORD_HEADER_BYTES};
+use crate::wal::spares::Spares;
 
 /// Length of the payload of [`even`], in bytes.
 const PAYLOAD_BYTES: usize = 96;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use raft_core::error::KeyLimitsError;
+use raft_core::error::{AcceptClockError, KeyLimitsError};
 use raft_core::membership::Member;
 use raft_core::query::Queries;
 use raft_core::{Context, Node, NodeBuilder, ReadLevel, StateMachine};
@@ -88,6 +88,44 @@ fn queries_are_answered_by_the_member_that_offers_them() {
     let old = runtime.block_on(ask(&members.raft[..1]));
     assert!(matches!(old, Err(QueryError::Unsupported { .. })), "{old:?}");
     assert!(runtime.block_on(ask(&members.raft)).unwrap().value);
+    runtime.block_on(own.shutdown()).unwrap();
+}
+
+#[test]
+#[ignore = "needs a release: mixed.sh"]
+fn a_release_applies_the_entries_that_bridge_an_outage_like_the_present_code() {
+    let root = tempfile::tempdir().unwrap();
+    let mut members = Members::prepare(root.path(), Kind::Kv, New);
+    members.programs[0] = Old;
+    members.hours_ago = 100;
+    members.start(NEVER);
+    members.ask("1 PUT /kv/colour grey");
+    members.ask("2 GET /kv/colour");
+    members.hours_ago = 0;
+    members.start(NEVER);
+    members.processes[0].kill();
+    let mut old = members.processes.remove(0);
+    // Each request has an idempotency key. Only the key of the first one has expired.
+    for colour in ["green", "blue", "grey", "green"] {
+        members.ask(&format!("2 PUT /kv/colour {colour}"));
+    }
+    old.start();
+    members.processes.insert(0, old);
+    for id in 1..=3 {
+        assert_eq!(members.ask(&format!("{id} GET /kv/colour"))[1], "grey", "member {id}");
+    }
+}
+
+#[test]
+#[ignore = "needs a release: mixed.sh"]
+fn the_clock_is_not_accepted_beside_a_release_that_would_stop_at_it() {
+    let root = tempfile::tempdir().unwrap();
+    let (mut members, builder) = beside_a_release(root.path());
+    let runtime = Runtime::new().unwrap();
+    let own = runtime.block_on(builder.start::<Ledger>()).unwrap();
+    members.ask("1 form");
+    let accepted = runtime.block_on(own.node().accept_clock(PATIENCE));
+    assert!(matches!(accepted, Err(AcceptClockError::Outdated(1))), "{accepted:?}");
     runtime.block_on(own.shutdown()).unwrap();
 }
 

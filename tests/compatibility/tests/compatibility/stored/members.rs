@@ -52,6 +52,8 @@ pub(crate) struct Members {
     pub(crate) programs: [Programs; 3],
     pub(crate) raft: Vec<String>,
     http: Vec<String>,
+    /// Hours by which libfaketime sets the clocks back at the next start.
+    pub(crate) hours_ago: u32,
 }
 
 impl Members {
@@ -64,6 +66,7 @@ impl Members {
             programs: [programs; 3],
             raft: free(),
             http: free(),
+            hours_ago: 0,
         }
     }
 
@@ -91,7 +94,14 @@ impl Members {
                 ("examples/kv_service", arguments)
             };
             let log = self.root.join(format!("{id}.stderr"));
-            let mut process = Process::new(&self.programs[id - 1].path(program), arguments, log);
+            let mut line = Vec::new();
+            if self.hours_ago > 0 {
+                line.push(format!("FAKETIME=-{}h", self.hours_ago));
+                line.push("FAKETIME_DONT_FAKE_MONOTONIC=1".into());
+                line.push("LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1".into());
+            }
+            line.push(self.programs[id - 1].path(program));
+            let mut process = Process::new("/usr/bin/env", [line, arguments].concat(), log);
             process.screen = self.root.join(format!("{id}.stdout"));
             process.start();
             self.processes.push(process);

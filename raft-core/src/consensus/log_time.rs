@@ -1,0 +1,185 @@
+//! The leader's part in log time: it sets the log clock, and stamps commands with it.
+//!
+//! Replicas let one entry advance log time by at most an hour. A command that was dated too early
+//! in this way would grant something that the next one expires. So the leader keeps the log within
+//! an hour of the clock, with entries that every release applies as no command, and stamps no
+//! command while it is further behind.
+
+use std::io;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use telegraph_proto::raft as proto;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::consensus::Engine;
+use crate::consensus::apply::engine_records::LEAP_MAX_MS;
+use crate::consensus::in_flight::{InFlight, Load};
+use crate::consensus::log_clock::Reading;
+use crate::consensus::refusal::NotLeading;
+use crate::consensus::replication::clocks::VoterClocks;
+use crate::identity::clock_gap;
+use crate::identity::text_file::DataFiles;
+use crate::runtime::tasks::blocking;
+use crate::types::log_time::{LogTime, SLEWED_MAX_MS};
+
+/// Time between two checks of the clocks. Each may slew by a millisecond, which makes 0.1 %.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Lag at which an idle leader writes an entry, in milliseconds: before a command has to wait.
+const IDLE_MAX_MS: u64 = LEAP_MAX_MS - 60_000;
+
+/// Time for which a command waits for its stamp, before its caller has to try again.
+const STAMP_WAIT: Duration = Duration::from_millis(50);
+
+/// Number of leases for which a leader waits for further voters, if the clocks disagree after an
+/// outage. Two seconds by default leave a usual request time to succeed.
+const GRACE_LEASES: u32 = 6;
+
+/// Change of the gap that is saved, in milliseconds. Message delays stay below it.
+const GAP_CHANGE_MS: u64 = 1000;
+
+impl Engine {
+    /// Returns the present log time; `None` if no leader has set the clock since this node's start.
+    pub(crate) fn log_time(&self) -> Option<LogTime> {
+        let Reading { wall_ms, log_ms, term } = self.clock.read(self.progress.log_time());
+        let gap_ms = wall_ms.wrapping_sub(log_ms).cast_signed();
+        (term > 0).then_some(LogTime { now_unix_ms: log_ms, gap_ms })
+    }
+
+    /// Saves the gap between wall clock and log time, if it has changed.
+    pub(crate) async fn save_gap(&self, files: &DataFiles) -> io::Result<()> {
+        let saved_ms = &self.clock.saved_gap_ms;
+        if let Some(LogTime { gap_ms, .. }) = self.log_time()
+            && gap_ms.abs_diff(saved_ms.load(Ordering::Relaxed)) >= GAP_CHANGE_MS
+        {
+            let files = files.clone();
+            blocking(move || clock_gap::write(&files, gap_ms)).await?;
+            saved_ms.store(gap_ms, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    /// Returns the time that the wall clocks of a majority have reached, if this leader knows it.
+    pub(crate) fn wall_of_majority(&self) -> Option<u64> {
+        self.voter_clocks(self.term()).wall()
+    }
+
+    /// Returns the time for a command that this node proposes as leader. Cancel safe.
+    pub(crate) async fn stamp(&self) -> Result<u64, NotLeading> {
+        match self.try_stamp() {
+            Err(NotLeading::NotNow) => {}
+            decided => return decided,
+        }
+        let ready = self.stamps.ready.notified();
+        self.stamps.wanted.notify_one();
+        let _ = Box::pin(timeout(STAMP_WAIT, ready)).await;
+        self.try_stamp()
+    }
+
+    fn try_stamp(&self) -> Result<u64, NotLeading> {
+        let seen = self.view.seen();
+        if !seen.leads {
+            return Err(NotLeading::NotLeader(seen.leader));
+        }
+        let term = seen.vote.leader_id.term;
+        let now = self.clock.in_term(term, self.progress.log_time());
+        let now = now.or_else(|| self.set_clock(term, true));
+        let applied_ms = self.progress.log_time();
+        let is_in_reach =
+            |now: &u64| applied_ms == 0 || now.saturating_sub(applied_ms) <= LEAP_MAX_MS;
+        now.filter(is_in_reach).ok_or(NotLeading::NotNow)
+    }
+
+    /// Keeps the time whenever this node leads. Runs until consensus has stopped.
+    pub(crate) async fn keep_time(self) {
+        let (mut summary, mut is_wanted) = (self.summary(), false);
+        loop {
+            let term = self.term();
+            if self.start_clock(term, is_wanted).await {
+                self.catch_up(term).await;
+                if self.try_stamp().is_ok() {
+                    self.stamps.ready.notify_waiters();
+                }
+            }
+            is_wanted = false;
+            tokio::select! {
+                () = self.stamps.wanted.notified() => is_wanted = true,
+                changed = summary.changed() => if changed.is_err() { return },
+                () = sleep(INTERVAL) => self.slew(term),
+            }
+        }
+    }
+
+    /// Sets the clock if this node leads `term`, and returns whether it runs.
+    async fn start_clock(&self, term: u64, is_wanted: bool) -> bool {
+        let (began, mut applied) = (Instant::now(), self.applied());
+        while self.view.is_leader_of(term) {
+            // Until a cluster's first command, its wall clocks can be corrected without a gap.
+            let is_current = applied.borrow_and_update().is_some_and(|last| last.term == term);
+            let is_needed = is_wanted || self.progress.log_time() > 0;
+            if is_current && !is_needed {
+                break;
+            }
+            let can_wait = began.elapsed() < self.inbound.heard.silence * GRACE_LEASES;
+            let set = || self.set_clock(term, can_wait);
+            if is_needed && self.clock.in_term(term, 0).or_else(set).is_some() {
+                return true;
+            }
+            let _ = timeout(STAMP_WAIT, applied.changed()).await;
+        }
+        false
+    }
+
+    /// Sets the clock of this leader of `term` and returns its time, if enough is known.
+    fn set_clock(&self, term: u64, can_wait: bool) -> Option<u64> {
+        // To measure an outage, the time of the last command has to be known.
+        let is_current = self.view.term_applied() == Some(term);
+        let applied_ms = self.progress.log_time();
+        if is_current || (applied_ms > 0 && self.clock.now(0).is_some()) {
+            self.clock.set(term, self.voter_clocks(term).start(applied_ms, can_wait)?.max(1));
+        }
+        self.clock.in_term(term, applied_ms)
+    }
+
+    /// Writes an entry for each hour by which the log is behind the clock, and waits for them.
+    async fn catch_up(&self, term: u64) -> Option<()> {
+        // Entries that are not applied yet may have done this already.
+        self.view.term_applied().filter(|applied| *applied == term)?;
+        let applied_ms = Some(self.progress.log_time()).filter(|time| *time > 0)?;
+        let time_unix_ms = self.clock.in_term(term, applied_ms)?;
+        let lag_ms = Some(time_unix_ms - applied_ms).filter(|lag| *lag > IDLE_MAX_MS)?;
+        // The session has no id, so no state machine or subscriber sees the command.
+        let session = Some(proto::Session::default());
+        let tick = proto::Command { version: 1, time_unix_ms, session, ..Default::default() };
+        // A round covers the longest outage that is believed.
+        let round = InFlight::new(Load { commands: 4400, bytes: usize::MAX });
+        let permits = (0..lag_ms.div_ceil(LEAP_MAX_MS)).map_while(|_| round.admit(0));
+        let mut last = None;
+        for permit in Vec::from_iter(permits) {
+            last = Some(self.submit(&tick, Some(term), permit).await.ok()?);
+        }
+        let mut last = last?;
+        while timeout(STAMP_WAIT, self.answer(&mut last)).await.is_err() {
+            self.view.is_leader_of(term).then_some(())?;
+        }
+        Some(())
+    }
+
+    /// Corrects drift, small steps of the wall clocks, and the delay that each election loses.
+    fn slew(&self, term: u64) {
+        if self.view.is_leader_of(term)
+            && let Some(now) = self.clock.in_term(term, 0)
+            && let Some(wall) = self.voter_clocks(term).wall()
+            && wall.abs_diff(now) <= SLEWED_MAX_MS
+        {
+            self.clock.slew_towards(wall);
+        }
+    }
+
+    fn voter_clocks(&self, term: u64) -> VoterClocks {
+        let own = (self.view.us(), self.clock.read(self.progress.log_time()));
+        self.clocks.forget_before(self.clock.awake_since());
+        self.clocks.of_voters(own, term, self.view.seen().membership.get_joint_config())
+    }
+}

@@ -1,0 +1,43 @@
+//! Reads log time, and moves it forward to the wall clocks.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use raft_core_rpc::propose::{Propose as _, deadline, wire_command};
+use raft_core_types::command::Command;
+use telegraph_proto::raft::Session;
+use tokio::time::Instant;
+
+use crate::node::Node;
+use crate::types::log_time::{AcceptClockError, LogTime};
+
+impl Node {
+    /// Returns the present [log time](crate::guide::guarantees#log-time), which also advances
+    /// without commands. Use it to decide in a read whether something has expired. Unlike the
+    /// time of commands, it can go back a little, but never behind the last applied entry.
+    ///
+    /// It is `None` before a cluster's first command, and until this node has heard from a leader
+    /// that runs 0.1.1 or later.
+    #[must_use]
+    pub fn log_time(&self) -> Option<LogTime> {
+        self.running.engine.log_time()
+    }
+
+    /// Moves log time forward to the wall clocks of a majority, with one entry. Call it on any
+    /// member, if these clocks are right and [`log_time`](Node::log_time) is behind them.
+    ///
+    /// **All that would have expired within the gap expires at once**, also idempotency keys that
+    /// are still retried. Every member must answer, learners included. The call cannot be undone,
+    /// and rules out a rollback: a release before 0.1.1 stops at this entry.
+    pub async fn accept_clock(&self, timeout: Duration) -> Result<(), AcceptClockError> {
+        let (began, deadline) = (Instant::now(), deadline(timeout));
+        self.read_before_proposing(timeout).await?;
+        let errors = [AcceptClockError::Outdated, AcceptClockError::Unreachable];
+        self.check_all_support(|hello| hello.can_accept_clock, errors, deadline).await?;
+        let session =
+            Session { client_id: vec![0; 16].into(), accepts_clock: true, ..Session::default() };
+        let command = wire_command(Command::new(Bytes::new()), Some(session));
+        self.record(began, self.attempt(command, deadline).await)?;
+        Ok(())
+    }
+}

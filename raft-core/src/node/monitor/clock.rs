@@ -1,0 +1,35 @@
+//! Saves and reports the gap between this node's wall clock and log time.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::consensus::Engine;
+use crate::identity::text_file::DataFiles;
+use crate::telemetry::throttle::Throttle;
+
+/// Time between two checks. A step in the last one before all nodes crash counts as their outage.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs until the node stops.
+pub(super) async fn watch(engine: Engine, files: DataFiles) {
+    let (mut had_gap, failures) = (false, Throttle::default());
+    loop {
+        sleep(INTERVAL).await;
+        let Some(time) = engine.log_time() else { continue };
+        let (gap_ms, has_gap) = (time.gap_ms, time.has_lasting_gap());
+        if has_gap && !had_gap {
+            tracing::warn!(
+                gap_seconds = gap_ms / 1000,
+                "the system clock differs from log time; lifetimes are unaffected, but dates in \
+                 the log may be wrong"
+            );
+        }
+        had_gap = has_gap;
+        if let Err(error) = engine.save_gap(&files).await
+            && failures.passes("clock")
+        {
+            tracing::warn!(%error, "failed to persist the gap to log time; will retry");
+        }
+    }
+}

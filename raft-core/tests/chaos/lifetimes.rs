@@ -1,0 +1,112 @@
+//! Keys and timers last as long as they should. The tests run in virtual time.
+
+use std::time::Duration;
+
+use raft_core::testing::{Cluster, LogKind, simulate_on_this_thread};
+use tokio::time::{Instant, advance, sleep};
+
+use super::leading::{Order, order, rung, running};
+use super::ledger::Ledgers;
+
+const SECOND: Duration = Duration::from_secs(1);
+const LONG: Duration = Duration::from_secs(30);
+const DAY_MS: i64 = 24 * 3600 * 1000;
+
+/// Starts members without timers, which write nothing by themselves.
+async fn quiet(size: u64) -> (Cluster, Ledgers) {
+    simulate_on_this_thread();
+    let ledgers = Ledgers::default();
+    let open = ledgers.clone();
+    let cluster = Cluster::of(size).log(LogKind::Simulated).start(move |id, _| open.open(id)).await;
+    cluster.node(1).propose("first", LONG).await.unwrap();
+    (cluster, ledgers)
+}
+
+async fn is_replayed(cluster: &Cluster, key: &str) -> bool {
+    cluster.node(1).propose_once(key, key.to_owned(), LONG).await.unwrap().replayed
+}
+
+fn shift_all(cluster: &Cluster, by_ms: i64) {
+    cluster.members().iter().for_each(|member| cluster.clock(member.id).shift_ms(by_ms));
+}
+
+async fn crash_all(cluster: &Cluster) {
+    for id in cluster.up() {
+        cluster.crash(id).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_is_applied_once_after_idle_hours_and_after_an_outage() {
+    for (has_table, minutes, is_outage) in
+        [(true, 70, false), (false, 3600, false), (true, 9000, true)]
+    {
+        let (cluster, ledgers) = quiet(3).await;
+        if has_table {
+            cluster.node(1).set_key_limits(100, SECOND * 300, LONG).await.unwrap();
+        }
+        assert!(!is_replayed(&cluster, "old").await);
+        if is_outage {
+            crash_all(&cluster).await;
+        }
+        advance(Duration::from_mins(minutes)).await;
+        cluster.start_all().await;
+        for number in 0..15 {
+            assert!(!is_replayed(&cluster, &number.to_string()).await);
+        }
+        assert!(is_replayed(&cluster, "0").await, "after {minutes} minutes");
+        assert!(!is_replayed(&cluster, "old").await, "after {minutes} minutes");
+        assert_eq!(cluster.agree_on(|id| ledgers.count(id).0).await, 18);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_timer_takes_its_time_across_a_step_of_all_clocks_and_after_its_correction() {
+    let (cluster, _) = running().await;
+    for (count, days) in (1..).zip([365, 0, -365, 0]) {
+        let began = Instant::now();
+        order(&cluster, Order::Set(1, 5000)).await;
+        shift_all(&cluster, days * DAY_MS);
+        let leader = cluster.leader().await;
+        cluster.crash(leader).await;
+        cluster.start(leader).await;
+        rung(&cluster, count).await;
+        assert!((4990..6000).contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_an_earlier_step_nor_a_wrong_year_is_taken_for_an_outage() {
+    let (cluster, _) = quiet(1).await;
+    cluster.node(1).set_key_limits(100, SECOND * 300, LONG).await.unwrap();
+    is_replayed(&cluster, "key").await;
+    shift_all(&cluster, DAY_MS);
+    for days in [1, 400, -400, 0] {
+        if days == 1 {
+            cluster.shutdown(1).await.unwrap();
+        }
+        sleep(SECOND * 2).await;
+        crash_all(&cluster).await;
+        shift_all(&cluster, days * DAY_MS);
+        cluster.start_all().await;
+        is_replayed(&cluster, &days.to_string()).await;
+        assert!(is_replayed(&cluster, "key").await, "{days} days");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_cluster_writes_one_entry_an_hour_and_makes_up_for_a_small_step() {
+    let (cluster, ledgers) = quiet(1).await;
+    let began = Instant::now();
+    sleep(LONG).await;
+    let before = cluster.agree().await.index;
+    shift_all(&cluster, 150);
+    for _ in 0..65 {
+        advance(SECOND * 57).await;
+        sleep(SECOND * 3).await;
+    }
+    assert_eq!(cluster.agree().await.index, before + 1);
+    cluster.node(1).propose("second", LONG).await.unwrap();
+    let passed = ledgers.times(1)[1] - ledgers.times(1)[0];
+    assert!(passed.abs_diff(began.elapsed().as_millis() as u64 + 150) < 30, "{passed}");
+}
