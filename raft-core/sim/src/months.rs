@@ -59,7 +59,12 @@ pub(crate) async fn live(report: &mut Report) {
     }
     life.check_far_transfers().await;
     let (hours, last) = (began.elapsed().as_secs() / 3600, life.cluster.agree().await);
-    assert!(last.index < hours * 2 + 40 * EVENTS as u64, "{last} entries in {hours} quiet hours");
+    // A wrong date at a start can pass for an outage of 180 days.
+    let believed = report.happened.get("start with another date").unwrap_or(&0) * 180 * 24;
+    assert!(
+        last.index < hours + believed + 40 * EVENTS as u64,
+        "{last} entries in {hours} quiet hours"
+    );
     life.cluster.agree_on(|id| life.machines[id as usize - 1].state().timers.clone()).await;
     report.happened.insert("days".into(), hours / 24);
     report.happened.insert("entries in those days".into(), last.index);
