@@ -27,14 +27,19 @@ enum Command {
     Add(u64),
 }
 
+#[derive(Serialize, Deserialize)]
+enum Reply {
+    Total(u64),
+}
+
 impl StateMachine for Counter {
     type Command = Command;
-    type Reply = u64;
+    type Reply = Reply;
 
-    fn apply(&mut self, command: Command, _: &Context) -> u64 {
+    fn apply(&mut self, command: Command, _: &Context) -> Reply {
         let Command::Add(amount) = command;
         self.total = self.total.saturating_add(amount);
-        self.total
+        Reply::Total(self.total)
     }
 }
 
@@ -57,7 +62,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     for (node, amount) in nodes.iter().zip([5, 30, 7]) {
         let answer = node.propose(&Command::Add(amount), TIMEOUT).await?;
-        println!("added {amount} at {}: {}", answer.position, answer.value);
+        let Reply::Total(total) = answer.value;
+        println!("added {amount} at {}: {total}", answer.position);
     }
     for node in &nodes {
         let total = node.read(TIMEOUT, |counter| counter.total).await?;

@@ -7,6 +7,17 @@ pub use raft_core_types::{codec, schema};
 
 pub use crate::node::session::Session;
 pub use crate::reads::subscription::Subscription;
-pub use crate::typed::proposals::TypedSession;
+pub use crate::typed::handle::Handle;
+pub use crate::typed::protocol::Protocol;
+pub use crate::typed::session::TypedSession;
 pub use crate::typed::subscription::{TypedAppliedCommand, TypedSubscription};
 pub use crate::types::applied_command::AppliedCommand;
+
+/// What `raft-core-redb` shares with the state in memory. It is no part of the stable API.
+#[doc(hidden)]
+pub mod support {
+    pub use crate::consensus::apply::recovery::applied_in;
+    pub use crate::runtime::applying::outside_apply;
+    pub use crate::typed::queries::answer_with;
+    pub use crate::types::typed_support::{ConcurrentQueries, TypedSupport};
+}

@@ -182,7 +182,7 @@ impl Engine {
         let config = &progress.volume.pace(config, recovered.is_paced, &offers);
         let resumed = progress.volume.resume(&**log.store(), &offers, applied.unwrap_or_default());
         resumed.map_err(|error| StartError::Damaged(error.into()))?;
-        let applier = Applier::new(
+        let mut applier = Applier::new(
             parts.machine.clone(),
             Some(log.clone()),
             parts.snapshots.clone(),
@@ -193,6 +193,7 @@ impl Engine {
         )
         .reading(readable)
         .writing_snapshots_in(config.snapshot_share_percent);
+        applier.read_state_checksum().await;
         let observer = parts.observer;
         let sent = (offers.clone(), Arc::clone(&progress));
         // Equal to the leader lease, after which the other members may elect another leader.

@@ -17,10 +17,12 @@ pub use raft_core_types::stop_reason::StopReason;
 use thiserror::Error;
 
 pub use crate::config::ConfigError;
+pub use crate::runtime::applying::ApplyPanic;
 pub use crate::state_machine::MachineError;
 pub use crate::types::key_limits::KeyLimitsError;
 pub use crate::types::log_time::AcceptClockError;
 pub use crate::types::membership::{ChangeError, Unsuitable};
+pub use crate::types::strict_mode::StrictModeError;
 
 /// Error of starting a node.
 #[derive(Debug, Error)]
@@ -82,7 +84,8 @@ pub enum StartError {
         /// Error of the operating system.
         source: io::Error,
     },
-    /// The state machine failed.
+    /// The state machine failed. Log and snapshots are intact, so **keep the data directory**; see
+    /// [the runbook](crate::guide::operations#a-panic-in-apply).
     #[error(transparent)]
     Machine(#[from] MachineError),
     /// The consensus engine did not start.

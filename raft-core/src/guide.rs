@@ -5,6 +5,7 @@
 //! | [`guarantees`] | guarantees of the library, and their limits |
 //! | [`recipes`] | following the log, leader tasks, timers, and exporting metrics |
 //! | [`queries`] | reads by remote clients |
+//! | [`types`] | which Rust types and serde attributes can be stored |
 //! | [`evolution`] | changing commands, replies and state |
 //! | [`operations`] | running a cluster, monitoring and recovery |
 //! | [`features`] | available and missing features, each with its tests |
@@ -30,6 +31,9 @@ pub mod queries {}
 
 #[doc = include_str!("../docs/recipes.md")]
 pub mod recipes {}
+
+#[doc = include_str!("../docs/types.md")]
+pub mod types {}
 
 /// Compiles the examples in the README.
 #[cfg(doctest)]

@@ -26,24 +26,26 @@
 //!     Take { item: String, count: u64 },
 //! }
 //!
+//! /// An enum, like the command, so that a later release can append variants.
+//! #[derive(Debug, PartialEq, Serialize, Deserialize)]
+//! enum Reply {
+//!     Left(u64),
+//!     OutOfRange,
+//! }
+//!
 //! impl StateMachine for Stock {
 //!     type Command = Command;
-//!     /// Remaining count; as an error, the available count.
-//!     type Reply = Result<u64, u64>;
+//!     type Reply = Reply;
 //!
-//!     fn apply(&mut self, command: Command, _: &Context) -> Result<u64, u64> {
-//!         match command {
-//!             Command::Add { item, count } => {
-//!                 let left = self.items.entry(item).or_default();
-//!                 *left = left.saturating_add(count);
-//!                 Ok(*left)
-//!             }
-//!             Command::Take { item, count } => {
-//!                 let left = self.items.entry(item).or_default();
-//!                 *left = left.checked_sub(count).ok_or(*left)?;
-//!                 Ok(*left)
-//!             }
-//!         }
+//!     fn apply(&mut self, command: Command, _: &Context) -> Reply {
+//!         let stock = |item: &str| self.items.get(item).copied().unwrap_or(0);
+//!         let (left, item) = match command {
+//!             Command::Add { item, count } => (stock(&item).checked_add(count), item),
+//!             Command::Take { item, count } => (stock(&item).checked_sub(count), item),
+//!         };
+//!         let Some(left) = left else { return Reply::OutOfRange };
+//!         self.items.insert(item, left);
+//!         Reply::Left(left)
 //!     }
 //! }
 //!
@@ -62,7 +64,7 @@
 //!     let timeout = Duration::from_secs(5);
 //!     let add = Command::Add { item: "apples".into(), count: 3 };
 //!     let answer = node.propose(&add, timeout).await?;
-//!     assert_eq!(answer.value, Ok(3));
+//!     assert_eq!(answer.value, Reply::Left(3));
 //!
 //!     let apples = node.read(timeout, |stock| stock.items["apples"]).await?;
 //!     assert_eq!(apples.value, 3);
@@ -200,7 +202,7 @@
 //!
 //! # The life of a command
 //!
-//! 1. [`TypedNode::propose`] encodes a typed command with its version (`typed/proposals.rs`) and
+//! 1. [`TypedNode::propose`] encodes a typed command with its version (`typed/handle.rs`) and
 //!    calls [`Node::propose`] (`node/proposals.rs`). Batches and streams are divided into groups
 //!    (`rpc/src/propose.rs`). `proposals/forward.rs` finds the leader: this node, or another one,
 //!    which it reaches over a persistent stream (`rpc/src/propose_stream.rs`) and connection
@@ -370,6 +372,7 @@ pub mod leader {
     pub use crate::node::leading::lead::Lead;
     pub use crate::node::leading::task::LeaderTask;
     pub use crate::typed::lead::TypedLead;
+    pub use crate::typed::lead_handle::LeadHandle;
     pub use crate::types::log_time::LogTime;
     pub use crate::types::timers::{Timers, WakeUp};
 }
@@ -387,6 +390,7 @@ pub mod query {
     pub use raft_core_types::schema::QueryTypes;
 
     pub use crate::typed::queries::Queries;
+    pub use crate::types::query_error::QueryError;
 }
 
 /// The gRPC library of [`NodeBuilder::services`] and [`Node::channel`], in the version they take.

@@ -5,8 +5,8 @@
 //! - `schema.rs`: checks the types of a typed service against the stored data.
 //! - `bootstrap.rs`, `formation.rs`: the first start of a cluster.
 //! - `proposals.rs`, `reads.rs`, `session.rs`, `membership.rs`, `operations.rs`, `backup.rs`,
-//!   `health.rs`, `key_limits.rs`, `leadership.rs`, `log_time.rs`, `stop.rs`: methods of [`Node`]
-//!   by topic.
+//!   `health.rs`, `key_limits.rs`, `leadership.rs`, `log_time.rs`, `stop.rs`, `strict_mode.rs`:
+//!   methods of [`Node`] by topic.
 //! - `monitor.rs`: tasks that run as long as the node: membership, addresses, disk, certificate.
 //! - `leading.rs`: the application's tasks and timers on the leader.
 //! - `shutdown.rs`: shutdown, halt, and the end after a fatal error.
@@ -17,6 +17,7 @@
 
 pub(crate) mod backup;
 mod bootstrap;
+mod capabilities;
 mod disk_at_start;
 pub(crate) mod environment;
 mod formation;
@@ -43,6 +44,7 @@ mod shutdown;
 mod start;
 mod stop;
 pub(crate) mod storage;
+mod strict_mode;
 mod support;
 
 #[cfg(test)]

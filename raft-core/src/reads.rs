@@ -14,6 +14,7 @@
 
 mod apply_waiters;
 pub(crate) mod queries;
+pub(crate) mod query_streams;
 mod shared_round;
 pub(crate) mod subscription;
 

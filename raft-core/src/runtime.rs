@@ -8,6 +8,7 @@
 //!
 //! May use no other part of this crate.
 
+pub(crate) mod applying;
 pub(crate) mod blocking;
 pub(crate) mod clock;
 pub(crate) mod fatal_error;

@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::fmt;
 use std::io::{Read, Write};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use raft_core_types::codec::Undecodable;
@@ -10,7 +11,9 @@ use raft_core_types::member::ClusterId;
 use raft_core_types::position::Position;
 use raft_core_types::schema::{QueryTypes, SchemaChange, Subject, Types};
 
+use crate::runtime::applying::{ApplyPanic, applying_one};
 use crate::types::timers::WakeUp;
+use crate::types::typed_support::TypedSupport;
 
 /// Key and value of a record.
 type KeyValue = (Vec<u8>, Vec<u8>);
@@ -162,6 +165,19 @@ pub trait OnDiskStateMachine: Send + 'static {
     fn applies_inline(&self) -> bool {
         false
     }
+
+    /// Describes a typed machine of raft-core or raft-core-redb.
+    #[doc(hidden)]
+    fn typed_support(&self) -> Option<Arc<TypedSupport>> {
+        None
+    }
+
+    /// Returns checksums of the whole state: one from before the last `apply`, and one after each
+    /// of its entries. After a start or a restore, there is only that of the present state.
+    #[doc(hidden)]
+    fn state_checksums(&self) -> Vec<u64> {
+        Vec::new()
+    }
 }
 
 /// Committed command, identical on every replica.
@@ -179,13 +195,35 @@ pub struct Entry {
     pub payload: Bytes,
     /// Whether the leader could decode the command; `None` if it did not try.
     pub(crate) decodable: Option<bool>,
+    pub(crate) enables_strict_mode: bool,
 }
 
 impl Entry {
     /// Creates an entry, for tests of a state machine.
     #[must_use]
     pub fn new(position: Position, time_unix_ms: u64, version: u32, payload: Bytes) -> Entry {
-        Entry { position, time_unix_ms, version, payload, decodable: None }
+        Entry {
+            position,
+            time_unix_ms,
+            version,
+            payload,
+            decodable: None,
+            enables_strict_mode: false,
+        }
+    }
+
+    /// Runs the code that applies this entry. A panic in it is then reported with this position,
+    /// instead of those of the whole batch.
+    pub fn applying<T>(&self, apply: impl FnOnce() -> T) -> T {
+        applying_one(self.position, apply)
+    }
+
+    /// Returns whether this is no command, but the switch to strict mode. The reply is empty, or
+    /// the reason why the machine stays as it is.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn enables_strict_mode(&self) -> bool {
+        self.enables_strict_mode
     }
 
     /// Decodes the command in agreement with the leader. After the inner error, no member applies
@@ -227,6 +265,18 @@ impl MachineError {
     /// Wraps the cause of the error.
     pub fn new(source: impl Into<Box<dyn Error + Send + Sync>>) -> MachineError {
         MachineError(source.into())
+    }
+
+    /// Returns the cause if it is a panic in `apply`.
+    #[must_use]
+    pub fn apply_panic(&self) -> Option<&ApplyPanic> {
+        self.0.downcast_ref()
+    }
+
+    /// Returns an error with the same text and the same panic.
+    pub(crate) fn duplicate(&self) -> MachineError {
+        let panic = self.apply_panic().cloned();
+        panic.map_or_else(|| MachineError::new(self.0.to_string()), MachineError::new)
     }
 
     /// Returns the cause if it is an unreadable image.

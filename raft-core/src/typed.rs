@@ -2,22 +2,27 @@
 //!
 //! - `state_machine.rs`: the trait that an application implements; `queries.rs`: an optional one.
 //! - `adapter.rs`: presents it to the engine as an
-//!   [`OnDiskStateMachine`](crate::state_machine::OnDiskStateMachine); `replies.rs` keeps recent
-//!   replies, `shared.rs` the state, and `image.rs` writes and checks its snapshots.
-//! - `proposals.rs`, `lead.rs`, `subscription.rs`: calls.
+//!   [`OnDiskStateMachine`](crate::state_machine::OnDiskStateMachine); `shared.rs` keeps the
+//!   state, and `image.rs` writes and checks its snapshots.
+//! - `protocol.rs`, `handle.rs`, `session.rs`, `lead_handle.rs`, `subscription.rs`: the calls that
+//!   also serve tables on disk. `proposals.rs` and `lead.rs` offer them for a state in memory.
 //!
 //! May use `consensus`, `error`, `node`, `reads`, `runtime`, `state_machine`, `telemetry`, `types`.
 
 pub(crate) mod adapter;
+pub(crate) mod handle;
 mod image;
 pub(crate) mod lead;
-pub(crate) mod proposals;
+pub(crate) mod lead_handle;
+mod proposals;
+pub(crate) mod protocol;
 pub(crate) mod queries;
-mod replies;
+pub(crate) mod session;
 pub(crate) mod shared;
 pub(crate) mod state_machine;
 pub(crate) mod subscription;
 
+use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,6 +39,7 @@ use crate::error::{BootstrapError, ReadError};
 use crate::node::Node;
 use crate::runtime::blocking::spawn_blocking;
 use crate::telemetry::event::Event;
+use crate::typed::handle::Handle;
 use crate::typed::shared::Shared;
 use crate::typed::state_machine::StateMachine;
 use crate::typed::subscription::TypedSubscription;
@@ -46,7 +52,7 @@ use crate::types::status::Status;
 /// Created by [`NodeBuilder::start`](crate::NodeBuilder::start). Operations that do not depend on
 /// the types are on the underlying [`node`](TypedNode::node).
 pub struct TypedNode<M> {
-    node: Node,
+    handle: Handle<M>,
     state: Shared<M>,
 }
 
@@ -54,7 +60,7 @@ impl<M: StateMachine> TypedNode<M> {
     /// Wraps a node that runs this state.
     pub(crate) fn new(node: Node, state: Shared<M>) -> TypedNode<M> {
         state.report_to(&node.observer().metrics);
-        TypedNode { node, state }
+        TypedNode { handle: Handle::new(node), state }
     }
 
     /// Reports if not even the empty state can be read back, long before the first snapshot is due.
@@ -63,13 +69,17 @@ impl<M: StateMachine> TypedNode<M> {
         if let Ok(Err(error)) = tried
             && let Some(image) = error.unreadable_image()
         {
-            self.node.observer().events.emit(Event::SnapshotUnreadable { why: image.why.clone() });
+            self.handle
+                .node
+                .observer()
+                .events
+                .emit(Event::SnapshotUnreadable { why: image.why.clone() });
         }
     }
 
     /// Forms the cluster, or returns immediately if it is already formed; see [`Node::bootstrap`].
     pub async fn bootstrap(&self) -> Result<(), BootstrapError> {
-        self.node.bootstrap().await
+        self.handle.node.bootstrap().await
     }
 
     /// Reads the state linearizably: it includes every command acknowledged by any member before
@@ -94,7 +104,7 @@ impl<M: StateMachine> TypedNode<M> {
         timeout: Duration,
         look: impl FnOnce(&M) -> T,
     ) -> Result<Answer<T>, ReadError> {
-        let position = self.node.wait_for_read(level, timeout).await?;
+        let position = self.handle.node.wait_for_read(level, timeout).await?;
         self.look(position, look).await
     }
 
@@ -102,7 +112,7 @@ impl<M: StateMachine> TypedNode<M> {
     /// acknowledged, without any limit while this node is disconnected. Use [`ReadLevel::Stale`] to
     /// limit its age.
     pub async fn read_local<T>(&self, look: impl FnOnce(&M) -> T) -> Result<Answer<T>, ReadError> {
-        self.look(self.node.applied(), look).await
+        self.look(self.handle.node.applied(), look).await
     }
 
     /// Reads like [`read_at`](TypedNode::read_at), but runs `look` on the state machine's thread.
@@ -118,10 +128,10 @@ impl<M: StateMachine> TypedNode<M> {
         look: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<Answer<T>, ReadError> {
         let deadline = deadline(timeout);
-        let at_least = self.node.wait_for_read(level, timeout).await?;
+        let at_least = self.handle.node.wait_for_read(level, timeout).await?;
         let turn = timeout_at(deadline, self.state.long_turn()).await;
         let (turn, state) = (turn.map_err(|_| ReadError::Timeout)?, self.state.clone());
-        let seen = self.node.machine().run(move |_| {
+        let seen = self.handle.node.machine().run(move |_| {
             let _turn = turn;
             catch_unwind(AssertUnwindSafe(|| state.look(look)))
         });
@@ -138,32 +148,32 @@ impl<M: StateMachine> TypedNode<M> {
     /// it ([`recipes`](crate::guide::recipes)).
     #[must_use]
     pub fn subscribe(&self, from: Option<Position>) -> TypedSubscription<M> {
-        TypedSubscription::new(self.node.subscribe(from), self.state.replies.clone())
+        self.handle.subscribe(from)
     }
 
     /// Returns the underlying node, for membership, events, metrics, snapshots and everything else
     /// that is not typed.
     #[must_use]
     pub fn node(&self) -> &Node {
-        &self.node
+        &self.handle.node
     }
 
     /// Returns the description of the types, which lists their unchecked parts; `None` without
     /// [`CHECKS_TYPES`](StateMachine::CHECKS_TYPES).
     #[must_use]
     pub fn schema(&self) -> Option<&Schema> {
-        self.node.types().map(|types| &types.own)
+        self.handle.schema()
     }
 
     /// Returns the current status of the node.
     #[must_use]
     pub fn status(&self) -> Status {
-        self.node.status()
+        self.handle.node.status()
     }
 
     /// Transfers leadership if this node leads, flushes its data and stops; see [`Node::shutdown`].
     pub async fn shutdown(&self) -> Result<(), StopReason> {
-        self.node.shutdown().await
+        self.handle.node.shutdown().await
     }
 
     async fn look<T>(
@@ -173,7 +183,7 @@ impl<M: StateMachine> TypedNode<M> {
     ) -> Result<Answer<T>, ReadError> {
         // Read before the state. If the state contains later entries, the last one is a command,
         // and the answer carries its position.
-        let at_least = at_least.max(self.node.applied());
+        let at_least = at_least.max(self.handle.node.applied());
         self.answer(at_least, self.state.look_when_free(look).await).await
     }
 
@@ -186,19 +196,27 @@ impl<M: StateMachine> TypedNode<M> {
             Some(Answer { position, value }) => {
                 Ok(Answer { position: at_least.max(position), value })
             }
-            None => Err(self.node.stopped().await.into()),
+            None => Err(self.handle.node.stopped().await.into()),
         }
+    }
+}
+
+impl<M> Deref for TypedNode<M> {
+    type Target = Handle<M>;
+
+    fn deref(&self) -> &Handle<M> {
+        &self.handle
     }
 }
 
 impl<M> Clone for TypedNode<M> {
     fn clone(&self) -> TypedNode<M> {
-        TypedNode { node: self.node.clone(), state: self.state.clone() }
+        TypedNode { handle: self.handle.clone(), state: self.state.clone() }
     }
 }
 
 impl<M> fmt::Debug for TypedNode<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TypedNode").field("node", &self.node).finish_non_exhaustive()
+        f.debug_struct("TypedNode").field("node", &self.handle.node).finish_non_exhaustive()
     }
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
+use raft_core::Position;
 use raft_core::membership::Member;
 
 /// Look into, back up and restore the files of a raft-core node that does not run.
@@ -41,6 +42,9 @@ pub(crate) enum Command {
         /// acknowledged right before a crash may be among them, and what never was, too.
         #[arg(long)]
         whole_log: bool,
+        /// Leave out the entry at this position, such as T2-I434, and all later ones.
+        #[arg(long, value_name = "POSITION", conflicts_with = "whole_log")]
+        before: Option<Position>,
     },
     /// Make the data directory of a member of a new cluster from a backup. To be run once for each
     /// member, with the same file and the same members.

@@ -5,7 +5,7 @@ use std::io::{self, Read as _, Write};
 use std::path::Path;
 
 use raft_core::membership::{Member, NodeId};
-use raft_core::offline::backup::{BackupSummary, Tail, backup, verify_backup};
+use raft_core::offline::backup::{BackupSummary, Tail, backup, backup_before, verify_backup};
 use raft_core::offline::error::OfflineError;
 use raft_core::offline::identity::identity;
 use raft_core::offline::log::{Carries, LogItem, LogSummary, dump_log, verify_log};
@@ -49,7 +49,10 @@ pub(crate) fn run(arguments: Arguments, to: &mut dyn Write) -> Result<(), Comman
         Command::Snapshot(Snapshot::Dump { path }) => out.snapshots(&path, snapshot),
         Command::Snapshot(Snapshot::Verify { path }) => out.snapshots(&path, verify_snapshot),
         Command::Identity { dir } => out.identity(&dir),
-        Command::Backup { dir, file, whole_log } => {
+        Command::Backup { dir, file, before: Some(position), .. } => {
+            out.backup(&file, &backup_before(&dir, &file, position)?)
+        }
+        Command::Backup { dir, file, whole_log, before: None } => {
             let tail = if whole_log { Tail::Whole } else { Tail::Committed };
             let summary = backup(&dir, &file, tail)?;
             out.backup(&file, &summary)

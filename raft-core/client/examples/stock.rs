@@ -27,8 +27,11 @@ mod commands {
         Take { item: String, count: u64 },
     }
 
-    /// The stock left, or the stock available when the command is refused.
-    pub(crate) type Reply = Result<u64, u64>;
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    pub(crate) enum Reply {
+        Left(u64),
+        TooFew { available: u64 },
+    }
 }
 
 /// The service: links `raft-core` and runs as three members.
@@ -58,9 +61,10 @@ mod service {
             let left = self.items.entry(item.clone()).or_default();
             *left = match command {
                 Command::Add { count, .. } => left.saturating_add(count),
-                Command::Take { count, .. } => left.checked_sub(count).ok_or(*left)?,
+                Command::Take { count, .. } if count <= *left => *left - count,
+                Command::Take { .. } => return Reply::TooFew { available: *left },
             };
-            Ok(*left)
+            Reply::Left(*left)
         }
     }
 
@@ -111,9 +115,9 @@ pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
     for _ in 0..3 {
         let taken = stock.propose_once("order 17", &take, TIMEOUT).await?;
         println!("order 17 at {}: {:?}", taken.position, taken.value);
-        assert_eq!(taken.value, Ok(3));
+        assert_eq!(taken.value, Reply::Left(3));
     }
-    assert_eq!((added.value, refused.value), (Ok(5), Err(5)));
+    assert_eq!((added.value, refused.value), (Reply::Left(5), Reply::TooFew { available: 5 }));
 
     for member in members {
         member.shutdown().await?;

@@ -86,7 +86,11 @@ impl<C: Serialize, R: DeserializeOwned> Form<C, R> {
         match self.schema().map_err(refused)? {
             Some(schema) if schema.version() < version => Err(encoded),
             Some(schema) => {
-                schema.check_command(version, command).map_err(refused).and(Ok(encoded))
+                schema.check_command(version, command).map_err(refused)?;
+                // That check ends at a hand-written visitor, and this one does not.
+                Ok(codec::encode_command(&schema, version, command)
+                    .map_err(Into::into)
+                    .and(encoded))
             }
             None => Ok(encoded),
         }

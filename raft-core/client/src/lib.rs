@@ -22,8 +22,10 @@
 //!     Add { item: String, count: u64 },
 //! }
 //!
-//! /// The stock left, or the stock available when the command is refused.
-//! type Reply = Result<u64, u64>;
+//! #[derive(Debug, Deserialize)]
+//! enum Reply {
+//!     Left(u64),
+//! }
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {

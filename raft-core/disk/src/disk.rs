@@ -55,7 +55,7 @@ pub struct Space {
 pub trait Disk: fmt::Debug + Send + Sync + 'static {
     /// Creates `dir` and its missing parents, durably and accessible to their owner only.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
-    /// Restricts a directory that only this program uses to its owner. If that fails, only logs a
+    /// Restricts a directory or file that only this program uses to its owner. A failure is only a
     /// warning: a volume may belong to another user, or support no permissions at all.
     fn restrict_dir(&self, _dir: &Path) {}
     /// Returns whether users other than the owner may access a directory.

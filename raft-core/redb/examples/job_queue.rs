@@ -15,10 +15,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use clap::{Parser, Subcommand};
-use raft_core::{Node, leader::Lead, membership::Member};
+use raft_core::{Node, membership::Member};
 use raft_core_client::query::{QueryClient, ReadLevel::Linearizable};
 use raft_core_client::{Client, ClientConfig, TypedClient, discovery::Discovery};
-use raft_core_redb::{RedbNode, Store};
+use raft_core_redb::{RedbLead, RedbNode, Store};
 use tokio::time::sleep;
 
 pub(crate) use job_queue::queue::{Command, Found, Query, Queue, Reply};
@@ -83,7 +83,7 @@ async fn serve(all: &[SocketAddr], id: u8, directory: PathBuf, metrics: SocketAd
     let queue = Store::<Queue>::new().with_queries().start(builder).await?;
 
     let (handle, node) = (queue.clone(), queue.node().clone());
-    let _task = queue.node().while_leading(move |lead| {
+    let _task = queue.while_leading(move |lead| {
         let queue = handle.clone();
         async move { persist(|| announce(&queue, &lead)).await }
     });
@@ -102,16 +102,16 @@ async fn serve(all: &[SocketAddr], id: u8, directory: PathBuf, metrics: SocketAd
 
 /// Passes results to the outside, at least once. A receiver recognises a repeated one by its
 /// position, and a deposed leader by its lower token.
-async fn announce(queue: &RedbNode<Queue>, lead: &Lead) -> Result<()> {
+async fn announce(queue: &RedbNode<Queue>, lead: &RedbLead<Queue>) -> Result<()> {
     println!("leading with token {}", lead.token());
     loop {
         let first = queue.read(TIMEOUT, |queue| queue.outbox.first()).await?;
         let Some((at, (name, result))) = first.value else {
-            queue.node().subscribe(Some(first.position)).next().await?;
+            queue.subscribe(Some(first.position)).next().await?;
             continue;
         };
         println!("done {name:?} at {at} with {result:?}, token {}", lead.token());
-        lead.propose(queue.encode(&Command::Announced { at })?, TIMEOUT).await?;
+        lead.propose(&Command::Announced { at }, TIMEOUT).await?;
     }
 }
 

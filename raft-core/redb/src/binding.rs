@@ -8,10 +8,13 @@ use std::cell::RefCell;
 use std::sync::Weak;
 
 use raft_core::command::codec;
+use raft_core::command::schema::Checksum;
 use raft_core::error::MachineError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::comparison::Compare;
+use crate::journal::Slot;
 use crate::transaction::Transaction;
 
 thread_local! {
@@ -23,13 +26,18 @@ thread_local! {
 pub(crate) struct Place {
     pub(crate) transaction: Weak<Transaction>,
     pub(crate) number: u32,
+    /// Whether the keys are compared as bytes, also in strict mode.
+    pub(crate) is_plain: bool,
 }
 
 /// The types of a table.
 pub(crate) struct RowType {
     pub(crate) key_name: &'static str,
-    /// Decodes a row, and returns its sort key.
-    pub(crate) sort_key: fn(&[u8]) -> Result<Vec<u8>, MachineError>,
+    /// The comparison in strict mode, unless that is by bytes.
+    pub(crate) compare: Option<Compare>,
+    /// Decodes a row, and returns the bytes under which it lies.
+    pub(crate) key_of: fn(Slot, &[u8]) -> Result<Vec<u8>, MachineError>,
+    pub(crate) checksum: fn() -> Checksum,
 }
 
 struct Binding {
@@ -73,8 +81,9 @@ pub(crate) fn next_place(row_type: RowType) -> Option<Place> {
     BINDING.with_borrow_mut(|binding| {
         let Binding { transaction, numbers, found } = binding.as_mut()?;
         let number = numbers.get(found.len()).copied().unwrap_or_default();
+        let is_plain = row_type.compare.is_none();
         found.push(row_type);
-        Some(Place { transaction: transaction.clone(), number })
+        Some(Place { transaction: transaction.clone(), number, is_plain })
     })
 }
 

@@ -2,35 +2,36 @@
 
 use std::error::Error as _;
 use std::io;
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raft_core::Position;
 use raft_core::command::codec;
 use raft_core::command::schema::Schema;
 use raft_core::error::MachineError;
 use raft_core::state_machine::Records;
-use raft_core_disk::{Disk as _, RealDisk};
 use redb::{
-    Database, DatabaseError, Durability, ReadableDatabase as _, ReadableTable, StorageError,
-    TableDefinition, TableHandle as _, WriteTransaction,
+    Database, Durability, ReadableDatabase as _, ReadableTable, TableDefinition, TableHandle as _,
+    WriteTransaction,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::binding::{RowType, bind};
+use crate::journal::TableSum;
 use crate::transaction::{
     Access, End, PAGE_BYTES, Raw, Scan, Transaction, cause, failed, name, raw,
 };
 
-const FILE_NAME: &str = "tables.redb";
 const RECORDS: TableDefinition<'_, Raw, Raw> = raw("records");
 const ABOUT: TableDefinition<'_, Raw, Raw> = raw("about");
 
 /// Key of the [`Head`]. A new layout of the file takes another one, so that the builds on both
 /// sides of the change fill the file again.
 const HEAD: &[u8] = b"head 1";
+
+/// Key of the [`Head`] in strict mode.
+const STRICT_HEAD: &[u8] = b"head 2";
 
 /// Key of the description of the types that wrote the rows.
 const SCHEMA: &[u8] = b"schema";
@@ -65,7 +66,11 @@ impl View {
 pub(crate) struct File {
     database: Database,
     schema: Schema,
-    row_types: Vec<RowType>,
+    pub(crate) row_types: Arc<[RowType]>,
+    /// Whether even empty tables are in strict mode.
+    begins_strict: bool,
+    /// Sums of the committed rows, in the order of the fields.
+    sums: Mutex<Vec<TableSum>>,
     /// Whether the content suits this build. Other content counts as empty, but stays until the
     /// first write, so that the previous build finds it after a refused start.
     fits: AtomicBool,
@@ -73,18 +78,15 @@ pub(crate) struct File {
 }
 
 impl File {
-    /// Opens or creates the file, and reads all of it.
+    /// Reads all of a database.
     pub(crate) fn open(
-        directory: &Path,
-        cache_bytes: usize,
+        database: Database,
         schema: Schema,
-        row_types: Vec<RowType>,
+        row_types: Arc<[RowType]>,
+        begins_strict: bool,
     ) -> Result<File, MachineError> {
-        let path = directory.join(FILE_NAME);
-        let database = open_database(&path, cache_bytes)
-            .map_err(|error| MachineError::new(format!("{}: {error}", path.display())))?;
-        let (fits, unsynced_bytes) = (true.into(), 0.into());
-        let file = File { database, schema, row_types, fits, unsynced_bytes };
+        let (fits, unsynced_bytes, sums) = (true.into(), 0.into(), Mutex::default());
+        let file = File { database, schema, row_types, begins_strict, sums, fits, unsynced_bytes };
         if let Err(error) = file.check() {
             if error.source().is_some_and(|source| source.is::<io::Error>()) {
                 return Err(error);
@@ -92,6 +94,7 @@ impl File {
             // The engine warns if this leads to a rebuild.
             tracing::info!(why = cause(&error), "the tables start empty");
             file.fits.store(false, Ordering::Release);
+            file.verify_rows()?;
         } else {
             let open = file.database.begin_write().map_err(failed)?;
             file.describe(&open)?;
@@ -118,8 +121,8 @@ impl File {
             return Ok(self.empty_view(Access::Empty));
         }
         let open = self.database.begin_read().map_err(failed)?;
-        let head = about(&open.open_table(ABOUT).map_err(failed)?, HEAD)?;
-        Ok(View { transaction: Transaction::new(Access::Read(Box::new(open))), head })
+        let (head, is_strict) = read_head(&open.open_table(ABOUT).map_err(failed)?)?;
+        Ok(View { transaction: Transaction::new(Access::Read(Box::new(open)), is_strict), head })
     }
 
     /// Begins a change, which [`File::commit`] ends.
@@ -128,12 +131,17 @@ impl File {
             self.replace(&[], |_| Ok(()))?;
         }
         let open = self.database.begin_write().map_err(failed)?;
-        let head = about(&open.open_table(ABOUT).map_err(failed)?, HEAD)?;
-        Ok(View { transaction: Transaction::new(Access::Write(Box::new(Mutex::new(open)))), head })
+        let (head, is_strict) = read_head(&open.open_table(ABOUT).map_err(failed)?)?;
+        let transaction = Transaction::new(Access::Write(Box::new(Mutex::new(open))), is_strict);
+        transaction.journal().tables = self.sums().clone();
+        Ok(View { transaction, head })
     }
 
     /// Commits rows and records together. The log has the commands, so few commits are synced.
     pub(crate) fn commit(&self, view: View, records: &Records) -> Result<(), MachineError> {
+        let (is_strict, mut sums) = (view.transaction.is_strict(), Vec::new());
+        std::mem::swap(&mut sums, &mut view.transaction.journal().tables);
+        sums.sort_by_key(|sum| view.head.tables.iter().position(|number| *number == sum.number));
         let (mut open, changed_bytes) = view.transaction.finish()?;
         let bytes = changed_bytes + PAGE_BYTES * (1 + records.len());
         if self.unsynced_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < UNSYNCED_BYTES {
@@ -141,7 +149,13 @@ impl File {
         } else {
             self.unsynced_bytes.store(0, Ordering::Relaxed);
         }
-        conclude(open, &view.head, records)
+        conclude(open, &view.head, is_strict, records)?;
+        *self.sums() = sums;
+        Ok(())
+    }
+
+    pub(crate) fn sums(&self) -> MutexGuard<'_, Vec<TableSum>> {
+        self.sums.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Makes all earlier commits durable.
@@ -160,18 +174,19 @@ impl File {
         keep_tables(&open, &[])?;
         let mut view = self.empty_view(Access::Write(Box::new(Mutex::new(open))));
         fill(&mut view)?;
+        let is_strict = view.transaction.is_strict();
         let (open, _) = view.transaction.finish()?;
         keep_tables(&open, &view.head.tables)?;
         self.describe(&open)?;
-        conclude(open, &view.head, records)?;
+        conclude(open, &view.head, is_strict, records)?;
         self.fits.store(true, Ordering::Release);
-        Ok(())
+        self.verify_rows()
     }
 
     fn empty_view(&self, access: Access) -> View {
         let tables = (0..self.row_types.len() as u32).collect();
         let head = Head { position: Position::default(), tables };
-        View { transaction: Transaction::new(access), head }
+        View { transaction: Transaction::new(access, self.begins_strict), head }
     }
 
     fn describe(&self, open: &WriteTransaction) -> Result<(), MachineError> {
@@ -186,38 +201,43 @@ impl File {
         let is_own = Schema::parse(text.as_bytes()).is_some_and(|written| {
             written.version() == self.schema.version() && self.schema.reads(&written).is_ok()
         });
-        if !is_own || head.tables.len() != self.row_types.len() {
+        let has_mode = transaction.is_strict() || !self.begins_strict;
+        if !is_own || !has_mode || head.tables.len() != self.row_types.len() {
             return Err(MachineError::new("another version wrote them"));
         }
-        for (&number, row_type) in head.tables.iter().zip(&self.row_types) {
-            let mut scan = Scan::all(number);
-            while let Some((key, row)) = scan.step(&transaction, End::Front)? {
-                if (row_type.sort_key)(&row)? != key {
-                    return Err(MachineError::new("the type of a key has changed"));
-                }
-            }
-        }
+        self.verify_rows()
+    }
+
+    /// Reads every row, and sets the sums.
+    fn verify_rows(&self) -> Result<(), MachineError> {
+        let View { transaction, head } = self.read()?;
+        let tables = head.tables.iter().zip(&*self.row_types);
+        let sums = tables.map(|(number, row_type)| verify_table(&transaction, *number, row_type));
+        *self.sums() = sums.collect::<Result<_, _>>()?;
         Ok(())
     }
 }
 
-/// Opens the database. One that redb cannot use is renamed, and a new one takes its place.
-fn open_database(path: &Path, cache_bytes: usize) -> Result<Database, DatabaseError> {
-    path.parent().map_or(Ok(()), |directory| RealDisk.create_dir(directory))?;
-    let mut builder = Database::builder();
-    builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
-    builder.create(path).or_else(|error| {
-        let garbled = [io::ErrorKind::InvalidData, io::ErrorKind::UnexpectedEof];
-        match &error {
-            DatabaseError::Storage(StorageError::Io(it)) if garbled.contains(&it.kind()) => {}
-            DatabaseError::Storage(StorageError::Corrupted(_))
-            | DatabaseError::UpgradeRequired(_) => {}
-            _ => return Err(error),
-        }
-        tracing::error!(path = %path.display(), %error, "the tables are set aside");
-        RealDisk.rename(path, &path.with_extension("damaged"))?;
-        builder.create(path)
-    })
+fn verify_table(open: &Transaction, number: u32, of: &RowType) -> Result<TableSum, MachineError> {
+    let (slot, checksum) =
+        (open.slot(number, of.compare), Arc::new((of.checksum)().without_json()));
+    let changed = || MachineError::new("the type or the order of a key has changed");
+    let (mut scan, mut sum, mut previous) = (Scan::all(slot), 0_u64, None::<Vec<u8>>);
+    for _ in 0..open.len(slot)? {
+        let (found_at, row) = scan.step(open, End::Front)?.ok_or_else(changed)?;
+        let key = (of.key_of)(slot, &row)?;
+        let is_in_place = match slot.compare {
+            None => key == found_at,
+            // The search also passes the removed keys that still guide it through the tree.
+            Some(compare) => {
+                previous.is_none_or(|it| compare(&it, &key).is_some_and(|order| order.is_lt()))
+                    && open.get(slot, &key)?.as_ref() == Some(&row)
+            }
+        };
+        is_in_place.then_some(()).ok_or_else(changed)?;
+        (sum, previous) = (sum.wrapping_add(checksum.of(&row)), Some(key));
+    }
+    Ok(TableSum { number, checksum, sum, find_flaws: None })
 }
 
 /// Leaves exactly the tables with these numbers.
@@ -231,8 +251,19 @@ fn keep_tables(open: &WriteTransaction, numbers: &[u32]) -> Result<(), MachineEr
     names.iter().try_for_each(|name| open.open_table(raw(name)).map(drop).map_err(failed))
 }
 
-fn conclude(open: WriteTransaction, head: &Head, records: &Records) -> Result<(), MachineError> {
-    put_about(&open, HEAD, head)?;
+fn conclude(
+    open: WriteTransaction,
+    head: &Head,
+    is_strict: bool,
+    records: &Records,
+) -> Result<(), MachineError> {
+    let [key, other] = if is_strict { [STRICT_HEAD, HEAD] } else { [HEAD, STRICT_HEAD] };
+    let mut table = open.open_table(ABOUT).map_err(failed)?;
+    let head = codec::encode(head).map_err(MachineError::new)?;
+    if table.insert(key, &*head).map_err(failed)?.is_none() {
+        table.remove(other).map_err(failed)?;
+    }
+    drop(table);
     let mut table = open.open_table(RECORDS).map_err(failed)?;
     for (key, value) in records {
         match value {
@@ -242,6 +273,14 @@ fn conclude(open: WriteTransaction, head: &Head, records: &Records) -> Result<()
     }
     drop(table);
     open.commit().map_err(failed)
+}
+
+/// Returns the head, and whether the tables are in strict mode.
+fn read_head(table: &impl ReadableTable<Raw, Raw>) -> Result<(Head, bool), MachineError> {
+    match table.get(STRICT_HEAD).map_err(failed)? {
+        Some(head) => Ok((codec::decode(head.value()).map_err(MachineError::new)?, true)),
+        None => Ok((about(table, HEAD)?, false)),
+    }
 }
 
 fn about<T: DeserializeOwned>(

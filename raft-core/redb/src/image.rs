@@ -2,37 +2,50 @@
 //!
 //! | bytes | content |
 //! |---|---|
-//! | 4 | `tab` and the format, 1 |
+//! | 4 | `tab` and the format: 2 in strict mode, and otherwise 1 |
 //! | 4 | version of the state machine |
 //! | 8, 8 | term and index of the last command |
 //! | 4 | number of tables, which follow in the order of their fields |
 //! | 8 | for each table: number of rows, which follow in the order of their keys |
 //! | 4, any | for each row: its length, then key and value as `codec` encodes them |
+//!
+//! The image of a state in memory begins with the byte 1 and its version, and can be read too.
 
 use std::io::{self, BufReader, BufWriter, Read, Write};
 
 use raft_core::Position;
 use raft_core::error::MachineError;
 
+use crate::binding::RowType;
 use crate::file::View;
 use crate::transaction::{End, Scan};
 
 const MAGIC: [u8; 4] = *b"tab\x01";
+const STRICT_MAGIC: [u8; 4] = *b"tab\x02";
+
+/// First byte of the image of a state in memory.
+const IN_MEMORY: u8 = 1;
 
 /// Size of the buffers, in bytes.
 const BUFFER_BYTES: usize = 64 << 10;
 
-pub(crate) fn write(view: &View, version: u32, to: &mut dyn Write) -> Result<(), MachineError> {
+pub(crate) fn write(
+    view: &View,
+    row_types: &[RowType],
+    version: u32,
+    to: &mut dyn Write,
+) -> Result<(), MachineError> {
     let View { transaction, head } = view;
     let short = |count| u32::try_from(count).map(u32::to_be_bytes).map_err(MachineError::new);
     let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
-    to.write_all(&MAGIC)?;
+    to.write_all(if transaction.is_strict() { &STRICT_MAGIC } else { &MAGIC })?;
     to.write_all(&version.to_be_bytes())?;
     to.write_all(&head.position.term.to_be_bytes())?;
     to.write_all(&head.position.index.to_be_bytes())?;
     to.write_all(&short(head.tables.len())?)?;
-    for &number in &head.tables {
-        let (rows, mut written, mut scan) = (transaction.len(number)?, 0, Scan::all(number));
+    for (&number, row_type) in head.tables.iter().zip(row_types) {
+        let slot = transaction.slot(number, row_type.compare);
+        let (rows, mut written, mut scan) = (transaction.len(slot)?, 0, Scan::all(slot));
         to.write_all(&rows.to_be_bytes())?;
         while let Some((_, row)) = scan.step(transaction, End::Front)? {
             to.write_all(&short(row.len())?)?;
@@ -50,14 +63,23 @@ pub(crate) fn write(view: &View, version: u32, to: &mut dyn Write) -> Result<(),
 pub(crate) struct Image<'a> {
     from: BufReader<&'a mut dyn Read>,
     pub(crate) version: u32,
-    pub(crate) position: Position,
+    /// `None` for a state in memory.
+    pub(crate) position: Option<Position>,
     pub(crate) tables: u32,
+    pub(crate) is_strict: bool,
 }
 
 impl<'a> Image<'a> {
     pub(crate) fn open(from: &'a mut dyn Read) -> Result<Image<'a>, MachineError> {
         let mut from = BufReader::with_capacity(BUFFER_BYTES, from);
-        if next(&mut from)? != MAGIC {
+        let magic = next(&mut from)?;
+        if let [IN_MEMORY, a, b, c] = magic {
+            let [d] = next(&mut from)?;
+            let version = u32::from_be_bytes([a, b, c, d]);
+            return Ok(Image { from, version, position: None, tables: 0, is_strict: true });
+        }
+        let is_strict = magic == STRICT_MAGIC;
+        if magic != MAGIC && !is_strict {
             return Err(MachineError::new(
                 "a snapshot of another kind of state machine, or of a newer raft-core-redb; start \
                  the program that wrote it",
@@ -66,7 +88,13 @@ impl<'a> Image<'a> {
         let version = u32::from_be_bytes(next(&mut from)?);
         let [term, index] = [next(&mut from)?, next(&mut from)?].map(u64::from_be_bytes);
         let tables = u32::from_be_bytes(next(&mut from)?);
-        Ok(Image { from, version, position: Position { term, index }, tables })
+        Ok(Image { from, version, position: Some(Position { term, index }), tables, is_strict })
+    }
+
+    /// Returns the encoding of a state in memory.
+    pub(crate) fn into_bytes(mut self) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        self.from.read_to_end(&mut bytes).map(|_| bytes)
     }
 
     /// Passes each row to `take`, with the number of its table.

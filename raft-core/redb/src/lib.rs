@@ -8,26 +8,40 @@
 //! engine's records join the same commit. Readers (`reader.rs`) and snapshots (`image.rs`) each see
 //! one commit, and hold up no later one. `stored.rs` fills the tables from a snapshot.
 //!
+//! `batch.rs` undoes a command whose row cannot be stored, from the changes that `journal.rs` notes
+//! for it and for the checksum. In strict mode (`strict.rs`), `comparison.rs` sorts keys by `Ord`.
+//!
 //! The file is only a view of snapshot and log. This crate never repairs or converts it: a file
 //! that does not fit counts as empty, and the engine fills it again.
 
+mod batch;
 mod binding;
+mod comparison;
+mod database;
 mod file;
 mod image;
+mod journal;
 mod machine;
 mod node;
 mod order;
 mod reader;
+mod reads;
 mod store;
 mod stored;
+mod strict;
 mod table;
+#[cfg(feature = "testing")]
+pub mod testing;
+mod timers;
 mod transaction;
 mod types;
 
 pub use machine::{RedbMachine, RedbQueries};
-pub use node::{RedbNode, TableReadError};
+pub use node::{RedbLead, RedbNode};
 pub use raft_core::error::MachineError;
 pub use reader::Reader;
+pub use reads::TableReadError;
 pub use store::Store;
 pub use stored::Stored;
 pub use table::{Rows, Table};
+pub use timers::Timers;

@@ -8,8 +8,8 @@ use serde::de::DeserializeOwned;
 
 use crate::stored::Stored;
 
-/// Deterministic state machine on disk: a struct whose fields are all [`Table`](crate::Table)s, and
-/// which derives `Serialize` and `Deserialize`.
+/// Deterministic state machine on disk: a struct whose fields are all [`Table`](crate::Table)s or
+/// [`Timers`](crate::Timers), and which derives `Serialize` and `Deserialize`.
 ///
 /// It has the requirements of a [`StateMachine`](raft_core::StateMachine), and items of the same
 /// name have the same meaning.
@@ -27,8 +27,14 @@ pub trait RedbMachine: Serialize + DeserializeOwned + 'static {
     /// wrong.
     const ACCEPTED_CHANGES: &'static [&'static str] = &[];
 
-    /// Applies a command. **Reject a command in the reply, before changing a table.** An error
-    /// stops the node, so return only those of the tables. They also stop it if they are ignored.
+    /// Whether an earlier version was a [`StateMachine`](raft_core::StateMachine) in memory. Set it
+    /// in the version that [moves to tables](crate#from-memory-to-tables), and never change it
+    /// afterwards. The tables are then strict from the first command on, as its maps were.
+    const BEGAN_IN_MEMORY: bool = false;
+
+    /// Applies a command. **Reject a command in the reply, before changing a table.** An error of
+    /// your own stops the node, so return only those of the tables. These have the same
+    /// [effect](crate::Table) if they are ignored.
     fn apply(
         &mut self,
         command: Self::Command,
@@ -72,7 +78,7 @@ pub trait RedbQueries: RedbMachine {
     /// Answer that they receive.
     type Found: Serialize + DeserializeOwned + 'static;
 
-    /// Answers a query. This member applies no command meanwhile, so limit the rows that it reads.
+    /// Answers a query. Commands go on meanwhile, but other queries wait, so limit its work.
     /// An error or a panic fails this query alone.
     fn query(&self, query: Self::Query) -> Result<Self::Found, MachineError>;
 }

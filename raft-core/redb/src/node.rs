@@ -1,56 +1,65 @@
 //! The typed handle of a running member.
 
 use std::fmt;
-use std::panic::resume_unwind;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core::command::IdempotencyKey;
-use raft_core::command::schema::Schema;
-use raft_core::error::{BootstrapError, CommandError, MachineError, ReadError, StopReason};
-use raft_core::{Answer, Command, Node, ReadLevel};
-use tokio::sync::Semaphore;
-use tokio::time::Instant;
+use raft_core::command::{Handle, IdempotencyKey};
+use raft_core::error::{BootstrapError, CommandError, MachineError, StartError, StopReason};
+use raft_core::leader::{LeadHandle, LeaderTask};
+use raft_core::{Answer, Command, Node, NodeBuilder, ReadLevel};
 
 use crate::machine::RedbMachine;
 use crate::reader::Reader;
-use crate::types::encode;
-
-/// Maximum number of reads that run at a time. The engine needs tokio's blocking threads too.
-const READS: usize = 32;
+use crate::reads::{Reads, TableReadError};
+use crate::store::Store;
+use crate::strict::warn_unless_strict;
+use crate::types::checked_schema;
 
 /// Handle of a running member, with typed commands, replies and tables. Cheap to clone. The node
-/// halts when the last handle is dropped. Created by [`Store::start`](crate::Store::start).
+/// halts when the last handle is dropped. Created by [`Store::start`].
+///
+/// It dereferences to a [`Handle`], which has sessions, batches, packers and subscriptions.
 pub struct RedbNode<M> {
-    node: Node,
-    reader: Reader<M>,
-    turns: Arc<Semaphore>,
-    schema: Arc<Schema>,
-    /// Earlier versions whose commands have another layout.
-    converted: Arc<[u32]>,
+    handle: Handle<Store<M>>,
+    reads: Arc<Reads<M>>,
 }
 
-/// Error of reading the tables.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum TableReadError {
-    /// The read did not begin in time, or the node has stopped.
-    #[error(transparent)]
-    Node(#[from] ReadError),
-    /// The closure failed, or the file cannot be read. This does not stop the node.
-    #[error(transparent)]
-    Tables(#[from] MachineError),
+/// One run's leadership, from [`RedbNode::while_leading`]. It dereferences to a [`LeadHandle`],
+/// which proposes in its term. Cheap to clone; does not keep the node alive.
+pub struct RedbLead<M> {
+    lead: LeadHandle<Store<M>>,
+    reads: Arc<Reads<M>>,
+}
+
+impl<M: RedbMachine> Store<M> {
+    /// Starts the node, like [`NodeBuilder::start`]. Also fails if the file cannot be opened, if
+    /// `M` has a field that is no table, or if a table's types cannot be stored.
+    pub async fn start(mut self, builder: NodeBuilder) -> Result<RedbNode<M>, StartError> {
+        checked_schema::<M>()?;
+        let reader = self.reader();
+        let builder = builder.configure(|config| {
+            config.readable_version = M::VERSION;
+            self.directory.get_or_insert_with(|| config.data_dir.clone());
+        });
+        let node = Box::pin(builder.start_on_disk(self)).await?;
+        // If the file is closed, the node has stopped and reports why.
+        let _ = reader.with_file(warn_unless_strict);
+        Ok(RedbNode::attach(node, reader))
+    }
 }
 
 impl<M: RedbMachine> RedbNode<M> {
-    pub(crate) fn new(node: Node, reader: Reader<M>, schema: Schema) -> RedbNode<M> {
-        let (turns, converted) = (Semaphore::new(READS).into(), schema.converted_versions().into());
-        RedbNode { node, reader, turns, schema: schema.into(), converted }
+    /// Wraps a node that was started with a store, and that store's [`reader`](Store::reader).
+    #[must_use]
+    pub fn attach(node: Node, reader: Reader<M>) -> RedbNode<M> {
+        RedbNode { handle: Handle::new(node), reads: Reads::new(reader).into() }
     }
 
     /// Forms the cluster, unless it is already formed; see [`Node::bootstrap`].
     pub async fn bootstrap(&self) -> Result<(), BootstrapError> {
-        self.node.bootstrap().await
+        self.node().bootstrap().await
     }
 
     /// Proposes a command on any member, and returns its reply; see [`Node::propose`]. After an
@@ -60,7 +69,7 @@ impl<M: RedbMachine> RedbNode<M> {
         command: &M::Command,
         timeout: Duration,
     ) -> Result<Answer<M::Reply>, CommandError> {
-        Ok(self.node.propose(self.encode(command)?, timeout).await?.answer()?)
+        self.handle.propose(command, timeout).await
     }
 
     /// Proposes a command that is applied once for its key; see [`Node::propose_once`].
@@ -70,18 +79,14 @@ impl<M: RedbMachine> RedbNode<M> {
         command: &M::Command,
         timeout: Duration,
     ) -> Result<Answer<M::Reply>, CommandError> {
-        Ok(self.node.propose_once(key, self.encode(command)?, timeout).await?.answer()?)
+        self.handle.propose_once(key, command, timeout).await
     }
 
-    /// Encodes a command for the batches, sessions and leader tasks of [`node`](RedbNode::node).
+    /// Encodes a command for the untyped calls of [`node`](RedbNode::node).
     /// [`Applied::answer`](raft_core::Applied::answer) decodes the reply. Fails if the command has
     /// no encoding, or if the decoder of its version would read it wrong.
     pub fn encode(&self, command: &M::Command) -> Result<Command, CommandError> {
-        let encoded = encode::<M>(command)?;
-        if self.converted.contains(&encoded.version) {
-            self.schema.check_command(encoded.version, command).map_err(Box::new)?;
-        }
-        Ok(encoded)
+        self.handle.encode(command)
     }
 
     /// Reads linearizably, on any member; otherwise like [`read_at`](RedbNode::read_at).
@@ -103,52 +108,82 @@ impl<M: RedbMachine> RedbNode<M> {
         timeout: Duration,
         look: impl FnOnce(&M) -> Result<T, MachineError> + Send + 'static,
     ) -> Result<Answer<T>, TableReadError> {
-        let began = Instant::now();
-        let at_least = self.node.wait_for_read(level, timeout).await?;
-        let turn = Arc::clone(&self.turns).acquire_owned();
-        let turn = tokio::time::timeout(timeout.saturating_sub(began.elapsed()), turn).await;
-        let (turn, reader) = (turn.map_err(|_| ReadError::Timeout)?, self.reader.clone());
-        let read = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
-            reader.read(look)
-        });
-        let seen = read.await.unwrap_or_else(|error| match error.try_into_panic() {
-            Ok(panic) => resume_unwind(panic),
-            Err(cancelled) => Err(MachineError::new(cancelled)),
-        });
-        match seen {
-            Ok(seen) => Ok(Answer { position: seen.position.max(at_least), ..seen }),
-            Err(error) if self.reader.is_open() => Err(error.into()),
-            Err(_) => Err(ReadError::Stopped(self.node.stopped().await).into()),
-        }
+        let node = self.node();
+        self.reads.run(node.wait_for_read(level, timeout), node.stopped(), timeout, look).await
+    }
+
+    /// Reads the local tables without asking other members, so they may be of any age.
+    pub async fn read_local<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&M) -> Result<T, MachineError> + Send + 'static,
+    ) -> Result<Answer<T>, TableReadError> {
+        let applied = std::future::ready(Ok(self.node().applied()));
+        self.reads.run(applied, self.node().stopped(), Duration::MAX, look).await
+    }
+
+    /// Runs a task whenever this member leads; see [`Node::while_leading`].
+    pub fn while_leading<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        mut run: impl FnMut(RedbLead<M>) -> F + Send + 'static,
+    ) -> LeaderTask {
+        let reads = Arc::clone(&self.reads);
+        self.handle.while_leading(move |lead| run(RedbLead { lead, reads: Arc::clone(&reads) }))
+    }
+
+    /// Returns a reader of the local tables, for code that may block.
+    #[must_use]
+    pub fn reader(&self) -> &Reader<M> {
+        &self.reads.reader
     }
 
     /// Returns the underlying node, for everything that is not typed.
     #[must_use]
     pub fn node(&self) -> &Node {
-        &self.node
+        self.handle.node()
     }
 
     /// Transfers leadership, stops and closes the file; see [`Node::shutdown`].
     pub async fn shutdown(&self) -> Result<(), StopReason> {
-        self.node.shutdown().await
+        self.node().shutdown().await
     }
 }
 
-impl<M> Clone for RedbNode<M> {
-    fn clone(&self) -> RedbNode<M> {
-        RedbNode {
-            node: self.node.clone(),
-            reader: self.reader.clone(),
-            turns: Arc::clone(&self.turns),
-            schema: Arc::clone(&self.schema),
-            converted: Arc::clone(&self.converted),
+impl<M: RedbMachine> RedbLead<M> {
+    /// Reads linearizably; see [`RedbNode::read`].
+    pub async fn read<T: Send + 'static>(
+        &self,
+        timeout: Duration,
+        look: impl FnOnce(&M) -> Result<T, MachineError> + Send + 'static,
+    ) -> Result<Answer<T>, TableReadError> {
+        let stopped = std::future::ready(StopReason::Halted);
+        self.reads.run(self.wait_for_read(timeout), stopped, timeout, look).await
+    }
+}
+
+/// Implements the traits of a wrapper without requiring them of `M`.
+macro_rules! wrapper {
+    ($name:ident, $field:ident: $inner:ident) => {
+        impl<M> Deref for $name<M> {
+            type Target = $inner<Store<M>>;
+
+            fn deref(&self) -> &Self::Target {
+                &self.$field
+            }
         }
-    }
+
+        impl<M> Clone for $name<M> {
+            fn clone(&self) -> $name<M> {
+                $name { $field: self.$field.clone(), reads: Arc::clone(&self.reads) }
+            }
+        }
+
+        impl<M> fmt::Debug for $name<M> {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.debug_tuple(stringify!($name)).field(&self.$field).finish()
+            }
+        }
+    };
 }
 
-impl<M> fmt::Debug for RedbNode<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("RedbNode").field(&self.node).finish()
-    }
-}
+wrapper!(RedbNode, handle: Handle);
+wrapper!(RedbLead, lead: LeadHandle);

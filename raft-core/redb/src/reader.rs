@@ -34,6 +34,12 @@ impl<M> Reader<M> {
         Reader { file: Arc::default(), machine: PhantomData }
     }
 
+    /// Returns whether the local tables are in [strict mode](crate#strict-mode). Blocks, and fails
+    /// like [`read`](Reader::read).
+    pub fn is_strict(&self) -> Result<bool, MachineError> {
+        Ok(self.with_file(File::read)?.transaction.is_strict())
+    }
+
     pub(crate) fn is_open(&self) -> bool {
         self.with_file(|_| Ok(())).is_ok()
     }

@@ -1,48 +1,64 @@
 //! Presents a state machine of tables to the engine.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io::Read;
 use std::path::PathBuf;
-use std::sync::{Arc, Once};
+use std::sync::{Arc, Once, OnceLock};
 
 use bytes::Bytes;
-use raft_core::command::codec;
+use raft_core::command::Protocol;
+use raft_core::command::codec::{Undecodable, Variants};
 use raft_core::command::schema::Types;
-use raft_core::error::{MachineError, StartError};
+use raft_core::command::support::{
+    ConcurrentQueries, TypedSupport, answer_with, applied_in, outside_apply,
+};
+use raft_core::error::MachineError;
 use raft_core::leader::WakeUp;
 use raft_core::query::QueryTypes;
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
-use raft_core::{Context, NodeBuilder};
-use raft_core_types::typed_reply::TypedReply;
+use raft_core_disk::Disk;
 
+use crate::batch::Batch;
 use crate::binding::{numbers_of, row_types};
+use crate::database::open_database;
 use crate::file::{AllRecords, File};
 use crate::image::{self, Image};
+use crate::journal::total;
 use crate::machine::{RedbMachine, RedbQueries};
-use crate::node::RedbNode;
 use crate::reader::Reader;
 use crate::stored::Stored;
-use crate::types::{check_version, checked_schema, decode_state, encode_wake_up, types_of};
+use crate::transaction::{cause, unbound};
+use crate::types::{checked_schema, decode_state, image_checksum, types_of};
+
+const FILE_NAME: &str = "tables.redb";
 
 /// Default size of the cache, in bytes. The system's own cache holds more where there is room.
 const CACHE_BYTES: usize = 64 << 20;
 
 /// The tables of one member. Choose the settings, then call [`start`](Store::start).
 ///
-/// With a [`directory`](Store::directory), it is also an [`OnDiskStateMachine`] for raft-core's
-/// test kit, whose `Config::readable_version` must then be the machine's `VERSION`.
+/// With a [`directory`](Store::directory), it is also an [`OnDiskStateMachine`]. The module
+/// `testing` has shortcuts for raft-core's test kit.
 #[must_use = "a store does nothing until its node is started"]
 pub struct Store<M> {
-    directory: Option<PathBuf>,
+    pub(crate) directory: Option<PathBuf>,
+    /// Replaces the real disk in a test.
+    pub(crate) disk: Option<Arc<dyn Disk>>,
     cache_bytes: usize,
     queries: Option<Queries<M>>,
     reader: Reader<M>,
     bad_wake_up: Once,
+    support: OnceLock<Arc<TypedSupport>>,
+    /// Checksums of the last batch, unless the tables were replaced since.
+    checksums: Option<Vec<u64>>,
+    /// Fields whose types have been searched for flaws.
+    checked_tables: BTreeSet<usize>,
 }
 
 struct Queries<M> {
     types: fn() -> QueryTypes,
-    answer: fn(&M, &[u8]) -> Result<Bytes, MachineError>,
+    answer: fn(Reader<M>) -> ConcurrentQueries,
 }
 
 impl<M: RedbMachine> Store<M> {
@@ -54,6 +70,10 @@ impl<M: RedbMachine> Store<M> {
             queries: None,
             reader: Reader::closed(),
             bad_wake_up: Once::new(),
+            disk: None,
+            support: OnceLock::new(),
+            checksums: None,
+            checked_tables: BTreeSet::new(),
         }
     }
 
@@ -78,9 +98,12 @@ impl<M: RedbMachine> Store<M> {
     {
         self.queries = Some(Queries {
             types: QueryTypes::of::<M::Query, M::Found>,
-            answer: |tables: &M, query| {
-                let found = tables.query(codec::decode(query).map_err(MachineError::new)?)?;
-                codec::encode(&found).map(Bytes::from).map_err(MachineError::new)
+            answer: |reader: Reader<M>| {
+                let variants = Variants::of::<M::Found>();
+                Box::new(move |query| {
+                    let found = reader.read(|it| answer_with(&variants, query, |q| it.query(q)));
+                    reader.is_open().then(|| found.map_err(|error| cause(&error)))
+                })
             },
         });
         self
@@ -92,15 +115,28 @@ impl<M: RedbMachine> Store<M> {
         self.reader.clone()
     }
 
-    /// Starts the node, like [`NodeBuilder::start`]. Also fails if the file cannot be opened, if
-    /// `M` has a field that is no table, or if a table's types cannot be stored.
-    pub async fn start(mut self, builder: NodeBuilder) -> Result<RedbNode<M>, StartError> {
-        let (schema, reader) = (checked_schema::<M>()?, self.reader());
-        let builder = builder.configure(|config| {
-            config.readable_version = M::VERSION;
-            self.directory.get_or_insert_with(|| config.data_dir.clone());
-        });
-        Ok(RedbNode::new(Box::pin(builder.start_on_disk(self)).await?, reader, schema))
+    fn support(&self) -> &Arc<TypedSupport> {
+        self.support.get_or_init(|| {
+            let mut support = TypedSupport::new::<Self>(M::VERSION, true);
+            (support.has_strict_mode, support.image_checksum) = (true, image_checksum::<M>);
+            support.queries = self.queries.as_ref().map(|it| (it.answer)(self.reader()));
+            support.into()
+        })
+    }
+
+    /// Checks the types of each table that has received its first row since the start.
+    fn report_flaws(&mut self) -> Result<(), MachineError> {
+        let (reader, support) = (self.reader(), Arc::clone(self.support()));
+        reader.with_file(|file| {
+            for (nth, table) in file.sums().iter().enumerate() {
+                let find_flaws = table.find_flaws.filter(|_| self.checked_tables.insert(nth));
+                for flaw in find_flaws.into_iter().flat_map(outside_apply) {
+                    tracing::warn!(%flaw, "some values of a type cannot be stored");
+                    let _ = support.flaw.set(flaw);
+                }
+            }
+            Ok(())
+        })
     }
 
     /// Opens the file at its first use. By then the engine has locked the directory, made room on
@@ -110,7 +146,11 @@ impl<M: RedbMachine> Store<M> {
             let homeless = || MachineError::new("use `Store::start`, or set `Store::directory`");
             let directory = self.directory.as_ref().ok_or_else(homeless)?;
             let (schema, row_types) = (checked_schema::<M>()?, row_types::<M>()?);
-            self.reader.set_file(Some(File::open(directory, self.cache_bytes, schema, row_types)?));
+            let path = directory.join(FILE_NAME);
+            let database = open_database(self.disk.as_deref(), &path, self.cache_bytes)
+                .map_err(|error| MachineError::new(format!("{}: {error}", path.display())))?;
+            let file = File::open(database, schema, row_types.into(), M::BEGAN_IN_MEMORY)?;
+            self.reader.set_file(Some(file));
         }
         Ok(&self.reader)
     }
@@ -126,30 +166,35 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
         entries: &[Entry],
         records: RecordChanges<'_>,
     ) -> Result<Vec<Bytes>, MachineError> {
-        self.opened()?.with_file(|file| {
-            let mut view = file.write()?;
-            let (mut tables, mut replies) = (view.tables::<M>()?, Vec::new());
-            for entry in entries {
-                replies.push(apply_one(&mut tables, entry)?.encode());
-                view.head.position = entry.position;
-            }
-            // A command may have swapped two tables.
-            view.head.tables = numbers_of(&tables)?;
-            file.commit(view, &records(&replies))?;
-            Ok(replies)
-        })
+        let (replies, checksums) = self.opened()?.with_file(|file| {
+            let batch = Batch::apply::<M>(file, self.support(), entries)?;
+            file.commit(batch.view, &records(&batch.replies))?;
+            Ok((batch.replies, batch.checksums))
+        })?;
+        self.checksums = Some(checksums);
+        self.report_flaws()?;
+        Ok(replies)
     }
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
-        let view = self.opened()?.with_file(|file| file.sync().and_then(|()| file.read()))?;
-        Ok(Box::new(move |to| image::write(&view, M::VERSION, to)))
+        let (view, types) = self.opened()?.with_file(|file| {
+            file.sync()?;
+            Ok((file.read()?, Arc::clone(&file.row_types)))
+        })?;
+        Ok(Box::new(move |to| image::write(&view, &types, M::VERSION, to)))
     }
 
     fn restore(&mut self, from: &mut dyn Read, records: &Records) -> Result<(), MachineError> {
         let image = Image::open(from)?;
-        let Image { version, position, .. } = image;
+        let Image { version, position, is_strict, .. } = image;
+        let present = records.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?)));
+        let position = position.unwrap_or_else(|| applied_in(&Vec::from_iter(present)));
+        self.checksums = None;
         self.opened()?.with_file(|file| {
             file.replace(records, |view| {
+                if is_strict {
+                    view.transaction.make_strict();
+                }
                 let mut stored = Stored::of_image(image, Arc::downgrade(&view.transaction));
                 view.head.tables = numbers_of(&decode_state::<M>(version, &mut stored)?)?;
                 view.head.position = position;
@@ -159,7 +204,17 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {
+        self.checksums = None;
         self.opened()?.with_file(|file| file.replace(&[], |_| Ok(())))
+    }
+
+    fn typed_support(&self) -> Option<Arc<TypedSupport>> {
+        Some(Arc::clone(self.support()))
+    }
+
+    fn state_checksums(&self) -> Vec<u64> {
+        let present = |file: &File| Ok(total(file.sums().iter().map(|table| table.sum)));
+        self.checksums.clone().unwrap_or_else(|| Vec::from_iter(self.reader.with_file(present)))
     }
 
     fn types(&self) -> Option<Types> {
@@ -174,7 +229,7 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
         let next = self.opened()?.read(M::next_wake_up)?.value;
         let Some((time_unix_ms, command)) = next else { return Ok(None) };
         // An error would stop every member, and again at each start.
-        let command = encode_wake_up::<M>(&command).inspect_err(|why| {
+        let command = self.support().encode_wake_up::<Self>(&command).inspect_err(|why| {
             self.bad_wake_up.call_once(|| tracing::error!(%why, "a wake-up is left out"));
         });
         Ok(command.ok().map(|command| WakeUp::new(time_unix_ms, command)))
@@ -186,24 +241,22 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
 
     fn answer_query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
         let unsupported = || MachineError::new("queries need `Store::with_queries`");
-        let answer = self.queries.as_ref().ok_or_else(unsupported)?.answer;
-        Ok(self.opened()?.read(|tables| answer(tables, query))?.value)
+        let answer = self.support().queries.as_ref().ok_or_else(unsupported)?;
+        self.opened()?;
+        Ok(answer(query).ok_or_else(unbound)?.map_err(MachineError::new)?.value)
     }
 }
 
-fn apply_one<M: RedbMachine>(
-    tables: &mut M,
-    entry: &Entry,
-) -> Result<TypedReply<M::Reply>, MachineError> {
-    let &Entry { position, time_unix_ms, version, .. } = entry;
-    check_version::<M>(version, "command")?;
-    let context = Context::new(position, time_unix_ms, version);
-    match entry.decode(M::decode_command)? {
-        Ok(command) => tables.apply(command, &context).map(TypedReply::Reply),
-        Err(error) => {
-            tracing::warn!(%position, version, %error, "no command: refused");
-            Ok(TypedReply::Undecodable)
-        }
+impl<M: RedbMachine> Protocol for Store<M> {
+    type Command = M::Command;
+    type Reply = M::Reply;
+
+    fn command_version(command: &M::Command) -> u32 {
+        M::version_of(command)
+    }
+
+    fn read_command(version: u32, bytes: &[u8]) -> Result<M::Command, Undecodable> {
+        M::decode_command(version, bytes)
     }
 }
 

@@ -6,11 +6,15 @@ use std::sync::{Arc, Weak};
 
 use raft_core::command::codec;
 use raft_core::error::MachineError;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::binding::{Place, bind, row_types};
+use crate::binding::{Place, RowType, bind, row_types};
+use crate::comparison::is_plain;
 use crate::image::Image;
+use crate::journal::Slot;
 use crate::table::Table;
+use crate::timers::Timers;
 use crate::transaction::Transaction;
 
 /// The tables of an earlier version, for [`decode_state`](crate::RedbMachine::decode_state).
@@ -21,6 +25,8 @@ pub struct Stored<'a> {
     next_number: u32,
     /// Whether all rows were read; `None` before the attempt.
     pub(crate) is_whole: Option<bool>,
+    /// Whether the state was asked for as one in memory.
+    pub(crate) was_in_memory: bool,
 }
 
 enum Source<'a> {
@@ -40,6 +46,13 @@ impl<'a> Stored<'a> {
             Source::Spent => return Err(MachineError::new("call `Stored::tables` only once")),
         };
         self.is_whole = Some(false);
+        if image.position.is_none() {
+            return Err(MachineError::new(format!(
+                "the snapshot holds a state in memory; set BEGAN_IN_MEMORY, set VERSION above {}, \
+                 and read it with `Stored::state` in decode_state",
+                image.version
+            )));
+        }
         let (types, Image { tables, version, .. }) = (row_types::<S>()?, &image);
         if types.len() != *tables as usize {
             return Err(MachineError::new(format!(
@@ -51,8 +64,11 @@ impl<'a> Stored<'a> {
         }
         let (numbers, transaction) = (Vec::from_iter(0..*tables), self.transaction.upgrade());
         image.read(|number, row| {
-            let key = (types[number as usize].sort_key)(row)?;
-            match transaction.as_ref().map_or(Ok(true), |it| it.insert(number, &key, row))? {
+            let RowType { compare, key_of, .. } = types[number as usize];
+            let slot = transaction.as_ref().map(|it| it.slot(number, compare));
+            let slot = slot.unwrap_or(Slot { number, compare });
+            let key = key_of(slot, row)?;
+            match transaction.as_ref().map_or(Ok(true), |it| it.insert(slot, key, row))? {
                 true => Ok(()),
                 false => Err(MachineError::new("two stored keys are now one; undo their edit")),
             }
@@ -62,21 +78,78 @@ impl<'a> Stored<'a> {
         bind(Arc::downgrade(&transaction), &numbers)
     }
 
+    /// Reads `S`, the [`StateMachine`](raft_core::StateMachine) of a version that kept its state in
+    /// memory. It needs [`BEGAN_IN_MEMORY`](crate::RedbMachine::BEGAN_IN_MEMORY), and otherwise
+    /// fails like [`tables`](Stored::tables).
+    pub fn state<S: DeserializeOwned>(&mut self) -> Result<S, MachineError> {
+        let source = std::mem::replace(&mut self.source, Source::Spent);
+        (self.is_whole, self.was_in_memory) = (Some(false), true);
+        let state = match source {
+            Source::Tracer(bytes) => codec::decode(bytes),
+            Source::Image(image) if image.position.is_none() => codec::decode(&image.into_bytes()?),
+            _ => return Err(MachineError::new("there is no state in memory to read here")),
+        };
+        let state = state.map_err(MachineError::new)?;
+        self.is_whole = Some(true);
+        self.transaction.upgrade().ok_or_else(|| MachineError::new("this is only a check"))?;
+        Ok(state)
+    }
+
     /// Creates a table without rows.
     pub fn empty_table<K, V>(&mut self) -> Table<K, V> {
         let number = self.next_number;
         self.next_number = number.wrapping_add(1);
-        Table::at(Place { transaction: self.transaction.clone(), number })
+        Table::at(Place {
+            transaction: self.transaction.clone(),
+            number,
+            is_plain: is_plain::<K>(),
+        })
+    }
+
+    /// Creates a table with these rows, such as those of a map.
+    pub fn table_from<K, V>(
+        &mut self,
+        rows: impl IntoIterator<Item = (K, V)>,
+    ) -> Result<Table<K, V>, MachineError>
+    where
+        K: Ord + Serialize + DeserializeOwned,
+        V: Serialize + DeserializeOwned,
+    {
+        let mut table = self.empty_table();
+        rows.into_iter().try_for_each(|(key, value)| table.insert(&key, &value).map(drop))?;
+        Ok(table)
+    }
+
+    /// Creates timers with the content of those in memory.
+    pub fn timers_from<K: Ord + Clone + Serialize + DeserializeOwned>(
+        &mut self,
+        old: &raft_core::leader::Timers<K>,
+    ) -> Result<Timers<K>, MachineError> {
+        let mut timers = Timers { by_key: self.empty_table(), by_time: self.empty_table() };
+        old.iter().try_for_each(|(key, time)| timers.set(key.clone(), time))?;
+        Ok(timers)
     }
 
     pub(crate) fn of_image(image: Image<'a>, transaction: Weak<Transaction>) -> Stored<'a> {
         let next_number = image.tables;
-        Stored { source: Source::Image(image), transaction, next_number, is_whole: None }
+        Stored {
+            source: Source::Image(image),
+            transaction,
+            next_number,
+            is_whole: None,
+            was_in_memory: false,
+        }
     }
 
     pub(crate) fn of_tracer(bytes: &'a [u8]) -> Stored<'a> {
         let source = Source::Tracer(bytes);
-        Stored { source, transaction: Weak::new(), next_number: 0, is_whole: None }
+        Stored {
+            source,
+            transaction: Weak::new(),
+            next_number: 0,
+            is_whole: None,
+            was_in_memory: false,
+        }
     }
 }
 

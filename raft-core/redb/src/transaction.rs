@@ -5,13 +5,16 @@
 
 use std::collections::VecDeque;
 use std::ops::Bound;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use raft_core::error::MachineError;
 use redb::{
     ReadTransaction, ReadableTable, ReadableTableMetadata as _, TableDefinition, WriteTransaction,
 };
+
+use crate::comparison::{Compare, TableKey, comparing};
+use crate::journal::{Journal, Slot};
 
 /// Size of the rows that a scan holds at a time, in bytes, plus one row.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -25,7 +28,7 @@ pub(crate) const PAGE_BYTES: usize = 4096;
 pub(crate) type Raw = &'static [u8];
 
 /// A sort key and its row.
-type Pair = (Vec<u8>, Vec<u8>);
+pub(crate) type Pair = (Vec<u8>, Vec<u8>);
 
 pub(crate) enum Access {
     /// Tables without rows, before the first write to the file.
@@ -37,20 +40,22 @@ pub(crate) enum Access {
 pub(crate) struct Transaction {
     access: Access,
     changed_bytes: AtomicUsize,
+    is_strict: AtomicBool,
+    journal: Mutex<Journal>,
     /// First error of a table. A transaction that has one is never committed.
     pub(crate) failure: OnceLock<String>,
 }
 
 /// Evaluates an expression on a table, whose type depends on the kind of access.
 macro_rules! reading {
-    ($transaction:expr, $number:expr, |$table:ident| $read:expr) => {
+    ($transaction:expr, $slot:expr, |$table:ident| $read:expr) => {
         match &$transaction.access {
             Access::Empty => Ok(Default::default()),
-            Access::Read(open) => {
-                let $table = &open.open_table(raw(&name($number))).map_err(failed)?;
+            Access::Read(open) => comparing($slot.compare, || {
+                let $table = &open.open_table(rows(&name($slot.number))).map_err(failed)?;
                 $read
-            }
-            Access::Write(_) => $transaction.writing($number, |table| {
+            }),
+            Access::Write(_) => $transaction.writing($slot, |table| {
                 let $table = &*table;
                 $read
             }),
@@ -59,37 +64,108 @@ macro_rules! reading {
 }
 
 impl Transaction {
-    pub(crate) fn new(access: Access) -> Arc<Transaction> {
-        Arc::new(Transaction { access, changed_bytes: 0.into(), failure: OnceLock::new() })
+    pub(crate) fn new(access: Access, is_strict: bool) -> Arc<Transaction> {
+        let (changed_bytes, journal, failure) = Default::default();
+        Arc::new(Transaction {
+            access,
+            changed_bytes,
+            is_strict: is_strict.into(),
+            journal,
+            failure,
+        })
     }
 
-    pub(crate) fn get(&self, number: u32, key: &[u8]) -> Result<Option<Vec<u8>>, MachineError> {
-        reading!(self, number, |table| {
+    pub(crate) fn is_strict(&self) -> bool {
+        self.is_strict.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn make_strict(&self) {
+        self.is_strict.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns how to reach a table whose keys need `compare` in strict mode.
+    pub(crate) fn slot(&self, number: u32, compare: Option<Compare>) -> Slot {
+        Slot { number, compare: compare.filter(|_| self.is_strict()) }
+    }
+
+    pub(crate) fn journal(&self) -> MutexGuard<'_, Journal> {
+        self.journal.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn get(&self, slot: Slot, key: &[u8]) -> Result<Option<Vec<u8>>, MachineError> {
+        reading!(self, slot, |table| {
             table.get(key).map_err(failed)?.map(|row| verified(row.value())).transpose()
         })
     }
 
-    pub(crate) fn len(&self, number: u32) -> Result<u64, MachineError> {
-        reading!(self, number, |table| table.len().map_err(failed))
+    pub(crate) fn len(&self, slot: Slot) -> Result<u64, MachineError> {
+        reading!(self, slot, |table| table.len().map_err(failed))
     }
 
     /// Returns whether the key is new.
-    pub(crate) fn insert(&self, number: u32, key: &[u8], row: &[u8]) -> Result<bool, MachineError> {
-        self.changed_bytes.fetch_add(PAGE_BYTES + key.len() + row.len(), Ordering::Relaxed);
-        let stored = [row, &crc32c::crc32c(row).to_be_bytes()].concat();
-        self.writing(number, |table| Ok(table.insert(key, &*stored).map_err(failed)?.is_none()))
+    pub(crate) fn insert(
+        &self,
+        slot: Slot,
+        key: Vec<u8>,
+        row: &[u8],
+    ) -> Result<bool, MachineError> {
+        Ok(self.replace(slot, key, row, |_| ())?.is_none())
     }
 
-    pub(crate) fn remove(&self, number: u32, key: &[u8]) -> Result<Option<Vec<u8>>, MachineError> {
+    /// Sets the row of a key, and returns what `read` makes of its former one.
+    pub(crate) fn replace<T>(
+        &self,
+        slot: Slot,
+        key: Vec<u8>,
+        row: &[u8],
+        read: impl FnOnce(&[u8]) -> T,
+    ) -> Result<Option<T>, MachineError> {
+        self.changed_bytes.fetch_add(PAGE_BYTES + key.len() + row.len(), Ordering::Relaxed);
+        let stored = [row, &crc32c::crc32c(row).to_be_bytes()].concat();
+        let old = self.writing(slot, |table| {
+            let old = table.insert(&*key, &*stored).map_err(failed)?;
+            old.map(|row| verified(row.value())).transpose()
+        })?;
+        let read = old.as_deref().map(read);
+        self.journal().record((slot, key, old), Some(row));
+        Ok(read)
+    }
+
+    /// Removes a key, and returns what `read` makes of its row.
+    pub(crate) fn remove<T>(
+        &self,
+        slot: Slot,
+        key: Vec<u8>,
+        read: impl FnOnce(&[u8]) -> T,
+    ) -> Result<Option<T>, MachineError> {
         self.changed_bytes.fetch_add(PAGE_BYTES, Ordering::Relaxed);
-        self.writing(number, |table| {
-            table.remove(key).map_err(failed)?.map(|row| verified(row.value())).transpose()
-        })
+        let old = self.writing(slot, |table| {
+            table.remove(&*key).map_err(failed)?.map(|row| verified(row.value())).transpose()
+        })?;
+        let read = old.as_deref().map(read);
+        self.journal().record((slot, key, old), None);
+        Ok(read)
+    }
+
+    /// Undoes the present command. Returns `false` if it has changed too much for that.
+    pub(crate) fn undo(&self) -> Result<bool, MachineError> {
+        let Some(changes) = self.journal().take_undo() else { return Ok(false) };
+        for (slot, key, old) in changes.into_iter().rev() {
+            match old {
+                Some(row) => self.insert(slot, key, &row).map(drop)?,
+                None => self.remove(slot, key, |_| ()).map(drop)?,
+            }
+        }
+        Ok(true)
+    }
+
+    pub(crate) fn delete_table(&self, number: u32) -> Result<(), MachineError> {
+        self.open()?.delete_table(raw(&name(number))).map(drop).map_err(failed)
     }
 
     /// Returns the transaction to commit, and the approximate size of its changes in bytes.
     pub(crate) fn finish(self: Arc<Self>) -> Result<(WriteTransaction, usize), MachineError> {
-        if let Some(why) = self.failure.get() {
+        if let Some(why) = self.failure.get().or(self.journal().refusal.as_ref()) {
             return Err(MachineError::new(format!("an error of a table was ignored: {why}")));
         }
         match Arc::into_inner(self) {
@@ -103,14 +179,19 @@ impl Transaction {
 
     fn writing<T>(
         &self,
-        number: u32,
-        work: impl FnOnce(&mut redb::Table<'_, Raw, Raw>) -> Result<T, MachineError>,
+        slot: Slot,
+        work: impl FnOnce(&mut redb::Table<'_, TableKey, Raw>) -> Result<T, MachineError>,
     ) -> Result<T, MachineError> {
+        comparing(slot.compare, || {
+            work(&mut self.open()?.open_table(rows(&name(slot.number))).map_err(failed)?)
+        })
+    }
+
+    fn open(&self) -> Result<MutexGuard<'_, WriteTransaction>, MachineError> {
         let Access::Write(open) = &self.access else {
             return Err(MachineError::new("a table can be changed only by a command"));
         };
-        let open = open.lock().unwrap_or_else(PoisonError::into_inner);
-        work(&mut open.open_table(raw(&name(number))).map_err(failed)?)
+        Ok(open.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
@@ -123,7 +204,7 @@ pub(crate) enum End {
 
 /// Reads a range of rows in growing chunks, so that it borrows nothing between two steps.
 pub(crate) struct Scan {
-    number: u32,
+    slot: Slot,
     /// Range of the rows that are not fetched yet.
     bounds: [Bound<Vec<u8>>; 2],
     /// Rows fetched at each end, the outermost first.
@@ -132,12 +213,12 @@ pub(crate) struct Scan {
 }
 
 impl Scan {
-    pub(crate) fn new(number: u32, bounds: [Bound<Vec<u8>>; 2]) -> Scan {
-        Scan { number, bounds, fetched: Default::default(), chunk_rows: 1 }
+    pub(crate) fn new(slot: Slot, bounds: [Bound<Vec<u8>>; 2]) -> Scan {
+        Scan { slot, bounds, fetched: Default::default(), chunk_rows: 1 }
     }
 
-    pub(crate) fn all(number: u32) -> Scan {
-        Scan::new(number, [Bound::Unbounded, Bound::Unbounded])
+    pub(crate) fn all(slot: Slot) -> Scan {
+        Scan::new(slot, [Bound::Unbounded, Bound::Unbounded])
     }
 
     pub(crate) fn step(
@@ -147,7 +228,7 @@ impl Scan {
     ) -> Result<Option<Pair>, MachineError> {
         let (near, far) = if end == End::Front { (0, 1) } else { (1, 0) };
         if self.fetched[near].is_empty() {
-            self.fetched[near] = reading!(of, self.number, |table| self.fetch(table, end))?;
+            self.fetched[near] = reading!(of, self.slot, |table| self.fetch(table, end))?;
             self.chunk_rows = CHUNK_ROWS.min(self.chunk_rows * 2);
             if let Some((key, _)) = self.fetched[near].back() {
                 self.bounds[near] = Bound::Excluded(key.clone());
@@ -158,7 +239,7 @@ impl Scan {
 
     fn fetch(
         &self,
-        table: &impl ReadableTable<Raw, Raw>,
+        table: &impl ReadableTable<TableKey, Raw>,
         end: End,
     ) -> Result<VecDeque<Pair>, MachineError> {
         let [from, to] = self.bounds.each_ref().map(|bound| bound.as_ref().map(Vec::as_slice));
@@ -177,6 +258,10 @@ impl Scan {
 /// Returns the name of a table in the file.
 pub(crate) fn name(number: u32) -> String {
     number.to_string()
+}
+
+const fn rows(name: &str) -> TableDefinition<'_, TableKey, Raw> {
+    TableDefinition::new(name)
 }
 
 pub(crate) const fn raw(name: &str) -> TableDefinition<'_, Raw, Raw> {

@@ -3,28 +3,33 @@
 use std::io::Read;
 use std::sync::{Arc, Weak};
 
-use raft_core::Command;
-use raft_core::command::codec::{self, Unencodable};
+use raft_core::command::codec;
 use raft_core::command::schema::{Schema, Subject, Types};
 use raft_core::error::MachineError;
+use raft_core_types::flaws::flaws_of;
 
 use crate::binding::{bind, misfit, numbers_of, row_types};
 use crate::image::Image;
+use crate::journal::total;
 use crate::machine::RedbMachine;
 use crate::stored::Stored;
-use crate::transaction::{Access, Transaction};
+use crate::transaction::{Access, Transaction, cause};
 
 pub(crate) fn types_of<M: RedbMachine>() -> Types {
     let trace = |version, bytes: &[u8]| M::decode_state(version, &mut Stored::of_tracer(bytes));
     Types::new::<_, M::Reply, _>(M::VERSION, M::decode_command)
         .with_state(trace, reads_image::<M>)
+        .with_flaws(|is_cautious| {
+            [flaws_of::<M::Command>(is_cautious), flaws_of::<M::Reply>(is_cautious)].concat()
+        })
         .accepting(M::ACCEPTED_CHANGES)
 }
 
 /// Returns the description of the types, unless their tables could not be stored or sorted.
 pub(crate) fn checked_schema<M: RedbMachine>() -> Result<Schema, MachineError> {
     let types = row_types::<M>()?;
-    let (numbers, empty) = (Vec::from_iter(0..types.len() as u32), Transaction::new(Access::Empty));
+    let (numbers, empty) =
+        (Vec::from_iter(0..types.len() as u32), Transaction::new(Access::Empty, false));
     if numbers_of(&bind::<M>(Arc::downgrade(&empty), &numbers)?)? != numbers {
         return Err(misfit::<M>());
     }
@@ -46,21 +51,6 @@ pub(crate) fn checked_schema<M: RedbMachine>() -> Result<Schema, MachineError> {
     }
 }
 
-pub(crate) fn encode<M: RedbMachine>(command: &M::Command) -> Result<Command, Unencodable> {
-    Ok(Command::new(codec::encode(command)?).with_version(M::version_of(command)))
-}
-
-/// Encodes the command of a wake-up, unless the decoder of its version would read another one.
-pub(crate) fn encode_wake_up<M: RedbMachine>(command: &M::Command) -> Result<Command, String> {
-    let encoded = encode::<M>(command).map_err(|error| error.to_string())?;
-    let is_same = |read: M::Command| codec::encode(&read).is_ok_and(|it| encoded.payload == it);
-    let version = encoded.version;
-    if version == M::VERSION || M::decode_command(version, &encoded.payload).is_ok_and(is_same) {
-        return Ok(encoded);
-    }
-    Err(format!("version {version} would misread it; correct `version_of`"))
-}
-
 /// Reads the tables of a snapshot, and converts those of an earlier version.
 pub(crate) fn decode_state<M: RedbMachine>(
     version: u32,
@@ -70,6 +60,9 @@ pub(crate) fn decode_state<M: RedbMachine>(
     let tables =
         if version == M::VERSION { stored.tables()? } else { M::decode_state(version, stored)? };
     match stored.is_whole {
+        _ if stored.was_in_memory && !M::BEGAN_IN_MEMORY => {
+            Err(MachineError::new("`Stored::state` needs `const BEGAN_IN_MEMORY: bool = true`"))
+        }
         Some(false) => Err(MachineError::new("decode_state must return the error of `tables`")),
         _ => Ok(tables),
     }
@@ -83,6 +76,22 @@ pub(crate) fn check_version<M: RedbMachine>(version: u32, of: &str) -> Result<()
 fn reads_image<M: RedbMachine>(from: &mut dyn Read) -> bool {
     Image::open(from).is_ok_and(|image| {
         let (version, mut stored) = (image.version, Stored::of_image(image, Weak::new()));
-        decode_state::<M>(version, &mut stored).is_ok() || stored.is_whole == Some(true)
+        let error = decode_state::<M>(version, &mut stored).err();
+        let error = error.filter(|_| stored.is_whole != Some(true));
+        error
+            .inspect(|it| tracing::error!(why = cause(it), "failed to read the snapshot"))
+            .is_none()
     })
+}
+
+/// Returns the checksum of the rows in an image of this build.
+pub(crate) fn image_checksum<M: RedbMachine>(mut image: &[u8]) -> Option<u64> {
+    let types = row_types::<M>().ok()?;
+    let mut sums = Vec::from_iter(types.iter().map(|of| ((of.checksum)(), 0_u64)));
+    let read = Image::open(&mut image).ok()?.read(|table, row| {
+        let (checksum, sum) = sums.get_mut(table as usize).ok_or_else(misfit::<M>)?;
+        *sum = sum.wrapping_add(checksum.of(row));
+        Ok(())
+    });
+    read.ok().map(|()| total(sums.iter().map(|(_, sum)| *sum)))
 }

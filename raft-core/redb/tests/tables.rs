@@ -9,14 +9,22 @@ mod example;
 mod tables {
     mod bad_use;
     mod bank;
+    mod both;
+    mod divergence;
     mod edits;
     mod formats;
+    mod growing;
     mod job_queue;
     mod keys;
     mod member;
+    mod ordinary_types;
+    mod panics;
+    mod power;
     mod process;
     mod reads;
     mod recovery;
     mod restarts;
+    mod strict;
+    mod values;
     mod versions;
 }

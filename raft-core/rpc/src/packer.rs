@@ -85,8 +85,9 @@ impl<O: Serialize + Send + Sync + 'static, R: Send + 'static> Packer<O, R> {
     /// Proposes an operation and waits until its pack is applied. If the call is dropped, the
     /// operation may still be applied, also after later ones.
     ///
-    /// An operation that is too large, too new or unreadable fails alone. All other errors are
-    /// those of the whole pack; see [`CommandError::may_have_happened`].
+    /// An operation that is too large, too deep, too new or unreadable fails alone, as does one
+    /// whose row cannot be stored. All other errors are those
+    /// of the whole pack; see [`CommandError::may_have_happened`].
     pub async fn propose(&self, operation: O) -> Result<Answer<R>, CommandError> {
         let (bytes, (caller, outcome)) = (codec::encode(&operation)?.len(), oneshot::channel());
         let deadline = deadline(self.timeout);
@@ -176,7 +177,12 @@ fn settle<O, R>(
 fn is_of_content(error: &CommandError) -> bool {
     match error {
         CommandError::Propose(error) => {
-            matches!(error, ProposeError::TooLarge { .. } | ProposeError::VersionNotReadable { .. })
+            matches!(
+                error,
+                ProposeError::TooLarge { .. }
+                    | ProposeError::TooDeep { .. }
+                    | ProposeError::VersionNotReadable { .. }
+            )
         }
         error => !error.may_have_happened(),
     }

@@ -42,6 +42,9 @@ pub fn read_reply(reply: Option<Reply>, bytes: usize, version: u32) -> CallResul
             Reason::Stopped => return Err(NotProcessed::Unavailable(refused.detail)),
             Reason::Overloaded => ProposeError::Overloaded,
             Reason::LowDisk => ProposeError::LowDisk,
+            Reason::TooLarge if refused.limit_levels > 0 => {
+                ProposeError::TooDeep { limit: refused.limit_levels }
+            }
             Reason::TooLarge => {
                 let limit = usize::try_from(refused.limit_bytes).unwrap_or(usize::MAX);
                 ProposeError::TooLarge { bytes, limit }
@@ -76,6 +79,11 @@ fn refused(error: &ProposeError) -> raft::ProposalRefused {
     let reason = match error {
         ProposeError::TooLarge { limit, .. } => {
             refused.limit_bytes = *limit as u64;
+            Reason::TooLarge
+        }
+        // Older clients would take an unknown reason for an unknown outcome.
+        ProposeError::TooDeep { limit } => {
+            refused.limit_levels = *limit;
             Reason::TooLarge
         }
         ProposeError::VersionNotReadable { by, .. } => {

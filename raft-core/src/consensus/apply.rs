@@ -9,6 +9,7 @@ pub(crate) mod machine;
 pub(crate) mod preload;
 pub(crate) mod progress;
 pub(crate) mod recovery;
+mod replies;
 pub(crate) mod sessions;
 mod skipped;
 pub(crate) mod snapshot_build;
@@ -20,6 +21,7 @@ pub(crate) mod volume;
 use std::io;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _};
 use openraft::OptionalSend;
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
@@ -27,7 +29,7 @@ use tokio::time::Instant;
 
 use crate::consensus::apply::batch::{BatchError, DecidedBatch, NewerVersion};
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
-use crate::consensus::apply::history::{add_commands, add_replies};
+use crate::consensus::apply::history::{add_commands, add_replies, add_states};
 use crate::consensus::apply::machine::Machine;
 use crate::consensus::apply::progress::Progress;
 use crate::consensus::apply::sessions::Sessions;
@@ -125,6 +127,12 @@ impl Applier {
         Applier { snapshot_share_percent, ..self }
     }
 
+    /// Takes the checksum of a state that no command has changed since it was opened or restored.
+    pub(crate) async fn read_state_checksum(&mut self) {
+        let state = self.machine.run(|machine| machine.state_checksums().pop()).await;
+        self.progress.history.set_first_state(state.ok().flatten());
+    }
+
     fn next_batch(&self) -> Batch {
         Batch {
             decided: DecidedBatch::default(),
@@ -168,24 +176,32 @@ impl Applier {
         let step = self.progress.skipped().step(skipped, purged.map(|purged| purged.index));
         self.observer.metrics.apply_entries.value(responders.len() as u64);
         let (given, progress) = (Instant::now(), Arc::clone(&self.progress));
+        let is_typed = self.machine.typed.is_some();
         let applied = self.machine.run_apply(responders.len(), move |machine| {
+            let step = |all: &[Bytes]| step.with(decided.refused(if is_typed { all } else { &[] }));
             let replies = machine.apply(&decided.entries, &|replies| {
                 let mut records = engine_records.clone();
                 changes.append_records(replies, &mut records);
-                step.append_records(&mut records);
+                step(replies).append_records(&mut records);
                 records
             });
             *progress.in_machine() = replies.is_ok().then(|| position(last));
             let replies = replies?;
+            let step = step(&replies);
             match replies.len() == decided.entries.len() {
-                true => Ok((decided, changes, step, replies)),
+                true => Ok((decided, changes, step, replies, machine.state_checksums())),
                 false => Err(MachineError::new("it did not reply once to each entry")),
             }
         });
-        let (decided, changes, step, replies) =
+        let (decided, changes, step, replies, states) =
             applied.await?.map_err(|error| failed(&self.fatal_error, error))?;
         self.observer.metrics.apply.time(given.elapsed());
-        add_replies(&mut sums, &replies);
+        add_replies(&mut sums, &replies, self.machine.typed.as_deref());
+        add_states(&mut sums, &states);
+        if is_typed {
+            let positions = decided.entries.iter().map(|entry| entry.position);
+            self.progress.replies.keep(positions.zip(replies.iter().cloned()));
+        }
         self.progress.history.add(sums, last.index);
         self.progress.history.compare(&self.observer);
         self.engine_state.sessions.keep(&changes, &replies);
@@ -266,6 +282,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
         self.progress
             .follow(std::mem::take(&mut self.engine_state.skipped), &self.engine_state.records);
         self.progress.show(&mut self.engine_state, &self.observer);
+        self.read_state_checksum().await;
         let (snapshots, offers) = (self.snapshots.clone(), self.offers.clone());
         blocking(move || snapshots.retain_served(&offers)).await
     }

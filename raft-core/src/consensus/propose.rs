@@ -92,6 +92,11 @@ impl Engine {
         self.change_lock.versions.claim(version, || self.view.not_reading(version))
     }
 
+    /// Returns `true` if the state machine has never been given an entry.
+    pub(crate) fn has_no_history(&self) -> bool {
+        self.progress.history.is_empty()
+    }
+
     /// Returns whether a member votes in the newest membership.
     pub(crate) fn has_voter(&self, id: NodeId) -> bool {
         self.view.seen().membership.membership().voter_ids().any(|voter| voter == id)

@@ -94,7 +94,7 @@ impl StoreBuilder<TypeConfig, Log, Applier, TempDir> for Builder {
         };
         let log = Log::new(store, 1 << 20, 1, &Arc::default());
         let applier = Applier::new(
-            Machine::start(Counter::default()).unwrap(),
+            Machine::start(Counter::default(), Default::default()).unwrap(),
             // The suite applies entries that are not in any log.
             None,
             SnapshotDir::open(Arc::new(RealDisk), &keep.path().join("snapshots")).unwrap(),

@@ -176,10 +176,9 @@ impl Proposal {
 }
 
 fn is_fenced(command: &proto::Command) -> bool {
-    command
-        .session
-        .as_ref()
-        .is_some_and(|session| session.key_limits.is_some() || session.accepts_clock)
+    command.session.as_ref().is_some_and(|session| {
+        session.key_limits.is_some() || session.accepts_clock || session.enables_strict_mode
+    })
 }
 
 /// `Entry` of `raft.proto` without decoding its command: in protobuf, a nested message is encoded

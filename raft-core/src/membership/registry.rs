@@ -290,6 +290,12 @@ impl MemberRegistry {
         claims.into_values().collect()
     }
 
+    /// Returns the highest command version that a member has told this process it reads.
+    pub(crate) fn reported_version(&self, id: NodeId) -> Option<u32> {
+        let own = (id == self.identity.node_id).then_some(self.own.readable_version);
+        own.or_else(|| Some(self.known_members().self_reported.get(&id)?.readable_version))
+    }
+
     /// Returns `true` if the caller is already recorded, so that admitting it does not block.
     pub(crate) fn remembers(&self, caller: &Caller) -> bool {
         self.lineage.knows(&caller.lineage_id)

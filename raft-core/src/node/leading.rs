@@ -4,5 +4,6 @@
 //! - `wake_up.rs`: the task that proposes the state machine's wake-ups.
 
 pub(crate) mod lead;
+pub(crate) mod new_cluster;
 pub(crate) mod task;
 pub(crate) mod wake_up;

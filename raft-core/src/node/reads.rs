@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use raft_core_rpc::propose::deadline;
+use raft_core_types::answer::Answer;
 use raft_core_types::position::Position;
 use tokio::time::Instant;
 
@@ -11,6 +13,8 @@ use crate::error::ReadError;
 use crate::node::Node;
 use crate::reads::subscription::Subscription;
 use crate::telemetry::observer::Observer;
+use crate::types::applied_command::AppliedCommand;
+use crate::types::query_error::QueryError;
 use crate::types::read_level::ReadLevel;
 
 impl Node {
@@ -43,6 +47,28 @@ impl Node {
     #[must_use]
     pub fn subscribe(&self, from: Option<Position>) -> Subscription {
         Subscription::begin(self.running.engine.changes(), from, self.running.ended.clone())
+    }
+
+    /// Answers an encoded [query](crate::guide::queries) on this member, with the limits that hold
+    /// for remote clients. `timeout` includes the wait for the level and for other queries.
+    pub async fn query(
+        &self,
+        query: impl Into<Bytes>,
+        level: ReadLevel,
+        timeout: Duration,
+    ) -> Result<Answer<Bytes>, QueryError> {
+        let (query, deadline) = (query.into(), deadline(timeout));
+        let runner = self.running.queries.as_ref().ok_or(QueryError::Unsupported)?;
+        let reached = self.wait_for_read(level, timeout).await;
+        reached.map_err(|error| QueryError::Unavailable(error.to_string()))?;
+        runner.answer_one(query, deadline).await
+    }
+
+    /// Returns the command at a position that a reply has named, once this member has applied it.
+    /// It is `None` after `timeout`, and if a snapshot has replaced the entry.
+    pub async fn command_at(&self, at: Position, timeout: Duration) -> Option<AppliedCommand> {
+        self.wait_for_read(ReadLevel::AtLeast(at), timeout).await.ok()?;
+        self.running.engine.changes().command_at(at).await
     }
 
     /// Returns the thread of the state machine, on which long reads run.

@@ -21,6 +21,7 @@ use crate::node::leading::task::Leading;
 use crate::node::shutdown::StopRequest;
 use crate::proposals::forward::Forward;
 use crate::reads::Reads;
+use crate::reads::queries::QueryRunner;
 use crate::runtime::random::RandomSource;
 use crate::telemetry::observer::Observer;
 use crate::transport::listener::ConnectionLimits;
@@ -47,6 +48,8 @@ pub(crate) struct Running {
     pub(crate) leading: Leading,
     /// Serves reads.
     pub(crate) reads: Reads,
+    /// Answers queries; `None` if the state machine has none.
+    pub(crate) queries: Option<Arc<QueryRunner>>,
     /// Key with which the application signs as this node.
     pub(crate) signing_key: SigningKey,
     /// Files of the data directory.

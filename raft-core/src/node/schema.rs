@@ -63,6 +63,9 @@ pub(super) fn check(
         record = Some(stored.check()? + &checked);
     }
     report_unchecked(&types.own, observer);
+    for flaw in types.types.flaws(true) {
+        tracing::warn!(%flaw, "some values of a type cannot be stored");
+    }
     Ok((Arc::new(types), record))
 }
 

@@ -23,7 +23,7 @@ use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
 use crate::node::environment::Environment;
 use crate::node::leading::task::Leading;
-use crate::node::leading::wake_up;
+use crate::node::leading::{new_cluster, wake_up};
 use crate::node::own_address::try_own_address;
 use crate::node::parts::NodeParts;
 use crate::node::running::Running;
@@ -103,15 +103,16 @@ pub(crate) async fn start(
     let query_types = machine.query_types();
     let owner = Arc::clone(&members.registry);
     let (machine, wake_ups) = Attached::new(machine, move || owner.identity().lineage_id());
-    let machine = Machine::start(machine).map_err(|error| {
-        StartError::Engine(format!("no thread for the machine: {error}").into())
-    })?;
+    let machine =
+        Machine::start(machine, storage.observer.fatal_error.clone()).map_err(|error| {
+            StartError::Engine(format!("no thread for the machine: {error}").into())
+        })?;
     let saved_gap_ms = clock_gap::read(&storage.directory.files);
     let parts = EngineParts {
         log: Arc::clone(&storage.log),
         machine: machine.clone(),
         lost: storage.lost.clone(),
-        history: History::new(storage.program, members.registry.process()),
+        history: History::new(program_and_types(&storage), members.registry.process()),
         snapshots: storage.snapshots.clone(),
         members: members.clone(),
         retirement,
@@ -151,7 +152,19 @@ pub(crate) async fn start(
     };
     let running = open(parts, status, sockets, services);
     running.leading.tasks.spawn(wake_up::run(running.leading.clone(), wake_ups));
+    if running.forward.proposer.has_strict_mode() {
+        let (leading, members) = (running.leading.clone(), running.members.clone());
+        running.leading.tasks.spawn(new_cluster::run(leading, members));
+    }
     Ok(running)
+}
+
+/// Returns a number that is equal for replicas whose checksums can be compared, or 0 if the program
+/// is unknown. One program can contain several versions of a state machine.
+fn program_and_types(storage: &NodeStorage) -> u32 {
+    let types = storage.types.as_ref().filter(|_| storage.program != 0);
+    let types = types.map(|types| types.own.of_snapshots().to_string()).unwrap_or_default();
+    crc32c::crc32c_append(storage.program, types.as_bytes())
 }
 
 /// Starts consensus, and records the types once they have read the stored data.
@@ -189,7 +202,8 @@ fn open(
 ) -> Running {
     let NodeParts { config, storage, members, engine, tasks, .. } = &parts;
     let (observer, end_of_tasks) = (storage.observer.clone(), tasks.ended().clone());
-    let proposer = Arc::new(Proposer::new(config, engine.clone(), members));
+    let proposer =
+        Arc::new(Proposer::new(config, engine.clone(), members, parts.machine.typed.clone()));
     let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
     let assembly = formation::assembling(&parts);
     let service = Service {
@@ -241,6 +255,7 @@ fn open(
         forward,
         leading,
         reads,
+        queries: parts.queries,
         signing_key: storage.signing_key,
         files,
         log: storage.log,

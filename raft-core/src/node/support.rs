@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
-use raft_core_rpc::propose::RETRY_PAUSE;
 use raft_core_types::member::NodeId;
 use telegraph_proto::raft::HelloReply;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::error::{ProposeError, ReadError};
 use crate::node::Node;
+use crate::node::capabilities::check_all_support;
 use crate::types::read_level::ReadLevel;
 
 impl Node {
@@ -22,23 +21,11 @@ impl Node {
     pub(super) async fn check_all_support<E>(
         &self,
         supports: fn(&HelloReply) -> bool,
-        [outdated, unreachable]: [fn(NodeId) -> E; 2],
+        errors: [fn(NodeId) -> E; 2],
         deadline: Instant,
     ) -> Result<(), E> {
-        let members = self.running.engine.all_members().0;
-        let mut others: Vec<NodeId> = members.iter().map(|record| record.member.id).collect();
-        others.retain(|id| *id != self.running.config.node_id);
-        let check = |id| async move {
-            while Instant::now() < deadline {
-                match self.running.members.hello(id, deadline - Instant::now()).await {
-                    Ok(reply) if supports(&reply) => return Ok(()),
-                    Ok(_) => return Err(outdated(id)),
-                    Err(_) => sleep(RETRY_PAUSE).await,
-                }
-            }
-            Err(unreachable(id))
-        };
-        try_join_all(others.into_iter().map(check)).await.map(drop)
+        let running = &self.running;
+        check_all_support(&running.engine, &running.members, supports, errors, deadline).await
     }
 }
 

@@ -1,11 +1,16 @@
 //! Proposals on this node, from its own application and forwarded by other members.
 
-use std::sync::Arc;
+use std::panic::catch_unwind;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use bytes::Bytes;
 use raft_core_rpc::reply::Outcome;
 use raft_core_types::applied::Applied;
+use raft_core_types::codec::within_limits;
 use raft_core_types::error::ProposeError;
+use raft_core_types::limits::NESTING_LEVELS;
 use raft_core_types::member::{Member, NodeId};
 use telegraph_proto::raft::Command;
 use tokio::time::{Instant, timeout_at};
@@ -19,12 +24,22 @@ use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::storage::disk_space::LowDisk;
 use crate::types::checked_types::CheckedTypes;
+use crate::types::typed_support::TypedSupport;
 
 /// Length of a session id, in bytes.
 const CLIENT_ID_BYTES: usize = 16;
 
 /// Places in the table of sessions that idempotency keys leave free: a thirty-second of it.
 const RESERVED_SESSIONS: u64 = 4096;
+
+/// Time for which commands wait until the versions that voters have reported are in the log.
+const RECORDING_WAIT: Duration = Duration::from_secs(10);
+
+/// Time for which commands wait until a voter reports its version, as it does when it connects.
+const REPORTING_WAIT: Duration = Duration::from_secs(1);
+
+/// A term, the voters whose versions are awaited in it, and the limit of the wait.
+type Awaited = (u64, Vec<NodeId>, Duration);
 
 /// Proposes commands on this node within the configured limits.
 #[derive(Debug)]
@@ -35,17 +50,29 @@ pub(crate) struct Proposer {
     entry_bytes: usize,
     low_disk: Arc<LowDisk>,
     types: Option<Arc<CheckedTypes>>,
+    pub(crate) typed: Option<Arc<TypedSupport>>,
+    /// Whether the first command of a new cluster still waits for strict mode.
+    pub(crate) awaits_strict_mode: AtomicBool,
+    awaited_versions: Mutex<Option<(Awaited, Instant)>>,
 }
 
 impl Proposer {
     /// Creates a proposer with the configured limits.
-    pub(crate) fn new(config: &Config, engine: Engine, members: &MemberClient) -> Proposer {
+    pub(crate) fn new(
+        config: &Config,
+        engine: Engine,
+        members: &MemberClient,
+        typed: Option<Arc<TypedSupport>>,
+    ) -> Proposer {
         let (commands, bytes) = (config.max_pending_proposals, config.max_pending_bytes);
         Proposer {
             low_disk: Arc::clone(&engine.observer().low_disk),
             engine,
             registry: Arc::clone(&members.registry),
             types: members.types.clone(),
+            awaits_strict_mode: typed.as_ref().is_some_and(|typed| typed.has_strict_mode).into(),
+            typed,
+            awaited_versions: Mutex::default(),
             in_flight: InFlight::new(Load { commands, bytes }),
             entry_bytes: config.max_entry_bytes,
         }
@@ -59,6 +86,12 @@ impl Proposer {
             return Err(ProposeError::TooLarge { bytes, limit });
         }
         match &command.session {
+            Some(session) if session.enables_strict_mode && !self.has_strict_mode() => {
+                Err(ProposeError::VersionNotReadable {
+                    version: u32::MAX,
+                    by: vec![self.node_id()],
+                })
+            }
             Some(session) if session.client_id.len() != CLIENT_ID_BYTES => {
                 Err(ProposeError::SessionExpired { proposed: false })
             }
@@ -91,11 +124,21 @@ impl Proposer {
             Ok(time_unix_ms) => time_unix_ms,
             Err(why) => return Pending::Answered(Err(why)),
         };
+        if self.awaits_strict_mode.load(Ordering::Relaxed)
+            && command.session.as_ref().is_none_or(|session| session.sequence > 0)
+            && self.engine.has_no_history()
+            && !self.low_disk.refuses()
+        {
+            return Pending::Answered(Err(NotLeading::NotNow));
+        }
         if let Some(outcome) = self.answer_key_opening(&command) {
             return Pending::Answered(Ok(outcome));
         }
         let permit = match self.accept(&command) {
             Ok(permit) => permit,
+            Err(ProposeError::VersionNotReadable { version, by }) if self.awaits(version, &by) => {
+                return Pending::Answered(Err(NotLeading::NotNow));
+            }
             Err(error) => return Pending::Answered(Ok(Err(error))),
         };
         let decodable = match self.judge(&command) {
@@ -142,6 +185,11 @@ impl Proposer {
         self.registry.identity().node_id
     }
 
+    /// Returns whether the state machine applies the entry that enables strict mode.
+    pub(crate) fn has_strict_mode(&self) -> bool {
+        self.typed.as_ref().is_some_and(|typed| typed.has_strict_mode)
+    }
+
     /// Looks up a member by its id.
     pub(crate) fn member(&self, id: Option<NodeId>) -> Option<Member> {
         self.registry.member(id?)
@@ -165,14 +213,35 @@ impl Proposer {
         (room <= RESERVED_SESSIONS).then_some(Err(ProposeError::Overloaded))
     }
 
-    /// Decides for all members whether a typed command can be decoded. Fails if a voter is known to
-    /// lack it. The engine's own commands have no payload.
+    /// Returns `true` if a command should wait, because the voters that hold its version back may
+    /// just not be recorded yet, as in a new cluster or right after an upgrade.
+    fn awaits(&self, version: u32, voters: &[NodeId]) -> bool {
+        let reported = Vec::from_iter(voters.iter().map(|id| self.registry.reported_version(*id)));
+        if reported.iter().flatten().any(|reads| *reads < version) {
+            return false;
+        }
+        let limit = if reported.contains(&None) { REPORTING_WAIT } else { RECORDING_WAIT };
+        let awaited = (self.engine.term(), voters.to_vec(), limit);
+        let mut last = self.awaited_versions.lock().unwrap_or_else(PoisonError::into_inner);
+        last.take_if(|(before, _)| *before != awaited);
+        last.get_or_insert((awaited, Instant::now())).1.elapsed() < limit
+    }
+
+    /// Decides for all members whether a typed command can be decoded. Fails if it is nested too
+    /// deeply, or if a voter is known to lack it. The engine's own commands have no payload.
     fn judge(&self, command: &Command) -> Result<Option<bool>, ProposeError> {
-        let (version, payload) = (command.version, &command.payload);
-        let Some(types) = self.types.as_ref().filter(|_| !payload.is_empty()) else {
+        let (version, payload) = (command.version, &command.payload[..]);
+        if payload.is_empty() {
             return Ok(None);
-        };
-        if !types.types.reads_command(version, payload) {
+        }
+        let unchecked = self.typed.as_ref().map(|typed| typed.reads_command);
+        let reads = within_limits(|| match &self.types {
+            Some(types) => types.types.reads_command(version, payload),
+            None => unchecked.is_some_and(|read| catch_unwind(|| read(version, payload)).is_ok()),
+        });
+        let reads = reads.ok_or(ProposeError::TooDeep { limit: NESTING_LEVELS })?;
+        let Some(types) = &self.types else { return Ok(None) };
+        if !reads {
             return Ok(Some(false));
         }
         let mut by = types.narrower(|schema| schema.rejects(version, payload));

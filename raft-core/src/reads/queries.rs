@@ -1,4 +1,5 @@
-//! Queries of remote clients: each waits for its level, and then for the state machine's thread.
+//! Queries of remote clients: each waits for its level, and then for its turn. Turns run on the
+//! state machine's thread, unless the machine can be read while it applies commands.
 
 use std::collections::VecDeque;
 use std::error::Error as _;
@@ -8,18 +9,23 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
-use raft_core_rpc::query::{ANSWER_BYTES, MESSAGE_BYTES, WINDOW};
+use raft_core_rpc::query::{ANSWER_BYTES, MESSAGE_BYTES, QUERY_BYTES, WINDOW};
+use raft_core_types::answer::Answer;
 use raft_core_types::position::Position;
 use raft_core_types::schema::QueryTypes;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::tagged_answer::Result as Outcome;
-use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
-use tokio::time::Instant;
+use tokio::runtime::Handle;
+use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout_at};
 
 use crate::consensus::Engine;
 use crate::consensus::apply::machine::Machine;
+use crate::reads::query_streams::QueryStreams;
+use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::tasks::panic_text;
 use crate::state_machine::OnDiskStateMachine;
+use crate::types::query_error::QueryError;
 
 /// Places for the queries of all clients: sixteen full streams, and at most 128 MiB.
 const PLACES: usize = 16 * WINDOW as usize;
@@ -30,17 +36,23 @@ const TURN: Duration = Duration::from_millis(1);
 /// Maximum length of the text of a failure, in characters.
 const DETAIL_CHARS: usize = 1024;
 
+const BUSY: &str = "the state machine was busy until the deadline";
+
+/// Failure of a query that is beyond the limit of nesting.
+pub(crate) const TOO_DEEP: &str = "it is nested too deeply. Use a list for a chain";
+
 /// Answers the queries of all clients of a node.
 #[derive(Debug)]
 pub(crate) struct QueryRunner {
     /// Description for clients.
     pub(crate) types: proto::QueryTypes,
     pub(crate) places: Arc<Semaphore>,
+    pub(crate) streams: QueryStreams,
     layouts: Arc<QueryTypes>,
     engine: Engine,
     machine: Machine,
     /// Held while a turn is queued or runs, so that commands wait for at most one.
-    turn: Mutex<()>,
+    turn: Arc<Mutex<()>>,
 }
 
 /// A query whose level the state has reached.
@@ -48,7 +60,7 @@ pub(crate) struct ReadyQuery {
     pub(crate) tag: u64,
     pub(crate) payload: Bytes,
     pub(crate) deadline: Instant,
-    pub(crate) _places: [OwnedSemaphorePermit; 2],
+    pub(crate) _places: Option<[OwnedSemaphorePermit; 2]>,
 }
 
 impl QueryRunner {
@@ -60,7 +72,8 @@ impl QueryRunner {
             layouts: Arc::new(types.clone()),
             engine: engine.clone(),
             machine: machine.clone(),
-            turn: Mutex::default(),
+            turn: Arc::default(),
+            streams: QueryStreams::default(),
         }
     }
 
@@ -70,57 +83,119 @@ impl QueryRunner {
         &self,
         ready: &mut VecDeque<ReadyQuery>,
     ) -> Option<Vec<proto::TaggedAnswer>> {
-        let _turn = self.turn.lock().await;
-        let (mut queries, engine) = (std::mem::take(ready), self.engine.clone());
-        let layouts = Arc::clone(&self.layouts);
-        // The machine's thread does not see a clock that a test has paused or advanced.
-        let runtime = tokio::runtime::Handle::current();
-        let turn = self.machine.run(move |machine| {
-            let now = || {
-                let _entered = runtime.enter();
-                Instant::now()
-            };
-            let (position, began) = (engine.in_machine(), now());
-            let (mut answers, mut bytes) = (Vec::new(), 0);
-            while let Some(query) = queries.pop_front() {
-                let outcome = match position {
-                    _ if query.deadline < began => {
-                        Outcome::NotNow("the state machine was busy until the deadline".into())
-                    }
-                    _ if layouts.is_too_deep(&query.payload) => {
-                        Outcome::Failed("it is nested too deeply. Use a list for a chain".into())
-                    }
-                    None => Outcome::NotNow("the state is being replaced".into()),
-                    Some(position) => answer(machine, position, &query.payload),
+        let turn = Turn {
+            _guard: Arc::clone(&self.turn).lock_owned().await,
+            queries: std::mem::take(ready),
+            engine: self.engine.clone(),
+            layouts: Arc::clone(&self.layouts),
+            runtime: Handle::current(),
+        };
+        let engine = self.engine.clone();
+        let (answers, left) = match self.machine.typed.clone().filter(|it| it.queries.is_some()) {
+            Some(typed) => {
+                let ask = move |query: &[u8]| {
+                    // Read first. If the state has later entries, it names its last command.
+                    let applied = engine.applied().borrow().unwrap_or_default();
+                    let found = typed.queries.as_ref()?(query)?;
+                    Some(found.map(|it| Answer { position: it.position.max(applied), ..it }))
                 };
-                let answer = proto::TaggedAnswer { tag: query.tag, result: Some(outcome) };
-                bytes += answer.encoded_len();
-                answers.push(answer);
-                if bytes >= MESSAGE_BYTES || now() >= began + TURN {
-                    break;
-                }
+                spawn_blocking(move || turn.run(&ask)).await.ok()?
             }
-            engine.observer().metrics.query_turn.time(now() - began);
-            (answers, queries)
-        });
-        let (answers, left) = turn.await.ok()?;
+            None => {
+                let run = move |machine: &mut dyn OnDiskStateMachine| {
+                    turn.run(&|query| {
+                        let (position, found) = (engine.in_machine()?, machine.answer_query(query));
+                        let found = found.map_err(|it| it.source().map(ToString::to_string));
+                        let found = found.map_err(Option::unwrap_or_default);
+                        Some(found.map(|value| Answer { position, value }))
+                    })
+                };
+                self.machine.run(run).await.ok()?
+            }
+        };
         *ready = left;
         Some(answers)
     }
+
+    /// Answers a query of this node's own application.
+    pub(crate) async fn answer_one(
+        &self,
+        payload: Bytes,
+        deadline: Instant,
+    ) -> Result<Answer<Bytes>, QueryError> {
+        if payload.len() > QUERY_BYTES {
+            return Err(QueryError::TooLarge);
+        }
+        let mut ready = VecDeque::from([ReadyQuery { tag: 0, payload, deadline, _places: None }]);
+        let answers = timeout_at(deadline, self.take_turn(&mut ready)).await;
+        let answers = answers.map_err(|_| QueryError::Unavailable(BUSY.into()))?;
+        match answers.and_then(|mut answers| answers.pop()?.result) {
+            Some(Outcome::Found(proto::Found { position, payload })) => {
+                let proto::Position { term, index } = position.unwrap_or_default();
+                Ok(Answer { position: Position { term, index }, value: payload })
+            }
+            Some(Outcome::Failed(why)) => Err(QueryError::Failed(why)),
+            Some(Outcome::TooLarge(_)) => Err(QueryError::AnswerTooLarge),
+            Some(Outcome::NotNow(why)) => Err(QueryError::Unavailable(why)),
+            None => Err(QueryError::Unavailable("the node has stopped".into())),
+        }
+    }
 }
 
-fn answer(machine: &dyn OnDiskStateMachine, at: Position, query: &[u8]) -> Outcome {
+/// Puts a query to the state. Returns `None` if the state is not available.
+type Ask<'a> = &'a dyn Fn(&[u8]) -> Option<Result<Answer<Bytes>, String>>;
+
+/// The queries of one stream, while it has the turn.
+struct Turn {
+    _guard: OwnedMutexGuard<()>,
+    queries: VecDeque<ReadyQuery>,
+    engine: Engine,
+    layouts: Arc<QueryTypes>,
+    /// The machine's thread does not otherwise see a clock that a test has paused or advanced.
+    runtime: Handle,
+}
+
+impl Turn {
+    /// Returns the answers, and the queries that must wait for another turn.
+    fn run(mut self, ask: Ask<'_>) -> (Vec<proto::TaggedAnswer>, VecDeque<ReadyQuery>) {
+        let now = || {
+            let _entered = self.runtime.enter();
+            Instant::now()
+        };
+        let (began, mut answers, mut bytes) = (now(), Vec::new(), 0);
+        while let Some(query) = self.queries.pop_front() {
+            let outcome = if query.deadline < began {
+                Outcome::NotNow(BUSY.into())
+            } else if self.layouts.is_too_deep(&query.payload) {
+                Outcome::Failed(TOO_DEEP.into())
+            } else {
+                answer(ask, &query.payload)
+            };
+            let answer = proto::TaggedAnswer { tag: query.tag, result: Some(outcome) };
+            bytes += answer.encoded_len();
+            answers.push(answer);
+            if bytes >= MESSAGE_BYTES || now() >= began + TURN {
+                break;
+            }
+        }
+        self.engine.observer().metrics.query_turn.time(now() - began);
+        (answers, self.queries)
+    }
+}
+
+fn answer(ask: Ask<'_>, query: &[u8]) -> Outcome {
     // The machine is only read, so a panic leaves it whole.
-    let failure = match catch_unwind(AssertUnwindSafe(|| machine.answer_query(query))) {
-        Ok(Ok(found)) if found.len() > ANSWER_BYTES => {
-            let (bytes, limit) = (found.len() as u64, ANSWER_BYTES as u64);
+    let failure = match catch_unwind(AssertUnwindSafe(|| ask(query))) {
+        Ok(None) => return Outcome::NotNow("the state is being replaced".into()),
+        Ok(Some(Ok(found))) if found.value.len() > ANSWER_BYTES => {
+            let (bytes, limit) = (found.value.len() as u64, ANSWER_BYTES as u64);
             return Outcome::TooLarge(proto::AnswerTooLarge { bytes, limit });
         }
-        Ok(Ok(payload)) => {
-            let position = Some(proto::Position { term: at.term, index: at.index });
+        Ok(Some(Ok(Answer { position: Position { term, index }, value: payload }))) => {
+            let position = Some(proto::Position { term, index });
             return Outcome::Found(proto::Found { position, payload });
         }
-        Ok(Err(error)) => error.source().map(ToString::to_string).unwrap_or_default(),
+        Ok(Some(Err(why))) => why,
         Err(panic) => format!("it panicked: {}", panic_text(panic.as_ref())),
     };
     Outcome::Failed(failure.chars().take(DETAIL_CHARS).collect())

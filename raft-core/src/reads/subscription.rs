@@ -8,6 +8,7 @@
 use std::collections::VecDeque;
 use std::fmt;
 
+use bytes::Bytes;
 use futures_util::stream::{self, Stream};
 use raft_core_types::position::Position;
 use raft_core_types::stop_reason::StopReason;
@@ -110,6 +111,11 @@ impl Subscription {
                 Err(error) => Some((Err(error), None)),
             }
         })
+    }
+
+    /// Returns the reply of a typed machine to a recent command.
+    pub(crate) fn reply_to(&self, command: Position) -> Option<Bytes> {
+        self.changes.reply_to(command)
     }
 
     /// Waits until an unread entry is applied; `None` if the node has stopped.

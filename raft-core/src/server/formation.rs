@@ -61,6 +61,7 @@ impl Service {
             newest_readable_version: FORMAT,
             knows_key_limits: true,
             can_accept_clock: true,
+            has_strict_mode: self.proposer.has_strict_mode(),
             fresh: self.engine.is_fresh(),
             leader_node_id: self.engine.leader().unwrap_or_default(),
             time_unix_ms: self.engine.now_unix_ms(),

@@ -6,22 +6,23 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use futures_util::stream::{BoxStream, FuturesUnordered, StreamExt as _};
+use prost::Message;
 use raft_core_rpc::query::{QUERY_BYTES, WINDOW, places, read_level};
 use telegraph_proto::raft::query_service_server::QueryService;
 use telegraph_proto::raft::tagged_answer::Result as Outcome;
 use telegraph_proto::raft::{QueryReply, QueryRequest, TaggedAnswer, TaggedQuery};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::error::ReadError;
 use crate::reads::queries::{QueryRunner, ReadyQuery};
+use crate::reads::query_streams::{Room, STREAMS_PER_CONNECTION, Share};
 use crate::server::{DEADLINE_MAX, Service, first_message, remote, requested_timeout};
 use crate::telemetry::metrics::Rpc;
 
-type Replies = mpsc::Sender<Result<QueryReply, Status>>;
+type Replies = mpsc::Sender<(Result<QueryReply, Status>, Option<Room>)>;
 
 /// Queries that waited together, and the outcome.
 type Waited = (Vec<ReadyQuery>, Result<(), ReadError>);
@@ -30,8 +31,7 @@ type Waited = (Vec<ReadyQuery>, Result<(), ReadError>);
 struct Answering {
     service: Service,
     runner: Arc<QueryRunner>,
-    /// This stream's share of the node's places.
-    window: Arc<Semaphore>,
+    share: Arc<Share>,
     /// Queries that wait for their level.
     waiting: FuturesUnordered<BoxFuture<'static, Waited>>,
     ready: VecDeque<ReadyQuery>,
@@ -41,7 +41,7 @@ struct Answering {
 
 #[tonic::async_trait]
 impl QueryService for Service {
-    type QueryStream = ReceiverStream<Result<QueryReply, Status>>;
+    type QueryStream = BoxStream<'static, Result<QueryReply, Status>>;
 
     async fn query(
         &self,
@@ -52,10 +52,15 @@ impl QueryService for Service {
         // The same callers may read by either call.
         self.admit(Rpc::ReadIndex, at, first.caller.as_ref()).await?;
         let unsupported = || Status::unimplemented("this member was started without queries");
+        let runner = self.queries.clone().ok_or_else(unsupported)?;
+        let (share, admitted) = runner.streams.admit(at).ok_or_else(|| {
+            let limit = STREAMS_PER_CONNECTION;
+            Status::resource_exhausted(format!("a connection may have {limit} streams of queries"))
+        })?;
         let mut answering = Answering {
             service: self.clone(),
-            runner: self.queries.clone().ok_or_else(unsupported)?,
-            window: Arc::new(Semaphore::new(WINDOW as usize)),
+            runner,
+            share: Arc::clone(&share),
             waiting: FuturesUnordered::new(),
             ready: VecDeque::new(),
             refused: Vec::new(),
@@ -66,10 +71,20 @@ impl QueryService for Service {
         // would keep its turn at the state machine.
         self.tasks.spawn_aside(async move {
             if let Err(status) = answering.serve(requests, &replies).await {
-                let _ = replies.send(Err(status)).await;
+                let _ = replies.send((Err(status), None)).await;
             }
         });
-        Ok(Response::new(ReceiverStream::new(outbox)))
+        // A message keeps its room until the connection asks for the next one.
+        let (mut outbox, mut held) = (outbox, (share, admitted, None));
+        Ok(Response::new(Box::pin(futures_util::stream::poll_fn(move |context| {
+            let (.., room) = &mut held;
+            *room = None;
+            outbox.poll_recv(context).map(|next| {
+                let (reply, taken) = next?;
+                *room = taken;
+                Some(reply)
+            })
+        }))))
     }
 }
 
@@ -94,7 +109,8 @@ impl Answering {
                     let Ok(Ok(room)) = room else {
                         return Err(Status::deadline_exceeded("the answers are not read"));
                     };
-                    room.send(Ok(self.next_reply().await?));
+                    let (reply, taken) = self.next_reply().await?;
+                    room.send((Ok(reply), taken));
                 }
                 () = replies.closed() => break,
             }
@@ -121,7 +137,7 @@ impl Answering {
             if payload.len() > QUERY_BYTES {
                 return Err(Status::invalid_argument("a query is larger than 64 KiB"));
             }
-            let taken = [&self.window, &self.runner.places]
+            let taken = [&self.share.window, &self.runner.places]
                 .map(|free| Arc::clone(free).try_acquire_many_owned(places(payload.len())));
             let [Ok(own), Ok(shared)] = taken else {
                 self.refused.push(not_now(tag, "too many queries are under way".into()));
@@ -131,7 +147,7 @@ impl Answering {
             let until = deadline.min(now + requested_timeout(wait_ms));
             // A slice would keep the whole message in memory.
             let payload = Bytes::copy_from_slice(&payload);
-            let query = ReadyQuery { tag, payload, deadline, _places: [own, shared] };
+            let query = ReadyQuery { tag, payload, deadline, _places: Some([own, shared]) };
             match groups.last_mut() {
                 Some((wait, group)) if *wait == (level, until) => group.push(query),
                 _ => groups.push(((level, until), vec![query])),
@@ -155,11 +171,16 @@ impl Answering {
         }
     }
 
-    async fn next_reply(&mut self) -> Result<QueryReply, Status> {
+    async fn next_reply(&mut self) -> Result<(QueryReply, Option<Room>), Status> {
         let mut answers = std::mem::take(&mut self.refused);
         if !self.ready.is_empty() {
             let answered = self.runner.take_turn(&mut self.ready).await;
             answers.extend(answered.ok_or_else(|| Status::unavailable("the node has stopped"))?);
+        }
+        let room = self.share.room_for(answers.iter().map(Message::encoded_len).sum());
+        if room.is_none() {
+            let why = "too many large answers are waiting to be read";
+            answers = answers.iter().map(|answer| not_now(answer.tag, why.into())).collect();
         }
         for answer in &answers {
             self.service.engine.observer().metrics.queries.one(match answer.result {
@@ -168,7 +189,7 @@ impl Answering {
                 _ => "failed",
             });
         }
-        Ok(QueryReply { answers })
+        Ok((QueryReply { answers }, room))
     }
 }
 

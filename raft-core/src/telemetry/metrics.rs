@@ -228,6 +228,9 @@ metrics! {
     disk_slow: Gauge = Gauge::default();
         "slow_disk"
         "1 while appends take too long for the election timeout."
+    replica_comparisons: Counter = Counter::default();
+        "replica_comparisons_total"
+        "Times that this follower has compared its checksums with the leader's."
     replica_differs: Gauge = Gauge::default();
         "replica_differs"
         "1 while this replica differs from the present leader's."

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
+use raft_core_types::codec::REMEDY;
 use raft_core_types::schema::{Schema, Types};
 
 use crate::typed::adapter::types_of;
@@ -13,7 +14,8 @@ use crate::typed::state_machine::StateMachine;
 ///
 /// Knowing no data, it is stricter than a node: it also panics if a last variant was removed, an
 /// integer narrowed, or a name changed without `#[serde(alias = "old")]`. To accept such an edit,
-/// delete the file.
+/// delete the file. It also panics if [a type](crate::guide::types) has values that cannot be
+/// stored.
 #[track_caller]
 pub fn assert_schema<M: StateMachine>(path: impl AsRef<Path>) {
     assert_types(&types_of::<M>(), path);
@@ -28,7 +30,17 @@ pub fn assert_types(types: &Types, path: impl AsRef<Path>) {
     }
 }
 
+/// Fails with a message that names a type with values that cannot be stored, and the remedy.
+pub(super) fn check_storable(types: &Types) -> Result<(), String> {
+    let own = types.describe(None);
+    let parts = own.unchecked().into_iter();
+    let parts = parts.filter(|it| it.is_self_describing && it.version == own.version());
+    let parts = parts.map(|it| format!("{} needs a self-describing format; {REMEDY}", it.path));
+    parts.chain(types.flaws(false)).next().map_or(Ok(()), Err)
+}
+
 fn update(types: &Types, path: &Path) -> Result<(), Box<dyn std::error::Error>> {
+    check_storable(types)?;
     let recorded = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         text => Some(Schema::parse(&text?).ok_or("it is no description of types")?),

@@ -16,6 +16,7 @@
 
 mod batch;
 mod bench;
+mod equivalents;
 pub(crate) mod law;
 mod laws;
 
@@ -29,12 +30,13 @@ use raft_core_types::command::Command;
 use crate::runtime::tasks::panic_text;
 use crate::state_machine::OnDiskStateMachine;
 use crate::testing::seed::{chosen_seed, print_seed};
-use crate::testing::suite::batch::batches;
+use crate::testing::suite::batch::{Batch, batches};
 use crate::testing::suite::bench::{Bench, Canonical, Open};
-use crate::testing::suite::law::BrokenLaw;
+use crate::testing::suite::law::{BrokenLaw, Law};
 use crate::testing::suite::laws::laws;
+use crate::testing::suite::laws::upgrading::upgrade;
 use crate::typed::adapter::Adapter;
-use crate::typed::proposals::proposed;
+use crate::typed::protocol::{Protocol, encode, variants};
 use crate::typed::state_machine::StateMachine;
 
 /// Default number of commands: enough for some to interact, few enough for a machine that syncs
@@ -94,10 +96,21 @@ impl MachineSuite {
     /// MachineSuite::typed::<Counter>(amount).check().unwrap();
     /// ```
     pub fn typed<S: StateMachine>(
-        mut command: impl FnMut(&mut Random) -> S::Command + 'static,
+        command: impl FnMut(&mut Random) -> S::Command + 'static,
     ) -> MachineSuite {
+        MachineSuite::of_protocol::<S, _>(|_| Adapter::<S>::new().0, S::CHECKS_TYPES, command)
+    }
+
+    /// Works like [`new`](MachineSuite::new), with the typed commands of `P`.
+    #[doc(hidden)]
+    pub fn of_protocol<P: Protocol, M: OnDiskStateMachine>(
+        open: impl FnMut(&Path) -> M + 'static,
+        checks_types: bool,
+        mut command: impl FnMut(&mut Random) -> P::Command + 'static,
+    ) -> MachineSuite {
+        let variants = variants::<P::Command>(checks_types);
         let encoded = move |random: &mut Random| {
-            let mut command = match proposed::<S>(&command(random)) {
+            let mut command = match encode::<P>(&variants, &command(random)) {
                 Ok(command) => command,
                 Err(error) => panic!("a command has no encoding: {error}"),
             };
@@ -106,7 +119,7 @@ impl MachineSuite {
             }
             command
         };
-        MachineSuite::new(|_| Adapter::<S>::new().0, encoded)
+        MachineSuite::new(open, encoded)
     }
 
     /// Sets the number of commands; 120 by default.
@@ -123,7 +136,7 @@ impl MachineSuite {
 
     /// Compares snapshots after converting them with `canonical`, for a machine that writes equal
     /// states in different orders. By default snapshots of equal states must be equal byte for
-    /// byte.
+    /// byte, except for the order within the maps and sets of a typed machine.
     #[must_use]
     pub fn compare_images_by(self, canonical: impl Fn(&[u8]) -> Vec<u8> + 'static) -> MachineSuite {
         MachineSuite { canonical: Box::new(canonical), ..self }
@@ -131,22 +144,43 @@ impl MachineSuite {
 
     /// Tests every law in turn. Fails with the first violation.
     pub fn check(mut self) -> Result<(), BrokenLaw> {
+        let (commands, mut random) = self.generate();
+        laws().into_iter().try_for_each(|(law, check)| {
+            self.check_law(law, batches(&commands, &mut random), check)
+        })
+    }
+
+    /// Tests the upgrade from this machine to the one of `new`, at each point of a history of this
+    /// suite's commands ([`Law::Upgrade`]). Either may keep its state in memory or on disk. The
+    /// [guide](crate::guide::evolution#adding-a-field-such-as-created_at) has an example.
+    pub fn check_upgrade_to(mut self, new: MachineSuite) -> Result<(), BrokenLaw> {
+        let (commands, mut random) = self.generate();
+        let mut new = new.seed(self.seed);
+        new.check_law(Law::Upgrade, batches(&commands, &mut random), |it| {
+            upgrade(it, &mut self.open)
+        })
+    }
+
+    fn generate(&mut self) -> (Vec<Command>, Random) {
         print_seed(self.seed);
         let mut random = Random::new(self.seed);
-        let commands: Vec<Command> =
-            (0..self.commands).map(|_| (self.command)(&mut random)).collect();
-        for (law, check) in laws() {
-            let broken = |what| BrokenLaw { law, what, seed: self.seed };
-            let batches = batches(&commands, &mut random);
-            let mut bench =
-                Bench::new(&mut self.open, &self.canonical, batches, Random::new(self.seed))
-                    .map_err(broken)?;
-            // A machine that has panicked is dropped with the bench.
-            catch_unwind(AssertUnwindSafe(|| check(&mut bench)))
-                .unwrap_or_else(|panic| Err(format!("it panicked: {}", panic_text(panic.as_ref()))))
+        ((0..self.commands).map(|_| (self.command)(&mut random)).collect(), random)
+    }
+
+    fn check_law(
+        &mut self,
+        law: Law,
+        batches: Vec<Batch>,
+        check: impl FnOnce(&mut Bench<'_>) -> Result<(), String>,
+    ) -> Result<(), BrokenLaw> {
+        let broken = |what| BrokenLaw { law, what, seed: self.seed };
+        let mut bench =
+            Bench::new(&mut self.open, &self.canonical, batches, Random::new(self.seed))
                 .map_err(broken)?;
-        }
-        Ok(())
+        // A machine that has panicked is dropped with the bench.
+        catch_unwind(AssertUnwindSafe(|| check(&mut bench)))
+            .unwrap_or_else(|panic| Err(format!("it panicked: {}", panic_text(panic.as_ref()))))
+            .map_err(broken)
     }
 }
 

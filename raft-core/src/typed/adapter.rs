@@ -6,10 +6,11 @@ mod tests;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io::Read;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use raft_core_types::codec::{self, Undecodable};
-use raft_core_types::command::Command;
+use raft_core_types::codec::Undecodable;
+use raft_core_types::flaws::flaws_of;
 use raft_core_types::position::Position;
 use raft_core_types::schema::{QueryTypes, Types};
 use raft_core_types::typed_reply::TypedReply;
@@ -23,6 +24,7 @@ use crate::typed::queries::{Encoded, Queries};
 use crate::typed::shared::{Shared, Writer};
 use crate::typed::state_machine::{Context, StateMachine};
 use crate::types::timers::WakeUp;
+use crate::types::typed_support::TypedSupport;
 
 /// Typed state machine and the engine's records, both in memory. They stay consistent because
 /// neither survives the process.
@@ -33,18 +35,22 @@ pub(crate) struct Adapter<M> {
     queries: Option<Encoded<M>>,
     /// Whether the last wake-up could not be encoded, which was then logged.
     is_stuck: Cell<bool>,
+    support: Arc<TypedSupport>,
 }
 
 impl<M: StateMachine> Adapter<M> {
     /// Creates an empty state machine, and the shared state for readers.
     pub(crate) fn new() -> (Adapter<M>, Shared<M>) {
         let state = Shared::new(M::default());
+        let mut support = TypedSupport::new::<M>(M::VERSION, M::CHECKS_TYPES);
+        support.image_checksum = image::checksum::<M>;
         (
             Adapter {
                 state: state.clone(),
                 records: BTreeMap::new(),
                 queries: None,
                 is_stuck: Cell::new(false),
+                support: support.into(),
             },
             state,
         )
@@ -68,6 +74,7 @@ impl<M: StateMachine> Adapter<M> {
     }
 
     fn apply_one(
+        &self,
         writer: &Writer<'_, M>,
         entry: &Entry,
         decoded: Decoded<M>,
@@ -83,7 +90,7 @@ impl<M: StateMachine> Adapter<M> {
                 TypedReply::Undecodable
             }
         };
-        Ok(typed_reply.encode())
+        Ok(self.support.encode_reply(&typed_reply))
     }
 }
 
@@ -98,7 +105,7 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
     fn next_wake_up(&self) -> Result<Option<WakeUp>, MachineError> {
         let next = self.state.look(M::next_wake_up).and_then(|seen| seen.value);
         let Some((time_unix_ms, command)) = next else { return Ok(None) };
-        let encoded = encode_wake_up::<M>(&command);
+        let encoded = self.support.encode_wake_up::<M>(&command);
         // Returned, the error would stop every member.
         if let (false, Err(why)) = (self.is_stuck.replace(encoded.is_err()), &encoded) {
             tracing::error!(why, "no timer fires: `next_wake_up` must return another command");
@@ -111,9 +118,14 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
     }
 
     fn answer_query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
-        let answer = self.queries.as_ref().map(|queries| queries.answer);
-        let seen = answer.and_then(|answer| self.state.look(|state| answer(state, query)));
+        let ask =
+            |it: &Encoded<M>| self.state.look(|state| (it.answer)(state, &it.variants, query));
+        let seen = self.queries.as_ref().and_then(ask);
         seen.ok_or_else(|| MachineError::new("the state cannot be read"))?.value
+    }
+
+    fn typed_support(&self) -> Option<Arc<TypedSupport>> {
+        Some(Arc::clone(&self.support))
     }
 
     fn is_volatile(&self) -> bool {
@@ -144,12 +156,10 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
         let applied = entries
             .iter()
             .zip(decoded)
-            .map(|(entry, decoded)| Self::apply_one(&writer, entry, decoded));
+            .map(|(entry, decoded)| entry.applying(|| self.apply_one(&writer, entry, decoded)));
         let replies = applied.collect::<Result<Vec<_>, MachineError>>()?;
         drop(writer);
         self.keep(&records(&replies));
-        let positions = entries.iter().map(|entry| entry.position);
-        self.state.replies.keep(positions.zip(replies.iter().cloned()));
         Ok(replies)
     }
 
@@ -163,13 +173,11 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
         self.records.clear();
         self.keep(records);
         self.state.writer().replace(state, applied_in(&self.records()?));
-        self.state.replies.clear();
         Ok(())
     }
 
     fn reset(&mut self) -> Result<(), MachineError> {
         self.state.writer().replace(M::default(), Position::default());
-        self.state.replies.clear();
         self.records.clear();
         Ok(())
     }
@@ -177,23 +185,16 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
 
 fn decode<M: StateMachine>(entry: &Entry) -> Result<Decoded<M>, MachineError> {
     readable::<M>(entry.version, "command")?;
-    entry.decode(M::decode_command)
-}
-
-/// Encodes a command, unless the decoder of its version would read another one.
-fn encode_wake_up<M: StateMachine>(command: &M::Command) -> Result<Command, String> {
-    let bytes = codec::encode(command).map_err(|error| error.to_string())?;
-    let version = M::version_of(command);
-    let read_back = || codec::encode(&M::decode_command(version, &bytes).ok()?).ok();
-    if version != M::VERSION && read_back().as_ref() != Some(&bytes) {
-        return Err(format!("`version_of` says {version}, whose decoder reads it otherwise"));
-    }
-    Ok(Command::new(bytes).with_version(version))
+    entry.applying(|| entry.decode(M::decode_command))
 }
 
 /// Returns the types of a state machine.
 pub(crate) fn types_of<M: StateMachine>() -> Types {
     Types::new::<_, M::Reply, _>(M::VERSION, M::decode_command)
         .with_state(M::decode_state, |from| image::read::<M>(from).is_ok())
+        .with_flaws(|is_cautious| {
+            let all = [flaws_of::<M::Command>, flaws_of::<M::Reply>, flaws_of::<M>];
+            all.map(|find| find(is_cautious)).concat()
+        })
         .accepting(M::ACCEPTED_CHANGES)
 }

@@ -6,6 +6,7 @@ use std::panic::catch_unwind;
 use std::sync::Arc;
 
 use raft_core_types::codec::{self, Outline};
+use raft_core_types::schema::Checksum;
 
 use crate::state_machine::{MachineError, UnreadableImage};
 use crate::typed::state_machine::StateMachine;
@@ -22,7 +23,8 @@ const BUFFER_BYTES: usize = 64 << 10;
 
 /// Advice for a state that decodes to an error or to another value.
 const ADVICE: &str = "`decode_state` must read exactly what `Serialize` writes, so no field may \
-                      have `skip_serializing_if`, `skip_serializing` or `skip_deserializing`";
+                      have `skip_serializing_if`, `skip_serializing` or `skip_deserializing`, \
+                      and variants with `skip` must come last";
 
 /// Writes an image. Fails with an [`UnreadableImage`] if it would not restore the state.
 pub(super) fn write<M: StateMachine>(
@@ -67,6 +69,11 @@ pub(super) fn read<M: StateMachine>(from: &mut dyn Read) -> Result<M, MachineErr
     let mut body = Vec::new();
     from.read_to_end(&mut body)?;
     M::decode_state(version, &body).map_err(unreadable::<M>)
+}
+
+/// Returns a checksum of the state in an image of this build, whatever the order of its maps.
+pub(super) fn checksum<M: StateMachine>(image: &[u8]) -> Option<u64> {
+    Some(M::CHECKS_TYPES.then(Checksum::for_type::<M>)?.of(image.get(HEAD_BYTES..)?))
 }
 
 /// Returns the version of a command or snapshot, unless it is too new for this build.

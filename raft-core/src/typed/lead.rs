@@ -1,7 +1,6 @@
 //! Tasks on the leader, with typed commands and state.
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core_types::answer::Answer;
@@ -10,20 +9,19 @@ use raft_core_types::position::Position;
 use raft_core_types::stop_reason::StopReason;
 
 use crate::error::ReadError;
+#[cfg(doc)]
 use crate::node::leading::lead::Lead;
 use crate::node::leading::task::LeaderTask;
 use crate::typed::TypedNode;
-use crate::typed::proposals::{answered, checked};
+use crate::typed::lead_handle::LeadHandle;
 use crate::typed::shared::Shared;
 use crate::typed::state_machine::StateMachine;
-use crate::types::checked_types::CheckedTypes;
 
 /// A [`Lead`] with typed commands and state. Cheap to clone; does not keep the node alive.
 #[derive(Clone)]
 pub struct TypedLead<M> {
-    lead: Lead,
+    lead: LeadHandle<M>,
     state: Shared<M>,
-    types: Option<Arc<CheckedTypes>>,
 }
 
 impl<M: StateMachine> TypedNode<M> {
@@ -33,9 +31,8 @@ impl<M: StateMachine> TypedNode<M> {
         &self,
         mut run: impl FnMut(TypedLead<M>) -> F + Send + 'static,
     ) -> LeaderTask {
-        let (state, types) = (self.state.clone(), self.node.types().cloned());
-        let typed = move |lead| run(TypedLead { lead, state: state.clone(), types: types.clone() });
-        self.node.while_leading(typed)
+        let state = self.state.clone();
+        self.handle.while_leading(move |lead| run(TypedLead { lead, state: state.clone() }))
     }
 }
 
@@ -52,7 +49,7 @@ impl<M: StateMachine> TypedLead<M> {
         command: &M::Command,
         timeout: Duration,
     ) -> Result<Answer<M::Reply>, CommandError> {
-        answered(self.lead.propose(checked::<M>(self.types.as_ref(), command)?, timeout).await)
+        self.lead.propose(command, timeout).await
     }
 
     /// Reads the state linearizably; see [`TypedNode::read`].

@@ -1,12 +1,14 @@
 //! Queries that remote clients put to an in-memory state machine.
 
 use bytes::Bytes;
-use raft_core_types::codec;
+use raft_core_types::codec::{self, Variants};
 use raft_core_types::schema::QueryTypes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::reads::queries::TOO_DEEP;
 use crate::state_machine::MachineError;
+use crate::typed::protocol::variants;
 use crate::typed::state_machine::StateMachine;
 
 /// State machine that answers queries of `raft-core-client`, if it is started with
@@ -28,7 +30,8 @@ pub trait Queries: StateMachine {
 #[derive(Debug)]
 pub(super) struct Encoded<M> {
     pub(super) types: QueryTypes,
-    pub(super) answer: fn(&M, &[u8]) -> Result<Bytes, MachineError>,
+    pub(super) variants: Variants,
+    pub(super) answer: fn(&M, &Variants, &[u8]) -> Result<Bytes, MachineError>,
 }
 
 impl<M: Queries> Encoded<M> {
@@ -37,14 +40,24 @@ impl<M: Queries> Encoded<M> {
             true => QueryTypes::of::<M::Query, M::Found>(),
             false => QueryTypes::unchecked(),
         };
-        Encoded { types, answer: answer::<M> }
+        Encoded {
+            types,
+            variants: variants::<M::Found>(M::CHECKS_TYPES),
+            answer: |state, found, query| answer_with(found, query, |it| Ok(state.query(it))),
+        }
     }
 }
 
-fn answer<M: Queries>(state: &M, query: &[u8]) -> Result<Bytes, MachineError> {
-    let query = codec::decode(query).map_err(|error| {
+/// Decodes a query within the limits, has `answer` answer it, and encodes that.
+pub fn answer_with<Q: DeserializeOwned, F: Serialize + DeserializeOwned>(
+    variants_of_answer: &Variants,
+    query: &[u8],
+    answer: impl FnOnce(Q) -> Result<F, MachineError>,
+) -> Result<Bytes, MachineError> {
+    let query = codec::within_limits(|| codec::decode(query));
+    let query = query.ok_or_else(|| MachineError::new(TOO_DEEP))?.map_err(|error| {
         MachineError::new(format!("the query: {error}. Use the members' type of query"))
     })?;
-    let found = codec::encode(&state.query(query));
+    let found = variants_of_answer.encode(&answer(query)?);
     found.map(Bytes::from).map_err(|error| MachineError::new(format!("the answer: {error}")))
 }

@@ -10,10 +10,8 @@ use tokio::time::Instant;
 
 use crate::state_machine::MachineError;
 use crate::telemetry::metrics::Metrics;
-use crate::typed::replies::Replies;
 
-/// State and recent replies. Only the adapter changes them; readers have shared access. Cheap to
-/// clone.
+/// The state. Only the adapter changes it; readers have shared access. Cheap to clone.
 ///
 /// - Only snapshots hold further references to the state itself. Readers access it under the lock.
 /// - Tasks never block on the lock: a few that wait for a slow command would halt the runtime. Nor
@@ -21,7 +19,6 @@ use crate::typed::replies::Replies;
 #[derive(Debug)]
 pub(crate) struct Shared<M> {
     inner: Arc<Inner<M>>,
-    pub(crate) replies: Replies,
 }
 
 #[derive(Debug)]
@@ -44,7 +41,7 @@ struct AppliedState<M> {
 
 impl<M> Clone for Shared<M> {
     fn clone(&self) -> Shared<M> {
-        Shared { inner: Arc::clone(&self.inner), replies: self.replies.clone() }
+        Shared { inner: Arc::clone(&self.inner) }
     }
 }
 
@@ -58,7 +55,7 @@ impl<M> Shared<M> {
             copying: std::sync::Mutex::default(),
             metrics: OnceLock::new(),
         };
-        Shared { inner: Arc::new(inner), replies: Replies::default() }
+        Shared { inner: Arc::new(inner) }
     }
 
     /// Sets the metrics of the node that runs this state.

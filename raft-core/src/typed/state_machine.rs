@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 ///   random numbers, files or the iteration order of a `HashMap`. Make such choices before
 ///   proposing, and put the result into the command.
 /// - `apply` should report invalid commands in its reply. A panic stops the node, and the same
-///   command then stops every other node.
+///   command then stops every other node ([runbook](crate::guide::operations#a-panic-in-apply)).
 /// - [`VERSION`](StateMachine::VERSION) must increase whenever the encoding of commands or state
 ///   changes, and whenever the effect of a command changes. See
 ///   [`evolution`](crate::guide::evolution).
@@ -122,7 +122,8 @@ pub struct Context {
     /// Position of the command in the log. It increases with every command, even after a restore
     /// from a backup, so it can serve as a unique, ordered token. The index alone cannot: commands
     /// after a restore reuse the indexes of commands after the backup
-    /// ([`recipes`](crate::guide::recipes)).
+    /// ([`recipes`](crate::guide::recipes)). The operations of a pack share one position, so number
+    /// things with a counter in the state.
     pub position: Position,
     /// [Log time](crate::guide::guarantees#log-time) in milliseconds since 1970. It never goes
     /// back, and measures elapsed time. It can differ from the date after clocks were wrong.

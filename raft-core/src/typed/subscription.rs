@@ -8,8 +8,7 @@ use raft_core_types::typed_reply::TypedReply;
 
 use crate::error::SubscriptionError;
 use crate::reads::subscription::Subscription;
-use crate::typed::replies::Replies;
-use crate::typed::state_machine::StateMachine;
+use crate::typed::protocol::Protocol;
 
 /// An applied command. A subscriber that follows without a gap receives each applied command
 /// exactly once.
@@ -31,22 +30,21 @@ pub struct TypedAppliedCommand<C, R> {
 
 /// Next command of a typed subscription, or the error that ends it.
 type StreamItem<M> = Result<
-    TypedAppliedCommand<<M as StateMachine>::Command, <M as StateMachine>::Reply>,
+    TypedAppliedCommand<<M as Protocol>::Command, <M as Protocol>::Reply>,
     SubscriptionError,
 >;
 
 /// Subscription to applied commands and their replies, in order: a [`Subscription`] with types.
 ///
-/// Commands that the state machine could not decode were not applied and are omitted.
+/// Commands that the state machine could not decode or store were not applied and are omitted.
 pub struct TypedSubscription<M> {
     subscription: Subscription,
-    replies: Replies,
     machine: std::marker::PhantomData<fn() -> M>,
 }
 
-impl<M: StateMachine> TypedSubscription<M> {
-    pub(crate) fn new(subscription: Subscription, replies: Replies) -> TypedSubscription<M> {
-        TypedSubscription { subscription, replies, machine: std::marker::PhantomData }
+impl<M: Protocol> TypedSubscription<M> {
+    pub(crate) fn new(subscription: Subscription) -> TypedSubscription<M> {
+        TypedSubscription { subscription, machine: std::marker::PhantomData }
     }
 
     /// Waits for the next command. Returns `None` once the node has stopped. Cancel safe: dropping
@@ -60,11 +58,13 @@ impl<M: StateMachine> TypedSubscription<M> {
             if change.is_void {
                 continue;
             }
-            let Ok(command) = M::decode_command(change.version, &change.payload) else { continue };
-            let reply = match self.replies.to(change.position).map(|it| TypedReply::decode(&it)) {
-                Some(Ok(TypedReply::Reply(reply))) => Some(reply),
-                _ => None,
-            };
+            let Ok(command) = M::read_command(change.version, &change.payload) else { continue };
+            let reply =
+                match self.subscription.reply_to(change.position).map(|it| TypedReply::decode(&it))
+                {
+                    Some(Ok(TypedReply::Reply(reply))) => Some(reply),
+                    _ => None,
+                };
             let (position, time_unix_ms) = (change.position, change.time_unix_ms);
             return Ok(Some(TypedAppliedCommand { position, time_unix_ms, command, reply }));
         }

@@ -27,3 +27,12 @@ pub struct AppliedCommand {
     /// Whether the leader could not decode the command, so that it changed nothing.
     pub(crate) is_void: bool,
 }
+
+impl AppliedCommand {
+    /// Returns `true` if the leader could not decode the command, so that it changed nothing. Only
+    /// an untyped subscription to a typed service delivers such commands.
+    #[must_use]
+    pub fn is_void(&self) -> bool {
+        self.is_void
+    }
+}

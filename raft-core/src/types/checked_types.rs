@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
 use bytes::Bytes;
+use raft_core_types::codec::Variants;
 use raft_core_types::member::NodeId;
 use raft_core_types::schema::{Schema, SchemaChange, Subject, Types};
 use tokio::sync::Notify;
@@ -17,6 +18,8 @@ pub(crate) struct CheckedTypes {
     pub(crate) text: Bytes,
     /// Earlier versions whose commands have another layout.
     pub(crate) converted: Vec<u32>,
+    /// Enums within the newest commands.
+    pub(crate) variants: Variants,
     /// Notified when a member holds a command back, as it may have been upgraded since its hello.
     pub(crate) held_back: Notify,
     /// Members that lack some commands of a version that they read.
@@ -27,7 +30,8 @@ impl CheckedTypes {
     pub(crate) fn new(types: Types, own: Schema) -> CheckedTypes {
         let (text, converted) = (own.to_string().into(), own.converted_versions());
         let (held_back, narrower) = Default::default();
-        CheckedTypes { types, own, text, converted, held_back, narrower }
+        let variants = Variants::of_commands(&own);
+        CheckedTypes { types, own, text, converted, variants, held_back, narrower }
     }
 
     /// Checks that data with this description is not read wrong. Returns the description if there

@@ -88,6 +88,11 @@ impl<K: Ord + Clone> Timers<K> {
         self.by_time.first().map(|(time, _)| *time)
     }
 
+    /// Returns all keys with their times, in the order of the keys.
+    pub fn iter(&self) -> impl Iterator<Item = (&K, u64)> {
+        self.by_key.iter().map(|(key, time)| (key, *time))
+    }
+
     /// Removes the earliest timer unless it is after `now_unix_ms`, and returns its key. Timers of
     /// the same time come in the order of their keys.
     pub fn pop_due(&mut self, now_unix_ms: u64) -> Option<K> {

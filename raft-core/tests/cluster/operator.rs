@@ -8,6 +8,7 @@ use std::time::SystemTime;
 
 use raft_core::error::StartError;
 use raft_core::membership::NodeId;
+use raft_core::offline::backup::verify_backup;
 use raft_core::{Config, ReadLevel};
 
 use super::harness::{Cluster, TIMEOUT, wait};
@@ -236,6 +237,10 @@ async fn a_node_without_snapshots_is_backed_up_by_its_log_alone() {
     // A killed node may not know the last committed position, but its log has the entries.
     let said = sound(&["backup", "--whole-log", text(&cluster.data_dir(leader)), text(&backup)]);
     assert!(!said.contains("snapshot"), "{said}");
+    let (last, shorter) = (verify_backup(&backup).unwrap().last, fresh.path().join("shorter"));
+    let before = format!("--before={last}");
+    sound(&["backup", text(&cluster.data_dir(leader)), text(&shorter), &before]);
+    assert_eq!(verify_backup(&shorter).unwrap().last.index, last.index - 1);
     let new = risen(&cluster, &backup, &commands).await;
     assert_eq!(new.node(1).status().voters.len(), 3);
 }

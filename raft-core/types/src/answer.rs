@@ -22,9 +22,12 @@ pub struct Answer<T> {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ReplyError {
-    /// The members could not decode the command, so it changed nothing. It was written in another
-    /// format than theirs, under the same version, or its type needs a self-describing format.
-    #[error("the command at {position} cannot be decoded; the log output of the members says why")]
+    /// The command changed nothing, on any member. Either the members could not decode it, or it
+    /// tried to store a row that a table cannot read back.
+    #[error(
+        "the command at {position} changed nothing: it cannot be decoded, or one of its rows \
+         cannot be stored; the log output of the members says why"
+    )]
     Undecodable {
         /// Position of the command in the log.
         position: Position,
@@ -59,9 +62,9 @@ impl Applied {
         let source = match TypedReply::decode(&self.reply) {
             Ok(TypedReply::Reply(value)) => return Ok(Answer { position, value }),
             Ok(TypedReply::Undecodable) => return Err(ReplyError::Undecodable { position }),
-            Ok(TypedReply::Unencodable) => {
-                Undecodable::new("it has no encoding, as with `flatten` or `skip_serializing_if`")
-            }
+            Ok(TypedReply::Unencodable) => Undecodable::new(
+                "it has no encoding, as with `flatten`, `skip_serializing_if` or a skipped variant",
+            ),
             Err(source) => source,
         };
         Err(ReplyError::Unreadable { position, source })

@@ -5,21 +5,32 @@
 //! clients check that by the descriptions of the module `schema`.
 
 mod encoder;
+#[cfg(feature = "json")]
+mod json;
+mod nesting;
 mod sinks;
 
-use std::io::Write;
+use std::io::{self, Write};
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+#[cfg(feature = "json")]
+pub use crate::codec::json::Json;
+#[doc(hidden)]
+pub use crate::codec::nesting::within_limits;
 #[doc(hidden)]
 pub use crate::codec::sinks::Outline;
-use crate::codec::sinks::{InMemory, Outlined};
-use crate::schema::trace::intercept;
+use crate::codec::sinks::{Expected, InMemory, Outlined};
+use crate::schema::Schema;
+use crate::schema::layout::{Kind, Layout, Node};
+use crate::schema::trace::{intercept, layout_of};
 
 /// Advice for a type that needs a self-describing format.
 #[doc(hidden)]
-pub const REMEDY: &str = "store that part as JSON text (\"Storing JSON\" in raft-core's recipes)";
+pub const REMEDY: &str = "store that part as JSON text with `codec::Json` (\"Storing JSON\" in \
+                          raft-core's recipes), or a `Decimal` with `rust_decimal::serde::str`";
 
 /// Error of a value that cannot be encoded: its own `Serialize` failed, it contains a sequence of
 /// unknown length, or `skip_serializing_if` leaves out a field that other data follows.
@@ -42,17 +53,97 @@ impl Undecodable {
 /// Encodes a value. Equal values have equal encodings if their collections are ordered: `BTreeMap`
 /// is, `HashMap` is not.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Unencodable> {
-    encoder::encode(value, InMemory(Vec::new()), REMEDY).map_err(Unencodable)
+    encode_for(&[], value).map_err(Unencodable)
+}
+
+/// The enums within a type, as its `Deserialize` numbers their variants. serde counts a variant
+/// with `#[serde(skip)]` when it writes and not when it reads, which shifts all later ones.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Variants {
+    enums: Vec<Node>,
+    /// Whether a part could not be traced, and may hide further ones.
+    is_partial: bool,
+}
+
+impl Variants {
+    /// Traces a type.
+    #[must_use]
+    pub fn of<'de, T: Deserialize<'de>>() -> Variants {
+        Variants::of_layout(&layout_of::<T>())
+    }
+
+    /// Takes the enums of a service's newest commands.
+    #[must_use]
+    pub fn of_commands(schema: &Schema) -> Variants {
+        schema.commands(schema.version()).map(Variants::of_layout).unwrap_or_default()
+    }
+
+    fn of_layout(layout: &Layout) -> Variants {
+        let of_kind = |kind| layout.nodes.iter().filter(move |node| node.kind == kind);
+        let is_partial = of_kind(Kind::Unchecked).next().is_some();
+        Variants { enums: of_kind(Kind::Enum).cloned().collect(), is_partial }
+    }
+
+    /// Encodes a value, unless one of its variants would be read as another.
+    pub fn encode<T: Serialize + DeserializeOwned>(
+        &self,
+        value: &T,
+    ) -> Result<Vec<u8>, Unencodable> {
+        let bytes = encode_for(&self.enums, value).map_err(Unencodable)?;
+        let variants = |it: &T| encode_outlined(it, io::sink()).map(|outline| outline.variants);
+        if self.is_partial
+            && let Some(Ok(copy)) = within_limits(|| decode::<T>(&bytes))
+            && variants(&copy) != variants(value)
+        {
+            let name = std::any::type_name::<T>();
+            return Err(Unencodable(format!("a variant within `{name}` {}", encoder::SHIFTED)));
+        }
+        Ok(bytes)
+    }
+}
+
+/// Encodes a command, unless a service would read one of its variants as another.
+#[doc(hidden)]
+pub fn encode_command<C: Serialize>(
+    schema: &Schema,
+    version: u32,
+    command: &C,
+) -> Result<Vec<u8>, Unencodable> {
+    let reader = schema.commands(version).map(|layout| &layout.nodes[..]);
+    encode_for(reader.unwrap_or_default(), command).map_err(Unencodable)
+}
+
+/// Encodes a value for a reader that has the enums among these nodes.
+pub(crate) fn encode_for<T: Serialize + ?Sized>(
+    reader: &[Node],
+    value: &T,
+) -> Result<Vec<u8>, String> {
+    encoder::encode(value, InMemory { bytes: Vec::new(), reader }, REMEDY)
+}
+
+/// Returns whether a value has exactly this encoding.
+#[doc(hidden)]
+pub fn encodes_to(value: &impl Serialize, bytes: &[u8]) -> bool {
+    postcard::serialize_with_flavor(value, Expected(bytes)).unwrap_or(false)
+}
+
+/// Returns whether two values have the same integers, lengths and variants, in any order.
+#[doc(hidden)]
+pub fn have_same_outline(one: &impl Serialize, other: &impl Serialize) -> bool {
+    let sums = (encode_outlined(one, io::sink()), encode_outlined(other, io::sink()));
+    matches!(sums, (Ok(one), Ok(other)) if one.sum == other.sum)
 }
 
 /// Decodes a value, which may borrow from `bytes`. Trailing bytes are an error. Memory use is
 /// proportional to the input, not to the lengths it claims. Decoding recurses as deeply as the
-/// value is nested, so never decode a recursive type from untrusted bytes.
+/// value is nested, so never decode a recursive type from untrusted bytes. A node checks the
+/// nesting of commands and queries for you.
 pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Undecodable> {
     if intercept::<T>(bytes) {
         return Err(Undecodable::new("raft-core only traces the type"));
     }
-    match postcard::take_from_bytes(bytes) {
+    match nesting::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),
         Ok((_, rest)) => Err(Undecodable(format!("{} bytes are left over", rest.len()))),
         Err(postcard::Error::WontImplement) => Err(Undecodable(format!(

@@ -82,6 +82,13 @@ pub enum ProposeError {
         /// Whether the command was already in flight, so that it may still be applied.
         proposed: bool,
     },
+    /// Decoding the command would endanger the members: it is nested too deeply, or it claims more
+    /// than a million elements that take no bytes. Nothing was proposed.
+    #[error("the command is nested beyond {limit} levels, or has too many empty elements")]
+    TooDeep {
+        /// Maximum number of levels. Types with very large stack frames reach fewer.
+        limit: u32,
+    },
 }
 
 impl ProposeError {
@@ -96,6 +103,7 @@ impl ProposeError {
             }
             ProposeError::NotLeader { .. }
             | ProposeError::TooLarge { .. }
+            | ProposeError::TooDeep { .. }
             | ProposeError::Overloaded
             | ProposeError::LowDisk
             | ProposeError::VersionNotReadable { .. }

@@ -26,6 +26,8 @@ pub mod codec;
 pub mod command;
 mod deprecated;
 pub mod error;
+#[doc(hidden)]
+pub mod flaws;
 pub mod id;
 pub mod key;
 pub mod limits;

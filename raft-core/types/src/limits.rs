@@ -11,3 +11,7 @@ pub const SESSION_WINDOW: u64 = 1024;
 /// Maximum size of a reply that a session keeps for a repeated command, in bytes: 2 KiB. It is part
 /// of the log's format.
 pub const SESSION_REPLY_BYTES: usize = 2048;
+
+/// Maximum nesting of a command or query: 256 levels. Each struct, tuple, enum, list, map and
+/// option counts as one. The leader refuses a deeper command before it logs it.
+pub const NESTING_LEVELS: u32 = 256;

@@ -7,26 +7,32 @@
 //! - `compare.rs` checks a layout against another, `payload.rs` against bytes, and `value.rs`
 //!   against a value.
 //! - `description.rs`: the layouts of a service; `types.rs`: their source; `change.rs`: the error.
+//! - `checksum.rs` sums encoded values whatever the order of their maps, and `specimens.rs` makes
+//!   a value for each part of a type.
 //! - `queries.rs`: the layouts of queries, which are not stored.
 
 mod change;
+mod checksum;
 mod compare;
 mod description;
-mod layout;
+pub(crate) mod layout;
 mod payload;
 mod probe;
 mod queries;
 mod request;
 mod sample;
+pub(crate) mod specimens;
 mod text;
 pub(crate) mod trace;
 mod types;
-mod value;
+pub(crate) mod value;
 
 #[cfg(test)]
 mod tests;
 
 pub use change::{SchemaChange, Subject};
+#[doc(hidden)]
+pub use checksum::Checksum;
 pub use description::{Comparison, Schema, Unchecked};
 pub use queries::QueryTypes;
 pub use types::Types;

@@ -3,7 +3,7 @@
 //! | first byte | rest | meaning |
 //! |---|---|---|
 //! | 0 | the reply, encoded by [`codec`] | the command was applied |
-//! | 1 | empty | the command could not be decoded, and changed nothing |
+//! | 1 | empty | the command could not be decoded or stored, and changed nothing |
 //! | 2 | empty | the command was applied, and its reply cannot be encoded |
 //!
 //! Replicas store these bytes with their sessions, so the format never changes.
@@ -12,7 +12,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::codec::{self, Undecodable};
+use crate::codec::{self, Undecodable, Unencodable};
 
 /// First byte before the state machine's reply.
 const REPLY: u8 = 0;
@@ -29,7 +29,7 @@ const UNENCODABLE: u8 = 2;
 pub enum TypedReply<R> {
     /// The command was applied.
     Reply(R),
-    /// The command could not be decoded, and changed nothing.
+    /// The command could not be decoded or stored, and changed nothing.
     Undecodable,
     /// The command was applied, but its reply cannot be encoded.
     Unencodable,
@@ -38,15 +38,28 @@ pub enum TypedReply<R> {
 impl<R: Serialize> TypedReply<R> {
     /// Encodes the reply. A reply that cannot be encoded becomes [`TypedReply::Unencodable`].
     pub fn encode(&self) -> Bytes {
-        match self {
-            TypedReply::Reply(reply) => match codec::encode(reply) {
-                Ok(body) => [&[REPLY], body.as_slice()].concat().into(),
-                Err(_) => Bytes::from_static(&[UNENCODABLE]),
-            },
+        self.encode_with(codec::encode).unwrap_or(Bytes::from_static(&[UNENCODABLE]))
+    }
+
+    /// Encodes the reply with an encoder that may check more, and returns its error.
+    #[doc(hidden)]
+    pub fn encode_with(
+        &self,
+        encode: impl FnOnce(&R) -> Result<Vec<u8>, Unencodable>,
+    ) -> Result<Bytes, Unencodable> {
+        Ok(match self {
+            TypedReply::Reply(reply) => [&[REPLY], encode(reply)?.as_slice()].concat().into(),
             TypedReply::Undecodable => Bytes::from_static(&[UNDECODABLE]),
             TypedReply::Unencodable => Bytes::from_static(&[UNENCODABLE]),
-        }
+        })
     }
+}
+
+/// Returns whether an encoded reply says that its command changed nothing.
+#[doc(hidden)]
+#[must_use]
+pub fn is_void(reply: &[u8]) -> bool {
+    reply == [UNDECODABLE]
 }
 
 impl<R: DeserializeOwned> TypedReply<R> {

@@ -304,3 +304,31 @@ async fn a_client_that_breaks_the_rules_or_does_not_read_holds_up_no_other() {
     let answered = page.lines().find_map(|line| line.strip_prefix(name)).unwrap();
     assert!(answered.parse::<u32>().unwrap() < 30 + 16, "{answered} answers were computed");
 }
+
+#[tokio::test]
+async fn the_unread_streams_of_a_connection_are_bounded_in_number_and_size() {
+    let (service, client) = Service::start("127.0.0.1", &[true]).await;
+    let address = format!("http://{}", service.members[0].address);
+    let mut connection = QueryServiceClient::connect(address).await.unwrap();
+    let cluster_id = service.nodes[0].status().cluster_id.into();
+    let caller = Caller { cluster_id, to_node_id: 1, protocol_version: 1, ..Caller::default() };
+    let large = || Query::Fill { bytes: 3 << 20 };
+    let request = QueryRequest { caller: Some(caller), queries: vec![raw(&large(), ANY); 8] };
+    let mut open = async || {
+        let endless =
+            futures_util::StreamExt::chain(stream::iter([request.clone()]), stream::pending());
+        connection.query(endless).await
+    };
+    let mut unread = Vec::new();
+    for _ in 0..32 {
+        unread.push(open().await.unwrap());
+    }
+    assert_eq!(open().await.unwrap_err().code(), Code::ResourceExhausted);
+
+    let other = QueryClient::<Query, String>::new(client);
+    assert_eq!(other.query(&large(), ANY, TIMEOUT).await.unwrap().value.len(), 3 << 20);
+    let page = service.nodes[0].node().metrics();
+    let name = "raft_queries_total{outcome=\"answered\"} ";
+    let answered = page.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+    assert!(answered.parse::<u32>().unwrap() < 24, "{answered} answers are held");
+}

@@ -64,8 +64,8 @@ pub(crate) fn is_open_to_others(dir: &Path) -> bool {
     fs::metadata(dir).is_ok_and(|found| found.mode() & 0o077 != 0)
 }
 
-pub(crate) fn close_to_others(dir: &Path) -> io::Result<()> {
-    fs::set_permissions(dir, Permissions::from_mode(0o700))
+pub(crate) fn close_to_others(path: &Path) -> io::Result<()> {
+    fs::set_permissions(path, Permissions::from_mode(if path.is_dir() { 0o700 } else { 0o600 }))
 }
 
 pub(crate) fn space(dir: &Path) -> io::Result<Space> {

@@ -21,7 +21,7 @@ pub(crate) struct Queue {
     pub(crate) outbox: Table<Position, (String, String)>,
 }
 
-/// A lease is the position of its `Take`, so no two are equal.
+/// A lease is the position of its `Take`, so no two of one job are equal.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Job {
     Waiting,
@@ -78,7 +78,7 @@ impl RedbMachine for Queue {
             }
             Command::Complete { name, lease: shown, result } => match self.jobs.get(&name)? {
                 Some(Job::Leased { lease, until_ms }) if lease == shown => {
-                    self.outbox.insert(&here, &(name.clone(), result.clone()))?;
+                    self.outbox.insert(&self.outbox_key(here)?, &(name.clone(), result.clone()))?;
                     self.jobs.insert(&name, &Job::Done { lease, result })?;
                     self.deadlines.remove(&(until_ms, name))?;
                 }
@@ -118,6 +118,13 @@ impl RedbQueries for Queue {
 }
 
 impl Queue {
+    /// Returns a key that no other result has. The commands in a pack share a position, so the
+    /// later ones count on from there. Each announcement takes an entry, so the log catches up.
+    fn outbox_key(&self, here: Position) -> Result<Position, MachineError> {
+        let last = self.outbox.iter().next_back().transpose()?;
+        Ok(last.map_or(here, |(last, _)| here.max(Position { index: last.index + 1, ..last })))
+    }
+
     fn enqueue(&mut self, name: String, at: Position) -> Result<(), MachineError> {
         self.jobs.insert(&name, &Job::Waiting)?;
         self.waiting.insert(&(at, name), &()).map(drop)

@@ -53,12 +53,12 @@ fn types_that_cannot_work_are_refused_before_a_file_exists() {
 }
 
 #[test]
-fn a_row_that_cannot_be_read_back_fails_its_batch_even_if_the_error_is_ignored() {
+fn a_row_that_cannot_be_read_back_fails_its_command_even_if_the_error_is_ignored() {
     let directory = tempfile::tempdir().unwrap();
     let mut store = Store::<Careless<(), ()>>::new().directory(directory.path());
-    assert_names(apply(&mut store, &[Some(1_u8), None]).unwrap_err(), "skip_serializing_if");
-    assert_eq!(store.reader().read(|it| it.rows.len()).unwrap().value, 0);
-    assert!(store.records().unwrap().is_empty());
+    let replies = apply(&mut store, &[Some(1_u8), None, Some(2)]).unwrap();
+    assert_eq!(replies, [&[0, 1][..], &[1], &[0, 1]]);
+    assert_eq!(store.reader().read(|it| it.rows.len()).unwrap().value, 2);
 }
 
 #[tokio::test]
@@ -107,4 +107,17 @@ fn a_directory_that_the_store_creates_is_private() {
     let path = directory.path().join("on another/disk");
     Store::<Bank>::new().directory(&path).records().unwrap();
     assert!(path.join("tables.redb").exists() && !RealDisk.is_open_to_others(&path));
+}
+
+#[test]
+#[cfg(unix)]
+fn the_file_is_private_also_if_an_earlier_release_has_created_it() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("tables.redb");
+    for _ in 0..2 {
+        Store::<Bank>::new().directory(directory.path()).records().unwrap();
+        assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
+    }
 }

@@ -85,7 +85,7 @@ fn the_pinned_image_is_read_and_a_garbled_one_changes_nothing() {
     let longer = [&*golden, &[0]].concat();
     assert_names(store.restore(&mut &*longer, &[]).unwrap_err(), "continues");
     for (at, byte, part) in [
-        (3, 2, "newer raft-core-redb"),
+        (3, 3, "newer raft-core-redb"),
         (7, 2, "version 2"),
         (24, 0xff, "decode_state"),
         (36, 0xff, "end of file"),

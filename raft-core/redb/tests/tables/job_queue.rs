@@ -180,3 +180,17 @@ async fn an_idle_queue_keeps_its_log_time_current() {
     })
     .await;
 }
+
+#[test]
+fn results_that_share_a_position_all_reach_the_outbox() {
+    use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
+    let (directory, lease) = (tempfile::tempdir().unwrap(), Position { term: 1, index: 5 });
+    let mut store = Store::<Queue>::new().directory(directory.path());
+    for name in ["a", "b", "c"].map(String::from) {
+        let complete = Command::Complete { name: name.clone(), lease, result: String::new() };
+        let pack = [Command::Submit { name }, Command::Take { lease_ms: 1 }, complete];
+        let pack = pack.map(|it| raft_core::command::codec::encode(&it).unwrap());
+        store.apply(&pack.map(|it| Entry::new(lease, 0, 1, it.into())), &|_| Vec::new()).unwrap();
+    }
+    assert_eq!(store.reader().read(|queue| queue.outbox.len()).unwrap().value, 3);
+}

@@ -5,15 +5,15 @@ use std::sync::{Arc, Barrier};
 use std::time::Duration;
 
 use raft_core::error::ReadError;
-use raft_core::{Node, ReadLevel};
+use raft_core::{Context, Node, ReadLevel};
 use raft_core_client::discovery::Discovery;
 use raft_core_client::query::QueryClient;
 use raft_core_client::{Client, ClientConfig};
-use raft_core_redb::{Store, TableReadError};
+use raft_core_redb::{MachineError, RedbMachine, RedbQueries, Store, Table, TableReadError};
 use tokio::task::{JoinSet, spawn_blocking};
 
 use super::bank::{Bank, payment};
-use super::member::{TIMEOUT, assert_names, start};
+use super::member::{TIMEOUT, alone, assert_names, start};
 
 #[tokio::test]
 async fn slow_readers_see_one_position_and_hold_up_only_further_readers() {
@@ -76,4 +76,47 @@ async fn queries_are_answered_once_enabled_and_a_failed_one_harms_nothing() {
         }
         node.shutdown().await.unwrap();
     }
+}
+
+/// Its query meets the test when it has begun, and again before it reads.
+#[derive(serde::Serialize, serde::Deserialize)]
+struct Slow(Table<u8, ()>);
+
+static MEETING: Barrier = Barrier::new(2);
+
+impl RedbMachine for Slow {
+    type Command = u8;
+    type Reply = bool;
+
+    fn apply(&mut self, key: u8, _: &Context) -> Result<bool, MachineError> {
+        self.0.insert(&key, &())
+    }
+}
+
+impl RedbQueries for Slow {
+    type Query = ();
+    type Found = u64;
+
+    fn query(&self, (): ()) -> Result<u64, MachineError> {
+        MEETING.wait();
+        MEETING.wait();
+        self.0.len()
+    }
+}
+
+#[tokio::test]
+async fn a_slow_query_holds_up_no_command_and_sees_one_position() {
+    let directory = tempfile::tempdir().unwrap();
+    let slow = Store::<Slow>::new().with_queries().start(alone(directory.path())).await.unwrap();
+    slow.bootstrap().await.unwrap();
+    let first = slow.propose(&1, TIMEOUT).await.unwrap().position;
+    let (found, second) =
+        tokio::join!(slow.node().query("", ReadLevel::Linearizable, TIMEOUT), async {
+            spawn_blocking(|| MEETING.wait()).await.unwrap();
+            let second = slow.propose(&2, TIMEOUT).await;
+            spawn_blocking(|| MEETING.wait()).await.unwrap();
+            second.unwrap().position
+        });
+    let found = found.unwrap();
+    assert!(found.value[..] == [1] && (first..second).contains(&found.position), "{found:?}");
 }

@@ -1,16 +1,19 @@
 //! Connects a state machine to its node: passes the lineage id in, and its wake-ups out.
 
 use std::io::Read;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use raft_core_types::member::ClusterId;
 use tokio::sync::watch;
 
 use crate::identity::cluster_line::NO_CLUSTER;
+use crate::runtime::applying::applying;
 use crate::state_machine::{
     Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader, SnapshotWriter,
 };
 use crate::types::timers::WakeUp;
+use crate::types::typed_support::TypedSupport;
 
 /// Wrapper that passes the lineage id to the machine as soon as it is known and needed. A node that
 /// discovers its cluster starts without a lineage id, but receives entries only after it has one.
@@ -66,7 +69,8 @@ where
         records: RecordChanges<'_>,
     ) -> Result<Vec<Bytes>, MachineError> {
         self.pass_lineage()?;
-        let replies = self.machine.apply(entries, records)?;
+        let batch = entries.first().zip(entries.last()).map(|(a, b)| [a.position, b.position]);
+        let replies = applying(batch, || self.machine.apply(entries, records))?;
         // Covers a start and a restore too: each leader begins by applying an entry of its term.
         let next = self.machine.next_wake_up()?;
         self.wake_ups.send_if_modified(|last| std::mem::replace(last, next) != *last);
@@ -98,6 +102,14 @@ where
 
     fn answer_query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
         self.machine.answer_query(query)
+    }
+
+    fn typed_support(&self) -> Option<Arc<TypedSupport>> {
+        self.machine.typed_support()
+    }
+
+    fn state_checksums(&self) -> Vec<u64> {
+        self.machine.state_checksums()
     }
 
     fn is_volatile(&self) -> bool {

@@ -6,6 +6,7 @@ mod tests;
 
 use bytes::Bytes;
 use raft_core_types::position::Position;
+use raft_core_types::typed_reply::is_void;
 use telegraph_proto::raft as proto;
 use thiserror::Error;
 
@@ -117,6 +118,14 @@ impl DecidedBatch {
         Ok(())
     }
 
+    /// Returns the indexes of the commands that a typed machine has refused as a whole, although
+    /// the log does not show it.
+    pub(crate) fn refused<'a>(&'a self, replies: &'a [Bytes]) -> impl Iterator<Item = u64> + 'a {
+        let answered = self.entries.iter().zip(replies);
+        let refused = answered.filter(|(it, reply)| is_void(reply) && it.decodable != Some(false));
+        refused.map(|(entry, _)| entry.position.index)
+    }
+
     /// Returns the outcomes of all entries in order, given the replies of the state machine.
     pub(crate) fn outcomes(self, replies: Vec<Bytes>) -> impl Iterator<Item = ProposalOutcome> {
         let DecidedBatch { entries, answers, .. } = self;
@@ -143,7 +152,8 @@ impl DecidedBatch {
     ) -> EntryReply {
         engine_state.records.version = engine_state.records.version.max(command.version);
         let time_unix_ms = engine_state.records.advance_time(command.time_unix_ms);
-        if let Some(session) = &command.session {
+        let enables_strict_mode = command.session.as_ref().is_some_and(|it| it.enables_strict_mode);
+        if let Some(session) = command.session.as_ref().filter(|_| !enables_strict_mode) {
             if session.accepts_clock {
                 engine_state.records.time_unix_ms = time_unix_ms.max(command.time_unix_ms);
                 return EntryReply::Now(ProposalOutcome::default());
@@ -178,7 +188,8 @@ impl DecidedBatch {
             time_unix_ms,
             version: command.version,
             payload: command.payload,
-            decodable: command.decodable,
+            decodable: if enables_strict_mode { Some(false) } else { command.decodable },
+            enables_strict_mode,
         });
         EntryReply::Reply(self.entries.len() - 1)
     }

@@ -14,6 +14,7 @@ mod tests;
 use std::io;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use raft_core_log::{LogPosition, LogStore, Record};
 use raft_core_types::id::SessionId;
 use raft_core_types::position::Position;
@@ -85,6 +86,17 @@ impl LogFollower {
     /// Returns a receiver that follows the position of the last applied entry.
     pub(crate) fn applied(&self) -> watch::Receiver<Option<Position>> {
         self.progress.applied.subscribe()
+    }
+
+    /// Returns the reply of a typed machine to a recent command.
+    pub(crate) fn reply_to(&self, command: Position) -> Option<Bytes> {
+        self.progress.replies.to(command)
+    }
+
+    /// Returns the command at a position, if the log has it.
+    pub(crate) async fn command_at(&self, at: Position) -> Option<AppliedCommand> {
+        let record = self.records(at.index, at.index.saturating_add(1)).await.ok()?.pop()?;
+        change(record).ok()?.filter(|command| command.position == at)
     }
 
     /// Returns whether the log has failed, and the node with it.

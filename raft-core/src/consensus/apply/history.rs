@@ -7,6 +7,8 @@
 //!   between the same two positions, their states differ. Possible causes are a flipped bit, data
 //!   lost by the store, and a state machine that reads the clock. Different programs may encode a
 //!   reply differently, so their replies are not compared.
+//! - **State**: a checksum of all rows, if the machine keeps one. It too is compared only between
+//!   equal programs.
 //!
 //! An *epoch* begins when a node starts, and whenever it installs a snapshot, because it has not
 //! seen the replies before that. Only sums of one epoch can be subtracted from each other.
@@ -23,6 +25,7 @@ use telegraph_proto::raft::HistoryDigest;
 use crate::state_machine::Entry;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
+use crate::types::typed_support::TypedSupport;
 
 /// Maximum number of stored sums, one per command. This is far more than the lag of a follower that
 /// keeps up.
@@ -39,6 +42,8 @@ pub(crate) struct Sums {
     /// Sum over all replies of the epoch: each adds the CRC32C of its command's index and the
     /// reply.
     replies: u64,
+    /// Checksum of the state after the command.
+    state: Option<u64>,
 }
 
 /// Returns the sums after each of these commands, without their replies.
@@ -55,11 +60,21 @@ pub(crate) fn add_commands(before: Sums, entries: &[Entry]) -> Vec<Sums> {
 }
 
 /// Adds the replies of these commands to their sums.
-pub(crate) fn add_replies(sums: &mut [Sums], replies: &[Bytes]) {
+pub(crate) fn add_replies(sums: &mut [Sums], replies: &[Bytes], typed: Option<&TypedSupport>) {
     let mut added = 0_u64;
     for (sums, reply) in sums.iter_mut().zip(replies) {
+        // Equal hash maps have different bytes.
+        let unordered = typed.map(|typed| typed.checksum_of_reply(reply).to_be_bytes());
+        let reply = unordered.as_ref().map_or(&reply[..], |sum| sum);
         added = added.wrapping_add(checksum(&sums.index.to_be_bytes(), reply));
         sums.replies = sums.replies.wrapping_add(added);
+    }
+}
+
+/// Sets the checksums of the state. `states` begins with the one before these commands.
+pub(crate) fn add_states(sums: &mut [Sums], states: &[u64]) {
+    for (nth, sums) in sums.iter_mut().enumerate() {
+        sums.state = states.get(nth + 1).copied();
     }
 }
 
@@ -102,7 +117,7 @@ impl History {
     /// Begins an epoch with a state that contains the entries up to `index`. `commands` is the sum
     /// of its commands, or `None` if it is unknown.
     pub(crate) fn begin(&self, index: u64, commands: Option<u64>) {
-        let first = Sums { index, commands: commands.unwrap_or_default(), replies: 0 };
+        let first = Sums { index, commands: commands.unwrap_or_default(), ..Sums::default() };
         let sums = VecDeque::from([first]);
         let mut kept = self.kept();
         *kept = HistoryState {
@@ -112,6 +127,16 @@ impl History {
             applied: index,
             ..HistoryState::default()
         };
+    }
+
+    /// Sets the checksum of the state with which the epoch has begun.
+    pub(crate) fn set_first_state(&self, state: Option<u64>) {
+        self.kept().sums.front_mut().into_iter().for_each(|first| first.state = state);
+    }
+
+    /// Returns `true` if the state machine has never been given an entry.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.commands(self.last()) == Some(0)
     }
 
     /// Returns the latest sums.
@@ -144,6 +169,7 @@ impl History {
             replies: last.replies,
             program: self.program,
             epoch: kept.epoch,
+            state: last.state,
         }
     }
 
@@ -157,6 +183,7 @@ impl History {
     pub(crate) fn compare(&self, observer: &Observer) {
         let Some((differed, differs)) = self.judge() else { return };
         observer.metrics.replica_differs.set(differs.into());
+        observer.metrics.replica_comparisons.one();
         if differs && !differed {
             observer.events.emit(Event::ReplicaDiffers);
         }
@@ -174,18 +201,19 @@ impl History {
         // A previous difference does not count against another leader, or another epoch of the
         // same leader.
         let before = kept.compared.filter(|(before, _)| before.epoch == received.epoch);
+        let is_same_program = self.program != 0 && self.program == received.program;
         let since = before.is_some_and(|(before, ours_before)| {
             let gone_on = |now: u64, then: u64| now.wrapping_sub(then);
             let commands = gone_on(received.commands, before.commands)
                 != gone_on(ours.commands, ours_before.commands);
-            let replies = self.program != 0
-                && self.program == received.program
+            let replies = is_same_program
                 && gone_on(received.replies, before.replies)
                     != gone_on(ours.replies, ours_before.replies);
             commands || replies
         });
         let ever = kept.whole && received.whole && received.commands != ours.commands;
-        kept.differs = ever || since || (before.is_some() && differed);
+        let state = is_same_program && received.state.zip(ours.state).is_some_and(|(a, b)| a != b);
+        kept.differs = ever || state || since || (before.is_some() && differed);
         if kept.differs && !differed {
             tracing::warn!(leader = ?received, ?ours, ?before, "checksums do not match");
         }
@@ -220,7 +248,7 @@ mod tests {
         let payload = Bytes::from_static(command.as_bytes());
         let entry = Entry::new(position, 5, 1, payload);
         let mut sums = add_commands(last, &[entry]);
-        add_replies(&mut sums, &[Bytes::from_static(reply.as_bytes())]);
+        add_replies(&mut sums, &[Bytes::from_static(reply.as_bytes())], None);
         history.add(sums, position.index);
     }
 

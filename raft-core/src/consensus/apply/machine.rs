@@ -7,7 +7,6 @@
 #[cfg(test)]
 mod tests;
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
@@ -17,8 +16,11 @@ use tokio::sync::{mpsc, oneshot};
 use tracing::{Instrument as _, Span};
 
 use crate::consensus::apply::preload::Preload;
+use crate::runtime::applying::{catching, install_panic_hook};
 use crate::runtime::blocking::{is_simulated, spawn_blocking};
-use crate::state_machine::OnDiskStateMachine;
+use crate::runtime::fatal_error::FatalError;
+use crate::state_machine::{MachineError, OnDiskStateMachine};
+use crate::types::typed_support::TypedSupport;
 
 /// Maximum number of queued jobs. openraft submits one at a time, in addition to a possible
 /// snapshot.
@@ -28,7 +30,7 @@ const JOBS: usize = 4;
 /// be applied without a break.
 const INLINE_ENTRIES: usize = 256;
 
-type Job = Box<dyn FnOnce(&mut dyn OnDiskStateMachine) + Send>;
+type Job = Box<dyn FnOnce(&mut Slot) + Send>;
 
 /// The machine, or `None` once it has stopped or panicked.
 type Slot = Option<Box<dyn OnDiskStateMachine>>;
@@ -38,6 +40,8 @@ type Slot = Option<Box<dyn OnDiskStateMachine>>;
 pub(crate) struct Machine {
     shared: Arc<Shared>,
     pub(crate) preload: Preload,
+    /// `None` unless the machine is typed.
+    pub(crate) typed: Option<Arc<TypedSupport>>,
 }
 
 struct Shared {
@@ -47,6 +51,8 @@ struct Shared {
     inline_entries: AtomicUsize,
     jobs: Mutex<Option<mpsc::Sender<Job>>>,
     halted: Arc<AtomicBool>,
+    /// Receives a panic.
+    fatal_error: FatalError,
     worker: Mutex<Option<Worker>>,
 }
 
@@ -65,7 +71,12 @@ impl fmt::Debug for Machine {
 
 impl Machine {
     /// Moves a machine to its own thread. Fails if no thread can be created.
-    pub(crate) fn start(machine: impl OnDiskStateMachine) -> io::Result<Machine> {
+    pub(crate) fn start(
+        machine: impl OnDiskStateMachine,
+        fatal_error: FatalError,
+    ) -> io::Result<Machine> {
+        install_panic_hook();
+        let typed = machine.typed_support();
         let (jobs, mut waiting) = mpsc::channel::<Job>(JOBS);
         let halted = Arc::new(AtomicBool::new(false));
         let slot = Arc::new(Mutex::new(Slot::Some(Box::new(machine))));
@@ -73,7 +84,7 @@ impl Machine {
         let goes_on = move |job: Option<Job>| {
             let (mut slot, is_open) = (lock(&owned), job.is_some());
             match job.filter(|_| !stop.load(Ordering::Acquire)) {
-                Some(job) => drop(perform(&mut slot, job)),
+                Some(job) => job(&mut slot),
                 // A loader may use the machine's files until the queue is closed.
                 None if is_open => {}
                 None => *slot = None,
@@ -90,8 +101,9 @@ impl Machine {
             Worker::Thread(thread.spawn(move || node.in_scope(work))?)
         };
         let (jobs, worker) = (Mutex::new(Some(jobs)), Mutex::new(Some(worker)));
-        let shared = Shared { slot, inline_entries: AtomicUsize::new(0), jobs, halted, worker };
-        Ok(Machine { shared: Arc::new(shared), preload: Preload::new() })
+        let shared =
+            Shared { slot, inline_entries: AtomicUsize::new(0), jobs, halted, fatal_error, worker };
+        Ok(Machine { shared: Arc::new(shared), preload: Preload::new(), typed })
     }
 
     /// Runs a job and returns its result. Fails if the machine has stopped or panicked.
@@ -101,12 +113,13 @@ impl Machine {
     ) -> io::Result<T> {
         let jobs = lock(&self.shared.jobs).clone().ok_or_else(gone)?;
         let (done, result) = oneshot::channel();
-        let job = Box::new(move |machine: &mut dyn OnDiskStateMachine| {
-            let _ = done.send(job(machine));
+        let fatal_error = self.shared.fatal_error.clone();
+        let job = Box::new(move |slot: &mut Slot| {
+            let _ = done.send(perform(slot, &fatal_error, job));
         });
         jobs.send(job).await.map_err(|_| gone())?;
         drop(jobs);
-        result.await.map_err(|_| gone())
+        result.await.map_err(|_| gone())?
     }
 
     /// Runs a job that applies a number of entries: inline if the machine allows it and is idle,
@@ -127,7 +140,7 @@ impl Machine {
             && !self.shared.halted.load(Ordering::Acquire)
         {
             inline_entries.fetch_add(entries, Ordering::Relaxed);
-            return perform(&mut slot, job);
+            return perform(&mut slot, &self.shared.fatal_error, job);
         }
         self.run(job).await
     }
@@ -164,14 +177,16 @@ impl Machine {
 /// Runs a job. A panic drops the machine, whose state may be changed in part.
 fn perform<T>(
     slot: &mut Slot,
+    fatal_error: &FatalError,
     job: impl FnOnce(&mut dyn OnDiskStateMachine) -> T,
 ) -> io::Result<T> {
     let mut machine = slot.take().ok_or_else(gone)?;
-    let Ok((result, machine)) = catch_unwind(AssertUnwindSafe(|| (job(&mut *machine), machine)))
-    else {
-        tracing::error!("the state machine panicked");
-        return Err(gone());
-    };
+    let (result, machine) = catching(|| (job(&mut *machine), machine)).map_err(|panic| {
+        tracing::error!(%panic, "the state machine panicked");
+        let error = io::Error::other(panic.to_string());
+        fatal_error.record(Arc::new(MachineError::new(panic)));
+        error
+    })?;
     *slot = Some(machine);
     Ok(result)
 }

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
 use crate::consensus::apply::history::History;
+use crate::consensus::apply::replies::Replies;
 use crate::consensus::apply::skipped::Skipped;
 use crate::consensus::apply::volume::Volume;
 use crate::consensus::types::{LogId, position};
@@ -33,6 +34,8 @@ pub(crate) struct Progress {
     skipped: Mutex<Skipped>,
     /// Checksums of the applied commands, which reveal replicas that differ.
     pub(crate) history: History,
+    /// Recent replies of a typed machine. They are updated before `applied`.
+    pub(crate) replies: Replies,
 }
 
 impl Progress {
@@ -48,6 +51,7 @@ impl Progress {
             version: AtomicU32::new(0),
             skipped: Mutex::default(),
             history,
+            replies: Replies::default(),
         }
     }
 
@@ -69,6 +73,7 @@ impl Progress {
             None => self.history.begin(0, Some(0)),
             Some(applied) => self.history.begin(applied.index, engine_records.history),
         }
+        self.replies.clear();
         let applied = engine_records.applied.map(position);
         *self.in_machine() = Some(applied.unwrap_or_default());
         let mut ours = self.skipped();

@@ -155,7 +155,8 @@ pub(crate) async fn recover(
 }
 
 /// Returns the last entry that a state with these records contains.
-pub(crate) fn applied_in(records: &[(Vec<u8>, Vec<u8>)]) -> Position {
+#[must_use]
+pub fn applied_in(records: &[(Vec<u8>, Vec<u8>)]) -> Position {
     let applied = EngineRecords::read(records).ok().and_then(|records| records.applied);
     applied.map(position).unwrap_or_default()
 }
@@ -166,6 +167,9 @@ pub(crate) fn not_started(error: &dyn std::error::Error, cause: Option<Cause>) -
     if let Some(change) = cause.as_ref().and_then(|it| it.source()?.downcast_ref::<SchemaChange>())
     {
         return change.clone().into();
+    }
+    if let Some(error) = cause.as_ref().and_then(|it| it.downcast_ref::<MachineError>()) {
+        return error.duplicate().into();
     }
     match cause {
         Some(cause) if cause.is::<NewerVersion>() => StartError::TooNew(cause),

@@ -131,6 +131,13 @@ impl Skipped {
 }
 
 impl SkippedChange {
+    /// Returns this change with further skipped entries.
+    pub(crate) fn with(&self, more: impl Iterator<Item = u64>) -> SkippedChange {
+        let mut change = self.clone();
+        change.new.extend(more);
+        change
+    }
+
     /// Appends the changed records to those of the batch.
     pub(crate) fn append_records(&self, records: &mut Vec<RecordChange>) {
         let noted = self.noted_after.map(|at| wire_position(at).encode_to_vec());

@@ -92,8 +92,11 @@ async fn a_snapshot_built_while_a_newer_one_comes_in_leaves_that_alone() {
     let (_keep, snapshots) = directory();
     let (begun, has_begun) = mpsc::channel();
     let (let_go_on, go_on) = mpsc::channel();
-    let machine =
-        Machine::start(Slow { index: 100, version: 1, begun, go_on: Some(go_on) }).unwrap();
+    let machine = Machine::start(
+        Slow { index: 100, version: 1, begun, go_on: Some(go_on) },
+        Default::default(),
+    )
+    .unwrap();
     let mut applier = Applier::new(
         machine,
         None,
@@ -134,7 +137,9 @@ async fn a_snapshot_built_while_a_newer_one_comes_in_leaves_that_alone() {
 async fn a_command_newer_than_the_program_stops_the_node_with_the_reason() {
     let (_keep, snapshots) = directory();
     let (begun, _) = mpsc::channel();
-    let machine = Machine::start(Slow { index: 0, version: 0, begun, go_on: None }).unwrap();
+    let machine =
+        Machine::start(Slow { index: 0, version: 0, begun, go_on: None }, Default::default())
+            .unwrap();
     let observer = Observer::default();
     let fatal_error = observer.fatal_error.clone();
     let progress = Arc::new(Progress::new(u64::MAX, History::default()));
@@ -153,8 +158,11 @@ async fn a_command_newer_than_the_program_stops_the_node_with_the_reason() {
 async fn a_state_that_contains_newer_commands_is_neither_opened_nor_received() {
     let (_keep, snapshots) = directory();
     let (begun, _) = mpsc::channel();
-    let machine =
-        Machine::start(Slow { index: 5, version: 1, begun: begun.clone(), go_on: None }).unwrap();
+    let machine = Machine::start(
+        Slow { index: 5, version: 1, begun: begun.clone(), go_on: None },
+        Default::default(),
+    )
+    .unwrap();
     let (_elsewhere, source) = directory();
     let mut newer = build(&source, 9);
     newer.meta.command_version = 2;
@@ -162,7 +170,7 @@ async fn a_state_that_contains_newer_commands_is_neither_opened_nor_received() {
     let log = MemoryLog::default();
     log.purge(LogPosition { term: 1, index: 8 }, Box::new(|_| ()));
     let machine_with_it = Slow { index: 9, version: 2, begun: begun.clone(), go_on: None };
-    for machine in [&machine, &Machine::start(machine_with_it).unwrap()] {
+    for machine in [&machine, &Machine::start(machine_with_it, Default::default()).unwrap()] {
         let error = recovery::recover(machine, &log, Some(&newer), 1).await.unwrap_err();
         assert!(matches!(&error, StartError::TooNew(_)), "{error}");
         assert!(error.to_string().contains("the state at T1-I9 has version 2"), "{error}");

@@ -79,6 +79,28 @@ pub enum Tail {
 /// intact snapshot covers its purged entries, [`OfflineError::Refused`] if the file exists or
 /// nothing was ever committed on this node. No file is created in these cases.
 pub fn backup(data_dir: &Path, to: &Path, tail: Tail) -> Result<BackupSummary, OfflineError> {
+    backup_log(data_dir, to, tail, None)
+}
+
+/// Works like [`backup`], and leaves out the entry at `position` and all later ones. Restore it to
+/// get past a command on which [`apply` panics](crate::guide::operations#a-panic-in-apply).
+///
+/// # Errors
+/// Also [`OfflineError::Refused`] if the log lacks that entry, or a snapshot already contains it.
+pub fn backup_before(
+    data_dir: &Path,
+    to: &Path,
+    position: Position,
+) -> Result<BackupSummary, OfflineError> {
+    backup_log(data_dir, to, Tail::Whole, Some(position))
+}
+
+fn backup_log(
+    data_dir: &Path,
+    to: &Path,
+    tail: Tail,
+    before: Option<Position>,
+) -> Result<BackupSummary, OfflineError> {
     check_directory(data_dir)?;
     let files = DataFiles::new(Arc::new(ReadOnlyDisk), data_dir);
     let found = read_identity(&files);
@@ -90,7 +112,7 @@ pub fn backup(data_dir: &Path, to: &Path, tail: Tail) -> Result<BackupSummary, O
     let dir = LockedDir::log(&data_dir.join("log"))?;
     let log = open(&dir)?;
     let (snapshot, passed_over) = newest_sound(files.disk(), &data_dir.join("snapshots"))?;
-    let source = BackupContent::new(&log, dir.path(), snapshot, tail)?;
+    let source = BackupContent::new(&log, dir.path(), snapshot, tail, before)?;
     let head = head_of(&files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
     write_aside(to, |aside| source.write(aside, to, &head, &mut |_, _| {}))?;
     Ok(BackupSummary { passed_over, ..summary_of(&head) })
@@ -212,6 +234,7 @@ impl<'a> BackupContent<'a> {
         path: &'a Path,
         snapshot: Option<SnapshotFile>,
         tail: Tail,
+        before: Option<Position>,
     ) -> Result<BackupContent<'a>, OfflineError> {
         let base = snapshot.as_ref().and_then(|file| file.meta.last_applied);
         let state = log.state();
@@ -221,9 +244,20 @@ impl<'a> BackupContent<'a> {
             let why = format!("no sound snapshot reaches up to entry {}", purged.index);
             return Err(OfflineError::damaged(path, 0, why));
         }
-        let end = match tail {
-            Tail::Committed => committed_of(log, path)?.map(|at| at.index),
-            Tail::Whole => state.last.map(|last| last.index),
+        let end = match (before, tail) {
+            (Some(at), _) if base.is_some_and(|base| base.index >= at.index) => {
+                let why = format!("a snapshot already contains {at}; use an earlier backup");
+                return Err(OfflineError::refused(path, why));
+            }
+            (Some(at), _)
+                if log_position(log, path, Some(at.index))?.map(position_of) != before =>
+            {
+                let why = format!("the log has no entry {at}; use a node that has reported it");
+                return Err(OfflineError::refused(path, why));
+            }
+            (Some(at), _) => at.index.checked_sub(1),
+            (None, Tail::Committed) => committed_of(log, path)?.map(|at| at.index),
+            (None, Tail::Whole) => state.last.map(|last| last.index),
         };
         let first = log.first().map_or(0, |first| first.index);
         let from = base.map_or(first, |base| base.index.saturating_add(1));

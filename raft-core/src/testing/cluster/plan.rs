@@ -6,8 +6,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raft_core_disk::RealDisk;
 use raft_core_disk::sim::SimDisk;
+use raft_core_disk::{Disk, RealDisk};
 use raft_core_types::member::{Member, NodeId};
 use tonic::service::Routes;
 
@@ -139,13 +139,24 @@ impl ClusterPlan {
         self,
         open: impl Fn(NodeId, &Path) -> M + Send + Sync + 'static,
     ) -> Cluster {
-        let cluster = self.prepare(open);
+        self.start_on_disks(move |id, directory, _| open(id, directory)).await
+    }
+
+    /// Works like [`start`](ClusterPlan::start), and also passes the member's disk to `open`. With
+    /// [`LogKind::Simulated`], a power loss then reaches the files that the machine keeps on it.
+    pub async fn start_on_disks<M: OnDiskStateMachine>(
+        self,
+        open: impl Fn(NodeId, &Path, &Arc<dyn Disk>) -> M + Send + Sync + 'static,
+    ) -> Cluster {
+        let cluster = self.prepare_on_disks(open);
         cluster.start_all().await;
         cluster.form().await;
         cluster.leader().await;
         // A heartbeat may arrive before the first entry, without which a member cannot campaign.
         let has_it = |id| !cluster.node(id).status().voters.is_empty();
         cluster.wait("the first entry", || cluster.up().into_iter().all(has_it)).await;
+        let is_open = |id| !cluster.node(id).awaits_strict_mode();
+        cluster.wait("strict mode", || cluster.up().into_iter().any(is_open)).await;
         cluster
     }
 
@@ -154,6 +165,13 @@ impl ClusterPlan {
     pub fn prepare<M: OnDiskStateMachine>(
         self,
         open: impl Fn(NodeId, &Path) -> M + Send + Sync + 'static,
+    ) -> Cluster {
+        self.prepare_on_disks(move |id, directory, _| open(id, directory))
+    }
+
+    fn prepare_on_disks<M: OnDiskStateMachine>(
+        self,
+        open: impl Fn(NodeId, &Path, &Arc<dyn Disk>) -> M + Send + Sync + 'static,
     ) -> Cluster {
         if !is_simulated() {
             print_seed(self.seed);
@@ -179,8 +197,11 @@ impl ClusterPlan {
                 .unwrap_or_else(|error| panic!("no directory for the cluster: {error}"))
         });
         let services = self.services;
-        let launch: Launch = Box::new(move |id, directory, config, environment| {
-            let machine = open(id, directory);
+        let launch: Launch = Box::new(move |id, directory, mut config, environment| {
+            let machine = open(id, directory, &environment.disk);
+            if let (Some(typed), 1) = (machine.typed_support(), config.readable_version) {
+                config.readable_version = typed.version;
+            }
             Node::start_with(config, Box::new(machine), services(id), environment)
         });
         Cluster {

@@ -3,13 +3,15 @@
 use std::cell::RefCell;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use bytes::Bytes;
 use raft_core_disk::sim::Random;
 use tempfile::TempDir;
 
-use crate::state_machine::{OnDiskStateMachine, Records, SnapshotWriter};
+use crate::state_machine::{Entry, OnDiskStateMachine, Records, SnapshotWriter};
 use crate::testing::suite::batch::{Batch, StoredRecords};
+use crate::testing::suite::equivalents::Equivalents;
 
 /// Opens a machine on a directory.
 pub(super) type Open = Box<dyn FnMut(&Path) -> Box<dyn OnDiskStateMachine>>;
@@ -23,6 +25,7 @@ pub(super) struct Bench<'a> {
     canonical: &'a Canonical,
     root: TempDir,
     made: u64,
+    equivalents: Rc<Equivalents>,
     pub(super) batches: Vec<Batch>,
     pub(super) random: Random,
 }
@@ -31,6 +34,7 @@ pub(super) struct Bench<'a> {
 pub(super) struct Subject {
     machine: Option<Box<dyn OnDiskStateMachine>>,
     directory: PathBuf,
+    equivalents: Rc<Equivalents>,
 }
 
 /// Observable state of a machine.
@@ -48,16 +52,28 @@ impl<'a> Bench<'a> {
         random: Random,
     ) -> Result<Bench<'a>, String> {
         let root = tempfile::tempdir().map_err(|error| format!("no directory: {error}"))?;
-        Ok(Bench { open, canonical, root, made: 0, batches, random })
+        Ok(Bench { open, canonical, root, made: 0, equivalents: Rc::default(), batches, random })
     }
 
     /// Creates a machine in an empty directory.
     pub(super) fn fresh(&mut self) -> Result<Subject, String> {
+        let mut subject = self.unopened()?;
+        self.reopen(&mut subject);
+        let _ = self.equivalents.typed.set(subject.machine()?.typed_support());
+        Ok(subject)
+    }
+
+    /// Creates a machine of another version in an empty directory.
+    pub(super) fn fresh_of(&mut self, open: &mut Open) -> Result<Subject, String> {
+        let subject = self.unopened()?;
+        Ok(Subject { machine: Some(open(&subject.directory)), ..subject })
+    }
+
+    fn unopened(&mut self) -> Result<Subject, String> {
         self.made += 1;
         let directory = self.root.path().join(self.made.to_string());
         std::fs::create_dir(&directory).map_err(|error| format!("no directory: {error}"))?;
-        let machine = Some((self.open)(&directory));
-        Ok(Subject { machine, directory })
+        Ok(Subject { machine: None, directory, equivalents: Rc::clone(&self.equivalents) })
     }
 
     /// Drops a machine and opens its directory again.
@@ -74,7 +90,7 @@ impl<'a> Bench<'a> {
 
     /// Converts a snapshot to its comparable form.
     pub(super) fn comparable(&self, image: &[u8]) -> Vec<u8> {
-        (self.canonical)(image)
+        (self.canonical)(&self.equivalents.of_image(image))
     }
 
     /// Returns the observable state of a machine that has applied the first `count` batches.
@@ -89,6 +105,7 @@ impl<'a> Bench<'a> {
 
 impl Subject {
     pub(super) fn apply(&mut self, batch: &Batch) -> Result<Vec<Bytes>, String> {
+        self.enable_strict_mode(batch)?;
         let first = batch.entries.first().map_or_else(String::new, |e| format!(" {}", e.position));
         let count = batch.entries.len();
         let received = RefCell::new(None);
@@ -106,7 +123,16 @@ impl Subject {
         if received.take().is_none_or(|received| received != replies) {
             return Err(format!("the records of {count} entries from{first} were not asked for"));
         }
-        Ok(replies)
+        Ok(replies.into_iter().map(|reply| self.equivalents.of_reply(reply)).collect())
+    }
+
+    /// Does what the engine does before the first command of a new cluster. It can be repeated.
+    fn enable_strict_mode(&mut self, before: &Batch) -> Result<(), String> {
+        let machine = self.machine()?;
+        let has_it = machine.typed_support().is_some_and(|typed| typed.has_strict_mode);
+        let Some(first) = before.entries.first().filter(|_| has_it) else { return Ok(()) };
+        let entry = Entry { enables_strict_mode: true, ..first.clone() };
+        machine.apply(&[entry], &|_| Vec::new()).map(drop).map_err(|error| error.to_string())
     }
 
     pub(super) fn capture(&mut self) -> Result<SnapshotWriter, String> {
@@ -143,7 +169,7 @@ impl Subject {
         self.machine()?.reset().map_err(|error| format!("resetting failed: {error}"))
     }
 
-    fn machine(&mut self) -> Result<&mut dyn OnDiskStateMachine, String> {
+    pub(super) fn machine(&mut self) -> Result<&mut dyn OnDiskStateMachine, String> {
         let machine = self.machine.as_mut().map(|machine| &mut **machine as _);
         machine.ok_or_else(|| "the machine was not opened again".into())
     }

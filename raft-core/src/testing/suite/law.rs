@@ -44,6 +44,11 @@ pub enum Law {
     FailedRestore,
     /// A reset removes all state and records.
     Reset,
+    /// Every value of a typed machine's commands, replies, state and rows can be stored.
+    Types,
+    /// A new version arrives at the same state, whichever snapshot of the old one it converts, and
+    /// gives old commands the same replies.
+    Upgrade,
 }
 
 impl fmt::Display for Law {
@@ -66,6 +71,8 @@ impl fmt::Display for Law {
             Law::RestoreReplaces => "restoring leaves nothing of what was before",
             Law::FailedRestore => "a restore that fails leaves the old state or no records",
             Law::Reset => "a reset leaves nothing",
+            Law::Types => "every value is read back as it was written",
+            Law::Upgrade => "it does not matter when a member is upgraded",
         })
     }
 }

@@ -3,6 +3,7 @@
 mod applying;
 mod images;
 mod restoring;
+pub(super) mod upgrading;
 
 use crate::testing::suite::bench::Bench;
 use crate::testing::suite::law::Law;
@@ -11,10 +12,11 @@ use crate::testing::suite::law::Law;
 pub(super) type Check = fn(&mut Bench<'_>) -> Result<(), String>;
 
 /// Returns all laws with their tests.
-pub(super) fn laws() -> [(Law, Check); 15] {
+pub(super) fn laws() -> [(Law, Check); 16] {
     [
         (Law::FreshIsEmpty, applying::fresh_is_empty),
         (Law::NoPanic, applying::no_panic),
+        (Law::Types, applying::types),
         (Law::OneReplyPerEntry, applying::one_reply_per_entry),
         (Law::Determinism, applying::determinism),
         (Law::Records, applying::records),

@@ -6,6 +6,10 @@ use postcard::Error;
 use postcard::ser_flavors::Flavor;
 use serde::ser::{self, Serialize};
 
+/// What is wrong with a variant behind a skipped one, and the remedy.
+pub(super) const SHIFTED: &str = "would be read as another variant; move the variants that have \
+                                  `#[serde(skip)]` to the end of the enum";
+
 /// Receiver of an encoding.
 pub(super) trait Sink: Flavor {
     /// Returns the number of bytes received.
@@ -13,6 +17,14 @@ pub(super) trait Sink: Flavor {
 
     /// Receives a number, length or variant, and the innermost field that contains it.
     fn note(&mut self, _field: u64, _number: u64) {}
+
+    /// Receives the index of a variant.
+    fn note_variant(&mut self, _index: u32) {}
+
+    /// Returns whether the reader knows a variant of the enum `name` under another index.
+    fn is_shifted(&self, _name: &str, _index: u32, _variant: &str) -> bool {
+        false
+    }
 
     /// Returns the number by which `note` knows a field.
     fn field(_name: &str) -> u64 {
@@ -27,7 +39,7 @@ pub(super) fn encode<T: Serialize + ?Sized, S: Sink>(
     remedy: &str,
 ) -> Result<S::Output, String> {
     let inner = postcard::Serializer { output };
-    let mut encoder = Encoder { inner, field: 0, skipped: None, failed_in: None };
+    let mut encoder = Encoder { inner, field: 0, skipped: None, failed_in: None, shifted: None };
     if let Err(error) = value.serialize(&mut encoder) {
         let place = encoder.failed_in.map_or(String::new(), |name| format!(" in `{name}`"));
         return Err(match error {
@@ -36,6 +48,9 @@ pub(super) fn encode<T: Serialize + ?Sized, S: Sink>(
             }
             error => format!("{error}{place}"),
         });
+    }
+    if let Some(variant) = encoder.shifted {
+        return Err(format!("`{variant}` {SHIFTED}"));
     }
     let output = encoder.inner.output;
     match encoder.skipped {
@@ -56,6 +71,8 @@ struct Encoder<S: Sink> {
     skipped: Option<(&'static str, u64)>,
     /// Innermost field that failed.
     failed_in: Option<&'static str>,
+    /// A variant that would be read as another one.
+    shifted: Option<String>,
 }
 
 type Done = Result<(), Error>;
@@ -133,7 +150,11 @@ impl<S: Sink> ser::Serializer for &mut Encoder<S> {
         Ok(())
     }
 
-    fn serialize_unit_variant(self, _: &str, index: u32, _: &str) -> Done {
+    fn serialize_unit_variant(self, name: &str, index: u32, variant: &str) -> Done {
+        self.inner.output.note_variant(index);
+        if self.inner.output.is_shifted(name, index, variant) {
+            self.shifted = Some(format!("{name}::{variant}"));
+        }
         self.serialize_u32(index)
     }
 
@@ -143,12 +164,12 @@ impl<S: Sink> ser::Serializer for &mut Encoder<S> {
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
         self,
-        _: &str,
+        name: &'static str,
         index: u32,
-        _: &str,
+        variant: &'static str,
         value: &T,
     ) -> Done {
-        self.serialize_u32(index)?;
+        self.serialize_unit_variant(name, index, variant)?;
         value.serialize(self)
     }
 
@@ -175,10 +196,10 @@ impl<S: Sink> ser::Serializer for &mut Encoder<S> {
         self,
         name: &'static str,
         index: u32,
-        _: &str,
+        variant: &'static str,
         length: usize,
     ) -> Result<Self, Error> {
-        self.serialize_u32(index)?;
+        self.serialize_unit_variant(name, index, variant)?;
         self.serialize_tuple_struct(name, length)
     }
 
@@ -188,12 +209,12 @@ impl<S: Sink> ser::Serializer for &mut Encoder<S> {
 
     fn serialize_struct_variant(
         self,
-        _: &str,
+        name: &'static str,
         index: u32,
-        _: &str,
+        variant: &'static str,
         _: usize,
     ) -> Result<Self, Error> {
-        self.serialize_u32(index)?;
+        self.serialize_unit_variant(name, index, variant)?;
         Ok(self)
     }
 }

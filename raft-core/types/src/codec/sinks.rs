@@ -1,4 +1,4 @@
-//! Receivers of an encoding: memory, and a writer.
+//! Receivers of an encoding: memory, a comparison, and a writer.
 
 use std::io::Write;
 
@@ -6,6 +6,7 @@ use postcard::ser_flavors::Flavor;
 use postcard::{Error, Result};
 
 use crate::codec::encoder::Sink;
+use crate::schema::layout::{Kind, Node, Part};
 
 /// Odd number whose multiples spread over all bits: 2⁶⁴ divided by the golden ratio.
 const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -19,33 +20,70 @@ pub struct Outline {
     /// Checksum of the integers, lengths and variants in each field, in any order: equal hash maps
     /// have the same. Comparable only within one process.
     pub sum: u64,
+    /// Sum of the indexes of all variants.
+    pub(super) variants: u64,
 }
 
-pub(super) struct InMemory(pub(super) Vec<u8>);
+pub(super) struct InMemory<'a> {
+    pub(super) bytes: Vec<u8>,
+    /// Types of the reader, as far as they are known.
+    pub(super) reader: &'a [Node],
+}
 
-impl Flavor for InMemory {
+impl Flavor for InMemory<'_> {
     type Output = Vec<u8>;
 
     #[inline]
     fn try_push(&mut self, byte: u8) -> Result<()> {
-        self.0.push(byte);
+        self.bytes.push(byte);
         Ok(())
     }
 
     #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> Result<()> {
-        self.0.extend_from_slice(bytes);
+        self.bytes.extend_from_slice(bytes);
         Ok(())
     }
 
     fn finalize(self) -> Result<Vec<u8>> {
-        Ok(self.0)
+        Ok(self.bytes)
     }
 }
 
-impl Sink for InMemory {
+impl Sink for InMemory<'_> {
+    #[inline]
+    fn is_shifted(&self, name: &str, index: u32, variant: &str) -> bool {
+        // Several enums may have one name, as two uses of `Result` do.
+        let mut enums = self.reader.iter().filter(|it| it.kind == Kind::Enum && it.name == name);
+        let is_it = |part: &Part| part.is_named(variant);
+        !enums.clone().any(|it| it.parts.get(index as usize).is_some_and(is_it))
+            && enums.any(|it| it.parts.iter().any(is_it))
+    }
+
     fn bytes(&self) -> u64 {
-        self.0.len() as u64
+        self.bytes.len() as u64
+    }
+}
+
+/// The bytes that are still expected. Any other byte ends the encoding with an error.
+pub(super) struct Expected<'a>(pub(super) &'a [u8]);
+
+impl Flavor for Expected<'_> {
+    type Output = bool;
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> Result<()> {
+        (self.0.split_off_first() == Some(&byte)).then_some(()).ok_or(Error::SerializeBufferFull)
+    }
+
+    #[inline]
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<()> {
+        self.0 = self.0.strip_prefix(bytes).ok_or(Error::SerializeBufferFull)?;
+        Ok(())
+    }
+
+    fn finalize(self) -> Result<bool> {
+        Ok(self.0.is_empty())
     }
 }
 
@@ -82,6 +120,10 @@ impl<W: Write> Sink for Outlined<W> {
     #[inline]
     fn note(&mut self, field: u64, number: u64) {
         self.outline.sum = self.outline.sum.wrapping_add(mix(field, number));
+    }
+
+    fn note_variant(&mut self, index: u32) {
+        self.outline.variants += u64::from(index);
     }
 
     #[inline]

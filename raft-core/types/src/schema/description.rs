@@ -192,6 +192,11 @@ impl Schema {
         Err(SchemaChange { subject, version, what, remedy, digest: None })
     }
 
+    /// Returns the layout of the commands of a version.
+    pub(crate) fn commands(&self, version: u32) -> Option<&Layout> {
+        self.layouts.get(&(version, Subject::Command))
+    }
+
     /// Returns `true` if this build certainly has no command for a payload.
     #[must_use]
     pub fn rejects(&self, version: u32, payload: &[u8]) -> bool {

@@ -1,13 +1,16 @@
 //! The layout of one type: the order and kind of its encoded values, with their names.
 
 /// Maximum nesting that is followed. Deeper parts are unchecked.
-pub(super) const DEPTH_MAX: usize = 64;
+pub(crate) const DEPTH_MAX: usize = 64;
 
 /// Maximum number of nodes that are traced, which keeps a description within a file's header.
-pub(super) const NODES_MAX: usize = 4096;
+pub(crate) const NODES_MAX: usize = 4096;
+
+/// Name of the newtype around the text of a `codec::Json`.
+pub(crate) const JSON_NAME: &str = "RaftCoreJson";
 
 /// Names of the types that have no parts.
-pub(super) const PRIMITIVES: [&str; 15] = [
+pub(crate) const PRIMITIVES: [&str; 15] = [
     "bool", "u8", "u16", "u32", "u64", "u128", "i8", "i16", "i32", "i64", "i128", "f32", "f64",
     "char", "string",
 ];
@@ -15,22 +18,22 @@ pub(super) const PRIMITIVES: [&str; 15] = [
 /// A graph of nodes, with a cycle for each recursive type. Node 0 is the type itself, and every
 /// part refers to an existing node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Layout {
-    pub(super) nodes: Vec<Node>,
+pub(crate) struct Layout {
+    pub(crate) nodes: Vec<Node>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Node {
-    pub(super) kind: Kind,
+pub(crate) struct Node {
+    pub(crate) kind: Kind,
     /// Name of the type; may be empty.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Whether a visitor of unknown origin reads the parts, which may then differ between values.
-    pub(super) is_custom: bool,
-    pub(super) parts: Vec<Part>,
+    pub(crate) is_custom: bool,
+    pub(crate) parts: Vec<Part>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Primitive(&'static str),
     Option,
     List,
@@ -50,27 +53,27 @@ pub(super) enum Kind {
 
 /// A field, variant or element.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Part {
+pub(crate) struct Part {
     /// Name and aliases; empty if the part has only a position.
-    pub(super) names: Vec<String>,
-    pub(super) node: usize,
+    pub(crate) names: Vec<String>,
+    pub(crate) node: usize,
 }
 
 impl Layout {
-    pub(super) fn unchecked() -> Layout {
+    pub(crate) fn unchecked() -> Layout {
         let mut layout = Layout::default();
         layout.add(Kind::Unchecked, Vec::new());
         layout
     }
 
     /// Adds a node without a name, and returns its number.
-    pub(super) fn add(&mut self, kind: Kind, parts: Vec<Part>) -> usize {
+    pub(crate) fn add(&mut self, kind: Kind, parts: Vec<Part>) -> usize {
         self.nodes.push(Node { kind, name: String::new(), is_custom: false, parts });
         self.nodes.len() - 1
     }
 
     /// Returns the node inside any newtypes.
-    pub(super) fn unwrapped(&self, mut id: usize) -> usize {
+    pub(crate) fn unwrapped(&self, mut id: usize) -> usize {
         for _ in 0..DEPTH_MAX {
             match (self.nodes[id].kind, self.nodes[id].parts.as_slice()) {
                 (Kind::Struct, [only]) if only.names.is_empty() => id = only.node,
@@ -81,19 +84,19 @@ impl Layout {
     }
 
     /// Returns whether a node is a list of bytes.
-    pub(super) fn is_bytes(&self, node: &Node) -> bool {
+    pub(crate) fn is_bytes(&self, node: &Node) -> bool {
         let is_byte =
             |part: &Part| self.nodes[self.unwrapped(part.node)].kind == Kind::Primitive("u8");
         node.kind == Kind::List && node.parts.iter().all(is_byte)
     }
 
     /// Returns path and kind of the parts whose layout is unknown.
-    pub(super) fn gaps(&self, root: String) -> Vec<(String, Kind)> {
+    pub(crate) fn gaps(&self, root: String) -> Vec<(String, Kind)> {
         let mut seen = vec![false; self.nodes.len()];
         let (mut gaps, mut waiting) = (Vec::new(), vec![(0, root)]);
         while let Some((id, path)) = waiting.pop() {
             let node = &self.nodes[id];
-            if matches!(node.kind, Kind::Any | Kind::Unchecked) {
+            if matches!(node.kind, Kind::Any | Kind::Unchecked) || node.name == JSON_NAME {
                 gaps.push((path, node.kind));
             } else if !std::mem::replace(&mut seen[id], true) {
                 for (index, part) in node.parts.iter().enumerate().rev() {
@@ -106,7 +109,7 @@ impl Layout {
 }
 
 impl Kind {
-    pub(super) fn word(self) -> String {
+    pub(crate) fn word(self) -> String {
         match self {
             Kind::Primitive(name) => name,
             Kind::Option => "option",
@@ -124,16 +127,16 @@ impl Kind {
 }
 
 impl Part {
-    pub(super) fn unnamed(node: usize) -> Part {
+    pub(crate) fn unnamed(node: usize) -> Part {
         Part { names: Vec::new(), node }
     }
 
-    pub(super) fn is_named(&self, name: &str) -> bool {
+    pub(crate) fn is_named(&self, name: &str) -> bool {
         self.names.iter().any(|own| own == name)
     }
 
     /// Returns the path of this part, which has `index` in a node of `kind` at `parent`.
-    pub(super) fn path(&self, parent: &str, kind: Kind, index: usize) -> String {
+    pub(crate) fn path(&self, parent: &str, kind: Kind, index: usize) -> String {
         match (kind, self.names.last()) {
             (Kind::Enum, Some(name)) => format!("{parent}::{name}"),
             (_, Some(name)) => format!("{parent}.{name}"),

@@ -2,7 +2,7 @@
 
 use crate::schema::layout::{DEPTH_MAX, Kind, Layout, NODES_MAX};
 
-enum Stop {
+pub(super) enum Stop {
     Rejected,
     TooDeep,
     Unknown,
@@ -19,18 +19,21 @@ pub(super) fn is_too_deep(layout: &Layout, bytes: &[u8]) -> bool {
 }
 
 fn read(layout: &Layout, bytes: &[u8]) -> Result<(), Stop> {
-    let steps = bytes.len().saturating_mul(8).saturating_add(NODES_MAX);
-    Reader { layout, bytes, steps }.skip(0, 0)
+    Reader::new(layout, bytes).skip(0, 0)
 }
 
-struct Reader<'a> {
-    layout: &'a Layout,
-    bytes: &'a [u8],
+pub(super) struct Reader<'a> {
+    pub(super) layout: &'a Layout,
+    pub(super) bytes: &'a [u8],
     /// Remaining steps. Values without bytes could otherwise be claimed without end.
-    steps: usize,
+    pub(super) steps: usize,
 }
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
+    pub(super) fn new(layout: &'a Layout, bytes: &'a [u8]) -> Reader<'a> {
+        Reader { layout, bytes, steps: bytes.len().saturating_mul(8).saturating_add(NODES_MAX) }
+    }
+
     fn skip(&mut self, id: usize, depth: usize) -> Result<(), Stop> {
         let node = &self.layout.nodes[id];
         self.steps = self.steps.checked_sub(1).ok_or(Stop::Unknown)?;
@@ -52,7 +55,7 @@ impl Reader<'_> {
         (0..times).flat_map(|_| &node.parts).try_for_each(|part| self.skip(part.node, depth + 1))
     }
 
-    fn primitive(&mut self, name: &str) -> Result<(), Stop> {
+    pub(super) fn primitive(&mut self, name: &str) -> Result<(), Stop> {
         let length = match name {
             "bool" | "u8" | "i8" => 1,
             "f32" => 4,
@@ -67,7 +70,7 @@ impl Reader<'_> {
         self.bytes.split_off(..length).map(drop).ok_or(Stop::Rejected)
     }
 
-    fn length(&mut self) -> Result<usize, Stop> {
+    pub(super) fn length(&mut self) -> Result<usize, Stop> {
         usize::try_from(self.varint()?).map_err(|_| Stop::Rejected)
     }
 

@@ -5,9 +5,12 @@
 
 use std::any::type_name;
 use std::collections::BTreeMap;
+use std::marker::PhantomData;
 
 use serde::de::value::{MapDeserializer, U32Deserializer};
-use serde::de::{DeserializeSeed, EnumAccess, SeqAccess, VariantAccess, Visitor};
+use serde::de::{
+    DeserializeOwned, DeserializeSeed, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor,
+};
 
 use crate::schema::layout::DEPTH_MAX;
 use crate::schema::request::{Answer, Asked, Ended, Form, Names, Request, crate_of};
@@ -36,9 +39,9 @@ const TRUSTED: [&str; 8] = ["core", "alloc", "std", "bytes", "uuid", "chrono", "
 const VALUES_MAX: usize = 1 << 16;
 
 #[derive(Default)]
-pub(super) struct Samples {
+pub(crate) struct Samples {
     /// Whether a panic would end the process. Code of unknown origin then gets no samples.
-    pub(super) is_cautious: bool,
+    pub(crate) is_cautious: bool,
     /// Number of the candidate for each place; the first if absent.
     choices: BTreeMap<Vec<usize>, usize>,
     /// Current place. An error leaves it at the value that failed.
@@ -50,9 +53,28 @@ pub(super) struct Samples {
     /// Rust type that is being made.
     wanted: &'static str,
     values: usize,
+    /// Place that the value must have: options, lists and maps on the way get one element.
+    route: Vec<usize>,
+    /// Whether zero and the empty text are the first candidates.
+    prefers_empty: bool,
 }
 
 impl Samples {
+    /// Prepares a whole value that has the part at the end of a route.
+    pub(super) fn along(route: &[usize], prefers_empty: bool) -> Samples {
+        Samples { route: [&[0], route].concat(), prefers_empty, ..Samples::default() }
+    }
+
+    /// Makes a whole value.
+    pub(crate) fn value<T: DeserializeOwned>(&mut self) -> Option<T> {
+        self.make(Vec::new(), 0, PhantomData).ok()
+    }
+
+    /// Returns the part of the current place through which the route goes on.
+    fn next_on_route(&self) -> Option<usize> {
+        self.route.strip_prefix(&self.place[..])?.first().copied()
+    }
+
     /// Makes element `index` of the tuple at `place`.
     pub(super) fn make<'de, S: DeserializeSeed<'de>>(
         &mut self,
@@ -108,6 +130,7 @@ impl Samples {
         let candidates = match request.form {
             _ if self.is_cautious && !self.is_trusted(request) => 0,
             Form::Any => 0,
+            _ if self.next_on_route().is_some() => 1,
             Form::Enum(_) if self.enums.contains(&request) => 0,
             Form::Enum(variants) => variants.len(),
             Form::Primitive("string") => TEXTS.len(),
@@ -121,7 +144,13 @@ impl Samples {
             self.place.pop();
             return Err(Ended);
         }
-        Ok(choice)
+        Ok(match request.form {
+            Form::Enum(_) => self.next_on_route().unwrap_or(choice),
+            Form::List | Form::Option | Form::Map if self.next_on_route().is_some() => 1,
+            Form::Primitive("string") if self.prefers_empty => (choice + 2) % candidates,
+            Form::Primitive(_) if self.prefers_empty => (choice + 1) % candidates,
+            _ => choice,
+        })
     }
 
     /// Returns whether only derived code and trusted crates get to see the value.
@@ -144,7 +173,15 @@ impl Answer for &mut Samples {
             Form::Primitive("string") => return visitor.visit_borrowed_str(TEXTS[choice]),
             Form::Primitive(name) => return primitive(name, NUMBERS[choice], visitor),
             Form::Bytes => return visitor.visit_borrowed_bytes(&[1; 64][..LENGTHS[choice]]),
-            Form::Option => return visitor.visit_none(),
+            Form::Option if choice == 0 => return visitor.visit_none(),
+            Form::Option => {
+                self.wanted =
+                    self.wanted.strip_prefix("core::option::Option<").unwrap_or(self.wanted);
+                return self.within(0, |samples| visitor.visit_some(Asked(samples)));
+            }
+            Form::Map if choice > 0 => {
+                return self.within(0, |samples| visitor.visit_map(Elements(samples, 0..2)));
+            }
             Form::Unit | Form::Any => return visitor.visit_unit(),
             Form::Map => {
                 return visitor.visit_map(MapDeserializer::new(std::iter::empty::<((), ())>()));
@@ -195,6 +232,22 @@ impl<'de> SeqAccess<'de> for Elements<'_> {
         seed: S,
     ) -> Result<Option<S::Value>, Ended> {
         self.1.next().map(|index| self.0.part(index, seed)).transpose()
+    }
+}
+
+/// The key and the value of a map's only entry.
+impl<'de> MapAccess<'de> for Elements<'_> {
+    type Error = Ended;
+
+    fn next_key_seed<S: DeserializeSeed<'de>>(
+        &mut self,
+        seed: S,
+    ) -> Result<Option<S::Value>, Ended> {
+        self.next_element_seed(seed)
+    }
+
+    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Ended> {
+        self.next_element_seed(seed)?.ok_or(Ended)
     }
 }
 

@@ -11,7 +11,7 @@ use crate::schema::probe::{Found, Probe, Step};
 use crate::schema::request::{Asked, Form, Names, Request};
 
 /// Maximum number of runs with other samples to reach one part.
-const RUNS_MAX: usize = 256;
+pub(super) const RUNS_MAX: usize = 256;
 
 /// Maximum number of elements of a tuple. A visitor may claim any number.
 const ELEMENTS_MAX: usize = 256;
@@ -25,7 +25,7 @@ thread_local! {
 }
 
 /// Returns the layout of a type.
-pub(super) fn layout_of<'de, T: Deserialize<'de>>() -> Layout {
+pub(crate) fn layout_of<'de, T: Deserialize<'de>>() -> Layout {
     trace::<T>(cfg!(not(panic = "unwind")))
 }
 

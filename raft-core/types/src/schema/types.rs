@@ -34,6 +34,7 @@ pub struct Types {
     tracers: BTreeMap<Subject, fn() -> Layout>,
     decoders: BTreeMap<Subject, Decoder>,
     reads_image: fn(&mut dyn Read) -> bool,
+    flaws: fn(bool) -> Vec<String>,
 }
 
 impl Types {
@@ -50,6 +51,7 @@ impl Types {
             tracers: BTreeMap::from([(Subject::Reply, layout_of::<R> as fn() -> Layout)]),
             decoders: BTreeMap::new(),
             reads_image: |_| true,
+            flaws: |_| Vec::new(),
         };
         types.with(Subject::Command, decode)
     }
@@ -70,6 +72,20 @@ impl Types {
     #[must_use]
     pub fn accepting(self, accepted: &'static [&'static str]) -> Types {
         Types { accepted, ..self }
+    }
+
+    /// Sets the search for values that would not be read as they were written.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_flaws(self, flaws: fn(bool) -> Vec<String>) -> Types {
+        Types { flaws, ..self }
+    }
+
+    /// Runs that search.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn flaws(&self, is_cautious: bool) -> Vec<String> {
+        (self.flaws)(is_cautious)
     }
 
     fn with<T: DeserializeOwned + 'static, E: 'static>(

@@ -12,7 +12,7 @@ type Name = &'static str;
 
 /// Returns the first difference that could make the value be read wrong, beginning with its path.
 /// The check ends at the first part that the layout does not describe.
-pub(super) fn difference<T: Serialize + ?Sized>(layout: &Layout, value: &T) -> Option<String> {
+pub(crate) fn difference<T: Serialize + ?Sized>(layout: &Layout, value: &T) -> Option<String> {
     let root = Part::unnamed(0);
     let mut check = Check { layout, expected: Vec::with_capacity(16), floor: 0 };
     check.whole(&root, value).err()?.0

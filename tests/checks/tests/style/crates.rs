@@ -23,7 +23,7 @@ const RULES: &[Rule] = &[
     Rule { name: "telegraph-version", uses: "", not_itself: "", not_at_all: "" },
     Rule {
         name: "telegraph-features",
-        uses: "raft-core telegraph-relay",
+        uses: "raft-core raft-core-redb telegraph-relay",
         not_itself: "",
         not_at_all: "",
     },
@@ -57,7 +57,7 @@ const RULES: &[Rule] = &[
     Rule {
         name: "raft-core-types",
         uses: "raft-core-disk",
-        not_itself: "serde_json",
+        not_itself: "",
         not_at_all: "openraft tokio tonic rustls sled redb",
     },
     Rule {
@@ -394,6 +394,15 @@ fn the_sdk_alone_links_no_clap() {
     let arguments = "tree --offline --locked --edges no-dev --prefix none --package telegraph-sdk";
     let tree = cargo(&crate::root(), arguments);
     assert!(tree.contains("\ntelegraph-input ") && !tree.contains("\nclap"), "{tree}");
+}
+
+#[test]
+fn the_types_link_json_only_on_request() {
+    let arguments =
+        "tree --offline --locked --edges normal --prefix none --package raft-core-types";
+    let links_it =
+        |more| cargo(&crate::root(), &format!("{arguments}{more}")).contains("serde_json");
+    assert!(!links_it("") && links_it(" --features json"));
 }
 
 #[test]

@@ -44,7 +44,8 @@ impl OnDiskStateMachine for Idle {
 fn start(applies_inline: bool) -> (Machine, impl Fn() -> bool) {
     let alive = Arc::new(());
     let watched = Arc::downgrade(&alive);
-    let machine = Machine::start(Idle { applies_inline, _alive: alive }).unwrap();
+    let machine =
+        Machine::start(Idle { applies_inline, _alive: alive }, Default::default()).unwrap();
     (machine, move || watched.strong_count() == 0)
 }
 
@@ -127,6 +128,8 @@ async fn nothing_is_applied_inline_once_a_stop_has_begun() {
 #[tokio::test]
 async fn the_lineage_is_passed_on_the_thread() {
     let idle = Idle { applies_inline: true, _alive: Arc::default() };
-    let machine = Machine::start(Attached::new(Box::new(idle), || [1; 16].into()).0).unwrap();
+    let machine =
+        Machine::start(Attached::new(Box::new(idle), || [1; 16].into()).0, Default::default())
+            .unwrap();
     assert_ne!(machine.run_apply(1, where_it_runs).await.unwrap(), thread::current().id());
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::runtime::tasks::panic_text;
+use crate::testing::schema::check_storable;
 use crate::testing::suite::batch::{Batch, StoredRecords};
 use crate::testing::suite::bench::{Bench, same, same_images, same_records, same_replies};
 
@@ -40,6 +41,15 @@ pub(super) fn no_panic(bench: &mut Bench<'_>) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Ignores errors of `apply`, which other laws cover.
+pub(super) fn types(bench: &mut Bench<'_>) -> Result<(), String> {
+    let mut subject = bench.fresh()?;
+    subject.machine()?.types().as_ref().map_or(Ok(()), check_storable)?;
+    let _ = bench.batches.iter().try_for_each(|batch| subject.apply(batch).map(drop));
+    let flaw = subject.machine()?.typed_support().and_then(|typed| typed.flaw.get().cloned());
+    flaw.map_or(Ok(()), Err)
 }
 
 /// `apply` of a [`Subject`](crate::testing::suite::bench::Subject) counts the replies.
@@ -106,7 +116,7 @@ pub(super) fn batches(bench: &mut Bench<'_>) -> Result<(), String> {
 }
 
 /// Returns a batch for each entry; the last one changes the records.
-fn singly(batch: &Batch) -> Vec<Batch> {
+pub(super) fn singly(batch: &Batch) -> Vec<Batch> {
     let mut parts: Vec<Batch> = batch
         .entries
         .iter()

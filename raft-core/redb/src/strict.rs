@@ -1,0 +1,62 @@
+//! Switches existing tables to strict mode, by copying those whose keys then sort differently.
+
+use raft_core::error::MachineError;
+
+use crate::binding::RowType;
+use crate::file::{File, View};
+use crate::journal::Slot;
+use crate::transaction::{End, Scan, Transaction};
+
+/// Returns the reason if the tables must stay as they are.
+pub(crate) fn enable(view: &mut View, types: &[RowType]) -> Result<Option<String>, MachineError> {
+    let View { transaction: open, head } = view;
+    if open.is_strict() {
+        return Ok(None);
+    }
+    let first_free = head.tables.iter().max().map_or(0, |highest| highest + 1);
+    let tables = head.tables.iter_mut().zip(types).filter(|(_, of)| of.compare.is_some());
+    let moves = Vec::from_iter(tables.zip(first_free..));
+    for ((old, of), new) in &moves {
+        if !copy(open, of, **old, *new)? {
+            (first_free..=*new).try_for_each(|number| open.delete_table(number))?;
+            let key = of.key_name;
+            tracing::warn!(key, "failed to enable strict mode, because two keys are equal");
+            return Ok(Some(format!(
+                "two keys of the type `{key}` are equal by their `Ord`, so that one row would be \
+                 lost; merge them with a command first"
+            )));
+        }
+    }
+    for ((old, _), new) in moves {
+        open.delete_table(*old)?;
+        open.journal().table(*old).into_iter().for_each(|table| table.number = new);
+        *old = new;
+    }
+    open.make_strict();
+    Ok(None)
+}
+
+/// Returns whether every row has found a place of its own.
+fn copy(open: &Transaction, of: &RowType, old: u32, new: u32) -> Result<bool, MachineError> {
+    let (from, to) = (open.slot(old, None), Slot { number: new, compare: of.compare });
+    let mut scan = Scan::all(from);
+    while let Some((_, row)) = scan.step(open, End::Front)? {
+        open.insert(to, (of.key_of)(to, &row)?, &row)?;
+    }
+    // Counting also creates a table without rows.
+    Ok(open.len(to)? == open.len(from)?)
+}
+
+/// Tells the operator of a cluster that began without strict mode which keys are affected.
+pub(crate) fn warn_unless_strict(file: &File) -> Result<(), MachineError> {
+    let View { transaction, head } = file.read()?;
+    if !transaction.is_strict() && head.position.index > 0 {
+        let affected = file.row_types.iter().filter(|of| of.compare.is_some());
+        tracing::warn!(
+            keys = ?Vec::from_iter(affected.map(|of| of.key_name)),
+            "the tables are not in strict mode, so these keys sort by their serialized form and \
+             not by their `Ord`; call `Node::enable_strict_mode` once all members are upgraded"
+        );
+    }
+    Ok(())
+}

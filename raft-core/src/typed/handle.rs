@@ -1,0 +1,218 @@
+//! The typed calls that are the same for a state in memory and on disk.
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::time::Duration;
+
+use raft_core_rpc::packer::Packer;
+use raft_core_types::answer::Answer;
+use raft_core_types::applied::Applied;
+use raft_core_types::command::Command;
+use raft_core_types::error::{CommandError, ProposeError};
+use raft_core_types::id::SessionId;
+use raft_core_types::key::IdempotencyKey;
+use raft_core_types::position::Position;
+use raft_core_types::schema::Schema;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::node::Node;
+use crate::node::leading::task::LeaderTask;
+use crate::typed::lead_handle::LeadHandle;
+use crate::typed::protocol::{Protocol, checked};
+use crate::typed::session::TypedSession;
+use crate::typed::subscription::TypedSubscription;
+
+/// Handle of a running member with typed commands and replies, wherever it keeps its state. Cheap
+/// to clone. The node halts when the last handle is dropped.
+///
+/// [`TypedNode`](crate::TypedNode) and the `RedbNode` of `raft-core-redb` dereference to it, and
+/// add their ways to read the state.
+pub struct Handle<P> {
+    pub(super) node: Node,
+    protocol: PhantomData<fn() -> P>,
+}
+
+impl<P: Protocol> Handle<P> {
+    /// Wraps a node, which must run the state machine of `P`.
+    #[must_use]
+    pub fn new(node: Node) -> Handle<P> {
+        Handle { node, protocol: PhantomData }
+    }
+
+    /// Returns the underlying node, for everything that is not typed.
+    #[must_use]
+    pub fn node(&self) -> &Node {
+        &self.node
+    }
+
+    /// Returns the description of the types, which lists their unchecked parts; `None` without
+    /// [`CHECKS_TYPES`](crate::StateMachine::CHECKS_TYPES).
+    #[must_use]
+    pub fn schema(&self) -> Option<&Schema> {
+        self.node.types().map(|types| &types.own)
+    }
+
+    /// Encodes a command for the calls of [`node`](Handle::node). Fails if it has no encoding, or
+    /// if the members would read it as another command.
+    pub fn encode(&self, command: &P::Command) -> Result<Command, CommandError> {
+        checked::<P>(self.node.types().map(|types| &**types), command)
+    }
+
+    /// Proposes a command and waits until the leader has applied it. The command is then on the
+    /// disks of a majority. Forwards it if another node leads. If there is no leader, waits for one
+    /// until `timeout` has passed.
+    ///
+    /// The command may have been applied even if an error is returned; see
+    /// [`CommandError::may_have_happened`]. A [`TypedSession`] retries such commands and applies
+    /// them only once.
+    pub async fn propose(
+        &self,
+        command: &P::Command,
+        timeout: Duration,
+    ) -> Result<Answer<P::Reply>, CommandError> {
+        answered(self.node.propose(self.encode(command)?, timeout).await)
+    }
+
+    /// Proposes several commands together to reduce the cost of each, and returns their outcomes in
+    /// order; see [`Node::propose_batch`]. A command that cannot be
+    /// encoded does not affect the others.
+    pub async fn propose_batch(
+        &self,
+        commands: &[P::Command],
+        timeout: Duration,
+    ) -> Vec<Result<Answer<P::Reply>, CommandError>> {
+        let mut outcomes = Vec::with_capacity(commands.len());
+        let mut batch = Vec::with_capacity(commands.len());
+        for command in commands {
+            // `None` is replaced below with the outcome of the proposal.
+            outcomes.push(match self.encode(command) {
+                Ok(command) => {
+                    batch.push(command);
+                    None
+                }
+                Err(error) => Some(Err(error)),
+            });
+        }
+        let mut applied = self.node.propose_batch(batch, timeout).await.into_iter();
+        let fill = |outcome: Option<_>| outcome.or_else(|| applied.next().map(answered));
+        outcomes.into_iter().filter_map(fill).collect()
+    }
+
+    /// Proposes a command under an idempotency key. If it is proposed again under the same key, by
+    /// any client and through any member, it is still applied only once and returns its first
+    /// reply; see [`Node::propose_once`].
+    pub async fn propose_once(
+        &self,
+        key: impl Into<IdempotencyKey>,
+        command: &P::Command,
+        timeout: Duration,
+    ) -> Result<Answer<P::Reply>, CommandError> {
+        answered(self.node.propose_once(key, self.encode(command)?, timeout).await)
+    }
+
+    /// Opens a new session. Fails like [`propose`](Handle::propose).
+    pub async fn open_session(&self, timeout: Duration) -> Result<TypedSession<P>, CommandError> {
+        let session = self.node.open_session(timeout).await?;
+        Ok(TypedSession::new(session, &self.node))
+    }
+
+    /// Opens a session under a name chosen by the caller; see
+    /// [`Node::open_session_as`].
+    pub async fn open_session_as(
+        &self,
+        name: impl Into<IdempotencyKey>,
+        timeout: Duration,
+    ) -> Result<TypedSession<P>, CommandError> {
+        let session = self.node.open_session_as(name, timeout).await?;
+        Ok(TypedSession::new(session, &self.node))
+    }
+
+    /// Resumes a session that was opened earlier; see
+    /// [`Node::resume_session`].
+    #[must_use]
+    pub fn resume_session(&self, id: SessionId, next_sequence: u64) -> TypedSession<P> {
+        let session = self.node.resume_session(id, next_sequence);
+        TypedSession::new(session, &self.node)
+    }
+
+    /// Opens a packer for a service that has a variant for packs. `pack` makes that command from
+    /// operations, and `unpack` takes their replies out of its reply. Otherwise like
+    /// [`open_packer`](Handle::open_packer).
+    pub async fn open_packer_with<
+        O: Clone + Serialize + Send + Sync + 'static,
+        R: Send + 'static,
+    >(
+        &self,
+        reply_bytes: usize,
+        timeout: Duration,
+        pack: fn(Vec<O>) -> P::Command,
+        unpack: fn(P::Reply) -> Vec<R>,
+    ) -> Result<Packer<O, R>, CommandError> {
+        let session = self.open_session(timeout).await?;
+        Ok(Packer::new(reply_bytes, timeout, move |operations, left| {
+            let (session, command) = (session.clone(), pack(operations.to_vec()));
+            async move {
+                let Answer { position, value } = session.propose(&command, left).await?;
+                Ok(Answer { position, value: unpack(value) })
+            }
+        }))
+    }
+
+    /// Subscribes to the commands after `from` with their replies; see
+    /// [`TypedNode::subscribe`](crate::TypedNode::subscribe).
+    #[must_use]
+    pub fn subscribe(&self, from: Option<Position>) -> TypedSubscription<P> {
+        TypedSubscription::new(self.node.subscribe(from))
+    }
+
+    /// Runs a task whenever this member leads; see [`Node::while_leading`].
+    pub fn while_leading<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        mut run: impl FnMut(LeadHandle<P>) -> F + Send + 'static,
+    ) -> LeaderTask {
+        let types = self.node.types().cloned();
+        self.node.while_leading(move |lead| run(LeadHandle::new(lead, types.clone())))
+    }
+}
+
+impl<P, O, R> Handle<P>
+where
+    P: Protocol<Command = Vec<O>, Reply = Vec<R>>,
+    O: Serialize + Send + Sync + 'static,
+    R: Send + 'static,
+{
+    /// Opens a packer, with a session of its own, for a service whose commands are lists of
+    /// operations with a reply for each. `timeout` is that of this call and of each operation;
+    /// [`Packer::new`] explains `reply_bytes`.
+    pub async fn open_packer(
+        &self,
+        reply_bytes: usize,
+        timeout: Duration,
+    ) -> Result<Packer<O, R>, CommandError> {
+        let session = self.open_session(timeout).await?;
+        Ok(Packer::new(reply_bytes, timeout, move |pack, left| {
+            let session = session.clone();
+            async move { session.propose(&pack, left).await }
+        }))
+    }
+}
+
+impl<P> Clone for Handle<P> {
+    fn clone(&self) -> Handle<P> {
+        Handle { node: self.node.clone(), protocol: PhantomData }
+    }
+}
+
+impl<P> fmt::Debug for Handle<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Handle").field(&self.node).finish()
+    }
+}
+
+/// Decodes the reply to a proposed command.
+fn answered<R: DeserializeOwned>(
+    outcome: Result<Applied, ProposeError>,
+) -> Result<Answer<R>, CommandError> {
+    Ok(outcome?.answer()?)
+}

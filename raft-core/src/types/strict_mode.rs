@@ -1,0 +1,26 @@
+//! Failure to enable strict mode.
+
+use raft_core_types::error::ProposeError;
+use raft_core_types::member::NodeId;
+use thiserror::Error;
+
+/// Error of [`Node::enable_strict_mode`](crate::Node::enable_strict_mode). The call can be repeated
+/// safely.
+#[derive(Clone, Debug, Error)]
+#[non_exhaustive]
+pub enum StrictModeError {
+    /// This member runs an older release, or keeps no tables. Nothing was proposed.
+    #[error("member {0} does not support strict mode; it needs raft-core-redb 0.1.1 or later")]
+    Outdated(NodeId),
+    /// This member did not answer, so its release is unknown. Nothing was proposed.
+    #[error(
+        "member {0} does not answer, and all members must confirm that they support strict mode"
+    )]
+    Unreachable(NodeId),
+    /// The stored rows do not suit strict mode. No member has changed anything.
+    #[error("failed to enable strict mode: {0}")]
+    Refused(String),
+    /// The entry was not proposed, or the outcome is unknown.
+    #[error(transparent)]
+    Propose(#[from] ProposeError),
+}
