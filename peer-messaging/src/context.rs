@@ -1,5 +1,6 @@
 //! State that the parts of a messenger share.
 
+mod clock;
 mod pinning;
 mod way_back;
 
@@ -20,6 +21,7 @@ use crate::model::envelope::Sender;
 use crate::model::event::{Event, Events};
 use crate::model::message::{DeliveryStage, MessageId};
 use crate::model::progress::Progress;
+use crate::model::time::Time;
 use crate::store::Store;
 use crate::store::error::StoreError;
 use crate::store::handover::Sighting;
@@ -53,6 +55,7 @@ pub(crate) struct MessengerContext {
     pub(crate) blocks: watch::Sender<()>,
     pub(crate) ways_back: WaysBack,
     pub(crate) paths: Paths,
+    time: Mutex<Time>,
 }
 
 /// Error of a failed lookup of a user.
@@ -73,11 +76,13 @@ pub(crate) struct MessengerParts {
     pub(crate) sender: Sender,
     pub(crate) cluster_id: [u8; 16],
     pub(crate) directory: Arc<dyn Directory>,
+    /// Last reading of the clock that the store has.
+    pub(crate) time: Time,
 }
 
 impl MessengerContext {
     pub(crate) fn new(parts: MessengerParts) -> Self {
-        let MessengerParts { config, store, identity, sender, cluster_id, directory } = parts;
+        let MessengerParts { config, store, identity, sender, cluster_id, directory, time } = parts;
         Self {
             ways_back: WaysBack::new(config.hidden),
             config,
@@ -95,6 +100,7 @@ impl MessengerContext {
             returned: broadcast::Sender::new(64),
             blocks: watch::Sender::default(),
             paths: Paths::default(),
+            time: Mutex::new(time),
         }
     }
 
@@ -292,7 +298,7 @@ impl MessengerContext {
     }
 
     pub(crate) fn unix_ms(&self) -> u64 {
-        self.config.clock.unix_ms()
+        self.time().latest()
     }
 
     pub(crate) fn origin(&self) -> Origin {

@@ -98,6 +98,7 @@ impl Messenger {
                 view.retire_own(sender, &own, &former)
             });
             claim.await?;
+            let time = store.read_now(|view| view.time(config.clock.unix_ms()))?;
             let address = config.listen;
             let listen = |source| MessengerError::Listen { address, source };
             let bind = || limited_listener(raft_core_net::listen(address)?, config.connections);
@@ -106,7 +107,8 @@ impl Messenger {
             let local_addr =
                 incoming.as_ref().map_or(nowhere, |it| it.local_addr()).map_err(listen)?;
             let identity = Identity::new(&key)?;
-            let parts = MessengerParts { config, store, identity, sender, cluster_id, directory };
+            let parts =
+                MessengerParts { config, store, identity, sender, cluster_id, directory, time };
             let context = Arc::new(MessengerContext::new(parts));
             let tasks = TaskTracker::new();
             let (stop, kill) = (CancellationToken::new(), CancellationToken::new());
@@ -114,7 +116,7 @@ impl Messenger {
             let tokens = StopTokens { stop: stop.clone(), kill: kill.clone() };
             let listener = Listener::new(context.clone(), delivery.clone(), tasks.clone(), tokens)?;
             // First, so that no message of a half deleted conversation is sent.
-            timers::remove_old(&context, true).await;
+            timers::start(&context).await;
             delivery.resume().await?;
             tasks.spawn(
                 stop.clone().run_until_cancelled_owned(listener.clone().keep_ways_back()).boxed(),

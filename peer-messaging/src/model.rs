@@ -12,3 +12,4 @@ pub(crate) mod order;
 pub(crate) mod progress;
 pub mod reach;
 pub mod search;
+pub(crate) mod time;

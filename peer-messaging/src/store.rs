@@ -44,6 +44,7 @@ mod space;
 pub(crate) mod stranger;
 mod succession;
 pub(crate) mod table;
+mod time;
 mod unsent;
 pub(crate) mod upgrade;
 pub(crate) mod view;
@@ -52,7 +53,7 @@ mod writer;
 
 use std::fmt;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::thread::JoinHandle;
 
@@ -107,6 +108,8 @@ struct Inner {
     slot: Slot,
     sealer: Arc<Sealer>,
     halted: Arc<AtomicBool>,
+    /// Value of [`View::hidden_until`] for readers.
+    hidden_until: AtomicU64,
     health: watch::Receiver<StoreHealth>,
     cursor: watch::Receiver<u64>,
     thread: Mutex<Option<JoinHandle<()>>>,
@@ -171,6 +174,7 @@ impl Store {
         Ok(Self {
             former_keys: Arc::default(),
             inner: Arc::new(Inner {
+                hidden_until: AtomicU64::new(0),
                 blobs,
                 swept,
                 queue,
@@ -304,11 +308,12 @@ impl Inner {
     ) -> Result<T, StoreError> {
         let slot = self.slot.read().unwrap_or_else(PoisonError::into_inner);
         let engine = slot.as_ref().map_err(StoreError::clone)?;
+        let hidden_until = self.hidden_until.load(Ordering::Relaxed);
         if is_long {
             let version = engine.current().clone();
-            return question(&View::new(version.rows(), &self.sealer));
+            return question(&View { hidden_until, ..View::new(version.rows(), &self.sealer) });
         }
-        question(&View::new(engine.current().rows(), &self.sealer))
+        question(&View { hidden_until, ..View::new(engine.current().rows(), &self.sealer) })
     }
 
     fn queue(&self) -> std::sync::MutexGuard<'_, Option<mpsc::Sender<Box<dyn Operation>>>> {

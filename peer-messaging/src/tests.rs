@@ -2,6 +2,7 @@
 
 mod amendments;
 mod changed_keys;
+mod clocks;
 mod connection_slots;
 mod contents;
 mod conversations;

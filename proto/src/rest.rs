@@ -8,12 +8,14 @@
 mod encoding;
 mod keys;
 mod relays;
+mod sessions;
 
 use serde::{Deserialize, Serialize};
 
 pub use crate::rest::encoding::{Base64, Secret};
 pub use crate::rest::keys::*;
 pub use crate::rest::relays::Relays;
+pub use crate::rest::sessions::EndReason;
 
 /// Envelope of every successful reply.
 #[derive(Debug, Clone, Serialize, Deserialize)]

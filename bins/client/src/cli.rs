@@ -114,6 +114,11 @@ pub(crate) struct Global {
     /// optionally with the UDP port.
     #[arg(long, global = true, value_name = "RANGE[:PORT]", env = "TELEGRAPH_SWEEP")]
     pub(crate) sweep: Option<String>,
+    /// HTTP proxy for managers and relays: `http://[USER:PASSWORD@]HOST:PORT`, or off. HTTPS_PROXY
+    /// is not used.
+    #[arg(long, global = true, value_name = "URL", env = "TELEGRAPH_PROXY")]
+    #[arg(hide_env_values = true, hide_default_value = true)]
+    pub(crate) proxy: Option<String>,
     /// Reads the password from a file instead of prompting for it.
     #[arg(long, global = true, value_name = "FILE", env = "TELEGRAPH_PASSWORD_FILE")]
     pub(crate) password_file: Option<PathBuf>,

@@ -4,13 +4,13 @@ mod access;
 mod faces;
 mod history_printer;
 mod secrets;
+mod settings;
 mod telemetry;
 mod transfer_printer;
 
 use std::io::{self, IsTerminal, Read as _};
 use std::path::Path;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use clap::{CommandFactory, ValueEnum};
 use futures_util::future::LocalBoxFuture;
@@ -25,7 +25,7 @@ use telegraph_interface::commands::history::{HistoryPage, Read, Search};
 use telegraph_interface::commands::messages::Outgoing;
 use telegraph_interface::commands::status::Subscribe;
 use telegraph_interface::commands::storage::{Backup, Export, ExportFormat, Import};
-use telegraph_interface::config::{self, Setting};
+use telegraph_interface::config;
 use telegraph_interface::opening::executor::{Executor, Warnings};
 use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
@@ -41,14 +41,12 @@ use telegraph_sdk::error::{self, ClientError};
 use telegraph_sdk::options::Options;
 use telegraph_sdk::password::Password;
 use telegraph_sdk::profile::Profile;
-use telegraph_sdk::trust::{Trust, TrustError};
 
 use crate::cli::safekeeping::{Deletion, Safekeeping};
 use crate::cli::staying::{OnlineSettings, RunSettings};
-use crate::cli::{
-    Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction, Strangers,
-};
+use crate::cli::{Arguments, Command, Global, ReadArguments, SendArguments, SessionsAction};
 use crate::program::history_printer::HistoryPrinter;
+use crate::program::settings::{choose_proxy, describe_settings, options};
 use crate::prompt;
 
 /// Parses the command line, runs the command and prints the result. Wrong usage ends the process
@@ -87,6 +85,7 @@ async fn dispatch(version: &'static str) -> Result<u8, CommandError> {
     let (Arguments { global, command }, settings) = Arguments::read(version)?;
     let is_covered = matches!(command, Command::Chat { .. }) && io::stderr().is_terminal();
     telemetry::start(if is_covered { "off" } else { &global.log });
+    choose_proxy(&global)?;
     let (global, options) = (&global, options(&global)?);
     let documented = || help::translate(Arguments::command(), Language::current());
     let text = match command {
@@ -178,27 +177,6 @@ async fn print_events(profile: &Path, after: Option<u64>) -> Result<u8, CommandE
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(0),
             written => written.map_err(|e| CommandError::output(&e))?,
         }
-    }
-}
-
-/// Lists the settings, with what the profile remembers of `register` and `login`.
-fn describe_settings(global: &Global, options: &Options, mut settings: Vec<Setting>) -> String {
-    let saved = Profile::settings_of(&options.profile);
-    for setting in settings.iter_mut().filter(|setting| setting.value.is_none()) {
-        setting.value = saved.clone().and_then(|saved| match setting.name.as_str() {
-            "manager" => Some(saved.managers.join(",")).filter(|list| !list.is_empty()),
-            "dns" => saved.dns,
-            "sweep" => saved.sweep,
-            "ca-fingerprint" => saved.ca_fingerprint,
-            _ => None,
-        });
-        if setting.value.is_some() {
-            setting.source = "profile";
-        }
-    }
-    match global.json {
-        true => serde_json::json!({ "kind": "config", "settings": settings }).to_string(),
-        false => settings.iter().map(Setting::to_toml).collect::<Vec<_>>().join("\n"),
     }
 }
 
@@ -349,41 +327,6 @@ fn confirm_deletion(is_final: bool) -> Result<(), CommandError> {
     } else {
         Err(usage(phrase!("error-not-deleted")))
     }
-}
-
-fn options(global: &Global) -> Result<Options, CommandError> {
-    let profile = global.profile.clone().unwrap_or_else(Options::default_profile);
-    let unfit = |error: TrustError| ClientError::Options(error.into());
-    let trust = match (&global.ca, &global.ca_fingerprint) {
-        (Some(path), None) => {
-            let pem = raft_core_disk::text::read_bytes(path)
-                .map_err(|why| usage(phrase!("error-ca", why, path = path.display())))?;
-            Some(Trust::Authority(pem))
-        }
-        (None, Some(hex)) => Some(Trust::parse_fingerprint(hex).map_err(unfit)?),
-        (Some(_), Some(_)) => {
-            return Err(usage(phrase!("error-conflict", flag = "ca", other = "ca-fingerprint")));
-        }
-        (None, None) => None,
-    };
-    Ok(Options {
-        managers: global.manager.clone(),
-        trust,
-        dns: global.dns.clone(),
-        sweep: global.sweep.clone(),
-        device_name: host_name(),
-        refuse_strangers: global.strangers == Strangers::Refuse,
-        hidden: global.hidden,
-        read_receipts: global.receipts,
-        typing: global.typing,
-        timeout: Duration::from_secs(global.timeout),
-        ..Options::new(profile)
-    })
-}
-
-/// Returns the name of this machine for the list of sessions.
-fn host_name() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
 fn usage(phrase: Phrase) -> CommandError {

@@ -111,7 +111,7 @@ enum ExitReason {
 }
 
 /// Runs until Ctrl-C, SIGTERM or `/quit`. The end of piped input does not end it. `client` must be
-/// unlocked. Fails with [`ManagerError::SessionEnded`] when the user logs in on another device.
+/// unlocked. Fails with [`ManagerError::SessionEnded`] as `report_client_event` does.
 pub(crate) async fn run(client: Client, options: RunOptions) -> Result<(), ClientError> {
     // Each incoming connection needs a file descriptor.
     descriptors::raise();
@@ -359,11 +359,14 @@ impl Prompt {
         Ok(())
     }
 
-    /// Reports an event of the client. Fails if the user has logged in on another device.
+    /// Reports an event of the client. Fails if the user has logged in on another device, and at
+    /// any end of the session while nobody is at a terminal to see it.
     fn report_client_event(&self, event: ClientEvent) -> Result<(), ClientError> {
         let (name, text) = describe(&event);
         self.report(json!({ "event": name }), &text.to_string())?;
-        if let ClientEvent::SessionEnded { why, replaced: true } = event {
+        if let ClientEvent::SessionEnded { why, replaced } = event
+            && (replaced || !std::io::stdin().is_terminal())
+        {
             return Err(ManagerError::SessionEnded(why).into());
         }
         Ok(())

@@ -19,6 +19,7 @@ pub(crate) mod notary;
 pub(crate) mod passwords;
 pub(crate) mod recovery;
 mod relays;
+mod resumption;
 pub(crate) mod roster;
 pub(crate) mod sessions;
 pub(crate) mod token;

@@ -12,6 +12,12 @@ pub fn unix_ms() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
+/// Returns `true` if a time in seconds since 1970, such as a roster's version, is a day or more
+/// ahead of `now_unix_ms`.
+pub(crate) fn is_future(unix_s: u64, now_unix_ms: u64) -> bool {
+    unix_s >= now_unix_ms / 1000 + 86_400
+}
+
 /// Formats a time as RFC 3339 in UTC with milliseconds: `2026-11-23T21:08:55.042Z`.
 pub(crate) fn rfc3339(unix_ms: u64) -> String {
     utc(unix_ms).to_rfc3339_opts(SecondsFormat::Millis, true)

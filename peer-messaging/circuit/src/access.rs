@@ -81,7 +81,7 @@ pub fn check_addresses(addresses: &[String]) -> Result<(), Error> {
     }
 }
 
-fn is_address(text: &str) -> bool {
+pub(crate) fn is_address(text: &str) -> bool {
     if let Ok(address) = text.parse::<SocketAddr>() {
         return address.port() != 0 && !address.ip().is_unspecified();
     }

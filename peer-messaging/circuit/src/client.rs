@@ -21,6 +21,7 @@ use crate::access::Access;
 use crate::error::{Error, accepted};
 use crate::frame::{self, ALPN, RING_TIMEOUT};
 use crate::line::{Line, LineEvent, Ring};
+use crate::proxy::Proxy;
 
 /// Time until a verdict: a ring, and a lookup and three round trips of 2 s.
 const OPEN_TIMEOUT: Duration = RING_TIMEOUT.saturating_add(Duration::from_secs(8));
@@ -123,7 +124,10 @@ impl Client {
     async fn open(&self, relay: &str, purpose: Purpose) -> Result<Circuit, Error> {
         // Boxed because a handshake is large, and callers hold several of these futures.
         let opening = Box::pin(async {
-            let stream = raft_core_net::dial(relay).await?;
+            let stream = match Proxy::current() {
+                Some(proxy) => proxy.connect(relay).await?,
+                None => raft_core_net::dial(relay).await?,
+            };
             // The name is neither sent nor compared.
             let name = ServerName::from(stream.peer_addr()?.ip());
             let mut stream = match TlsConnector::from(self.tls.clone()).connect(name, stream).await

@@ -22,10 +22,12 @@ pub mod frame;
 mod key;
 mod line;
 mod pass;
+mod proxy;
 #[cfg(test)]
 mod tests;
 
 pub use key::RelayKey;
+pub use proxy::{NotAProxy, Proxy};
 // The rest serves this project's own crates, and is no part of the API.
 #[doc(hidden)]
 pub use {access::*, client::*, error::Error, line::*, pass::Pass};

@@ -4,16 +4,20 @@
 //! Spaces around a value and its case do not count. A parser returns `None` for a mistake, which
 //! the caller describes in the reader's language.
 
+pub mod pasted;
+
 use std::net::{Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 #[cfg(feature = "clap")]
 use clap::{Arg, Command};
 
+use crate::pasted::{Pasted, trim};
+
 /// Returns a username or an account id without the `@` of a mention. It is not checked.
 pub fn name(text: &str) -> &str {
-    let text = text.trim();
-    text.strip_prefix('@').unwrap_or(text)
+    let text = trim(text);
+    text.strip_prefix('@').map_or(text, trim)
 }
 
 /// Returns `true` if the text is that word.
@@ -59,15 +63,22 @@ pub fn bytes(text: &str) -> Option<u64> {
     })
 }
 
-/// Parses a SHA-256 in hexadecimal, also in groups, and with the label that the manager or OpenSSL
-/// prints before it.
+/// Finds a SHA-256 in hexadecimal in a [`Pasted`] text. It may be in groups, and have the label
+/// that the manager or OpenSSL prints before it.
 pub fn fingerprint(text: &str) -> Option<[u8; 32]> {
-    let text =
-        text.to_ascii_lowercase().replace(|it: char| it.is_whitespace() || ":=-".contains(it), "");
-    let labels = ["sha256", "fingerprint", "sha256"];
+    let (text, parse) = (Pasted::new(text), |it: &str| hex::decode(it).ok()?.try_into().ok());
+    let (symbols, labels) = (text.symbols(), ["sha256", "fingerprint", "sha256"]);
     let digits =
-        labels.iter().fold(text.as_str(), |rest, it| rest.strip_prefix(it).unwrap_or(rest));
-    hex::decode(digits).ok()?.try_into().ok()
+        labels.iter().fold(symbols.as_str(), |rest, it| rest.strip_prefix(it).unwrap_or(rest));
+    if hex::decode(digits).is_ok() || text.words().any(|it| ["md5", "sha1"].contains(&it)) {
+        return parse(digits);
+    }
+    text.find(64, parse)
+}
+
+/// Finds an operator's invitation code, which has 32 hexadecimal digits, in a [`Pasted`] text.
+pub fn invitation_code(text: &str) -> Option<String> {
+    Pasted::new(text).find(32, |it| hex::decode(it).is_ok().then(|| it.to_owned()))
 }
 
 /// Parses an IP address like a [`Host`], with `port` unless it has one.
@@ -95,9 +106,9 @@ impl Host {
     /// Parses `example.org`, `10.0.0.1:8000`, `::1`, `[::1]:8000`, or a web address without a path.
     /// Its scheme chooses neither port nor encryption.
     pub fn parse(text: &str) -> Option<Self> {
-        let text = match text.trim().split_once("://") {
+        let text = match trim(text).split_once("://") {
             Some((scheme, rest)) if is_word(scheme, "https") || is_word(scheme, "http") => rest,
-            _ => text.trim(),
+            _ => trim(text),
         };
         let text = text.trim_end_matches('/');
         let (name, port) = match text.rsplit_once(':') {

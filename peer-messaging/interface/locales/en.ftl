@@ -187,7 +187,7 @@ session-replaced = { $why }. Messages go there from now on; this client is offli
 session-ended = { $why }. With people already known messages go on; for a new session: Ctrl-C, then `telegraph login`
 managers-away = no manager can be reached ({ $why }). With people already known messages go on
 managers-back = managers are back
-managers-restored = the managers were restored from an earlier state. What they were told since then is lost to them: a newer password, for example, is the older one again
+managers-restored = the managers were restored from an earlier state. What they were told since then is lost to them: a newer password or recovery code, for example, is the older one again
 not-announced = others are not told where you are ({ $why }). It is tried again
 event-unknown = unknown event: { $event }
 no-address = this machine has no address yet at which others could reach you. It is looked for
@@ -628,7 +628,7 @@ error-invitation-damaged = This invitation link is incomplete or damaged: copy a
 error-invitation-contact = This is a contact link, for people who have an account: ask for an invitation link, or give this one to “telegraph add”.
 error-invitation-used = This invitation is used up or no longer valid: ask { $who } for a new link.
 error-invitation-foreign = This link is for other managers than those of this profile: to join them too, add --profile with a new folder.
-error-invitation-away = The managers of this link ({ $managers }) do not answer: check your connection, or ask { $who } for a new link.
+error-invitation-away = The managers of this link ({ $managers }) do not answer: check your connection, or ask { $who } for a new link.{ $proxy }
 error-invitation-untrusted = Other servers answer than those that this link was made for: ask { $who } for a new link.
 ui-invite = Invite a friend
 ui-invite-local = This link probably works only on this computer or its network. For a friend elsewhere, enter a manager's public address below.
@@ -782,3 +782,24 @@ error-location = { $name } is not sent: its location cannot be removed, because 
 error-holder-gone = the program that kept you online has ended, so nothing is sent or received: start it again, or start `telegraph chat` anew
 error-holder-silent = the program that keeps you online does not answer: resume it if it is suspended, or end it
 error-holder-version = another version of Telegraph runs on this profile, and `chat` cannot attach to it: end that program, or restart it with this version
+
+## Restores, clocks, proxies and memory
+
+error-lost-by-restore = { $why }
+secrets-restored = The managers were restored from a backup, and have your former password or recovery code again. Repeat the change: `telegraph login` with the former password and then `telegraph passwd`, or `telegraph recover` with the former code.
+registered-again = { $username } is registered again and logged in. Your key, recovery code, contacts and messages are the same as before.
+session-missing = You are not logged in, so others cannot find you: run `telegraph login`.
+error-offline = This client is offline, and cannot log in by itself. { $why }
+clock-jump =
+    This machine's clock has jumped { $ahead ->
+        [true] ahead
+       *[false] back
+    } by { $count ->
+        [one] a day
+       *[other] { $count } days
+    } since it was last checked, and no manager has confirmed that. The jump deletes nothing, and only hides disappearing messages. If the date is wrong, set the clock.
+error-proxy = --proxy takes http://HOST:PORT, http://USER:PASSWORD@HOST:PORT or off. SOCKS and https:// proxies are not supported.
+proxy-used = The proxy { $proxy } has to allow CONNECT to that host and port.
+proxy-ignored = { $variable } is ignored: to use that proxy, give its address with --proxy.
+relay-proxy = A relay cannot be used. { $proxy }
+error-memory = This needs { $mib } MiB of free memory, and the client cannot get that much. Nothing was changed. Raise its memory limit or close other programs, and try again.

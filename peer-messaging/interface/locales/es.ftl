@@ -291,7 +291,7 @@ session-replaced = se ha iniciado sesión en otro dispositivo ({ $why }). Los me
 session-ended = la sesión ha terminado. Los mensajes con tus contactos continúan; para abrir otra: Ctrl-C y `telegraph login`
 managers-away = no se alcanza ningún gestor. Los mensajes con tus contactos continúan
 managers-back = los gestores han vuelto
-managers-restored = los gestores se restauraron a un estado anterior y han perdido lo que supieron después: por ejemplo, vuelve a valer la contraseña antigua
+managers-restored = los gestores se restauraron a un estado anterior y han perdido lo que supieron después: por ejemplo, vuelven a valer la contraseña o el código de recuperación antiguos
 not-announced = no se ha podido anunciar tu dirección ({ $why }). Se volverá a intentar
 event-unknown = suceso desconocido: { $event }
 no-address = esta máquina aún no tiene una dirección en la que puedan alcanzarte. Se sigue buscando
@@ -937,7 +937,7 @@ error-invitation-damaged = Este enlace de invitación está incompleto o dañado
 error-invitation-contact = Este es un enlace de contacto, para quien ya tiene cuenta: pide un enlace de invitación, o pásale este a «telegraph add».
 error-invitation-used = Esta invitación ya se usó o dejó de ser válida: pide a { $who } un enlace nuevo.
 error-invitation-foreign = Este enlace es de otros gestores que los de este perfil: para unirte también a ellos, añade --profile con una carpeta nueva.
-error-invitation-away = Los gestores de este enlace ({ $managers }) no responden: comprueba tu conexión, o pide a { $who } un enlace nuevo.
+error-invitation-away = Los gestores de este enlace ({ $managers }) no responden: comprueba tu conexión, o pide a { $who } un enlace nuevo.{ $proxy }
 error-invitation-untrusted = Responden servidores distintos de aquellos para los que se creó este enlace: pide a { $who } uno nuevo.
 ui-invite = Invitar a alguien
 ui-invite-local = Es probable que este enlace solo funcione en este equipo o en su red. Para alguien de fuera, escribe abajo la dirección pública de un gestor.
@@ -1111,3 +1111,25 @@ help-delete-account--code-file = Lee el código de recuperación de un archivo. 
 help-delete-conversation = Elimina una conversación en este dispositivo: mensajes, archivos y borrador. El contacto se conserva
 help-delete-conversation--yes = Confirma la eliminación, que no se puede deshacer
 help-recover--new-key = Cambia también tu clave, para dejar fuera a quien conozca una contraseña tuya. El nombre, los contactos y el historial se conservan
+
+## Restauraciones, relojes, proxies y memoria
+
+error-lost-by-restore = Los gestores se restauraron desde una copia y ya no tienen la cuenta, la contraseña o la clave de este perfil. Tus mensajes y contactos están a salvo. Repite en este perfil lo que hiciste después de la copia. Un registro: `telegraph register NOMBRE`. Una contraseña nueva: `telegraph login` con la anterior y luego `telegraph passwd`. Una recuperación o una clave nueva: `telegraph recover` o `telegraph recover --new-key`, con el código de recuperación anterior y la contraseña de este perfil. Si pusiste una contraseña en otro dispositivo, entra con esa.
+secrets-restored = Los gestores se restauraron desde una copia y vuelven a tener tu contraseña o tu código de recuperación anteriores. Repite el cambio: `telegraph login` con la contraseña anterior y luego `telegraph passwd`, o `telegraph recover` con el código anterior.
+registered-again = La cuenta de { $username } vuelve a estar registrada, con la sesión abierta. Tu clave, tu código de recuperación, tus contactos y tus mensajes son los de antes.
+session-missing = No tienes sesión, así que los demás no pueden encontrarte: ejecuta `telegraph login`.
+error-offline = Este cliente está sin conexión y no puede abrir una sesión por sí solo. { $why }
+clock-jump =
+    El reloj de este equipo se ha { $ahead ->
+        [true] adelantado
+       *[false] atrasado
+    } { $count ->
+        [one] un día
+       *[other] { $count } días
+    } desde la última comprobación, y ningún gestor lo ha confirmado. El salto no borra nada: solo oculta los mensajes temporales. Si la fecha está mal, ajusta el reloj.
+help--proxy = Proxy HTTP para gestores y repetidores: http://[USUARIO:CONTRASEÑA@]HOST:PUERTO, u off. No se usa HTTPS_PROXY
+error-proxy = --proxy admite http://HOST:PUERTO, http://USUARIO:CONTRASEÑA@HOST:PUERTO u off. No se admiten proxies SOCKS ni https://.
+proxy-used = El proxy { $proxy } tiene que permitir CONNECT a ese host y puerto.
+proxy-ignored = { $variable } se ignora: para usar ese proxy, indica su dirección con --proxy.
+relay-proxy = No se puede usar un repetidor. { $proxy }
+error-memory = Esto necesita { $mib } MiB de memoria libre y el cliente no puede obtenerlos. No se ha cambiado nada. Sube su límite de memoria o cierra otros programas, y vuelve a intentarlo.

@@ -31,6 +31,7 @@ pub mod config;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
+mod memory;
 #[doc(hidden)]
 pub mod opening;
 #[doc(hidden)]

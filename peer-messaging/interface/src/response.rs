@@ -2,6 +2,7 @@
 
 pub mod command_error;
 pub mod keys;
+pub mod obstacles;
 pub mod picture;
 pub mod reach;
 pub mod row;

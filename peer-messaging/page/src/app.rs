@@ -47,6 +47,9 @@ pub struct Settings {
     pub uses_relay: bool,
     /// Whether small pictures of contacts are accepted without asking, within a quota.
     pub fetches_pictures: bool,
+    /// Whether nobody watches the program. [`run`](crate::run) then fails if the managers end the
+    /// session, instead of waiting for the password.
+    pub is_unattended: bool,
 }
 
 /// Settings that the user can change in the page without a new client.
@@ -78,6 +81,7 @@ impl Default for Settings {
             invitation: None,
             uses_relay: true,
             fetches_pictures: true,
+            is_unattended: false,
         }
     }
 }
@@ -236,13 +240,17 @@ impl App {
         stopped
     }
 
-    /// Locks the page when that is due, and closes it with the session.
-    pub(super) async fn supervise(&self) {
+    /// Locks the page when that is due, and closes it with the session. Returns the explanation
+    /// when the managers have ended one.
+    pub(super) async fn supervise(&self) -> String {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
             let turn = self.options.try_lock();
             if self.current().online.is_some_and(|it| it.ended.is_cancelled()) && turn.is_ok() {
                 let _ = self.leave().await;
+                if let Some(why) = self.current().ending {
+                    return why;
+                }
             }
         }
     }

@@ -35,7 +35,7 @@ pub use telegraph_interface::CommandError;
 use telegraph_interface::opening;
 use telegraph_interface::socket::control;
 use telegraph_interface::text::language::phrase;
-use telegraph_sdk::error::CONFLICT;
+use telegraph_sdk::error::{AUTHENTICATION, CONFLICT};
 use telegraph_sdk::local_file::failed;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::profile::Profile;
@@ -111,8 +111,13 @@ async fn follow_profile(
             let app = Arc::new(App::new(options, settings.clone()));
             match password.take() {
                 Some(password) if is_first => Box::pin(entry::unlock(&app, &password)).await?,
-                // After a failure, the page asks for the password.
-                Some(password) => drop(Box::pin(entry::succeed_host(&app, &password)).await),
+                Some(password) => match Box::pin(entry::succeed_host(&app, &password)).await {
+                    Err(error) if settings.is_unattended && error.exit_code() == AUTHENTICATION => {
+                        return Err(error.into());
+                    }
+                    // After any other failure, the page asks for the password.
+                    _ => {}
+                },
                 None => {}
             }
             report(Event::Serving);
@@ -122,6 +127,9 @@ async fn follow_profile(
                 () = hosting::appears(&app) => End::Moved,
             };
             app.close().await?;
+            if let Some(why) = app.current().ending.filter(|_| settings.is_unattended) {
+                return Err(CommandError::new(AUTHENTICATION, phrase!("error-offline", why)));
+            }
             if end == End::Quit {
                 return Ok(());
             }

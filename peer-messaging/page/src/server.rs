@@ -49,9 +49,11 @@ pub enum Event {
     Link(String),
     /// The page is ready, as a face of another program that holds the profile. Links follow.
     Attached,
+    /// The managers have ended the session, with this explanation. The page asks for the password.
+    SessionEnded(String),
 }
 
-/// Serves until the user quits in the page.
+/// Serves until the user quits in the page, or the session of an unattended program is ended.
 pub(super) async fn serve(server: Server, app: &Arc<App>, report: impl Fn(Event)) {
     files::remove_leftovers(&app.profile);
     let announce = |link: &str| {
@@ -62,9 +64,19 @@ pub(super) async fn serve(server: Server, app: &Arc<App>, report: impl Fn(Event)
     let public = bookmark::router(app.clone());
     tokio::select! {
         () = server.serve_with(site, public, app.settings.opens_browser, announce) => {}
-        () = app.supervise() => {}
+        () = supervise(app, &report) => {}
         () = app.fetch_pictures() => {}
         () = app.quit.cancelled() => {}
+    }
+}
+
+async fn supervise(app: &App, report: impl Fn(Event)) {
+    loop {
+        let why = app.supervise().await;
+        if app.settings.is_unattended && !app.is_hosted {
+            return;
+        }
+        report(Event::SessionEnded(why));
     }
 }
 

@@ -1,15 +1,17 @@
 //! Account of an unlocked profile: its key, its session, and the statements it signs.
 
 pub mod password;
+mod resumption;
 pub mod session;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use peer_messaging::AccountKey;
+use peer_messaging::{AccountKey, Derived};
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::identity::{AddressBody, SignedStatement, StatementKind};
 use telegraph_proto::rest::{self, Base64, Secret};
+use zeroize::Zeroizing;
 
 pub use crate::directory::clock::unix_ms;
 use crate::directory::managers::ManagerClient;
@@ -34,6 +36,9 @@ pub(crate) struct Account {
     pub(crate) device_id: DeviceId,
     pub(crate) cluster_id: [u8; 16],
     pub(crate) key: AccountKey,
+    /// Locked while this process ends the session itself, which heartbeats must not report.
+    pub(crate) leaving: tokio::sync::Mutex<()>,
+    device_name: String,
     data_key: Key,
     secrets: Mutex<Secrets>,
     profile: Arc<Profile>,
@@ -44,6 +49,8 @@ pub(crate) struct Account {
 /// - Numbers up to `vault.sequence`, as stored on disk, are reserved. No signed statement has a
 ///   higher number.
 struct Secrets {
+    /// Login secret, derived from the password. It is never written to disk.
+    auth: Zeroizing<String>,
     vault: Vault,
     /// Highest number of a statement that may have been signed.
     last_sequence: u64,
@@ -65,6 +72,8 @@ pub(crate) struct AccountParts {
     pub(crate) key: AccountKey,
     pub(crate) data_key: Key,
     pub(crate) vault: Vault,
+    pub(crate) auth: Zeroizing<String>,
+    pub(crate) device_name: String,
 }
 
 /// Error from saving the account's secrets.
@@ -80,10 +89,29 @@ pub enum SaveError {
 
 impl Account {
     pub(crate) fn new(parts: AccountParts, profile: Arc<Profile>) -> Self {
-        let AccountParts { username, device_id, cluster_id, key, data_key, vault } = parts;
+        let AccountParts {
+            username,
+            device_id,
+            cluster_id,
+            key,
+            data_key,
+            vault,
+            auth,
+            device_name,
+        } = parts;
         let secrets =
-            Mutex::new(Secrets { last_sequence: vault.sequence, vault, end_reason: None });
-        Self { username, device_id, cluster_id, key, data_key, secrets, profile }
+            Mutex::new(Secrets { last_sequence: vault.sequence, vault, end_reason: None, auth });
+        Self {
+            username,
+            device_id,
+            cluster_id,
+            key,
+            leaving: Default::default(),
+            device_name,
+            data_key,
+            secrets,
+            profile,
+        }
     }
 
     pub(crate) fn account_id(&self) -> AccountId {
@@ -175,7 +203,9 @@ impl Account {
         managers: &ManagerClient,
         why: String,
     ) -> Result<(), SaveError> {
-        let forgotten = self.set_token(managers, None);
+        // Older managers may only have forgotten it. Its token then lets the next start log in.
+        let is_unexplained = managers.end_reason().is_some_and(rest::EndReason::may_resume);
+        let forgotten = if is_unexplained { Ok(()) } else { self.set_token(managers, None) };
         self.secrets().end_reason = Some(why);
         forgotten
     }
@@ -185,14 +215,15 @@ impl Account {
         self.secrets().end_reason.clone()
     }
 
-    /// Applies a password change: from now on, `store_key` unlocks the vault.
+    /// Applies a password change: from now on, `new` unlocks the vault and opens sessions.
     pub(crate) fn reseal(
         &self,
-        store_key: &[u8; 32],
+        new: &Derived,
         sealed_by_password: Base64,
     ) -> Result<(), SaveError> {
         let mut secrets = self.secrets();
-        secrets.vault.reseal(store_key, &self.data_key, sealed_by_password)?;
+        secrets.auth = new.auth.to_string().into();
+        secrets.vault.reseal(&new.store_key, &self.data_key, sealed_by_password)?;
         Ok(self.profile.save_vault(&secrets.vault)?)
     }
 
@@ -231,6 +262,8 @@ mod tests {
 
     fn account(profile: &Arc<Profile>, vault: Vault, data_key: Key) -> Account {
         let parts = AccountParts {
+            auth: Zeroizing::default(),
+            device_name: String::new(),
             username: Username::parse("alice").unwrap(),
             device_id: DeviceId::new([1; 16]),
             cluster_id: [2; 16],

@@ -225,8 +225,8 @@ impl Client {
             });
         };
         Ok(match (account.token()?, account.end_reason()) {
-            (Some(_), _) => SessionState::Unconfirmed { why: "nobody was asked".into() },
-            (None, Some(why)) => SessionState::Over { why },
+            (Some(_), None) => SessionState::Unconfirmed { why: "nobody was asked".into() },
+            (_, Some(why)) => SessionState::Over { why },
             (None, None) => SessionState::None,
         })
     }

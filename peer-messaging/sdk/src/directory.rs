@@ -301,6 +301,10 @@ impl Directory for ManagerDirectory {
         Box::pin(async move { self.judge(contact, is_change).await.map_err(refusal) })
     }
 
+    fn confirms_clock(&self) -> BoxFuture<'_, bool> {
+        Box::pin(self.managers.confirms_clock())
+    }
+
     fn testimony(&self) -> Vec<u8> {
         self.keys.testimony()
     }

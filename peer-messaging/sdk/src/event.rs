@@ -45,6 +45,9 @@ pub enum ClientEvent {
     ManagersBack,
     /// The managers were restored from a backup since this profile last reached them.
     ManagersRestored,
+    /// A restore has brought back a former password or recovery code. The user should repeat the
+    /// change.
+    SecretsRestored,
     /// Other users cannot learn this client's address: the managers refuse the announcement, or the
     /// profile cannot be written. The client tries again.
     NotAnnounced {

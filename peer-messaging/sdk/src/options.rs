@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use peer_messaging::Clock;
+use peer_messaging::reach::Proxy;
 use raft_core_discovery::{AddressRange, Discovery, DnsAlias, Sweep};
 use telegraph_input::Host;
 
@@ -171,7 +172,10 @@ pub(crate) fn discovery(
     if nothing && !cache_file.exists() {
         return Err(OptionsError::NoManager);
     }
-    let static_list = settings.managers.clone();
+    let mut static_list = settings.managers.clone();
+    // Behind a proxy, only the proxy may be able to resolve the name.
+    let alias = settings.dns.iter().filter(|_| Proxy::current().is_some());
+    static_list.extend(alias.map(|it| telegraph_input::address(it, DEFAULT_PORT)));
     let discovery = Discovery { static_list, dns, cache_file: Some(cache_file), sweep };
     discovery
         .validate()

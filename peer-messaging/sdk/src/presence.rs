@@ -7,6 +7,7 @@ pub(crate) mod heartbeat;
 pub(crate) mod port_mapping;
 pub(crate) mod reachability;
 pub(crate) mod relays;
+mod restores;
 mod second_program;
 
 use std::net::SocketAddr;
@@ -65,7 +66,8 @@ impl Presence {
         if heartbeat.managers_reachable {
             // A program that sends one message must learn of a stolen key before.
             let limit = heartbeat.request_timeout();
-            let (_, read) = tokio::join!(
+            let (_, _, read) = tokio::join!(
+                timeout(limit, Box::pin(heartbeat.restores.check())),
                 timeout(limit, Box::pin(pass.renew())),
                 timeout(limit, Box::pin(keys.read(false)))
             );

@@ -1,6 +1,7 @@
 //! Directory of one user: locked against a second process, closed to other users of the system,
 //! written atomically.
 
+mod instance;
 pub mod settings;
 pub mod vault;
 
@@ -36,6 +37,7 @@ pub(crate) const HANDOVERS: &str = "handovers";
 pub(crate) const KEY_LOG: &str = "key-log";
 pub(crate) const KEY_SIGNATURES: &str = "key-log.signed";
 pub(crate) const KEY_EVIDENCE: &str = "key-log.evidence";
+pub(crate) const KEY_DOWNLOAD: &str = "key-log.download";
 pub(crate) const KEY_CURSOR: &str = "key-log.cursor";
 
 /// Access mode of the directory.
@@ -236,16 +238,6 @@ impl Profile {
         }
     }
 
-    /// Saves the id of the managers' instance. Returns whether another one was saved before.
-    pub(crate) fn replace_instance(&self, id: &str) -> Result<bool, ProfileError> {
-        let known = self.read("managers-instance")?;
-        if id.is_empty() || known.as_deref() == Some(id.as_bytes()) {
-            return Ok(false);
-        }
-        self.write("managers-instance", id.as_bytes())?;
-        Ok(known.is_some())
-    }
-
     /// Returns the sealed secrets, or `None` before there is an account.
     #[doc(hidden)]
     pub fn vault(&self) -> Result<Option<Vault>, ProfileError> {
@@ -289,7 +281,7 @@ impl Profile {
     #[doc(hidden)]
     pub fn remove_secrets(&self) -> Result<(), ProfileError> {
         let store = [STORE, "messages.redb.wal", "messages.redb.new"];
-        let keys = [HANDOVERS, KEY_LOG, KEY_SIGNATURES, KEY_EVIDENCE, KEY_CURSOR];
+        let keys = [HANDOVERS, KEY_LOG, KEY_SIGNATURES, KEY_EVIDENCE, KEY_CURSOR, KEY_DOWNLOAD];
         for name in store.into_iter().chain(keys).chain([self.code_file(), RELAYS, "vault.json"]) {
             self.remove(name)?;
             self.remove(&format!("{name}.{}", Replacement::EXTENSION))?;

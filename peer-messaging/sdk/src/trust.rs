@@ -1,6 +1,5 @@
 //! Trust in managers: established by TLS with a private authority, never by an address.
 
-use std::fmt;
 use std::sync::Arc;
 
 use raft_core_disk::text;
@@ -96,14 +95,13 @@ impl Trust {
         let builder = ClientConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&TLS13])
             .map_err(TrustError::Tls)?;
-        let mut config = match self {
-            Self::Authority(pem) => builder.with_root_certificates(roots(pem)?),
-            Self::Fingerprint(fingerprint) => {
-                let verifier = PinnedAuthority { fingerprint: *fingerprint, provider };
-                builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
-            }
-        }
-        .with_no_client_auth();
+        let authority = match self {
+            Self::Authority(pem) => Anchor::Roots(Arc::new(roots(pem)?)),
+            Self::Fingerprint(pinned) => Anchor::Pinned(*pinned),
+        };
+        let verifier = Arc::new(ManagerVerifier { authority, provider });
+        let mut config =
+            builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth();
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Ok(config)
     }
@@ -123,42 +121,49 @@ fn roots(pem: &[u8]) -> Result<RootCertStore, TrustError> {
     Ok(roots)
 }
 
-/// Accepts a certificate chain that contains the authority with the pinned fingerprint, if that
-/// authority signed the manager's certificate, and the name and the time are right.
-///
-/// - The pinned certificate is searched only among the *issuers*: a leaf is never its own
-///   authority.
-struct PinnedAuthority {
-    fingerprint: [u8; 32],
+/// Accepts a certificate that a trusted authority has signed for [`SERVER_NAME`], if the time is
+/// right. The host that was dialled does not count: through a proxy, it is the manager's address.
+#[derive(Debug)]
+struct ManagerVerifier {
+    authority: Anchor,
     provider: Arc<CryptoProvider>,
 }
 
-impl fmt::Debug for PinnedAuthority {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "PinnedAuthority({})", hex::encode(self.fingerprint))
-    }
+#[derive(Debug)]
+enum Anchor {
+    Roots(Arc<RootCertStore>),
+    /// Fingerprint of a certificate in the manager's chain. It is searched only among the
+    /// *issuers*: a leaf is never its own authority.
+    Pinned([u8; 32]),
 }
 
-impl ServerCertVerifier for PinnedAuthority {
+impl ServerCertVerifier for ManagerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
-        server_name: &ServerName<'_>,
+        _dialled: &ServerName<'_>,
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, TlsError> {
-        let authority = intermediates
-            .iter()
-            .filter(|issuer| *issuer != end_entity)
-            .find(|issuer| <[u8; 32]>::from(Sha256::digest(issuer)) == self.fingerprint)
-            .ok_or(TlsError::InvalidCertificate(CertificateError::UnknownIssuer))?;
-        let mut roots = RootCertStore::empty();
-        roots.add(authority.clone().into_owned())?;
-        WebPkiServerVerifier::builder_with_provider(Arc::new(roots), self.provider.clone())
+        let roots = match &self.authority {
+            Anchor::Roots(roots) => roots.clone(),
+            Anchor::Pinned(fingerprint) => {
+                let authority = intermediates
+                    .iter()
+                    .filter(|issuer| *issuer != end_entity)
+                    .find(|issuer| <[u8; 32]>::from(Sha256::digest(issuer)) == *fingerprint)
+                    .ok_or(TlsError::InvalidCertificate(CertificateError::UnknownIssuer))?;
+                let mut roots = RootCertStore::empty();
+                roots.add(authority.clone().into_owned())?;
+                Arc::new(roots)
+            }
+        };
+        let name = ServerName::try_from(SERVER_NAME).expect("the constant is a valid name");
+        WebPkiServerVerifier::builder_with_provider(roots, self.provider.clone())
             .build()
             .map_err(|e| TlsError::General(e.to_string()))?
-            .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
+            .verify_server_cert(end_entity, intermediates, &name, ocsp_response, now)
     }
 
     fn verify_tls12_signature(

@@ -1,6 +1,7 @@
 //! Safety numbers, with which two people make sure that each has the key of the other.
 
 use sha2::{Digest, Sha512};
+use telegraph_input::pasted::Pasted;
 use telegraph_proto::account::AccountId;
 
 /// Number of rounds of the hash. They add 12 bits to the cost of finding a key with given digits.
@@ -52,10 +53,12 @@ impl SafetyNumber {
             .collect()
     }
 
-    /// Returns `true` if `text` is all digits or all emoji of this number, with any white space.
+    /// Returns `true` if a pasted text has all digits or all emoji of this number, and no other.
     pub fn matches(&self, text: &str) -> bool {
-        let text: String = text.split_whitespace().collect();
-        text == self.digits().replace(' ', "") || text == self.emoji()
+        let (text, own) = (Pasted::new(text), self.digits().replace(' ', ""));
+        let compare = |it: &str| it.bytes().all(|it| it.is_ascii_digit()).then(|| it == own);
+        text.find(own.len(), compare)
+            .unwrap_or_else(|| text.joined().replace(|it| !EMOJI.contains(it), "") == self.emoji())
     }
 }
 

@@ -85,7 +85,19 @@ impl Messenger {
     pub async fn set_retention(&self, new: Retention) -> Result<(), MessengerError> {
         let context = &self.inner.context;
         context.store.write(move |view| view.set_retention(new)).await?;
-        Ok(context.store.apply_retention(context.unix_ms()).await?)
+        context.confirm_clock().await;
+        Ok(context.store.apply_retention(context.time().earliest()).await?)
+    }
+
+    /// Returns the size of a jump of the clock that the directory has not confirmed, in
+    /// milliseconds, negative for one into the past. Such a jump deletes nothing, and only hides
+    /// disappearing messages. Returns `None` if there is neither a retention nor a running timer.
+    pub fn clock_jump_ms(&self) -> Option<i64> {
+        let time = self.inner.context.time();
+        self.inner
+            .context
+            .awaits_clock()
+            .then(|| time.wall.wrapping_sub(time.believed).cast_signed())
     }
 
     /// Gives unused space back, and leaves no deleted content in the store's files: copies the rows

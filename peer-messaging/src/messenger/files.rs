@@ -131,7 +131,7 @@ impl Messenger {
             .inner
             .context
             .store
-            .read_now(|view| view.offer(number))?
+            .read_now(|view| if view.is_hidden(number)? { Ok(None) } else { view.offer(number) })?
             .ok_or(FileError::NotAFile)?)
     }
 }

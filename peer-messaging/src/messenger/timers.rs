@@ -20,8 +20,31 @@ const SLEEP_MS: u64 = 15_000;
 /// Interval at which the retention is applied, in milliseconds.
 const RETENTION_INTERVAL_MS: u64 = 3_600_000;
 
+/// Pause before the directory is asked again about a doubted clock.
+const CONFIRMATION_PAUSE: Duration = Duration::from_secs(30);
+
+/// Removes or hides what has become too old since the messenger last ran.
+pub(crate) async fn start(context: &MessengerContext) {
+    if context.awaits_clock() {
+        context.confirm_clock().await;
+    }
+    remove_old(context, true).await;
+}
+
 /// Runs without end. `last` is the time at which the messenger started.
-pub(crate) async fn run(context: Arc<MessengerContext>, delivery: Delivery, mut last: u64) {
+pub(crate) async fn run(context: Arc<MessengerContext>, delivery: Delivery, last: u64) {
+    tokio::join!(tick(&context, delivery, last), confirm_jumps(&context));
+}
+
+/// Runs beside the ticks, which must not wait for a directory that is away.
+async fn confirm_jumps(context: &MessengerContext) {
+    loop {
+        let is_refused = context.time().is_doubted() && !context.confirm_clock().await;
+        tokio::time::sleep(if is_refused { CONFIRMATION_PAUSE } else { TICK }).await;
+    }
+}
+
+async fn tick(context: &MessengerContext, delivery: Delivery, mut last: u64) {
     let mut advances = context.config.clock.advances();
     let mut retained = last;
     loop {
@@ -30,20 +53,23 @@ pub(crate) async fn run(context: Arc<MessengerContext>, delivery: Delivery, mut 
         if now.saturating_sub(std::mem::replace(&mut last, now)) > SLEEP_MS {
             delivery.catch_up().await;
         }
+        let now = context.time().earliest();
         let is_due = now.abs_diff(retained) >= RETENTION_INTERVAL_MS;
         if is_due {
             retained = now;
         }
-        remove_old(&context, is_due).await;
+        remove_old(context, is_due).await;
     }
 }
 
 /// Removes expired messages and those of deleted conversations, and with `retains` also those
 /// beyond the retention, if the store can.
-pub(crate) async fn remove_old(context: &MessengerContext, retains: bool) {
-    let mut outcome = remove_expired(context).await.and(finish_deletions(context).await);
+async fn remove_old(context: &MessengerContext, retains: bool) {
+    // Hidden messages are removed before a clock that was confirmed ends their hiding.
+    let mut outcome = remove_expired(context).await.and(context.follow_clock().await);
+    outcome = outcome.and(finish_deletions(context).await);
     if retains {
-        outcome = outcome.and(context.store.apply_retention(context.unix_ms()).await);
+        outcome = outcome.and(context.store.apply_retention(context.time().earliest()).await);
     }
     if let Err(error) = outcome {
         tracing::debug!(target: LOG, %error, "old messages are removed later");
@@ -65,7 +91,7 @@ pub(super) async fn finish_deletions(context: &MessengerContext) -> Result<(), S
 /// Removes all messages whose time is over.
 async fn remove_expired(context: &MessengerContext) -> Result<(), StoreError> {
     loop {
-        let rows = context.store.read_now(|view| view.expired(context.unix_ms()))?;
+        let rows = context.store.read_now(|view| view.expired(context.time().earliest()))?;
         if rows.is_empty() {
             return Ok(());
         }

@@ -112,6 +112,12 @@ pub trait Directory: Send + Sync + 'static {
         Box::pin(async { Ok(Confirmation::Unchecked) })
     }
 
+    /// Returns `true` if another clock agrees with that of this machine, which has jumped by more
+    /// than a day. Until then, the jump deletes no message. By default the clock is trusted.
+    fn confirms_clock(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { true })
+    }
+
     /// Returns evidence of what this directory has seen, for [`Directory::hear`] at a contact.
     fn testimony(&self) -> Vec<u8> {
         Vec::new()

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use telegraph_input::pasted::Pasted;
 use telegraph_proto::account::{PublicKey, Username};
 
 /// Link of the form `telegraph:NAME?key=HEX&cluster=HEX`. It contains no address and no secret.
@@ -32,19 +33,26 @@ impl fmt::Display for ContactLink {
 impl FromStr for ContactLink {
     type Err = NotALink;
 
-    /// Parses a link. Unknown parameters are ignored.
+    /// Finds a link in a pasted text: in any case, broken into lines, quoted, escaped, or between
+    /// other words. Unknown parameters are ignored.
     fn from_str(text: &str) -> Result<Self, NotALink> {
-        let parse = || {
-            let (name, parameters) = text.trim().strip_prefix("telegraph:")?.split_once('?')?;
-            let value = |name: &str| {
-                hex::decode(parameters.split('&').find_map(|it| it.strip_prefix(name))?).ok()
-            };
-            Some(Self {
-                username: Username::parse(name).ok()?,
-                public_key: PublicKey::from_slice(&value("key=")?).ok()?,
-                cluster_id: value("cluster=")?.try_into().ok()?,
-            })
-        };
-        parse().ok_or(NotALink)
+        Pasted::new(text).joined().split("telegraph:").skip(1).find_map(read).ok_or(NotALink)
     }
+}
+
+/// Reads the part of a link after its scheme.
+fn read(text: &str) -> Option<ContactLink> {
+    let (name, parameters) = text.trim_start_matches('/').split_once('?')?;
+    let value = |name: &str| {
+        parameters
+            .split('&')
+            .find_map(|it| it.strip_prefix(name))
+            .map(|it| Pasted::new(it).symbols())
+    };
+    Some(ContactLink {
+        username: Username::parse(name.trim_end_matches('/')).ok()?,
+        public_key: PublicKey::from_slice(&hex::decode(value("key=")?).ok()?).ok()?,
+        // The link ends with this value, so other words may follow it.
+        cluster_id: hex::decode(value("cluster=")?.get(..32)?).ok()?.try_into().ok()?,
+    })
 }

@@ -1,6 +1,6 @@
 //! Ways on which people are reached, and what stands in the way.
 
-pub use telegraph_circuit::Access;
+pub use telegraph_circuit::{Access, NotAProxy, Proxy};
 
 /// Way of the messages between two people. It is encrypted from end to end in any case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -135,7 +135,16 @@ impl<R: Rows> View<'_, R> {
                 rows.sort_unstable_by(|a, b| if is_backward { b.cmp(a) } else { a.cmp(b) });
                 rows.truncate(more);
             }
-            found.extend(rows);
+            // Hidden messages leave room for the rest of the run.
+            if let Some(&last) = rows.last().filter(|_| rows.len() == more) {
+                let rest = if is_backward { run.start..last } else { last + 1..run.end };
+                runs.extend(Some(rest).filter(|it| !it.is_empty()));
+            }
+            for row in rows {
+                if !self.is_hidden(row)? {
+                    found.push(row);
+                }
+            }
         }
         if is_backward {
             found.reverse();

@@ -28,6 +28,9 @@ impl<R: Rows> View<'_, R> {
 
     /// Returns the message in a row, as users see it.
     pub(crate) fn message(&self, row: u64) -> Result<Option<Message>, StoreError> {
+        if self.is_hidden(row)? {
+            return Ok(None);
+        }
         let Some(record) = self.message_row(row)? else { return Ok(None) };
         let (peer, (envelope, content)) = (self.peer(record.peer)?, record.open()?);
         let in_reply_to = match MessageId::from_slice(&content.in_reply_to) {

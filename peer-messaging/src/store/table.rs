@@ -14,6 +14,7 @@ pub(crate) enum Table {
     /// rows (unencrypted), and keys that begin with `changes` are for messages that are not here.
     /// Those that begin with `queued` are the [`crate::store::outbox_index`]. `deleting` belongs
     /// to [`crate::store::deletion`] (unencrypted), and `fetched` to [`crate::store::file_quota`].
+    /// Keys that begin with `clock` belong to [`crate::store::time`] (unencrypted).
     Meta,
     /// Maps a peer number to a [`crate::store::record::PeerRow`].
     Peers,

@@ -14,6 +14,8 @@ use crate::store::table::{Order, Row, Rows, Table, WritableRows, first, number, 
 pub(crate) struct View<'a, R> {
     pub(crate) rows: R,
     pub(crate) sealer: &'a Sealer,
+    /// Messages that expire up to this time are not shown. It is 0 while the clock is believed.
+    pub(crate) hidden_until: u64,
     /// Entries of the journal, collected until the end of the transaction.
     pub(crate) journal: RefCell<JournalRow>,
     /// Changes of the search index, collected until the end of the transaction.
@@ -22,7 +24,13 @@ pub(crate) struct View<'a, R> {
 
 impl<'a, R> View<'a, R> {
     pub(crate) fn new(rows: R, sealer: &'a Sealer) -> Self {
-        Self { rows, sealer, journal: RefCell::default(), postings: RefCell::default() }
+        Self {
+            rows,
+            sealer,
+            hidden_until: 0,
+            journal: RefCell::default(),
+            postings: RefCell::default(),
+        }
     }
 }
 

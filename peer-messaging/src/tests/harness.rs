@@ -34,6 +34,7 @@ pub(crate) struct TestDirectory {
     /// Whether lookups get no answer at all.
     pub(crate) is_silent: AtomicBool,
     pub(crate) lookups: AtomicU64,
+    pub(crate) doubts_clocks: AtomicBool,
 }
 
 impl TestDirectory {
@@ -82,6 +83,10 @@ impl TestDirectory {
 }
 
 impl Directory for TestDirectory {
+    fn confirms_clock(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { !self.doubts_clocks.load(Ordering::SeqCst) })
+    }
+
     fn lookup<'a>(
         &'a self,
         username: &'a Username,

@@ -19,5 +19,6 @@ pub struct Relays {
     pub pass: Base64,
     /// The caller's address as the manager sees it. A client with another one is behind a router.
     #[serde(default)]
+    /// It is null if the call came through a gateway that the operator has declared.
     pub seen_ip: Option<IpAddr>,
 }

@@ -74,7 +74,9 @@ pub fn pem(bytes: &[u8]) -> io::Result<Vec<u8>> {
         return Err(invalid("the key is encrypted: remove its passphrase with `openssl pkey`"));
     }
     let text = text.replace("----------BEGIN ", "-----\n-----BEGIN ");
-    Ok(text.split('\n').map(str::trim).collect::<Vec<_>>().join("\n").into_bytes())
+    // A mail may have quoted the lines.
+    let lines = text.split('\n').map(|line| line.trim_start_matches(['>', ' ']).trim());
+    Ok(lines.collect::<Vec<_>>().join("\n").into_bytes())
 }
 
 /// Collects characters without leading byte order marks, and with LF for CR LF and for CR.

@@ -40,6 +40,16 @@ pub(super) async fn register(
     let _warnings = Warnings::of(&client);
     let password =
         secrets::new(global.password_file.as_deref(), "--password-file", &t!("password"))?;
+    let owner = Profile::settings_of(client.directory()).and_then(|it| it.username);
+    let vault = client.profile().vault().map_err(ClientError::from)?;
+    if owner.as_ref() == Some(&username) && vault.is_some_and(|it| !it.is_unconfirmed()) {
+        let code = link.map_or(invitation.map(Secret), |it| it.code().cloned());
+        Box::pin(client.register_again(&password, code)).await?;
+        client.login(None, &password).await?;
+        return Response::from(phrase!("registered-again", username))
+            .print(global.json)
+            .map(|()| 0);
+    }
     let enrolled = match &link {
         Some(link) => {
             let outcome = client.register_by_link(&username, &password, link).await;

@@ -30,6 +30,8 @@ pub(super) async fn page(
     (settings.port, settings.opens_browser) = (page.page_port, !page.no_open);
     settings.lock_after = Duration::from_secs(page.lock_after.into());
     settings.password_file = global.password_file.clone();
+    settings.is_unattended =
+        page.no_open && global.password_file.is_some() && !std::io::stdin().is_terminal();
     (settings.uses_relay, settings.fetches_pictures) = (global.relay, page.pictures);
     settings.invitation = (!link.is_empty()).then(|| parse(&link.join(" "))).transpose()?;
     let report = |event| match event {
@@ -37,6 +39,7 @@ pub(super) async fn page(
             let event = serde_json::json!({ "event": "link", "link": link }).to_string();
             let _ = output::print_text(if global.json { &event } else { &link });
         }
+        Event::SessionEnded(why) => output::note(&why),
         Event::Serving => output::note(&t!("ui-serving")),
         Event::Attached => output::note(&t!("ui-page-attached")),
         Event::AlreadyServed => output::note(&t!("ui-reopening")),

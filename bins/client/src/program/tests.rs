@@ -2,7 +2,7 @@
 //! the output of `telegraph`, with a real manager. Only the clock is the test's.
 
 use std::collections::BTreeMap;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use clap::Parser;
 use peer_messaging::Clock;
@@ -11,6 +11,7 @@ use telegraph_interface::commands::history::{Messages, Shown};
 use telegraph_interface::socket::control::ControlServer;
 use telegraph_interface::text::time::in_utc;
 use telegraph_sdk::client::Client;
+use telegraph_sdk::trust::Trust;
 use telegraph_service::testing::Cluster;
 
 use super::*;

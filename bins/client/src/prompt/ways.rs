@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use peer_messaging::{Correspondent, Messenger};
 use serde_json::{Value, json};
-use telegraph_interface::response::reach;
+use telegraph_interface::response::{obstacles, reach};
 use telegraph_interface::text::language::{Phrase, phrase};
 use telegraph_proto::account::AccountId;
 use telegraph_sdk::client::Client;
@@ -18,6 +18,7 @@ pub(super) const INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(super) struct Ways {
     warning: Option<Phrase>,
+    obstacles: Vec<Phrase>,
     recipients: HashMap<AccountId, (Correspondent, Phrase)>,
 }
 
@@ -39,6 +40,9 @@ impl Ways {
             news.push((json!({ "event": text.code }), text));
             self.warning = now;
         }
+        let known = std::mem::replace(&mut self.obstacles, obstacles::of_machine(messenger));
+        let new = self.obstacles.iter().filter(|it| !known.contains(it));
+        news.extend(new.map(|it| (json!({ "event": it.code }), it.clone())));
         for (who, last) in self.recipients.values_mut() {
             let with = who.to_string();
             let obstacle = reach::obstacle(messenger, who).filter(reach::needs_remedy);

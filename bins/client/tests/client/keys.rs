@@ -2,6 +2,7 @@
 
 mod contacts;
 mod owner;
+mod restores;
 
 use std::time::{Duration, Instant};
 
@@ -117,7 +118,7 @@ async fn follows(client: &Client, alice: &Client) -> Conversation {
     messenger.conversation("alice").await.unwrap()
 }
 
-async fn until(what: &str, holds: impl AsyncFn() -> bool) {
+pub(crate) async fn until(what: &str, holds: impl AsyncFn() -> bool) {
     // Shorter than the interval at which clients read the log anyway.
     let end = Instant::now() + TIMEOUT / 2;
     while !Box::pin(holds()).await {

@@ -198,3 +198,27 @@ async fn the_managers_say_of_a_hidden_person_what_they_say_of_one_who_is_offline
     assert_eq!(seen.status, telegraph_proto::rest::Status::Offline);
     assert_eq!((seen.ip, seen.port, seen.address_statement), (None, None, None));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_long_pause_counts_for_the_retention_only_once_a_manager_confirms_the_clock() {
+    let (site, manager) = Site::running().await;
+    let (alice, day) = (site.person("alice").await, Duration::from_hours(24));
+    alice.send(&name("alice"), "note").await.unwrap();
+    let retention =
+        peer_messaging::conversation::Retention { messages_seconds: 86_400, files_seconds: 0 };
+    alice.messenger().await.unwrap().set_retention(retention).await.unwrap();
+    alice.go_offline().await.unwrap();
+    manager.halt().await;
+    drop(manager);
+    alice.options().clock.advance(35 * day);
+    assert_eq!(alice.history(None, 9).await.unwrap().len(), 1);
+    let warnings =
+        telegraph_interface::response::obstacles::of_machine(&alice.messenger().await.unwrap());
+    assert!(warnings[0].to_string().contains("ahead by 35 days"), "{warnings:?}");
+    alice.go_offline().await.unwrap();
+    let _manager = site.manager().await;
+    crate::keys::until("the note is deleted", async || {
+        alice.history(None, 9).await.unwrap().is_empty()
+    })
+    .await;
+}

@@ -121,6 +121,17 @@ impl Running {
         self.lines.iter().collect()
     }
 
+    /// Lets the program allocate only this many further bytes.
+    #[cfg(target_os = "linux")]
+    pub(crate) fn limit_growth(&self, bytes: u64) {
+        use rustix::process::{Pid, Resource, Rlimit, prlimit};
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
+        let kib = status.split_whitespace().skip_while(|it| *it != "VmData:").nth(1).unwrap();
+        let limit = Some(kib.parse::<u64>().unwrap() * 1024 + bytes);
+        let limit = Rlimit { current: limit, maximum: limit };
+        prlimit(Some(Pid::from_child(&self.child)), Resource::Data, limit).unwrap();
+    }
+
     pub(crate) fn signal(&self, name: &str) {
         self.child.signal(name);
     }

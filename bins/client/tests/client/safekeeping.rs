@@ -192,3 +192,19 @@ async fn an_imported_history_is_read_in_its_order_and_in_the_zone_of_the_reader(
     assert!(all.lines().map(|it| it.contains("second")).eq([false, true]), "{all}");
     assert!(in_japan("read --since 2026-11-23").contains("UTC, and begins at 2026-11-23 09:00"));
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn an_archive_that_cannot_get_its_memory_fails_alone() {
+    let (site, _manager) = Site::running().await;
+    let alice = registered(&site, "alice");
+    let mut running = alice.run();
+    alice.ok("export first --passphrase-file password");
+    running.limit_growth(128 << 20);
+    for command in ["backup second", "export second", "import first"] {
+        assert_eq!(alice.error(&format!("{command} --passphrase-file password")), "error-memory");
+    }
+    assert!(!site.profile("second").exists());
+    assert!(alice.ok("status")["address"].is_string());
+    running.kill();
+}

@@ -58,6 +58,9 @@ pub(crate) enum RosterCommand {
         /// Output of `roster sign`; `-` is the standard input.
         #[arg(default_value = "-")]
         file: PathBuf,
+        /// Take the roster even if it is dated in the future.
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         manager: ManagerArgs,
     },
@@ -151,8 +154,11 @@ pub(crate) async fn run(command: RosterCommand) -> Result<ExitCode> {
             print::warning(&format!("this is signed\n{}", describe(roster.body())));
             print::line(roster.to_pem().trim_end());
         }
-        RosterCommand::Set { file, manager: ManagerArgs { socket, timeout } } => {
+        RosterCommand::Set { file, force, manager: ManagerArgs { socket, timeout } } => {
             let roster = input(&file, |pem| signer::parse(pem.as_bytes()))?;
+            if !force {
+                roster::check_date(&socket.data_dir()?, &roster, timeout.0).await?;
+            }
             roster::set(&socket.data_dir()?, &roster, timeout.0).await?;
             let version = roster.body().version;
             let done = format!("the roster of version {version} is in force");

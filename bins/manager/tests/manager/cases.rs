@@ -69,7 +69,7 @@ pub(crate) fn good_body(route: &Route, users: &TestUsers) -> Option<Value> {
     let alice = &users.alice;
     Some(match (route.method, route.path) {
         ("POST", "/register") => users.nobody.register_body(),
-        ("POST", "/login") => alice.login_body(),
+        ("POST", "/login" | "/login/resume") => alice.login_body(),
         ("POST", "/heartbeat") => alice.heartbeat_body(),
         ("POST", "/recovery/key") => json!({ "username": "alice", "proof": alice.proof(0) }),
         ("POST", "/recovery") => alice.recovery_body(&alice.proof(0), &alice.recovery_statement(1)),
@@ -105,6 +105,7 @@ pub(crate) fn specific_cases(route: &Route, users: &TestUsers) -> Vec<Case> {
     match (route.method, route.path) {
         ("POST", "/register") => registration_cases(users, &case),
         ("POST", "/login") => login_cases(users, &case),
+        ("POST", "/login/resume") => resumption_cases(users, &case),
         ("PUT", "/users/reconnect/{ip}/{username}") => reconnect_cases(users, &case),
         ("POST", "/account/password") => password_cases(users, &case),
         ("DELETE", "/account") => deletion_cases(users, &case),
@@ -178,6 +179,15 @@ fn reading_cases(
 }
 
 type MakeCase<'a> = &'a dyn Fn(&'static str, Option<Value>, ProblemKind) -> Case;
+
+fn resumption_cases(users: &TestUsers, case: MakeCase<'_>) -> Vec<Case> {
+    let body = || Some(users.alice.login_body());
+    let token = Some(users.ended_token.clone());
+    vec![
+        case("no token", body(), ProblemKind::Unauthenticated),
+        Case { token, ..case("after a logout", body(), ProblemKind::SessionEnded) },
+    ]
+}
 
 fn registration_cases(users: &TestUsers, case: MakeCase<'_>) -> Vec<Case> {
     let (nobody, alice) = (&users.nobody, &users.alice);

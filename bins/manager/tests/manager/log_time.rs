@@ -94,6 +94,7 @@ async fn a_session_that_expired_in_a_long_silence_is_over_and_not_extended() {
     let beat =
         server.send_request("POST", "/heartbeat", Some(&token), Some(alice.heartbeat_body())).await;
     assert_eq!(beat.status, 401, "{beat:?}");
+    assert!(["expired", "unknown"].contains(&beat.body["reason"].as_str().unwrap()), "{beat:?}");
     server.manager.shutdown().await.unwrap();
 }
 

@@ -5,7 +5,7 @@ use telegraph_proto::rest;
 use telegraph_service::relays::{RelayKey, Relays};
 use telegraph_service::unix_ms;
 
-use crate::harness::alone;
+use crate::harness::{alone, alone_with};
 use crate::user::TestUser;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -31,5 +31,16 @@ async fn a_session_gets_the_relays_and_a_pass_for_its_login() {
     assert_eq!(pass.account_id.to_string(), alice.account_id());
     assert_eq!(ask("GET", "/sessions").await[0]["created_unix_ms"], pass.login_unix_ms);
     assert!((asked..=unix_ms()).contains(&(pass.expires_unix_ms - 7 * 86_400_000)));
+    server.manager.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_address_of_a_declared_load_balancer_is_not_reported_as_the_callers() {
+    let balancer = vec!["127.0.0.0/8=unlimited".parse().unwrap()];
+    let (_environment, server) = alone_with(|it| it.connections.own_networks = balancer).await;
+    let alice = TestUser::new("alice", server.manager.node().cluster_id());
+    let token = alice.register_and_connect(&server).await;
+    let reply = server.send_request("POST", "/relays", Some(&token), None).await;
+    assert!(reply.status == 200 && reply.message()["seen_ip"].is_null(), "{reply:?}");
     server.manager.shutdown().await.unwrap();
 }

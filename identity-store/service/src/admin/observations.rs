@@ -9,7 +9,7 @@ use telegraph_proto::key_log::MAX_ENTRIES;
 
 use crate::api::Api;
 use crate::api::roster::RosterHealth;
-use crate::clock::rfc3339;
+use crate::clock::{is_future, rfc3339, unix_ms};
 use crate::telemetry::troubleshooting::advice_on_distance;
 
 const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is (docs/roster.md)";
@@ -20,7 +20,7 @@ const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.
 
 pub(super) fn of(api: &Api, health: StorageHealth, roster: &RosterHealth) -> Vec<Check> {
     let timing = distance(&api.node).into_iter().chain(log_time(&api.node));
-    timing.chain(alarms(health)).chain(trust(api, roster)).collect()
+    timing.chain(alarms(health)).chain(trust(api, roster)).chain(roster_date(api)).collect()
 }
 
 fn trust(api: &Api, roster: &RosterHealth) -> Option<Check> {
@@ -40,6 +40,20 @@ fn trust(api: &Api, roster: &RosterHealth) -> Option<Check> {
         None => return None,
     };
     Some(Check { name: name.into(), is_met: false, detail })
+}
+
+fn roster_date(api: &Api) -> Option<Check> {
+    let version = api.roster().ok()??.body().version;
+    let detail = format!(
+        "the roster is dated {}, by a clock that was ahead. It is valid, and `roster renew` counts \
+         on from it: keep ca.key.roster (docs/runbook.md)",
+        rfc3339(version.saturating_mul(1000))
+    );
+    is_future(version, unix_ms()).then(|| Check {
+        name: "roster-date".into(),
+        is_met: true,
+        detail,
+    })
 }
 
 fn distance(node: &Node) -> Option<Check> {

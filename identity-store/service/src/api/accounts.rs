@@ -208,7 +208,7 @@ impl Api {
         match deleted {
             Err(
                 error @ (ApiError::UnknownSession
-                | ApiError::SessionEnded(_)
+                | ApiError::SessionEnded(..)
                 | ApiError::UnknownUser),
             ) => {
                 // Limited, because callers without a session learn which accounts were deleted.

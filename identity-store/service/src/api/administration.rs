@@ -69,5 +69,6 @@ impl Api {
 
 /// Returns the hash under which an invitation is stored, however its code was typed.
 pub(crate) fn invitation_hash(code: &str) -> [u8; 32] {
-    Sha256::digest(code.trim().to_ascii_lowercase()).into()
+    let found = telegraph_input::invitation_code(code);
+    Sha256::digest(found.unwrap_or_else(|| code.trim().to_ascii_lowercase())).into()
 }

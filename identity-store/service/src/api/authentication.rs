@@ -1,6 +1,7 @@
 //! Authentication of callers by the tokens of their sessions.
 
 use identity_store::{Account, Command, Session, SessionEnd, SessionOwner};
+use telegraph_proto::rest::EndReason;
 
 use crate::api::Api;
 use crate::api::error::ApiError;
@@ -77,14 +78,18 @@ impl Api {
     /// Returns the account of a session, which must be live.
     fn account_of(&self, session: &Session) -> Result<Account, ApiError> {
         let account = self.reader.account(&session.account_id)?;
-        let deleted = || ApiError::SessionEnded("the account was deleted".into());
+        let deleted =
+            || ApiError::SessionEnded("the account was deleted".into(), EndReason::AccountDeleted);
         let account = account.ok_or_else(deleted)?;
         if let Some(end) = session.ended {
-            return Err(ApiError::SessionEnded(describe_end(end, &account)));
+            return Err(ended(end, &account));
         }
         if !session.is_live(self.current_log_time_unix_ms()) {
             let when = clock::rfc3339(session.expires_unix_ms);
-            return Err(ApiError::SessionEnded(format!("it expired at {when}")));
+            return Err(ApiError::SessionEnded(
+                format!("it expired at {when}"),
+                EndReason::Expired,
+            ));
         }
         Ok(account)
     }
@@ -105,6 +110,18 @@ impl Api {
     pub(super) fn current_log_time_unix_ms(&self) -> u64 {
         self.node.log_time().map_or_else(|| self.reader.log_time_unix_ms(), |it| it.now_unix_ms)
     }
+}
+
+/// Returns the error for a session that was ended on purpose.
+pub(super) fn ended(end: SessionEnd, account: &Account) -> ApiError {
+    let reason = match end {
+        SessionEnd::LoggedOut => EndReason::LoggedOut,
+        SessionEnd::Revoked => EndReason::Revoked,
+        SessionEnd::EndedByOperator => EndReason::EndedByOperator,
+        SessionEnd::PasswordChanged => EndReason::PasswordChanged,
+        SessionEnd::ReplacedByNewerLogin => EndReason::Replaced,
+    };
+    ApiError::SessionEnded(describe_end(end, account), reason)
 }
 
 /// Describes to the user why a session was ended.

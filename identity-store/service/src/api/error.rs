@@ -5,6 +5,7 @@ use std::time::Duration;
 use identity_store::{Rejection, RejectionReason, StoreError};
 use raft_core::error::{ProposeError, ReadError};
 use telegraph_proto::account::AccountError;
+use telegraph_proto::rest::EndReason;
 use telegraph_proto::statement::StatementError;
 
 use crate::api::passwords::{HashError, PasswordError};
@@ -28,9 +29,9 @@ pub(crate) enum ApiError {
     /// The session token is unknown. Expired sessions are deleted after some time.
     #[error("the session has expired, or its account was deleted: log in again")]
     UnknownSession,
-    /// The session has ended, for the given reason.
+    /// The session has ended. Released clients match the text, so it must not change.
     #[error("the session is over, {0}: log in again")]
-    SessionEnded(String),
+    SessionEnded(String, EndReason),
     /// The resource belongs to another user, or registration is closed.
     #[error("{0}")]
     Forbidden(&'static str),

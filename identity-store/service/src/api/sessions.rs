@@ -12,7 +12,7 @@ use crate::api::addresses::SignedAddress;
 use crate::api::authentication::AuthenticatedUser;
 use crate::api::error::ApiError;
 use crate::api::passwords::Password;
-use crate::api::token::{self, RandomnessError};
+use crate::api::token::{self, PresentedToken, RandomnessError};
 use crate::api::{Api, unexpected};
 
 const LOG: &str = "telegraph_manager::api::sessions";
@@ -28,6 +28,8 @@ pub(crate) struct Login {
     pub(crate) password: Password,
     pub(crate) from: IpAddr,
     pub(crate) device: LoginDevice,
+    /// Token of the session that the client replaces by itself, if that is the case.
+    pub(crate) resumes: Option<PresentedToken>,
 }
 
 /// Device of a login.
@@ -62,6 +64,11 @@ impl Api {
         let account = account.ok_or(ApiError::WrongCredentials)?;
         if account.is_disabled {
             return Err(ApiError::AccountDisabled);
+        }
+        if let Some(token) = request.resumes {
+            // Another device may have logged in while the password was checked.
+            self.barrier().await?;
+            self.check_resumption(&account.account_id, request.device.id, token)?;
         }
         let (account_id, is_reachable) = (account.account_id, request.device.address.is_some());
         let (new, expires_unix_ms) = self.open_session(account, request.device, new_hash).await?;

@@ -43,6 +43,11 @@ impl PresentedToken {
         Some(Self { hash: hash(secret), marked })
     }
 
+    /// Returns the log time of the login as the token states it, or 0 if it states none.
+    pub(crate) fn login_unix_ms(&self) -> u64 {
+        self.marked.map_or(0, |(time, _)| time)
+    }
+
     /// Returns `true` if a manager with this key has made the token, not before that log time.
     pub(crate) fn is_made_since(&self, key: &[u8; 32], log_time_unix_ms: u64) -> bool {
         self.marked.is_some_and(|(time, presented)| {

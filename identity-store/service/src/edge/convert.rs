@@ -54,6 +54,7 @@ pub(super) fn login(
         username: parse("username", &request.username)?,
         password: password("password", request.password)?,
         from,
+        resumes: None,
         device: LoginDevice {
             id: parse::<DeviceId>("device_id", &request.device_id)?,
             name: device_name(request.device_name)?,

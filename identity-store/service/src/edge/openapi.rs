@@ -62,7 +62,7 @@ fn parameters(route: &Route) -> Vec<Value> {
     let in_path = in_path
         .map(|name| parameter(name, "path", ValueFormat::of(name).unwrap_or(ValueFormat::Name)));
     let in_query = route.query.iter().map(|(name, format)| parameter(name, "query", *format));
-    let key = (route.path == "/login").then(|| {
+    let key = route.path.starts_with("/login").then(|| {
         json!({
             "name": "Idempotency-Key",
             "in": "header",

@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use telegraph_proto::rest::Problem;
+use telegraph_proto::rest::{EndReason, Problem};
 
 use crate::api::error::ApiError;
 use crate::edge::language::Language;
@@ -135,6 +135,16 @@ pub(crate) struct Failure {
     pub(crate) detail: String,
     /// Number of seconds after which the client should try again.
     pub(crate) retry_after: Option<u64>,
+    reason: Option<EndReason>,
+}
+
+/// Body of a failure. The released [`Problem`] takes no further field.
+#[derive(serde::Serialize)]
+struct Explained {
+    #[serde(flatten)]
+    problem: Problem,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<EndReason>,
 }
 
 impl Failure {
@@ -147,7 +157,7 @@ impl Failure {
             ProblemKind::LowDisk | ProblemKind::Updating => Some(30),
             _ => None,
         };
-        Self { kind, detail: detail.into(), retry_after }
+        Self { kind, detail: detail.into(), retry_after, reason: None }
     }
 
     /// Creates the response that is sent.
@@ -160,7 +170,8 @@ impl Failure {
             detail: self.detail,
             request_id: request_id.into(),
         };
-        let mut response = (status, Json(problem)).into_response();
+        let mut response =
+            (status, Json(Explained { problem, reason: self.reason })).into_response();
         let headers = response.headers_mut();
         let json = HeaderValue::from_static("application/problem+json");
         headers.insert(header::CONTENT_TYPE, json);
@@ -190,7 +201,7 @@ impl From<ApiError> for Failure {
             ApiError::BadStatement(_) => ProblemKind::BadStatement,
             ApiError::WrongCredentials => ProblemKind::WrongCredentials,
             ApiError::Unauthenticated | ApiError::UnknownSession => ProblemKind::Unauthenticated,
-            ApiError::SessionEnded(_) => ProblemKind::SessionEnded,
+            ApiError::SessionEnded(..) => ProblemKind::SessionEnded,
             ApiError::Forbidden(_) => ProblemKind::Forbidden,
             ApiError::AccountDisabled => ProblemKind::AccountDisabled,
             ApiError::InvitationNeeded => ProblemKind::InvitationNeeded,
@@ -220,6 +231,12 @@ impl From<ApiError> for Failure {
             }
         };
         let mut failure = Self::new(kind, error.to_string());
+        failure.reason = match error {
+            ApiError::SessionEnded(_, reason) => Some(reason),
+            ApiError::UnknownSession => Some(EndReason::Unknown),
+            ApiError::Unauthenticated => Some(EndReason::Other),
+            _ => None,
+        };
         if let ApiError::TooManyAttempts { wait } = error {
             failure.retry_after = Some(wait.as_secs_f64().ceil().max(1.0) as u64);
         }

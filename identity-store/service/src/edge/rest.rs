@@ -15,6 +15,7 @@ use telegraph_proto::rest;
 use crate::api::authentication::AuthenticatedUser;
 use crate::api::directory::MAX_USERS;
 use crate::api::error::ApiError;
+use crate::api::sessions::Login;
 use crate::edge::convert;
 use crate::edge::extract::{BearerToken, JsonBody, Key, PathParams, QueryParams, parse};
 use crate::edge::language::Language;
@@ -68,7 +69,23 @@ pub(super) async fn login(
     Key(key): Key,
     JsonBody(request): JsonBody<rest::LoginRequest>,
 ) -> HandlerResult<Admitted> {
-    let new_session = edge.api.login(convert::login(request, from.ip(), key)?).await?;
+    admit(&edge, language, convert::login(request, from.ip(), key)?).await
+}
+
+pub(super) async fn resume(
+    State(edge): State<Edge>,
+    language: Language,
+    ConnectInfo(from): RemoteAddress,
+    Key(key): Key,
+    BearerToken(token): BearerToken,
+    JsonBody(request): JsonBody<rest::LoginRequest>,
+) -> HandlerResult<Admitted> {
+    let resumes = Some(token.ok_or(ApiError::Unauthenticated)?);
+    admit(&edge, language, Login { resumes, ..convert::login(request, from.ip(), key)? }).await
+}
+
+async fn admit(edge: &Edge, language: Language, login: Login) -> HandlerResult<Admitted> {
+    let new_session = edge.api.login(login).await?;
     let text = language.choose("logged in", "Login exitoso");
     let handovers = edge.api.reader.handovers(&new_session.account.account_id);
     let handovers = rest::Base64(handovers.map_err(ApiError::from)?.encode_to_vec());
@@ -275,7 +292,9 @@ pub(super) async fn relays(
     Authenticated(user): Authenticated,
 ) -> HandlerResult<rest::Relays> {
     let mut reply = rest::Relays::default();
-    reply.seen_ip = Some(from.ip().to_canonical());
+    // The address of a gateway that all callers share says nothing about this caller's router.
+    let caller = edge.api.caller_limits.caller(from.ip());
+    reply.seen_ip = caller.is_limited.then_some(caller.address);
     if let Some((relays, pass)) = edge.api.issue_pass(&user)? {
         reply.public_key = rest::Base64(relays.key.public_key().as_bytes().to_vec());
         (reply.addresses, reply.pass) = (relays.addresses, rest::Base64(pass));

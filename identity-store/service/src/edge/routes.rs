@@ -1,12 +1,17 @@
 //! Table of routes. The router, the OpenAPI document and the table test are all generated from it,
 //! so that none of them can miss a route.
 
+mod operational;
+
+use std::sync::LazyLock;
+
 use axum::routing::{delete, get, post, put};
 
 use crate::edge::problem::ProblemKind::{
     AccountDisabled, BadStatement, Forbidden, InvitationNeeded, KeyInUse, Malformed, NoLeader,
-    NotFound, OutcomeUnknown, StaleCredential, StaleSequence, TooManyRequests, TooManySessions,
-    UnknownUser, Updating, UsernameRetired, UsernameTaken, WrongCredentials,
+    NotFound, OutcomeUnknown, SessionEnded, StaleCredential, StaleSequence, TooManyRequests,
+    TooManySessions, Unauthenticated, UnknownUser, Updating, UsernameRetired, UsernameTaken,
+    WrongCredentials,
 };
 use crate::edge::route::Access::{Open, Session};
 use crate::edge::route::Route;
@@ -15,7 +20,8 @@ use crate::edge::{keys, operations, rest, schema};
 
 /// Returns all routes.
 pub fn routes() -> &'static [Route] {
-    ROUTES
+    static ALL: LazyLock<Vec<Route>> = LazyLock::new(|| [ROUTES, operational::ROUTES].concat());
+    &ALL
 }
 
 /// Returns `true` if a route must respond even under overload.
@@ -67,6 +73,31 @@ const ROUTES: &[Route] = &[
             OutcomeUnknown,
         ],
         handler: || post(rest::login),
+    },
+    Route {
+        method: "POST",
+        path: "/login/resume",
+        access: Open,
+        summary: "Works like /login, for a client whose session has expired or is unknown. It \
+                  sends the old token as its bearer token. This is refused if the session was \
+                  ended on purpose, or if another device has logged in since.",
+        request: Some(&schema::LOGIN),
+        query: &[],
+        reply: "LoggedIn",
+        specific_problems: &[
+            Unauthenticated,
+            SessionEnded,
+            WrongCredentials,
+            TooManyRequests,
+            TooManySessions,
+            AccountDisabled,
+            BadStatement,
+            StaleSequence,
+            StaleCredential,
+            NoLeader,
+            OutcomeUnknown,
+        ],
+        handler: || post(rest::resume),
     },
     Route {
         method: "POST",
@@ -351,50 +382,5 @@ const ROUTES: &[Route] = &[
         reply: "Cluster",
         specific_problems: &[NoLeader],
         handler: || get(operations::cluster),
-    },
-    Route {
-        method: "GET",
-        path: "/livez",
-        access: Open,
-        summary: "The process answers.",
-        request: None,
-        query: &[],
-        reply: "sentence",
-        specific_problems: &[],
-        handler: || get(operations::livez),
-    },
-    Route {
-        method: "GET",
-        path: "/readyz",
-        access: Open,
-        summary: "The leader answers this manager and its log is applied here; ?verbose tells each \
-                  check, a line each, as text; ?sync waits for it up to five seconds.",
-        request: None,
-        query: &[("verbose", ValueFormat::Text), ("sync", ValueFormat::Text)],
-        reply: "sentence",
-        specific_problems: &[NoLeader],
-        handler: || get(operations::readyz),
-    },
-    Route {
-        method: "GET",
-        path: "/metrics",
-        access: Open,
-        summary: "Counters and gauges for Prometheus. Not found if operators have their own port.",
-        request: None,
-        query: &[],
-        reply: "text",
-        specific_problems: &[NotFound],
-        handler: || get(operations::metrics),
-    },
-    Route {
-        method: "GET",
-        path: "/openapi.json",
-        access: Open,
-        summary: "This interface, as an OpenAPI 3.1 document.",
-        request: None,
-        query: &[],
-        reply: "document",
-        specific_problems: &[],
-        handler: || get(operations::openapi),
     },
 ];

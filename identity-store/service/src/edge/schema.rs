@@ -67,6 +67,11 @@ pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map
         schemas["KeyCheckpoint"]["properties"]["roster"].clone();
     schemas["LoggedIn"]["properties"]["handovers"] =
         schemas["KeyHistory"]["properties"]["handovers"].clone();
+    schemas["Problem"]["properties"]["reason"] = json!({
+        "type": "string",
+        "description": "Why a session is refused: expired, unknown, logged-out, revoked, \
+                        ended-by-operator, password-changed, replaced, account-deleted or other.",
+    });
     // Only older managers leave it out.
     schemas["Heartbeat"]["properties"]["address_sequence"]["type"] = "integer".into();
     // Empty without relays.

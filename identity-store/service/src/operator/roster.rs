@@ -65,6 +65,12 @@ pub async fn current(data_dir: &Path, limit: Duration) -> Result<Roster> {
     Ok(Roster::verify(&encoded)?)
 }
 
+/// Fails if a roster is dated a day or more after both log time and the roster in force.
+pub async fn check_date(data_dir: &Path, roster: &Roster, limit: Duration) -> Result<()> {
+    // A manager that cannot draft may still take a roster, and `set` reports any other failure.
+    signer::check_date(roster.body().version, &ask(data_dir, limit).await.unwrap_or_default())
+}
+
 /// Gives all managers a roster.
 pub async fn set(data_dir: &Path, roster: &Roster, limit: Duration) -> Result<()> {
     let request = SetRosterRequest { roster: roster.as_bytes().into() };
@@ -90,9 +96,10 @@ pub async fn renew(
             ensure!(counts, "the manager of {} has no vote", directory.display());
         }
         agreed(&drafts)?;
-        Ok(drafts)
+        Ok((drafts, ask(first, limit).await?))
     });
-    let roster = signer.sign(&Box::pin(drafts).await?)?;
+    let (drafts, cluster) = Box::pin(drafts).await?;
+    let roster = signer.sign_for(&drafts, &cluster)?;
     if !current(first, limit).await.is_ok_and(|it| it == roster) {
         Box::pin(repeat(began, wait, async || set(first, &roster, limit).await)).await?;
     }

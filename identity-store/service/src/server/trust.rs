@@ -26,7 +26,9 @@ impl Manager {
 
     /// Drafts, signs and sets a roster.
     pub async fn renew_roster(&self, authority: &Authority) -> anyhow::Result<Roster> {
-        let roster = authority.sign_roster(self.draft_roster().await?)?;
+        let draft = self.draft_roster().await?;
+        let signed = authority.version_of(self.edge.api.roster()?.as_ref());
+        let roster = authority.sign_roster_after(draft, signed)?;
         self.set_roster(&roster).await.map(|()| roster)
     }
 }

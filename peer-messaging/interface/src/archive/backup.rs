@@ -24,7 +24,7 @@ use crate::text::time::in_utc;
 const FILES: [&str; 6] =
     ["profile.toml", "vault.json", "config.toml", AUTHORITY, "managers.json", "handovers"];
 /// Settings that name something of the old machine.
-const LOCAL_SETTINGS: [&str; 4] = ["ca", "password-file", "listen", "advertise"];
+const LOCAL_SETTINGS: [&str; 5] = ["ca", "proxy", "password-file", "listen", "advertise"];
 
 pub(crate) fn write(
     profile: &Profile,

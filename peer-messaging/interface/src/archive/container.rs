@@ -16,6 +16,9 @@ use telegraph_sdk::local_file::{self, failed};
 use telegraph_sdk::password::Password;
 use telegraph_sdk::unix_ms;
 
+use crate::memory;
+use crate::response::command_error::failure;
+
 const LOG: &str = "telegraph_client::archive::container";
 
 const VERSION: u32 = 1;
@@ -24,6 +27,8 @@ const VERSION: u32 = 1;
 /// one.
 const WORK_FACTOR: u8 = 18;
 const MAX_WORK_FACTOR: u8 = 20;
+/// Memory that scrypt takes for each unit of its cost.
+const SCRYPT_BLOCK_BYTES: u64 = 1024;
 
 /// Purpose of a container.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
@@ -64,6 +69,7 @@ pub(super) fn write<T>(
 ) -> Result<T, ClientError> {
     passphrase.check_new()?;
     local_file::create(path, 0, |file| {
+        let claim = memory::claim(SCRYPT_BLOCK_BYTES << WORK_FACTOR).map_err(failure)?;
         let mut recipient = scrypt::Recipient::new(passphrase.bare().into());
         recipient.set_work_factor(WORK_FACTOR);
         let encryptor =
@@ -71,6 +77,7 @@ pub(super) fn write<T>(
         let stream = encryptor
             .and_then(|it| it.wrap_output(file as &mut dyn Write))
             .map_err(failed(path))?;
+        drop(claim);
         let mut writer = Writer { entries: tar::Builder::new(stream), path };
         let manifest = Manifest { version: VERSION, purpose, owner, created_unix_ms: unix_ms() };
         writer.add_bytes("telegraph.json", serde_json::json!(manifest).to_string().as_bytes())?;
@@ -163,11 +170,20 @@ fn decrypt(
     path: &Path,
     passphrase: &Password,
 ) -> Result<StreamReader<BufReader<File>>, ClientError> {
-    for form in passphrase.archive_forms() {
-        let mut identity = scrypt::Identity::new(form.as_str().into());
-        identity.set_max_work_factor(MAX_WORK_FACTOR);
+    let attempt = |form: &str, max_work_factor| {
+        let mut identity = scrypt::Identity::new(form.into());
+        identity.set_max_work_factor(max_work_factor);
         let decryptor = Decryptor::new_buffered(BufReader::new(local_file::open(path)?.0));
-        match decryptor.and_then(|it| it.decrypt([&identity as _].into_iter())) {
+        Ok::<_, ClientError>(decryptor.and_then(|it| it.decrypt([&identity as _].into_iter())))
+    };
+    // The library tells the cost of a file only when it refuses it.
+    let work_factor = match attempt("", 1)? {
+        Err(DecryptError::ExcessiveWork { required: it @ ..=MAX_WORK_FACTOR, .. }) => it,
+        _ => 1,
+    };
+    let _claim = memory::claim(SCRYPT_BLOCK_BYTES << work_factor).map_err(failure)?;
+    for form in passphrase.archive_forms() {
+        match attempt(&form, work_factor)? {
             Err(DecryptError::DecryptionFailed) => {}
             Err(DecryptError::Io(error)) => return Err(invalid(error)),
             plain => return plain.map_err(invalid),

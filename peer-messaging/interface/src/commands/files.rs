@@ -57,7 +57,7 @@ entries!(
             }
             FileCommand::Show(FileRef { message }) => {
                 let (_, content) = messenger.open_file(find(client, &message).await?.number)?;
-                let picture = blocking(|| Thumbnail::of(content).ok_or(ClientError::NotAPicture));
+                let picture = blocking(|| Thumbnail::of(content));
                 return Ok(picture.await?.into());
             }
             FileCommand::Wait(FileRef { message }) => (message, None),

@@ -3,6 +3,7 @@
 use clap::Args;
 use peer_messaging::link::ContactLink;
 use peer_messaging::{Correspondent, MessengerError};
+use telegraph_input::pasted::Pasted;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::client::invitation::Invitation;
@@ -11,7 +12,8 @@ use telegraph_sdk::managers::error::ManagerError;
 
 use crate::commands::entry::{Queue, entries};
 use crate::output::qr_code;
-use crate::response::command_error::CommandError;
+use crate::response::command_error::{CommandError, refusal};
+use crate::response::reach;
 use crate::text::language::{phrase, t};
 
 /// Length in bytes that no username, account id or operator's code exceeds.
@@ -51,7 +53,13 @@ entries!(
 
 /// Returns `true` if a text is meant as a link, whole or not, rather than as a name or a code.
 pub fn is_link(text: &str) -> bool {
-    text.contains(':') || text.trim().len() > LONGEST_NAME
+    let has_scheme = Pasted::new(text)
+        .joined()
+        .split("telegraph:")
+        .skip(1)
+        .any(|it| it.starts_with("invite/") || it.contains("?key="));
+    let is_code = !has_scheme && telegraph_input::invitation_code(text).is_some();
+    !is_code && (text.contains(':') || text.trim().len() > LONGEST_NAME)
 }
 
 pub fn parse(text: &str) -> Result<Invitation, CommandError> {
@@ -67,6 +75,9 @@ pub fn parse(text: &str) -> Result<Invitation, CommandError> {
 pub async fn add(client: &Client, text: &str) -> Result<Correspondent, ClientError> {
     match text.parse() {
         Ok(invitation) => client.add_inviter(&invitation).await,
+        Err(_) if Pasted::new(text).joined().contains("telegraph:invite/") => {
+            Err(refusal(phrase!("error-invitation-damaged")))
+        }
         Err(_) => Ok(client.messenger().await?.add_contact(text.parse()?).await?),
     }
 }
@@ -81,7 +92,13 @@ pub fn explain(invitation: &Invitation, error: &ClientError) -> CommandError {
                 phrase!("error-invitation-used", who)
             }
             ManagerError::Unavailable(_) => {
-                phrase!("error-invitation-away", who, managers = invitation.managers().join(", "))
+                let proxy = reach::proxy_note().map(|it| format!(" {it}")).unwrap_or_default();
+                phrase!(
+                    "error-invitation-away",
+                    who,
+                    proxy,
+                    managers = invitation.managers().join(", ")
+                )
             }
             ManagerError::Untrusted { .. }
             | ManagerError::WrongCluster { .. }

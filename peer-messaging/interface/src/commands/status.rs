@@ -14,9 +14,9 @@ use crate::commands::arguments::{MessageRef, TargetStage, find};
 use crate::commands::entry::{Queue, Reply, entries};
 use crate::output::message::{in_history, progress};
 use crate::response::command_error::CommandError;
-use crate::response::keys;
 use crate::response::reach::{Reach, needs_remedy};
 use crate::response::row::{MessageRow, Progress, is_request};
+use crate::response::{keys, obstacles};
 use crate::text::escape::for_terminal;
 use crate::text::language::{Phrase, t};
 use crate::text::time::{date_and_clock, localized, precise};
@@ -51,10 +51,13 @@ entries!(
                 Some(Box::new(ClientError::from(why).into()))
             }
         };
+        let mut warnings = keys::warnings(client, &messenger).await;
+        warnings.extend(obstacles::of_session(&who.session));
+        warnings.extend(obstacles::of_machine(&messenger));
         Ok(Status {
             store_error,
             has_roster: Some(client.managers().roster().is_some()),
-            warnings: keys::warnings(client, &messenger).await,
+            warnings,
             cursor: messenger.last_cursor(),
             username: who.username.unwrap_or_default(),
             display_name: messenger.display_name()?,
@@ -144,7 +147,7 @@ pub struct Status {
     pub store_error: Option<Box<CommandError>>,
     /// False if the profile has no roster, so that no signatures confirm first contacts.
     pub has_roster: Option<bool>,
-    /// Warnings about keys that hold now, the gravest first.
+    /// Warnings that hold now. Those about keys come first, by their gravity.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Phrase>,
 }

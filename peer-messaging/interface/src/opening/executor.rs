@@ -25,6 +25,7 @@ use crate::commands::{Request, Response, perform};
 use crate::opening::{RETRY_INTERVAL, open_profile, password};
 use crate::output;
 use crate::response::command_error::CommandError;
+use crate::response::obstacles;
 use crate::socket::control::{self, ControlError, ControlServer};
 use crate::text::event_text::describe;
 use crate::text::language::{Phrase, phrase, t};
@@ -49,7 +50,7 @@ pub struct Executor {
     warnings: Warnings,
 }
 
-/// Prints the warnings about trust when a command ends, also if it has failed.
+/// Prints the warnings about trust, restores and the clock when a command ends or fails.
 #[derive(Debug, Default)]
 pub struct Warnings {
     source: Option<(ManagerClient, Receiver<ClientEvent>)>,
@@ -79,7 +80,10 @@ impl Drop for Warnings {
                 ClientEvent::FewCompared { username, .. } => {
                     all.retain(|it| *it != phrase!("contact-unconfirmed", who = username));
                 }
-                ClientEvent::AuthorityAdded { .. } | ClientEvent::KeyWarning(_) => {}
+                ClientEvent::AuthorityAdded { .. }
+                | ClientEvent::KeyWarning(_)
+                | ClientEvent::ManagersRestored
+                | ClientEvent::SecretsRestored => {}
                 _ => continue,
             }
             all.push(describe(&event).1);
@@ -255,6 +259,8 @@ impl Executor {
     /// Goes offline, and prints the warnings that arose meanwhile.
     pub async fn finish(self) -> Result<(), CommandError> {
         let Some(client) = &self.client else { return Ok(()) };
+        let jump = client.clock_jump_ms().await;
+        self.warnings.replied().extend(jump.map(obstacles::of_clock));
         client.go_offline().await.map_err(CommandError::from)
     }
 

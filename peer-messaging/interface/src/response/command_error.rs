@@ -52,6 +52,11 @@ pub(crate) fn refusal(phrase: Phrase) -> ClientError {
     ClientError::Output(io::Error::other(CommandError::usage(phrase)))
 }
 
+/// Returns a failure that is no mistake of usage, in the same way as [`refusal`].
+pub(crate) fn failure(phrase: Phrase) -> ClientError {
+    ClientError::Output(io::Error::other(CommandError::new(ERROR, phrase)))
+}
+
 impl From<&ClientError> for CommandError {
     fn from(error: &ClientError) -> Self {
         if let ClientError::Output(source) = error

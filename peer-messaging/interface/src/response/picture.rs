@@ -8,6 +8,10 @@ use std::io::{BufRead, Cursor, Read, Seek};
 use image::{DynamicImage, ImageDecoder, ImageReader, Limits};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use telegraph_sdk::error::ClientError;
+
+use crate::memory;
+use crate::response::command_error::failure;
 
 /// Maximum size of a picture in bytes: as a file, and decoded.
 pub(crate) const MAX_FILE_BYTES: u64 = 64 << 20;
@@ -70,16 +74,20 @@ fn reader<R: BufRead + Seek>(file: R) -> Option<ImageReader<R>> {
 
 impl Thumbnail {
     /// Decodes a picture, or the first frame of an animation. Blocks.
-    pub(crate) fn of(file: impl Read) -> Option<Self> {
+    pub(crate) fn of(file: impl Read) -> Result<Self, ClientError> {
         let mut bytes = Vec::new();
-        file.take(MAX_FILE_BYTES + 1)
-            .read_to_end(&mut bytes)
-            .ok()
-            .filter(|it| *it as u64 <= MAX_FILE_BYTES)?;
-        let mut decoder = reader(Cursor::new(bytes))?
-            .into_decoder()
-            .ok()
-            .filter(|it| (1..=MAX_DECODED_BYTES).contains(&it.total_bytes()))?;
+        let length = file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes).ok();
+        let decoder = length
+            .filter(|it| *it as u64 <= MAX_FILE_BYTES)
+            .and_then(|_| reader(Cursor::new(bytes))?.into_decoder().ok())
+            .filter(|it| (1..=MAX_DECODED_BYTES).contains(&it.total_bytes()))
+            .ok_or(ClientError::NotAPicture)?;
+        // Turning a picture makes a copy of it.
+        let _claim = memory::claim(2 * decoder.total_bytes()).map_err(failure)?;
+        Self::decode(decoder).ok_or(ClientError::NotAPicture)
+    }
+
+    fn decode(mut decoder: impl ImageDecoder) -> Option<Self> {
         let orientation = decoder.orientation().ok()?;
         let mut picture = DynamicImage::from_decoder(decoder).ok()?;
         picture.apply_orientation(orientation);
@@ -147,8 +155,8 @@ mod tests {
                 Thumbnail::of(bytes.as_slice()).unwrap().draw(false),
                 format!("{line}\n{line}")
             );
-            assert_eq!(Thumbnail::of(&bytes[..12]), None);
+            assert_eq!(Thumbnail::of(&bytes[..12]).ok(), None);
         }
-        assert_eq!(Thumbnail::of(b"a text".as_slice()), None);
+        assert_eq!(Thumbnail::of(b"a text".as_slice()).ok(), None);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use peer_messaging::reach::{Obstacle, Path};
+use peer_messaging::reach::{Obstacle, Path, Proxy};
 use peer_messaging::{Correspondent, Messenger};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -85,6 +85,12 @@ impl Reach {
 /// Returns [`Reach::warning`] for the present state.
 pub async fn warning(client: &Client, messenger: &Messenger) -> Option<Phrase> {
     Reach::of(client, messenger).await.warning(&client.port_mapping().await)
+}
+
+/// Names the proxy that is used, or the variable that is not, to explain a failed connection.
+pub fn proxy_note() -> Option<Phrase> {
+    let used = Proxy::current().map(|proxy| phrase!("proxy-used", proxy));
+    used.or_else(|| Proxy::ignored_variable().map(|variable| phrase!("proxy-ignored", variable)))
 }
 
 /// Returns the kind of the last connection with a user: `direct` or `relayed`.

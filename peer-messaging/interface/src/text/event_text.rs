@@ -4,12 +4,17 @@ use std::net::SocketAddr;
 
 use telegraph_sdk::event::ClientEvent;
 use telegraph_sdk::keys::KeyWarning;
+use telegraph_sdk::managers::error::LOST_BY_RESTORE;
 
 use crate::text::language::{Phrase, phrase};
 
 /// Returns the name of an event in `--json`, and its text.
 pub fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
     match event {
+        ClientEvent::SessionEnded { why, .. } if why == LOST_BY_RESTORE => {
+            ("session-ended", ending(why))
+        }
+        ClientEvent::SecretsRestored => ("secrets-restored", phrase!("secrets-restored")),
         ClientEvent::SessionEnded { why, replaced: true } => {
             ("session-ended", phrase!("session-replaced", why))
         }
@@ -38,6 +43,14 @@ pub fn describe(event: &ClientEvent) -> (&'static str, Phrase) {
             ("second-program", second_program(*address, *is_newer))
         }
         other => ("unknown", phrase!("event-unknown", event = format!("{other:?}"))),
+    }
+}
+
+/// Explains the managers' reason for the end of a session, with the next step.
+pub(crate) fn ending(why: &str) -> Phrase {
+    match why {
+        LOST_BY_RESTORE => phrase!("error-lost-by-restore", why),
+        _ => phrase!("ui-ended-because", why),
     }
 }
 

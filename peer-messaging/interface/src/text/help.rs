@@ -107,7 +107,9 @@ fn translate_command(command: Command, language: Language) -> Command {
         let id = flag.get_long().unwrap_or(flag.get_id().as_str());
         let mut help =
             text(language, &format!("{name}--{id}")).unwrap_or_else(|| word(&format!("-{id}")));
-        if let ([value], true) = (flag.get_default_values(), flag.get_action().takes_values()) {
+        if let ([value], true) = (flag.get_default_values(), flag.get_action().takes_values())
+            && !flag.is_hide_default_value_set()
+        {
             help += &format!(" [{}: {}]", word("default"), value.to_string_lossy());
         }
         if let Some(variable) = flag.get_env() {

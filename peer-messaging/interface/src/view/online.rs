@@ -27,10 +27,10 @@ use tokio_util::task::TaskTracker;
 
 use crate::commands::{Request, Response, perform};
 use crate::response::row::{ContentRow, ConversationRow, MessageRow, is_request, is_unread};
-use crate::response::{keys, reach};
+use crate::response::{keys, obstacles, reach};
 use crate::text::escape::on_one_line;
-use crate::text::event_text::describe;
-use crate::text::language::{Phrase, phrase, t};
+use crate::text::event_text::{describe, ending};
+use crate::text::language::{Phrase, phrase};
 use crate::view::journal;
 use crate::view::online::availability::{Availability, INTERVAL, Outage, Survey};
 use crate::view::online::snapshot::Snapshot;
@@ -193,7 +193,7 @@ impl Online {
 
     /// Explains why the managers have ended the session. This names a device that replaced it.
     pub fn ending(&self) -> Option<String> {
-        self.state().end_reason.as_ref().map(|why| t!("ui-ended-because", why))
+        self.state().end_reason.as_deref().map(|why| ending(why).to_string())
     }
 
     pub fn notify(&self, notice: Phrase) {
@@ -292,11 +292,12 @@ impl Online {
         }
     }
 
-    /// Polls the warnings about keys, because no event reports the end of one.
+    /// Polls the warnings about keys and this machine, because no event reports the end of one.
     async fn watch_keys(&self) {
         let mut last = Vec::new();
         loop {
-            let now = keys::warnings(&self.client, &self.messenger).await;
+            let mut now = keys::warnings(&self.client, &self.messenger).await;
+            now.extend(obstacles::of_machine(&self.messenger));
             if now != last {
                 self.state().key_warnings.clone_from(&now);
                 self.changes.send_replace(());

@@ -38,6 +38,7 @@ impl Client {
     /// change if no manager can be reached.
     pub async fn logout(&self) -> Result<(), ClientError> {
         let account = self.state().await.account()?.clone();
+        let _leaving = account.leaving.lock().await;
         if account.token()?.is_some() {
             self.managers().logout().await?;
         }
@@ -89,7 +90,10 @@ impl Client {
         };
         match self.managers().change_password(&request).await {
             Ok(()) => {}
-            Err(ManagerError::WrongCredentials(_)) => return Err(ClientError::WrongPassword),
+            Err(ManagerError::WrongCredentials(_)) => {
+                let is_lost = own.sealed_by_password != account.sealed_by_password();
+                return Err(self.explain_refusal(ClientError::WrongPassword, is_lost).await);
+            }
             Err(error @ ManagerError::OutcomeUnknown) => {
                 if self.managers().account().await?.sealed_by_password != by_password {
                     return Err(error.into());
@@ -97,7 +101,7 @@ impl Client {
             }
             Err(error) => return Err(error.into()),
         }
-        account.reseal(&after.store_key, by_password)?;
+        account.reseal(after, by_password)?;
         Ok(())
     }
 
@@ -135,6 +139,7 @@ impl Client {
             password: Secret(derived.auth.to_string()),
             statement: Base64::statement(&account.sign(StatementKind::Delete, &body)?),
         };
+        let _leaving = account.leaving.lock().await;
         let deleted = match code {
             Some(code) if self.has_key_log().await? => {
                 let mut erase = EraseRequest::default();
@@ -146,7 +151,10 @@ impl Client {
         };
         match deleted {
             Ok(()) => {}
-            Err(ManagerError::WrongCredentials(_)) => return Err(ClientError::WrongPassword),
+            Err(ManagerError::WrongCredentials(_)) => {
+                let is_lost = own.sealed_by_password != account.sealed_by_password();
+                return Err(self.explain_refusal(ClientError::WrongPassword, is_lost).await);
+            }
             Err(error) => return Err(error.into()),
         }
         self.go_offline().await?;

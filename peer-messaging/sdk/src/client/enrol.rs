@@ -1,9 +1,9 @@
 //! Registration, login, and the account's keys.
 
 mod opening;
+mod returning;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use peer_messaging::{AccountKey, Derived, RecoveryCode};
@@ -25,9 +25,6 @@ use crate::profile::vault::{Key, Vault, VaultError};
 
 const LOG: &str = "telegraph_client::client::enrol";
 
-/// Time limit for asking managers whether a session is live. Known contacts need no manager, so
-/// the start must not wait long.
-const SESSION_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum length of a device's name in the managers' list, in bytes.
 const MAX_DEVICE_NAME: usize = 64;
 
@@ -98,7 +95,8 @@ impl Client {
                 Err(error) => return Err(error.into()),
             }
             account.confirm()?;
-            state.account = Some(Arc::new(account));
+            self.profile().record_agreement(&self.managers().cluster().await?);
+            self.hold(&mut state, account);
             Ok(Enrolled { recovery_code: code })
         })
     }
@@ -137,6 +135,9 @@ impl Client {
                 port: None,
                 address_statement: None,
             };
+            let vault = self.profile().vault()?;
+            let is_own =
+                vault.as_ref().is_some_and(|it| it.open_by_password(&derived.store_key).is_ok());
             let mut reply = self.managers().login_with_handovers(&request).await;
             let mut renewed = None;
             let mut forms = password.earlier_forms();
@@ -150,18 +151,22 @@ impl Client {
             }
             // Earlier versions could no longer log in with a file whose mark was dropped.
             let renewed = renewed.filter(|_| password.bare() == password.expose());
-            let (reply, handovers) = reply?;
-            let token = reply.token.clone();
-            let sequence = reply.account.sequence;
-            let account =
-                self.open_after_login(&state, cluster_id, &username, &derived, &reply, &handovers)?;
-            account.raise_sequence(sequence);
+            let opened = reply.map_err(ClientError::from).and_then(|(reply, chain)| {
+                let account =
+                    self.open_after_login(&state, cluster_id, &username, &derived, &reply, &chain);
+                Ok((account?, reply))
+            });
+            let (account, reply) = match opened {
+                Ok(opened) => opened,
+                Err(error) => return Err(self.explain_refusal(error, is_own).await),
+            };
+            account.raise_sequence(reply.account.sequence);
             account.confirm()?;
-            account.set_token(self.managers(), Some(token))?;
+            account.set_token(self.managers(), Some(reply.token))?;
             state.settings.username = Some(username);
             self.save_settings(&mut state)?;
-            let account = Arc::new(account);
-            state.account = Some(account.clone());
+            let account = self.hold(&mut state, account);
+            self.agree_after_login(vault.as_ref(), &reply.account).await;
             if let Some(renewed) = renewed
                 && let Err(error) = self.replace_password(&account, &derived, &renewed).await
             {
@@ -199,33 +204,16 @@ impl Client {
             let derived = keys_for_vault(Some(&vault), password, &username).await?;
             let account = self.open_vault(&state, cluster_id, &username, &derived, vault)?;
             self.managers().set_token(account.token()?);
-            state.account = Some(Arc::new(account));
+            self.hold(&mut state, account);
             Ok(())
         })
     }
 
-    /// Opens a new session if the one of this profile has expired or was replaced by another
-    /// device: a user who enters the password now wants to be online here. A session that was ended
-    /// on purpose, by a logout or from another session, stays ended. Does nothing if the managers
-    /// do not answer soon.
-    pub async fn renew(&self, password: &Password) -> Result<(), ClientError> {
-        self.take_back(password).await.map(drop)
-    }
-
-    /// Like [`Client::renew`]. Returns the managers' reason if another device had taken over.
-    #[doc(hidden)]
-    pub async fn take_back(&self, password: &Password) -> Result<Option<String>, ClientError> {
-        if self.state().await.account()?.token()?.is_none() {
-            return Ok(None);
-        }
-        let asked = self.managers().account();
-        match self.managers().distance().briefly(SESSION_CHECK_TIMEOUT, asked).await {
-            Some(Err(over)) if over.may_be_renewed() => {
-                self.login(None, password).await?;
-                Ok(over.is_replaced().then(|| telegraph_proto::text::printable(&over.to_string())))
-            }
-            _ => Ok(None),
-        }
+    /// Makes an unlocked account that of this client.
+    fn hold(&self, state: &mut State, account: Account) -> Arc<Account> {
+        let account = Arc::new(account);
+        self.managers().set_owner(Arc::<Account>::downgrade(&account));
+        state.account.insert(account).clone()
     }
 
     /// Returns the vault of an unconfirmed registration of `username`, if there is one.
@@ -261,7 +249,7 @@ impl Client {
             Vault::create(&derived.store_key, &local, by_password, by_code)?;
         let text = Zeroizing::new(code.to_string());
         vault.set_unconfirmed(&data_key, &text)?;
-        let account = self.account(state, cluster_id, username, key, data_key, vault);
+        let account = self.account(state, cluster_id, username, derived, key, (vault, data_key));
         Ok((account, text))
     }
 
@@ -290,7 +278,7 @@ impl Client {
     ) -> Result<Account, ClientError> {
         let data_key = vault.open_by_password(&derived.store_key).map_err(wrong_password)?;
         let key = AccountKey::open_by_password(&vault.sealed_by_password.0, &derived.seal_key)?;
-        Ok(self.account(state, cluster_id, username, key, data_key, vault))
+        Ok(self.account(state, cluster_id, username, derived, key, (vault, data_key)))
     }
 
     fn account(
@@ -298,13 +286,24 @@ impl Client {
         state: &State,
         cluster_id: [u8; 16],
         username: &Username,
+        derived: &Derived,
         key: AccountKey,
-        data_key: Key,
-        vault: Vault,
+        (vault, data_key): (Vault, Key),
     ) -> Account {
         let username = username.clone();
         let device_id = state.settings.device_id;
-        let parts = AccountParts { username, device_id, cluster_id, key, data_key, vault };
+        let (auth, device_name) =
+            (derived.auth.to_string().into(), device_name(&self.options().device_name));
+        let parts = AccountParts {
+            username,
+            device_id,
+            cluster_id,
+            key,
+            data_key,
+            vault,
+            auth,
+            device_name,
+        };
         Account::new(parts, self.profile().clone())
     }
 

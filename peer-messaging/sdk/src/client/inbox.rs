@@ -93,7 +93,7 @@ impl Inbox {
     /// sender's order, and again in every new inbox until [`Client::mark_shown`]. Cancel safe.
     ///
     /// Returns `None` once the client has gone offline. Fails with [`ManagerError::SessionEnded`]
-    /// once the session was replaced or revoked or has expired, and if the store cannot be read.
+    /// once the session was ended and could not be resumed, and if the store cannot be read.
     pub async fn next(&mut self) -> Result<Option<Message>, ClientError> {
         let (mut events, mut outcome) = (self.client.events(), Ok(()));
         loop {

@@ -23,6 +23,7 @@ use crate::client::Client;
 use crate::client::enrol::Enrolled;
 pub use crate::client::invitation::link::{Invitation, NotAnInvitation};
 use crate::client::invitation::link::{MAX_ENTRIES, MAX_ENTRY_BYTES, is_address};
+use crate::client::registration::bare_code;
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
 use crate::error::ClientError;
@@ -50,7 +51,7 @@ impl Client {
         addresses: &[String],
     ) -> Result<Invitation, ClientError> {
         let inviter = self.link().await?;
-        let code = code.map(|it| Secret(it.0.trim().into())).filter(|it| !it.0.is_empty());
+        let code = code.map(bare_code).filter(|it| !it.0.is_empty());
         let policy = self.managers().describe().await.map(|it| it.registration);
         check_code(code.as_ref(), &policy.unwrap_or_default())?;
         let managers = self.addresses_for_others(addresses).await?;

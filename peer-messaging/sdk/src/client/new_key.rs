@@ -58,7 +58,7 @@ impl Client {
         request.device_id = state.settings.device_id.to_string();
         self.profile().write(RETIRING, old.account_id().as_bytes())?;
         match self.managers().change_key(&request).await {
-            Ok(()) => Ok(self.recovered(&new, &next)),
+            Ok(()) => Ok(self.recovered(&new, &next).await),
             Err(ManagerError::Forbidden(why)) if why == SAME_PASSWORD => {
                 Err(refusal("same-password", SAME_PASSWORD))
             }

@@ -155,6 +155,12 @@ impl Client {
         self.state().await.presence.as_ref().map_or(PortMapping::Off, Presence::port_mapping)
     }
 
+    /// Returns [`Messenger::clock_jump_ms`] if a messenger is open, without opening one.
+    #[doc(hidden)]
+    pub async fn clock_jump_ms(&self) -> Option<i64> {
+        self.state().await.messenger.as_ref()?.clock_jump_ms()
+    }
+
     /// Stops at once, like a killed process: nothing is finished or flushed.
     pub async fn halt(&self) {
         let mut state = self.state().await;

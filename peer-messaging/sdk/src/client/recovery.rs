@@ -75,13 +75,16 @@ impl Client {
             statement: Base64::statement(&statement),
         };
         self.managers().recover(&request).await?;
-        Ok(self.recovered(&key, &new))
+        Ok(self.recovered(&key, &new).await)
     }
 
-    pub(super) fn recovered(&self, key: &AccountKey, new: &RecoveryCode) -> Enrolled {
+    pub(super) async fn recovered(&self, key: &AccountKey, new: &RecoveryCode) -> Enrolled {
         let recovered = Enrolled { recovery_code: new.to_string().into() };
         if let Err(error) = self.seal_code(key, &recovered) {
             tracing::debug!(target: LOG, %error, "only the caller has the new code");
+        }
+        if let Some(cluster) = self.restored_cluster().await {
+            self.profile().record_agreement(&cluster);
         }
         recovered
     }
@@ -104,13 +107,16 @@ impl Client {
         Ok(self.profile().write(self.profile().code_file(), &sealed.0)?)
     }
 
-    /// Returns the code that the user has yet to confirm.
+    /// Returns the code that the user has yet to confirm, unless a later recovery has replaced it.
     #[doc(hidden)]
     pub async fn kept_recovery_code(&self) -> Result<Option<Zeroizing<String>>, ClientError> {
-        let key = self.state().await.account()?.key.local_key();
+        let account = self.state().await.account()?.clone();
+        let (key, by_code) = (account.key.local_key(), account.sealed_by_recovery_code());
         let sealed = self.profile().read(self.profile().code_file())?;
         let code = sealed.and_then(|it| vault::open(&key, RECOVERY_CODE, &Base64(it)).ok());
-        Ok(code.map(|it| String::from_utf8_lossy(&it).into_owned().into()))
+        let code = code.map(|it| Zeroizing::new(String::from_utf8_lossy(&it).into_owned()));
+        let opens = |code| AccountKey::open_by_recovery_code(&by_code.0, &code).is_ok();
+        Ok(code.filter(|it| RecoveryCode::parse(it).is_ok_and(opens)))
     }
 
     /// Opens the key by the user's code, or by its successor after an interruption.
@@ -121,7 +127,10 @@ impl Client {
         next: &'a RecoveryCode,
     ) -> Result<(&'a RecoveryCode, AccountKey, RecoveryKey), ClientError> {
         let (valid, (key, account)) = match self.open_by_code(username, code).await {
-            Err(ClientError::WrongRecoveryCode) => (next, self.open_by_code(username, next).await?),
+            Err(ClientError::WrongRecoveryCode) => match self.open_by_code(username, next).await {
+                Ok(opened) => (next, opened),
+                Err(error) => return Err(self.explain_refusal(error, false).await),
+            },
             opened => (code, opened?),
         };
         Ok((valid, key, account))

@@ -28,7 +28,7 @@ pub(super) fn registration(
         issued_unix_ms: unix_ms(),
     };
     Ok(RegisterRequest {
-        invitation,
+        invitation: invitation.map(bare_code),
         username: account.username.to_string(),
         password: Secret(derived.auth.to_string()),
         public_key: Base64(public.as_bytes().to_vec()),
@@ -37,4 +37,9 @@ pub(super) fn registration(
         statement: Base64::statement(&account.sign(StatementKind::Register, &body)?),
         device_id: account.device_id.to_string(),
     })
+}
+
+/// Returns an operator's code without what mail or chat has added to it.
+pub(super) fn bare_code(Secret(text): Secret) -> Secret {
+    Secret(telegraph_input::invitation_code(&text).unwrap_or_else(|| text.trim().into()))
 }

@@ -2,6 +2,7 @@
 //! on the roster have signed it. All methods are cancel safe.
 
 pub(super) mod chain;
+mod download;
 mod files;
 
 use std::cmp::Reverse;
@@ -18,6 +19,7 @@ use telegraph_proto::roster::{MAX_BYTES, MAX_MANAGERS, Roster};
 use tokio::time::{Instant, timeout};
 
 use crate::directory::key_log::chain::Chain;
+use crate::directory::key_log::download::Download;
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::keys::Source;
 use crate::event::keys::{KeyStatus, KeyWarning};
@@ -174,11 +176,13 @@ impl KeyLog {
             roster.covers(&to) && !chain.compare(to, None) && chain.confirmed(roster) < to.head.size
         };
         let start = self.with(|chain, roster| is_open(chain, roster).then(|| chain.size()))??;
-        if unsigned.0 != start {
-            *unsigned = (start, Vec::new());
+        let download = Download::new(self.profile.clone(), &to, start);
+        if unsigned.0 != start || unsigned.1.is_empty() {
+            *unsigned = (start, download.load().unwrap_or_default());
         }
         if start < to.head.size {
-            self.fill(source, start..to.head.size, &mut unsigned.1).await?;
+            self.fill(source, start..to.head.size, &mut unsigned.1, Some(&download)).await?;
+            download.remove();
             let entries = std::mem::take(&mut unsigned.1);
             if self.with_covered(&to, |chain| chain.extend(&entries, to))? {
                 return Some(());
@@ -186,7 +190,7 @@ impl KeyLog {
         }
         // Either the entries are false, or that manager has another past. Only all of it shows.
         let mut entries = Vec::new();
-        self.fill(source, 0..to.head.size, &mut entries).await?;
+        self.fill(source, 0..to.head.size, &mut entries, None).await?;
         (Head::default().after(&entries) == to.head).then_some(())?;
         self.with(|chain, roster| {
             if is_open(chain, roster) {
@@ -201,11 +205,17 @@ impl KeyLog {
         source: &Source,
         range: std::ops::Range<u64>,
         entries: &mut Vec<Entry>,
+        download: Option<&Download>,
     ) -> Option<()> {
         let count = (range.end - range.start) as usize;
         while entries.len() < count {
-            entries
-                .extend(self.managers.key_page(source, range.start + entries.len() as u64).await?);
+            let known = entries.len();
+            entries.extend(self.managers.key_page(source, range.start + known as u64).await?);
+            if entries.len() < count
+                && let Some(Err(error)) = download.map(|it| it.save(entries, known))
+            {
+                tracing::debug!(%error, "the download of the key log was not saved");
+            }
         }
         entries.truncate(count);
         Some(())

@@ -2,12 +2,13 @@
 //! repeated are repeated.
 
 mod body;
-mod connection;
+pub(crate) mod connection;
 mod distance;
 mod endpoint;
 pub mod error;
 mod heartbeat;
 pub(crate) mod keys;
+pub(crate) mod owner;
 mod presence;
 #[doc(hidden)]
 pub mod pulse;
@@ -15,23 +16,27 @@ mod race;
 mod requests;
 mod roster;
 mod search;
+mod session;
+mod time;
 
 use std::ops::ControlFlow::{self, Break};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use raft_core_discovery::Discovery;
 use reqwest::Method;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use telegraph_proto::rest::{self, Secret};
+use telegraph_proto::rest::{self, EndReason, Secret};
 use telegraph_proto::roster::Roster;
 use tokio::sync::watch;
 
 use crate::directory::managers::body::Body;
+use crate::directory::managers::connection::with_proxy_note;
 use crate::directory::managers::distance::{Distance, FIRST_SIGN};
 use crate::directory::managers::endpoint::{Call, Endpoint, READ_TIMEOUT};
-use crate::directory::managers::error::ManagerError;
+use crate::directory::managers::error::{AttemptError, ManagerError};
+use crate::directory::managers::owner::{Refusal, SessionOwner};
 use crate::directory::managers::race::{Finish, Race};
 use crate::directory::managers::search::Search;
 use crate::event::ClientEvent;
@@ -70,6 +75,8 @@ struct Inner {
     search: Search,
     distance: Distance,
     state: Mutex<State>,
+    /// Locked while a session is resumed. It holds the last refusal of that.
+    resuming: tokio::sync::Mutex<Option<Refusal>>,
     pulses: watch::Sender<Option<pulse::Pulse>>,
     /// Maximum time for a request, with all its attempts.
     timeout: Duration,
@@ -99,6 +106,9 @@ struct State {
     /// Highest number of voters that any manager has reported for the cluster.
     voters: u32,
     token: Option<Secret>,
+    owner: Option<Weak<dyn SessionOwner>>,
+    /// Reason for which the managers last refused the token.
+    end_reason: Option<EndReason>,
     /// Names whose presence a user interface shows.
     displayed: Vec<String>,
 }
@@ -125,12 +135,22 @@ impl ManagerClient {
             cluster: None,
             voters: 0,
             token: None,
+            owner: None,
+            end_reason: None,
             displayed: Vec::new(),
         });
         let (search, keep_authority) = (Search::new(find), Box::new(keep_authority));
         let (distance, pulses) = (Distance::default(), watch::Sender::new(None));
         Ok(Self {
-            inner: Arc::new(Inner { keep_authority, search, distance, state, pulses, timeout }),
+            inner: Arc::new(Inner {
+                keep_authority,
+                search,
+                distance,
+                state,
+                resuming: Default::default(),
+                pulses,
+                timeout,
+            }),
         })
     }
 
@@ -178,7 +198,8 @@ impl ManagerClient {
 
     /// Adds the session's token to all further authorized requests; `None` removes it.
     pub fn set_token(&self, token: Option<Secret>) {
-        self.state().token = token;
+        let mut state = self.state();
+        (state.token, state.end_reason) = (token, None);
     }
 
     /// Returns the addresses known so far, the preferred one first.
@@ -214,20 +235,34 @@ impl ManagerClient {
         call
     }
 
+    /// Sends a request. If its session has expired or is lost, it is sent again in a new one.
+    async fn call<T: DeserializeOwned + Send>(&self, call: Call) -> Result<T, ManagerError> {
+        let answer = match self.send(&call).await {
+            Err(AttemptError::SessionOver(reason, why)) => {
+                self.send(&self.resume(&call, reason, why).await?).await
+            }
+            answer => answer,
+        };
+        if let Err(AttemptError::SessionOver(reason, _)) = &answer {
+            self.state().end_reason = Some(*reason);
+        }
+        answer.map_err(AttemptError::into_inner)
+    }
+
     /// Sends a request to one manager after the other until it is answered, no manager can answer
     /// it, or the time is up. When more than half of all managers that can be found turn out not to
     /// be managers, the call fails at once: the others could not answer either, and waiting would
     /// not change that.
-    async fn call<T: DeserializeOwned + Send>(&self, call: Call) -> Result<T, ManagerError> {
-        let mut race = Race::new(&call, self.inner.timeout);
+    async fn send<T: DeserializeOwned + Send>(&self, call: &Call) -> Result<T, AttemptError> {
+        let mut race = Race::new(call, self.inner.timeout);
         if let Break(Finish::Answered(endpoint, answer)) =
             Box::pin(self.ask_in_rounds(&mut race)).await
         {
             self.prefer(&endpoint);
             return answer;
         }
-        let unasked = || ManagerError::Unavailable(self.inner.search.problem());
-        Err(race.error(self.endpoints().len()).unwrap_or_else(unasked))
+        let unasked = || ManagerError::Unavailable(with_proxy_note(&self.inner.search.problem()));
+        Err(AttemptError::Retryable(race.error(self.endpoints().len()).unwrap_or_else(unasked)))
     }
 
     async fn ask_in_rounds<'a, T: DeserializeOwned + Send + 'a>(

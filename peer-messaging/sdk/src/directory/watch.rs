@@ -108,8 +108,7 @@ impl KeyWatch {
         }
         let (newest, mut is_done) = keys.with(|chain, roster| {
             // A roster's version is the second of its signature.
-            let roster_age_ms =
-                unix_ms().saturating_sub(roster.body().version.saturating_mul(1000));
+            let roster_age_ms = unix_ms().abs_diff(roster.body().version.saturating_mul(1000));
             keys.warn(KeyWarning::Stale, age_ms(chain, roster).min(roster_age_ms) >= STALE_MS);
             (
                 newest(&chain.entries()[..chain.confirmed(roster) as usize], pins),

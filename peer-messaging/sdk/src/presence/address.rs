@@ -2,6 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
+use peer_messaging::reach::Proxy;
+
 /// Address that no host uses (RFC 5737). This machine's ordinary IPv4 route leads there.
 const ANYWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 9);
 
@@ -38,7 +40,9 @@ pub(crate) fn advertised(
 /// another machine, or one on this machine if all are. Names are resolved.
 pub(crate) async fn towards_managers(believed: &[String]) -> Option<SocketAddr> {
     let mut here = None;
-    for address in believed {
+    // With a proxy, this machine may have no route to anything else.
+    let proxy = Proxy::current().map(|it| it.address().to_owned());
+    for address in proxy.iter().chain(believed) {
         let found = raft_core_net::resolve(address).await.unwrap_or_default();
         match found.iter().find(|address| !is_loopback(**address)) {
             Some(elsewhere) => return Some(*elsewhere),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use peer_messaging::Messenger;
 use telegraph_proto::account::Username;
 use telegraph_proto::identity::SignedStatement;
-use telegraph_proto::rest::{Heartbeat, HeartbeatRequest};
+use telegraph_proto::rest::{EndReason, Heartbeat, HeartbeatRequest};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
@@ -15,11 +15,13 @@ use tokio_util::sync::CancellationToken;
 use crate::account::{Account, SaveError};
 use crate::directory::ManagerDirectory;
 use crate::directory::managers::ManagerClient;
+use crate::directory::managers::connection::with_proxy_note;
 use crate::directory::managers::error::ManagerError;
 use crate::directory::managers::pulse::{MAX_INTERVAL, MAX_WATCHED};
 use crate::error::{ClientError, chain};
 use crate::event::{ClientEvent, EventSender};
 use crate::presence::port_mapping::PortMapper;
+use crate::presence::restores::RestoreWatch;
 use crate::presence::second_program::SecondProgram;
 
 const LOG: &str = "telegraph_client::presence::heartbeat";
@@ -83,6 +85,7 @@ pub(super) struct HeartbeatTask {
     pub(super) reported_caller: Option<Option<SocketAddr>>,
     /// Reason why others do not learn this client's address, as last reported to the user.
     reported_problem: Option<String>,
+    pub(super) restores: RestoreWatch,
     replaced: CancellationToken,
 }
 
@@ -103,6 +106,7 @@ impl HeartbeatTask {
         replaced: CancellationToken,
     ) -> Self {
         Self {
+            restores: RestoreWatch::new(&context.account, &context.managers, &context.events),
             context,
             announced,
             statement: None,
@@ -165,7 +169,12 @@ impl HeartbeatTask {
                     self.retry_deliveries(answer);
                 }
                 Err(LeaseError::Managers(error @ ManagerError::SessionEnded(_))) => {
-                    return self.session_ended(&error).await;
+                    // A logout by this process stops the task before it releases the lock.
+                    drop(stop.run_until_cancelled(self.context.account.leaving.lock()).await);
+                    if !stop.is_cancelled() {
+                        self.session_ended(&error).await;
+                    }
+                    return;
                 }
                 // The managers are reachable, and would refuse again.
                 Err(LeaseError::Managers(error)) if is_refusal(&error) => {
@@ -191,10 +200,10 @@ impl HeartbeatTask {
     /// Handles the end of the session.
     async fn session_ended(&self, why: &ManagerError) {
         let PresenceContext { account, managers, messenger, events, .. } = &self.context;
+        let replaced = managers.end_reason().is_some_and(EndReason::is_replaced);
         if let Err(error) = account.end_session(managers, why.to_string()) {
             tracing::warn!(target: LOG, %error, "the end of the session was not kept");
         }
-        let replaced = why.is_replaced();
         if replaced {
             messenger.shutdown().await;
             self.replaced.cancel();
@@ -264,14 +273,10 @@ impl HeartbeatTask {
         {
             tracing::debug!(target: LOG, %error, "the address on record was not compared");
         }
-        if needs_discovery {
-            match timeout(self.request_timeout(), managers.refresh_cluster()).await {
-                Ok(Ok(cluster)) if self.context.account.met_other_instance(&cluster) => {
-                    self.context.events.send(ClientEvent::ManagersRestored);
-                }
-                Ok(Ok(_)) => {}
-                _ => tracing::debug!(target: LOG, "the managers did not say who they are"),
-            }
+        if needs_discovery
+            && !matches!(timeout(self.request_timeout(), self.restores.check()).await, Ok(Ok(())))
+        {
+            tracing::debug!(target: LOG, "the managers did not say who they are");
         }
         Ok(answer)
     }
@@ -279,7 +284,7 @@ impl HeartbeatTask {
     /// Takes the place of a heartbeat while hidden: it extends the session, and notices its end.
     async fn check_session(&mut self) -> Result<Heartbeat, LeaseError> {
         self.publish().await?;
-        self.context.managers.refresh_cluster().await?;
+        self.restores.check().await?;
         self.managers_found();
         Ok(Heartbeat {
             text: String::new(),
@@ -348,7 +353,7 @@ impl From<LeaseError> for ClientError {
 }
 
 pub(super) fn timed_out() -> ManagerError {
-    ManagerError::Unavailable("no answer in time".into())
+    ManagerError::Unavailable(with_proxy_note("no answer in time"))
 }
 
 /// Returns `true` if the managers refuse the request itself, rather than being unable to serve it

@@ -22,5 +22,25 @@ pub enum Reachability {
 /// families, or of managers on this machine, say nothing.
 pub(super) fn is_behind_router(announced: IpAddr, seen: IpAddr) -> bool {
     let (announced, seen) = (announced.to_canonical(), seen.to_canonical());
-    announced != seen && announced.is_ipv4() == seen.is_ipv4() && !seen.is_loopback()
+    // No router turns a public address into a private one, but a load balancer does.
+    let is_private = |ip| match ip {
+        IpAddr::V4(ip) => ip.is_private(),
+        IpAddr::V6(ip) => ip.is_unique_local(),
+    };
+    let is_balancer = is_private(seen) && !is_private(announced);
+    !is_balancer
+        && announced != seen
+        && announced.is_ipv4() == seen.is_ipv4()
+        && !seen.is_loopback()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_private_address_in_front_of_a_public_one_is_a_load_balancer() {
+        let (public, private) = ([192, 0, 2, 1].into(), [10, 0, 0, 1].into());
+        assert!(is_behind_router(private, public) && !is_behind_router(public, private));
+    }
 }

@@ -3,7 +3,7 @@
 use chacha20poly1305::aead::{Aead, Payload};
 use chacha20poly1305::{KeyInit, XChaCha20Poly1305, XNonce};
 use serde::{Deserialize, Serialize};
-use telegraph_proto::rest::{Base64, Secret};
+use telegraph_proto::rest::{Base64, OwnAccount, Secret};
 use zeroize::Zeroizing;
 
 /// Version of `vault.json` this program writes and reads.
@@ -106,6 +106,12 @@ impl Vault {
     #[doc(hidden)]
     pub fn for_new_device(self) -> Self {
         Self { token: None, sequence: self.sequence.saturating_add(1 << 20), ..self }
+    }
+
+    /// Returns `true` if the managers have the same password and recovery code.
+    pub(crate) fn agrees_with(&self, own: &OwnAccount) -> bool {
+        own.sealed_by_password == self.sealed_by_password
+            && own.sealed_by_recovery_code == self.sealed_by_recovery_code
     }
 
     /// Replaces the old password with a new one.

@@ -29,7 +29,7 @@ fn verify(fingerprint: [u8; 32], leaf: &Certificate, chain: &[&Certificate]) -> 
     let provider = Arc::new(aws_lc_rs::default_provider());
     let issuers: Vec<_> = chain.iter().map(|c| c.der().clone()).collect();
     let name = ServerName::try_from(SERVER_NAME).unwrap();
-    PinnedAuthority { fingerprint, provider }
+    ManagerVerifier { authority: Anchor::Pinned(fingerprint), provider }
         .verify_server_cert(leaf.der(), &issuers, &name, &[], UnixTime::now())
         .err()
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use sha2::{Digest, Sha256};
+use telegraph_input::pasted::Pasted;
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
 use crate::crypto::cipher::{self, Key};
@@ -35,28 +36,26 @@ impl RecoveryCode {
     }
 
     /// Parses a code as users type it: in upper or lower case, with or without dashes and spaces,
-    /// with O for 0 and I or L for 1. Fails with [`KeyError::RecoveryCode`].
+    /// with O for 0 and I or L for 1. It may be pasted with other words. Fails with
+    /// [`KeyError::RecoveryCode`].
     pub fn parse(text: &str) -> Result<Self, KeyError> {
+        Pasted::new(text)
+            .find(SYMBOLS, |it| Self::of_symbols(it).ok())
+            .ok_or(KeyError::RecoveryCode)
+    }
+
+    fn of_symbols(text: &str) -> Result<Self, KeyError> {
         let mut bits: u128 = 0;
         let mut check: u32 = 0;
-        let mut count = 0;
-        for typed in text.chars().filter(|c| !c.is_whitespace() && *c != '-') {
+        for typed in text.chars() {
             let symbol = symbol(typed).ok_or(KeyError::RecoveryCode)?;
             let value = u128::from(symbol);
             // Bits shifted out at the top of the checksum enter the secret at the bottom.
             bits = (bits << 5) | u128::from(check >> 27);
             check = (check << 5) | u32::try_from(value).unwrap_or(0);
-            count += 1;
-            if count > SYMBOLS {
-                return Err(KeyError::RecoveryCode);
-            }
         }
         let code = Self(bits.to_be_bytes());
-        if count == SYMBOLS && check == code.checksum() {
-            Ok(code)
-        } else {
-            Err(KeyError::RecoveryCode)
-        }
+        if check == code.checksum() { Ok(code) } else { Err(KeyError::RecoveryCode) }
     }
 
     /// Returns the secret that shows the managers that a caller has this code. It opens nothing.

@@ -143,7 +143,8 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "peer-messaging",
-        uses: "raft-core-disk raft-core-net telegraph-circuit telegraph-proto telegraph-tls",
+        uses: "raft-core-disk raft-core-net telegraph-circuit telegraph-input telegraph-proto \
+               telegraph-tls",
         not_itself: "axum reqwest serde_json",
         not_at_all: "openraft raft-core identity-store sled reqwest",
     },

@@ -238,3 +238,16 @@ async fn a_recovery_leaves_a_code_that_is_saved_in_the_profile_alone() {
     assert!(alice.kept_recovery_code().await.unwrap().is_none());
     assert_eq!(std::fs::read_to_string(saved).unwrap(), code.to_string());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unconfirmed_code_is_not_shown_after_a_second_recovery_has_replaced_it() {
+    let (site, _manager) = Site::running().await;
+    let alice = site.client("alice");
+    let code = enrol(&alice, "alice").await;
+    let new = Box::pin(alice.recover(None, &code, &password(THIRD))).await.unwrap();
+    enter(&alice, "alice", THIRD).await;
+    assert_eq!(alice.kept_recovery_code().await.unwrap().as_ref(), Some(&new.recovery_code));
+    recover(&site.client("other"), &new.recovery_code.parse().unwrap()).await.unwrap();
+    enter(&alice, "alice", SECOND).await;
+    assert_eq!(alice.kept_recovery_code().await.unwrap(), None);
+}

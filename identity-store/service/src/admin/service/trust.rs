@@ -31,7 +31,8 @@ impl TrustService for Administration {
         let api = &self.admit_owner()?.edge.api;
         let body = api.draft_roster().await.map_err(status)?.encode_to_vec();
         let current = api.reader.roster().map_err(refused)?.unwrap_or_default();
-        Ok(Response::new(RosterDraft { body, current }))
+        let log_time_unix_ms = api.node.log_time().map_or(0, |it| it.now_unix_ms);
+        Ok(Response::new(RosterDraft { body, current, log_time_unix_ms }))
     }
 
     async fn set_roster(&self, request: Request<SetRosterRequest>) -> Answer<Done> {

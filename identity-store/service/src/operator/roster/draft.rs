@@ -5,6 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use telegraph_input::pasted::unquote;
 use telegraph_proto::identity::{RosterBody, RosterEntry};
 
 /// Claim of one manager. None of it is proven.
@@ -59,7 +60,7 @@ impl FromStr for Draft {
     fn from_str(text: &str) -> Result<Self> {
         let mut draft = Self::default();
         for (number, line) in (1..).zip(text.lines()) {
-            let read = draft.read_line(&Vec::from_iter(line.split_whitespace()));
+            let read = draft.read_line(&Vec::from_iter(unquote(line).split_whitespace()));
             read.with_context(|| format!("line {number} of the draft"))?;
         }
         ensure!(!draft.author.is_empty(), "the draft is empty or cut short");

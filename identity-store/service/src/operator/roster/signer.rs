@@ -10,10 +10,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use raft_core_disk::{RealDisk, replace, text};
+use telegraph_proto::admin::RosterDraft;
 use telegraph_proto::identity::RosterBody;
 use telegraph_proto::roster::{Roster, fingerprints};
 
 use crate::certs::{Authority, Files};
+use crate::clock::{is_future, rfc3339, unix_ms};
 use crate::operator::roster::draft::{
     Draft, agreed, describe, has_same_managers, is_same_log, keys,
 };
@@ -57,6 +59,11 @@ impl Signer {
 
     /// Signs the drafts, of which each must come from another manager, and records the roster.
     pub fn sign(&self, drafts: &[Draft]) -> Result<Roster> {
+        self.sign_for(drafts, &RosterDraft::default())
+    }
+
+    /// Works like [`Signer::sign`], with a manager's word about the time and the roster in force.
+    pub(super) fn sign_for(&self, drafts: &[Draft], cluster: &RosterDraft) -> Result<Roster> {
         let (mut body, last) = (agreed(drafts)?.clone(), last_in(&self.record)?);
         let known = last.as_ref().map(Roster::body);
         if let Some(why) = self.objection(&body, drafts, known) {
@@ -67,14 +74,18 @@ impl Signer {
             );
         }
         body.is_strict = self.choices.is_strict.unwrap_or(known.unwrap_or(&body).is_strict);
+        let mut signed = self.authority.version_of(Roster::verify(&cluster.current).ok().as_ref());
         if let Some(last) = last {
             // A new version would end the clients' alarm about a split.
             if self.choices.is_unattended && self.is_current(last.body(), &body) {
                 return Ok(last);
             }
-            body.version = body.version.max(last.body().version.saturating_add(1));
+            signed = signed.max(last.body().version);
         }
-        let roster = self.authority.sign_roster(body)?;
+        if !self.choices.is_forced {
+            check_date(unix_ms() / 1000, cluster)?;
+        }
+        let roster = self.authority.sign_roster_after(body, signed)?;
         write(&self.record, &roster.to_pem())?;
         Ok(roster)
     }
@@ -117,6 +128,20 @@ impl Signer {
     }
 }
 
+/// Fails if a version would move the rosters far ahead of log time. That could not be undone.
+pub(super) fn check_date(version: u64, cluster: &RosterDraft) -> Result<()> {
+    let in_force = Roster::verify(&cluster.current).map_or(0, |it| it.body().version);
+    let now = cluster.log_time_unix_ms;
+    ensure!(
+        now == 0 || !is_future(version, now.max(in_force.saturating_mul(1000))),
+        "the new roster's date is {}, but the managers' time is {}. Check the clock of the machine \
+         that signs; if it is right, use --force (docs/runbook.md)",
+        rfc3339(version.saturating_mul(1000)),
+        rfc3339(now)
+    );
+    Ok(())
+}
+
 /// Fails if the second step of a rotation would shut clients out: they learn the new authority only
 /// from a roster that the old one signs, whose key that step replaces.
 pub fn check_rotation(files: &Files) -> Result<()> {
@@ -141,7 +166,8 @@ pub fn read(path: &Path) -> Result<Roster> {
 
 /// Reads the roster in a PEM text.
 pub fn parse(pem: &[u8]) -> Result<Roster> {
-    Ok(Roster::from_pem(pem).context("it holds no roster, as `roster sign` prints one")??)
+    Ok(Roster::from_pem(&text::pem(pem)?)
+        .context("it holds no roster, as `roster sign` prints one")??)
 }
 
 fn names_authorities(body: &RosterBody, pem: &[u8]) -> bool {
@@ -169,4 +195,49 @@ fn write(path: &Path, pem: &str) -> Result<()> {
         let _ = fs::set_permissions(path, Permissions::from_mode(0o644));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use telegraph_proto::identity::RosterEntry;
+
+    use super::*;
+    use crate::certs::generate_authority;
+
+    const YEAR_S: u64 = 365 * 86_400;
+
+    #[test]
+    fn a_fast_clock_signs_nothing_and_a_roster_from_the_future_has_successors() {
+        let (directory, authority) = (tempfile::tempdir().unwrap(), generate_authority().unwrap());
+        let signer = Signer {
+            authority,
+            record: directory.path().join("record"),
+            choices: Choices::default(),
+        };
+        let key = telegraph_circuit::RelayKey::from_secret(&[1; 32]).public_key();
+        let manager = RosterEntry { name: "one".into(), public_key: key.as_bytes().into() };
+        let body = |version| RosterBody {
+            cluster_id: vec![1; 16],
+            instance_id: vec![1; 16],
+            version,
+            managers: vec![manager.clone()],
+            ..RosterBody::default()
+        };
+        let sign = |version, log_time_unix_ms, current: &[u8]| {
+            let cluster =
+                RosterDraft { current: current.into(), log_time_unix_ms, ..RosterDraft::default() };
+            let signed = signer.sign_for(&[Draft::new(body(version), Vec::new())], &cluster);
+            signed.map(|it| it.body().version).map_err(|it| it.to_string())
+        };
+        let (now, future) = (unix_ms(), unix_ms() / 1000 + YEAR_S);
+        assert!(sign(1, now - YEAR_S * 1000, &[]).unwrap_err().contains("Check the clock"));
+        let foreign = generate_authority().unwrap().sign_roster_after(body(1), future).unwrap();
+        assert!(sign(future + 2, now, foreign.as_bytes()).unwrap_err().contains("in the future"));
+        assert!(!signer.record.exists());
+
+        let own = signer.authority.sign_roster_after(body(1), future).unwrap();
+        assert_eq!(sign(future + 2, now, own.as_bytes()), Ok(future + 2));
+        // After a restore, only the record has the version that clients hold.
+        assert_eq!(sign(1, now, &[]), Ok(future + 3));
+    }
 }

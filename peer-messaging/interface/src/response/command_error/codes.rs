@@ -6,7 +6,7 @@ use peer_messaging::file::FileError;
 use peer_messaging::{AmendError, ComposeError, KeyError, MessengerError, StoreError};
 use telegraph_sdk::error::{ClientError, chain};
 use telegraph_sdk::keys::{REFUSED_FORGED, REFUSED_SPLIT, REFUSED_STRICT};
-use telegraph_sdk::managers::error::ManagerError;
+use telegraph_sdk::managers::error::{LOST_BY_RESTORE, ManagerError};
 use telegraph_sdk::options::OptionsError;
 use telegraph_sdk::password::PasswordError;
 use telegraph_sdk::profile::ProfileError;
@@ -111,6 +111,11 @@ fn managers(error: &ManagerError) -> Phrase {
         }
         ManagerError::NotFound(_) => phrase!("error-not-found"),
         ManagerError::NameTaken(_) => phrase!("error-name-taken"),
+        ManagerError::WrongCredentials(why) | ManagerError::SessionEnded(why)
+            if why == LOST_BY_RESTORE =>
+        {
+            phrase!("error-lost-by-restore", why)
+        }
         ManagerError::WrongCredentials(_) => phrase!("error-wrong-credentials"),
         ManagerError::SessionEnded(_) => phrase!("error-session-ended"),
         ManagerError::StaleSequence(_) | ManagerError::StaleCredential(_) => phrase!("error-stale"),

@@ -52,7 +52,7 @@ impl Client {
             // Before the vault: without them, the new key does not open the old one's store.
             self.profile().write(HANDOVERS, handovers)?;
         }
-        Ok(self.account(state, cluster_id, username, key, data_key, vault))
+        Ok(self.account(state, cluster_id, username, derived, key, (vault, data_key)))
     }
 }
 

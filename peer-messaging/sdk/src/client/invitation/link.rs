@@ -12,19 +12,19 @@ use peer_messaging::link::ContactLink;
 use prost::Message as _;
 use sha2::{Digest, Sha256};
 use telegraph_input::Host;
+use telegraph_input::pasted::Pasted;
 use telegraph_proto::account::{PublicKey, Username};
 use telegraph_proto::rest::Secret;
 
 const PREFIX: &str = "telegraph:invite/";
-/// The prefix as [`symbols`] leaves it.
+/// The letters of the prefix.
 const MARK: &str = "TELEGRAPHINVITE";
 const CHECKSUM_BYTES: usize = 4;
 /// Maximum number of addresses, and of fingerprints. Each can cost the reader a connection.
 pub(super) const MAX_ENTRIES: usize = 8;
 /// Maximum length of an address or a code in bytes: a DNS name with a port.
 pub(super) const MAX_ENTRY_BYTES: usize = 259;
-/// Number of bytes of a text that are searched, and of places in it that are tried: a long mail.
-const MAX_TEXT_BYTES: usize = 64 * 1024;
+/// Number of places in a text at which a link is looked for.
 const MAX_PLACES: usize = 8;
 
 /// Link that leads a newcomer to the managers, and to the person who invites.
@@ -80,6 +80,11 @@ impl Invitation {
     /// Returns one to eight addresses of managers, `host:port`.
     pub fn managers(&self) -> &[String] {
         &self.managers
+    }
+
+    /// Returns the operator's code, if the link has one.
+    pub fn code(&self) -> Option<&Secret> {
+        self.code.as_ref()
     }
 
     /// Reads the link at the start of `symbols`.
@@ -151,7 +156,7 @@ impl FromStr for Invitation {
     type Err = NotAnInvitation;
 
     fn from_str(text: &str) -> Result<Self, NotAnInvitation> {
-        let symbols = symbols(text);
+        let symbols = Pasted::new(text).symbols().to_ascii_uppercase();
         let marked = symbols.match_indices(MARK).map(|(at, _)| at + MARK.len());
         // A double click selects a link without its prefix.
         let mut places = marked.take(MAX_PLACES).chain([0]);
@@ -171,22 +176,6 @@ pub(crate) fn frame(fields: &[u8]) -> String {
 pub(super) fn is_address(text: &str) -> bool {
     let is_exact = |host: Host| host.port.is_some_and(|it| it > 0 && host.address(it) == text);
     text.len() <= MAX_ENTRY_BYTES && Host::parse(text).is_some_and(is_exact)
-}
-
-/// Returns the letters and digits of a text in upper case, without escapes such as `%2F`.
-fn symbols(text: &str) -> String {
-    let (mut rest, mut found) = (&text.as_bytes()[..text.len().min(MAX_TEXT_BYTES)], String::new());
-    loop {
-        rest = match rest {
-            [] => return found,
-            [b'%', a, b, rest @ ..] if a.is_ascii_hexdigit() && b.is_ascii_hexdigit() => rest,
-            [byte, rest @ ..] => {
-                let symbol = char::from(byte.to_ascii_uppercase());
-                found.extend(symbol.is_ascii_alphanumeric().then_some(symbol));
-                rest
-            }
-        };
-    }
 }
 
 #[cfg(test)]

@@ -6,6 +6,8 @@ use telegraph_proto::account::Username;
 use telegraph_proto::key_log::{Checkpoint, Entry, Head, PAGE};
 use telegraph_proto::roster::Roster;
 
+use crate::directory::clock::{TOLERANCE_MS, unix_ms};
+
 /// Checkpoint, with the contact who has passed it on.
 pub(crate) type Witnessed = (Checkpoint, Option<Username>);
 
@@ -59,7 +61,10 @@ impl Chain {
             return false;
         }
         let held = self.signed.entry(new.signer).or_insert(new);
-        if (new.head.size, new.unix_ms) > (held.head.size, held.unix_ms) {
+        // A signature by a clock that was ahead would otherwise look fresh until its date.
+        let rank =
+            |it: &Checkpoint| (it.head.size, it.unix_ms < unix_ms() + TOLERANCE_MS, it.unix_ms);
+        if rank(&new) > rank(held) {
             *held = new;
         }
         true

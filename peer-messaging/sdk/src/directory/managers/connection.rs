@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use peer_messaging::reach::Proxy;
 use reqwest::Client;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::redirect::Policy;
@@ -51,6 +52,7 @@ impl Connection {
         tls: rustls::ClientConfig,
         distance: Distance,
         number: usize,
+        proxy: Option<&Proxy>,
     ) -> reqwest::Result<Self> {
         let times = Times::default();
         let observed = times.clone();
@@ -63,10 +65,18 @@ impl Connection {
             }
             connection
         });
-        let http = Client::builder()
+        let mut http = Client::builder().no_proxy();
+        if let Some(proxy) = proxy {
+            // The resolver gives this name the proxy's address and port.
+            let mut tunnel = reqwest::Proxy::all("http://proxy")?;
+            if let Some(Ok(value)) = proxy.authorization().map(str::parse) {
+                tunnel = tunnel.custom_http_auth(value);
+            }
+            http = http.proxy(tunnel);
+        }
+        let http = http
             .tls_backend_preconfigured(tls)
             .https_only(true)
-            .no_proxy()
             .redirect(Policy::none())
             .connect_timeout(CONNECT_TIMEOUT)
             .read_timeout(SILENCE_TIMEOUT)
@@ -102,5 +112,16 @@ impl Resolve for Lookup {
             times.lock().begun = Some(Instant::now());
             Ok(Box::new(found.into_iter()) as Addrs)
         })
+    }
+}
+
+/// Completes the reason for a failed connection with the proxy that was used, or that was not.
+pub(crate) fn with_proxy_note(reason: &str) -> String {
+    match (Proxy::current(), Proxy::ignored_variable()) {
+        (Some(proxy), _) => format!("{reason} (through the proxy {proxy})"),
+        (None, Some(name)) => {
+            format!("{reason} ({name} is ignored: to use it, give --proxy \"${name}\")")
+        }
+        (None, None) => reason.to_owned(),
     }
 }

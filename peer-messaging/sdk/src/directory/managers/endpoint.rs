@@ -1,12 +1,13 @@
 //! One manager at one address: a persistent connection, and single attempts at requests.
 
 use std::pin::pin;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
+use peer_messaging::reach::Proxy;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, DATE, RETRY_AFTER};
 use reqwest::{Method, Response, StatusCode, Url};
 use serde::de::DeserializeOwned;
 use telegraph_proto::diagnosis::{Failure, NoCertificate, with_causes};
@@ -14,9 +15,9 @@ use telegraph_proto::rest::{Problem, Reply, Secret};
 use tokio::time::{Instant, timeout_at};
 
 use crate::directory::managers::body::{Body, SentFlag};
-use crate::directory::managers::connection::Connection;
+use crate::directory::managers::connection::{Connection, with_proxy_note};
 use crate::directory::managers::distance::{Distance, MAX_ROUND_TRIP};
-use crate::directory::managers::error::{AttemptError, ManagerError, classify};
+use crate::directory::managers::error::{AttemptError, ManagerError, classify, end_reason};
 use crate::trust::SERVER_NAME;
 
 const LOG: &str = "telegraph_client::managers::endpoint";
@@ -55,6 +56,8 @@ pub(crate) struct Endpoint {
     pub(crate) address: String,
     /// Node id of the manager, once it has been reported.
     pub(crate) node_id: OnceLock<u64>,
+    /// Time in its latest reply, in milliseconds since 1970; 0 if that had none.
+    pub(super) date_unix_ms: AtomicI64,
     base: Url,
     connect: Box<dyn Fn(usize) -> reqwest::Result<Connection> + Send + Sync>,
     connection: Mutex<Arc<Connection>>,
@@ -76,7 +79,8 @@ impl Endpoint {
         tls: &rustls::ClientConfig,
         distance: &Distance,
     ) -> Option<Self> {
-        Self::with_resolver(Arc::new(AddressResolver(address.to_owned())), address, tls, distance)
+        let first_hop = Proxy::current().map_or_else(|| address.into(), |it| it.address().into());
+        Self::with_resolver(Arc::new(AddressResolver(first_hop)), address, tls, distance)
     }
 
     /// Creates an endpoint with another resolver for its name. All addresses that it returns are
@@ -87,20 +91,25 @@ impl Endpoint {
         tls: &rustls::ClientConfig,
         distance: &Distance,
     ) -> Option<Self> {
-        let (_, port) = address.rsplit_once(':')?;
+        let (host, port) = address.rsplit_once(':')?;
         let port: u16 = port.parse().ok()?;
-        let base = Url::parse(&format!("https://{SERVER_NAME}:{port}/")).ok()?;
+        // A proxy is told the host of the URL, and resolves it itself.
+        let proxy = Proxy::current();
+        let host = if proxy.is_some() { host } else { SERVER_NAME };
+        let base = Url::parse(&format!("https://{host}:{port}/")).ok()?;
         let certificate = Arc::new(NoCertificate::default());
         let (mut tls, measured) = (tls.clone(), distance.clone());
         tls.client_auth_cert_resolver = certificate.clone();
-        let connect =
-            move |number| Connection::new(resolver.clone(), tls.clone(), measured.clone(), number);
+        let connect = move |number| {
+            Connection::new(resolver.clone(), tls.clone(), measured.clone(), number, proxy.as_ref())
+        };
         let first = connect(0)
             .inspect_err(|error| tracing::warn!(target: LOG, address, %error, "no HTTP client"))
             .ok()?;
         Some(Self {
             address: address.to_owned(),
             node_id: OnceLock::new(),
+            date_unix_ms: AtomicI64::new(0),
             base,
             connect: Box::new(connect),
             connection: Mutex::new(Arc::new(first)),
@@ -181,7 +190,8 @@ impl Attempt {
     pub(super) fn silence(&self) -> ManagerError {
         let address = &self.endpoint.address;
         let lookup = raft_core_net::lookup_problem(address).filter(|_| self.asked().is_none());
-        ManagerError::Unavailable(lookup.unwrap_or_else(|| format!("{address}: no answer in time")))
+        let reason = lookup.unwrap_or_else(|| format!("{address}: no answer in time"));
+        ManagerError::Unavailable(with_proxy_note(&reason))
     }
 
     /// Returns the time at which the request had a connection.
@@ -192,6 +202,11 @@ impl Attempt {
     /// Sends the request, and reads the reply.
     pub(super) async fn run<T: DeserializeOwned>(&self, call: &Call) -> Result<T, AttemptError> {
         let mut url = self.endpoint.base.clone();
+        if url.host_str().is_some_and(|it| it.starts_with('[')) {
+            // The HTTP library cannot begin TLS in a tunnel to such an address.
+            let why = format!("{}: a proxy needs a name or an IPv4 address", self.endpoint.address);
+            return Err(AttemptError::Retryable(ManagerError::Unavailable(why)));
+        }
         if let Ok(mut path) = url.path_segments_mut() {
             path.clear().extend(&call.path);
         }
@@ -214,6 +229,11 @@ impl Attempt {
             self.no_response(&error, call.body.is_none() || self.sent.is_sent())
         })?;
         *self.endpoint.connection() = self.connection.clone();
+        let date = response.headers().get(DATE).and_then(|it| it.to_str().ok());
+        let date = date.and_then(|it| chrono::DateTime::parse_from_rfc2822(it).ok());
+        self.endpoint
+            .date_unix_ms
+            .store(date.map_or(0, |it| it.timestamp_millis()), Ordering::Relaxed);
         // The time of a write or a refusal is mostly that of the manager.
         if call.timeout <= READ_TIMEOUT
             && response.status().is_success()
@@ -237,6 +257,7 @@ impl Attempt {
                 .filter(|_| error.is_connect() && error.is_timeout())
                 .unwrap_or_else(|| format!("{address}: {reason}")),
         };
+        let reason = with_proxy_note(&reason);
         if !is_sent || error.is_connect() || error.is_builder() {
             return AttemptError::Retryable(ManagerError::Unavailable(reason));
         }
@@ -281,7 +302,12 @@ async fn read<T: DeserializeOwned>(
             }
         };
     }
-    Err(classify(problem(status, &body), retry_after))
+    Err(match classify(problem(status, &body), retry_after) {
+        AttemptError::Final(ManagerError::SessionEnded(why)) => {
+            AttemptError::SessionOver(end_reason(&body, &why), why)
+        }
+        other => other,
+    })
 }
 
 /// Parses the problem in a failed reply. A proxy between this client and the manager may answer in

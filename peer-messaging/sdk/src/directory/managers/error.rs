@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use telegraph_proto::rest::Problem;
+use telegraph_proto::rest::{EndReason, Problem};
 
 /// Reason why the managers did not perform a request.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -80,17 +80,41 @@ const NEW_PASSWORD: &str = "the password was changed";
 /// Text in the managers' reason for a session that was unused for too long.
 const EXPIRED: &str = "it expired at";
 
+/// Text in the managers' reason for a session of which they have no record.
+const UNKNOWN: &str = "the session has expired, or its account was deleted";
+
+/// Text of a [`ManagerError::WrongCredentials`] or [`ManagerError::SessionEnded`] if the managers
+/// refuse a profile's own password or key, and were restored since they last accepted it. They do
+/// not reveal whether an account exists, so the text covers each thing that a restore can lose.
+pub const LOST_BY_RESTORE: &str = "the managers were restored from a backup, and no longer have \
+    this profile's account, password or key. Your messages and contacts are safe. In this profile, \
+    repeat what you did after the backup. A registration: `telegraph register NAME`. A new \
+    password: `telegraph login` with the former one, then `telegraph passwd`. A recovery or a new \
+    key: `telegraph recover` or `telegraph recover --new-key`, with the former recovery code and \
+    this profile's password. If you have set a password on another device, log in with that one";
+
+/// Returns the reason in the body of a refusal. Only older managers are judged by their sentence.
+pub(crate) fn end_reason(body: &[u8], sentence: &str) -> EndReason {
+    #[derive(serde::Deserialize)]
+    struct Coded {
+        reason: EndReason,
+    }
+    match serde_json::from_slice(body) {
+        Ok(Coded { reason }) => reason,
+        Err(_) if sentence.contains(REPLACED) => EndReason::Replaced,
+        Err(_) if sentence.contains(NEW_PASSWORD) => EndReason::PasswordChanged,
+        Err(_) if sentence.contains(EXPIRED) => EndReason::Expired,
+        Err(_) if sentence.contains(UNKNOWN) => EndReason::Unknown,
+        Err(_) => EndReason::Other,
+    }
+}
+
 impl ManagerError {
     /// Returns `true` if the session is over because the user continued on another device.
+    /// This goes by the text; `ManagerClient::end_reason` has the managers' code.
     pub fn is_replaced(&self) -> bool {
         let Self::SessionEnded(why) = self else { return false };
-        why.contains(REPLACED) || why.contains(NEW_PASSWORD)
-    }
-
-    /// Returns `true` if the session was replaced or has expired, rather than being ended on
-    /// purpose.
-    pub(crate) fn may_be_renewed(&self) -> bool {
-        self.is_replaced() || matches!(self, Self::SessionEnded(why) if why.contains(EXPIRED))
+        end_reason(&[], why).is_replaced()
     }
 
     /// Returns `true` if the server at this address is not a manager that this client could use,
@@ -105,6 +129,8 @@ impl ManagerError {
 pub(crate) enum AttemptError {
     /// Every manager would give the same answer.
     Final(ManagerError),
+    /// The session is refused, with the reason as a code and as a sentence.
+    SessionOver(EndReason, String),
     /// The request had no effect. Another manager, or the same one a little later, may perform it.
     Retryable(ManagerError),
     /// The request may have been performed.
@@ -121,6 +147,7 @@ impl AttemptError {
     pub(crate) fn into_inner(self) -> ManagerError {
         match self {
             Self::Final(error) | Self::Retryable(error) | Self::OutcomeUnknown(error) => error,
+            Self::SessionOver(_, why) => ManagerError::SessionEnded(why),
         }
     }
 }
@@ -175,6 +202,15 @@ mod tests {
             AttemptError::Final(error) => error,
             other => panic!("{kind} should be final, was {other:?}"),
         }
+    }
+
+    #[test]
+    fn a_code_outranks_the_sentence_which_only_older_managers_need() {
+        let expired = "the session is over, it expired at noon: log in again";
+        assert_eq!(end_reason(br#"{"reason":"revoked"}"#, expired), EndReason::Revoked);
+        assert_eq!(end_reason(br#"{"reason":"a-later-one"}"#, expired), EndReason::Other);
+        assert_eq!(end_reason(b"{}", expired), EndReason::Expired);
+        assert_eq!(end_reason(b"{}", "the session is over, you logged out"), EndReason::Other);
     }
 
     #[test]

@@ -22,7 +22,7 @@ const ATTEMPTS_PER_MANAGER: usize = 2;
 /// End of a request.
 pub(super) enum Finish<T> {
     /// A manager has performed or refused it.
-    Answered(Arc<Endpoint>, Result<T, ManagerError>),
+    Answered(Arc<Endpoint>, Result<T, AttemptError>),
     /// The time is up, or no manager can answer.
     GivenUp,
 }
@@ -131,7 +131,7 @@ impl<'a, T: DeserializeOwned + Send + 'a> Race<'a, T> {
         let endpoint = attempt.endpoint.clone();
         let failed = match answer {
             Ok(answer) => return Break(Finish::Answered(endpoint, Ok(answer))),
-            Err(AttemptError::Final(error)) => {
+            Err(error @ (AttemptError::Final(_) | AttemptError::SessionOver(..))) => {
                 return Break(Finish::Answered(endpoint, Err(error)));
             }
             Err(failed) => failed,

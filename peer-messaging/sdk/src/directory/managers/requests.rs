@@ -115,6 +115,13 @@ impl ManagerClient {
         match endpoint.attempt(call).await {
             Ok(peer) => Some((node, Ok(peer))),
             Err(AttemptError::Final(error)) => Some((node, Err(error))),
+            Err(AttemptError::SessionOver(reason, why)) => {
+                let answer = match self.resume(call, reason, why).await {
+                    Ok(call) => Box::pin(endpoint.attempt(&call)).await,
+                    Err(error) => return Some((node, Err(error))),
+                };
+                answer.ok().map(|peer| (node, Ok(peer)))
+            }
             Err(_) => None,
         }
     }

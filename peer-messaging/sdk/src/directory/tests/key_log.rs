@@ -280,3 +280,37 @@ async fn a_forged_checkpoint_of_a_contact_raises_no_alarm() {
     assert_eq!(hear(stage.at(1).checkpoint().unwrap()), []);
     assert_eq!(hear(stage.at(2).checkpoint().unwrap()), [KeyWarning::Split(Some(bob()))]);
 }
+
+#[tokio::test]
+async fn an_unfinished_download_is_continued_by_the_next_program_unless_it_is_damaged() {
+    for is_damaged in [false, true] {
+        let stage = Stage::new().await;
+        stage.all(|it| {
+            it.log.resize(2 * PAGE + 1, [7; 32]);
+            it.cut = Some(2 * PAGE);
+        });
+        let alice = stage.client(&stage.alice).await;
+        assert_eq!(alice.check().await.0, 0);
+        let path = alice.directory().join(crate::profile::KEY_DOWNLOAD);
+        let mut saved = fs::read(&path).unwrap();
+        saved[100] ^= u8::from(is_damaged);
+        fs::write(&path, saved).unwrap();
+        stage.all(|it| (it.cut, it.asked) = (None, Vec::new()));
+        let alice = alice.restart().await;
+        assert_eq!(alice.check().await, (2 * PAGE as u64 + 1, vec![]));
+        assert_eq!((1..=3).any(|it| stage.at(it).asked.contains(&0)), is_damaged);
+        assert!(!path.exists());
+    }
+}
+
+#[tokio::test]
+async fn a_signature_from_the_future_gives_way_to_a_present_one() {
+    let present = Stage::new().await.at(1).checkpoint().unwrap();
+    let (mut chain, mut signed) = (crate::directory::key_log::chain::Chain::default(), present);
+    signed.head = Head::default();
+    for lead_ms in [STALE_MS, 0, STALE_MS] {
+        signed.unix_ms = present.unix_ms + lead_ms;
+        assert!(chain.compare(signed, None));
+    }
+    assert_eq!(chain.signed().next().unwrap().unix_ms, present.unix_ms);
+}

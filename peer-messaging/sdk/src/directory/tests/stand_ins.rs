@@ -92,6 +92,8 @@ pub(super) struct StandIn {
     pub(super) head: Option<Head>,
     /// Replaces each page of `log`.
     pub(super) page: Option<Vec<u8>>,
+    /// Index from which no page is served.
+    pub(super) cut: Option<usize>,
     /// Indexes from which pages were requested.
     pub(super) asked: Vec<usize>,
     pub(super) roster: Vec<u8>,
@@ -131,7 +133,7 @@ impl StandIn {
             ["keys", "checkpoint"] => {
                 json!({"checkpoint": Base64(self.checkpoint()?.encode()), "roster": roster})
             }
-            ["keys?from", from] => {
+            ["keys?from", from] if from.parse().ok() != self.cut => {
                 self.asked.push(from.parse().ok()?);
                 let page = self.log.iter().skip(from.parse().ok()?).take(PAGE).flatten().copied();
                 let page = self.page.clone().unwrap_or_else(|| page.collect());

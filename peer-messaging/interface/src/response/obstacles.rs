@@ -1,0 +1,29 @@
+//! Warnings about this machine's clock and network, and about the session.
+
+use peer_messaging::Messenger;
+use telegraph_sdk::session::SessionState;
+
+use crate::response::reach::proxy_note;
+use crate::text::language::{Phrase, phrase};
+
+const DAY_MS: u64 = 86_400_000;
+
+/// Returns the warnings about a doubted clock, and about a proxy while a relay does not answer.
+pub fn of_machine(messenger: &Messenger) -> Vec<Phrase> {
+    let is_relay_down = messenger.homes().iter().any(|it| it.problem.is_some());
+    let proxy = proxy_note().filter(|_| is_relay_down).map(|proxy| phrase!("relay-proxy", proxy));
+    messenger.clock_jump_ms().map(of_clock).into_iter().chain(proxy).collect()
+}
+
+pub(crate) fn of_clock(jump_ms: i64) -> Phrase {
+    let count = (jump_ms.unsigned_abs() + DAY_MS / 2) / DAY_MS;
+    phrase!("clock-jump", count, ahead = jump_ms > 0)
+}
+
+pub(crate) fn of_session(state: &SessionState) -> Option<Phrase> {
+    match state {
+        SessionState::None => Some(phrase!("session-missing")),
+        SessionState::Over { why } => Some(phrase!("session-over", why)),
+        SessionState::Live { .. } | SessionState::Unconfirmed { .. } => None,
+    }
+}
