@@ -28,7 +28,7 @@ run_counter() {
   cargo build --quiet --target-dir "$target"
   for expected in 5 10; do
     total=$(timeout 60 "$target/debug/outside-counter")
-    [[ $total == "$expected" ]] || fail "the counter printed '$total' instead of $expected"
+    [[ $total == "Total($expected)" ]] || fail "the counter printed '$total' instead of $expected"
   done
   echo "the counter works from $1"
 }

@@ -3,28 +3,8 @@
 
 use std::io::{self, Write};
 
+pub(crate) use raft_core_ops::cli::output::{line, result, table};
 use telegraph_proto::diagnosis::with_causes;
-
-/// Prints a line of data.
-pub(crate) fn line(text: &str) {
-    let _ = writeln!(io::stdout().lock(), "{text}");
-}
-
-/// Prints a result for scripts or for people.
-pub(crate) fn result(as_json: bool, json: &serde_json::Value, text: &str) {
-    if as_json { line(&json.to_string()) } else { line(text) }
-}
-
-/// Prints rows in columns.
-pub(crate) fn table(rows: &[Vec<String>]) {
-    let width =
-        |column: usize| rows.iter().filter_map(|row| row.get(column)).map(String::len).max();
-    for row in rows {
-        let cells = row.iter().enumerate();
-        let cells = cells.map(|(column, cell)| format!("{cell:0$}", width(column).unwrap_or(0)));
-        line(cells.collect::<Vec<_>>().join("  ").trim_end());
-    }
-}
 
 /// Prints something to note beside a result.
 pub(crate) fn warning(text: &str) {

@@ -2,7 +2,6 @@
 //! defaults.
 
 pub(crate) mod args;
-pub(crate) mod assembly;
 pub(crate) mod file;
 pub(crate) mod flags;
 pub(crate) mod list;
@@ -16,13 +15,13 @@ use std::time::Duration;
 
 use clap::Args;
 use raft_core_net::{Limits, everywhere};
-use rustix::system::uname;
+pub(crate) use raft_core_ops::cli::assembly::host_name;
+use raft_core_ops::cli::assembly::{HostFlag, RAFT_PORT, ScanFlag, Sources, assembly};
 use serde::Deserialize;
 use telegraph_service::certs::Files;
 use telegraph_service::telemetry::LogFormat;
 use telegraph_service::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy};
 
-use crate::settings::assembly::{HostFlag, RAFT_PORT, ScanFlag, Sources, assembly};
 use crate::settings::file::{SettingsError, read_toml};
 use crate::settings::flags::{ClusterFlag, DiscoveryListen, DurationFlag, OwnNetworkFlag};
 use crate::settings::list::{nearest_to_unknown, settings_of};
@@ -371,11 +370,6 @@ impl Settings {
         limits.own_networks.splice(0..0, self.own_networks.iter().map(|OwnNetworkFlag(own)| *own));
         limits
     }
-}
-
-/// Returns the name of this machine or container.
-pub(crate) fn host_name() -> String {
-    uname().nodename().to_string_lossy().into_owned()
 }
 
 fn set<T>(field: &mut T, to: Option<T>) {

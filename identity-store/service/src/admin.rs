@@ -6,18 +6,17 @@
 //!   which managers pass on changes that only the leader can make.
 //! - `cluster_status.rs`: state of this manager, and of all others that answer it.
 //! - `observations.rs`: its disk and its network, as it has measured them.
-//! - `membership.rs`: changes of the members and of the leader.
 //! - `accounts.rs`: accounts of users.
 //! - `audit_log.rs`: the record of every act.
 
 mod accounts;
 mod audit_log;
 pub(crate) mod cluster_status;
-mod membership;
 mod observations;
 pub(crate) mod service;
 pub(crate) mod socket;
 
 pub use audit_log::Act;
-pub use membership::name;
-pub use socket::{AdminError, connect, connect_clock, connect_trust};
+pub use raft_core_ops::admin::membership::name;
+pub use raft_core_ops::admin::socket::AdminError;
+pub use socket::{connect, connect_clock, connect_trust};

@@ -1,16 +1,9 @@
 //! Wall-clock time at the edge, and its text format. Replicated code never reads this clock. It
 //! uses log time, which comes from the leader.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
-use chrono::{DateTime, SecondsFormat, Utc};
-
-/// Returns the current time in milliseconds since 1970; 0 if the clock is set to an earlier time.
-#[must_use]
-pub fn unix_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-}
+use chrono::SecondsFormat;
+pub use raft_core_ops::clock::unix_ms;
+pub(crate) use raft_core_ops::clock::utc;
 
 /// Returns `true` if a time in seconds since 1970, such as a roster's version, is a day or more
 /// ahead of `now_unix_ms`.
@@ -21,12 +14,6 @@ pub(crate) fn is_future(unix_s: u64, now_unix_ms: u64) -> bool {
 /// Formats a time as RFC 3339 in UTC with milliseconds: `2026-11-23T21:08:55.042Z`.
 pub(crate) fn rfc3339(unix_ms: u64) -> String {
     utc(unix_ms).to_rfc3339_opts(SecondsFormat::Millis, true)
-}
-
-/// Converts a time to the calendar. One beyond its range becomes its last moment.
-pub(crate) fn utc(unix_ms: u64) -> DateTime<Utc> {
-    let time = i64::try_from(unix_ms).ok().and_then(DateTime::from_timestamp_millis);
-    time.unwrap_or(DateTime::<Utc>::MAX_UTC)
 }
 
 #[cfg(test)]

@@ -1,13 +1,14 @@
 //! Configuration of a manager, with the reason for each default.
 
+pub(crate) mod program;
 pub mod relays;
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
 use raft_core_net::{Limits, descriptors, everywhere};
+pub use raft_core_ops::backup::schedule::BackupSchedule;
 use serde::Deserialize;
 
 use crate::limits::limiter::LoginLimit;
@@ -114,17 +115,6 @@ pub enum RegistrationPolicy {
     Invite,
     /// No caller.
     Closed,
-}
-
-/// Backups at intervals.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BackupSchedule {
-    /// Directory of the backups. Other files in it are left alone.
-    pub directory: PathBuf,
-    /// Time between two backups; at least a minute.
-    pub every: Duration,
-    /// Number of backups that are kept; at least 1.
-    pub keep: usize,
 }
 
 /// Error of a configuration that cannot work.

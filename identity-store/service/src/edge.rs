@@ -1,6 +1,5 @@
 //! The edge: converts HTTP requests to calls of the `Api`, and their results to JSON.
 
-pub(crate) mod connection;
 pub(crate) mod convert;
 pub(crate) mod extract;
 #[cfg(feature = "fuzzing")]
@@ -8,13 +7,11 @@ pub(crate) mod fuzzing;
 pub(crate) mod grpc;
 mod keys;
 pub(crate) mod language;
-pub(crate) mod listener;
 pub(crate) mod middleware;
 pub(crate) mod openapi;
 pub(crate) mod operations;
 pub mod probe;
 pub(crate) mod problem;
-pub(crate) mod response_body;
 pub(crate) mod rest;
 pub(crate) mod route;
 pub(crate) mod routes;

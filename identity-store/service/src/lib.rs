@@ -33,7 +33,7 @@
 //!
 //! # The life of a request that changes something
 //!
-//! 1. A connection gets a slot and speaks TLS (`edge/listener.rs`, `certs/tls.rs`).
+//! 1. A connection gets a slot and speaks TLS, in the listener of `raft-core-ops`.
 //! 2. `edge/middleware.rs` gives the request an id, counts it and enforces its limits. The table in
 //!    `edge/routes.rs` defines who may call what.
 //! 3. A handler in `edge/rest.rs` reads the request into validated values (`edge/extract.rs`,
@@ -41,8 +41,7 @@
 //! 4. `api.rs` and its files check the request again against the newest state, hash passwords
 //!    (`api/passwords.rs`), build a command of identity-store and propose it to raft-core's node.
 //! 5. The reply returns the same way. The table in `edge/problem.rs` turns a refusal into a problem
-//!    document. The request counts towards the limits until its answer has been sent
-//!    (`edge/response_body.rs`).
+//!    document. The request counts towards the limits until its answer has been sent.
 //!
 //! A heartbeat takes another path and writes nothing: see `presence.rs`.
 //!
@@ -73,7 +72,6 @@ pub mod telemetry;
 #[cfg(feature = "testing")]
 pub mod testing;
 
-pub use certs::tls::TlsError;
 pub use clock::unix_ms;
 pub use config::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy, relays};
 #[doc(hidden)]
@@ -84,6 +82,7 @@ pub use edge::route::{Access, Route};
 pub use edge::routes::routes;
 pub use edge::schema::Schema;
 pub use limits::limiter::LoginLimit;
+pub use raft_core_ops::certs::tls::TlsError;
 pub use server::Manager;
 pub use server::error::ManagerError;
 pub use storage::data_dir;

@@ -2,7 +2,6 @@
 
 mod administration;
 mod backups;
-mod client_threads;
 mod departure;
 pub(crate) mod error;
 mod followers;
@@ -24,6 +23,10 @@ use raft_core::membership::Role;
 use raft_core::{Node, NodeBuilder};
 use raft_core_discovery::Responder;
 use raft_core_net::{descriptors, listen};
+use raft_core_ops::certs::tls;
+use raft_core_ops::http::client_threads::ClientThreads;
+use raft_core_ops::http::connection::Purpose;
+use raft_core_ops::http::listener::Listener;
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
@@ -35,16 +38,12 @@ use crate::admin::socket;
 use crate::api::Api;
 use crate::api::group_commit::GroupCommit;
 use crate::api::key_log::PAGE_LIMIT;
-use crate::certs::tls;
 use crate::config::{ConfigError, ManagerConfig};
-use crate::edge::connection::Purpose;
-use crate::edge::listener::HttpsListener;
 use crate::edge::state::Edge;
 use crate::edge::{self, grpc, openapi, operations};
 use crate::limits::limiter::Limiter;
 use crate::presence::handle::PresenceHandle;
 use crate::presence::worker::PresenceWorker;
-use crate::server::client_threads::ClientThreads;
 use crate::server::error::ManagerError;
 use crate::server::followers::{renew_certificate, report_health, set_health};
 use crate::server::formation::form_cluster;
@@ -73,7 +72,7 @@ const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct Manager {
     edge: Edge,
-    https: HttpsListener,
+    https: Listener,
     admin: AdminHandle,
     rest_addr: SocketAddr,
     operations_addr: Option<SocketAddr>,
@@ -185,7 +184,12 @@ impl Manager {
         let edge = Edge::new(api, config, tracker, discovery_addr, &openapi::document());
         administration::start(config, &edge, admin.clone(), &tasks, &stop);
         key_log::start(&edge, &tasks, &stop);
-        let https = HttpsListener::new(edge.clone(), edge::router(edge.clone()), tls);
+        let https = Listener::new(
+            edge.limits.clone(),
+            edge.tracker.clone(),
+            edge::router(edge.clone()),
+            Some(tls),
+        );
         let runtime = client_threads.handle.enter();
         tasks.spawn("the door for clients", https.clone().run(clients, Purpose::Clients));
         drop(runtime);

@@ -4,13 +4,10 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use raft_core_ops::cli::output::{change_as_json, print_change, print_members};
 use telegraph_proto::admin::change_request::Change;
-use telegraph_proto::admin::{
-    ChangeReply, ChangeRequest, DescribeClusterRequest, Member, NewMember, Quorum, Replacement,
-};
-use telegraph_service::admin::name;
-use telegraph_service::operator::overview::{in_words, spare};
+use telegraph_proto::admin::{ChangeRequest, DescribeClusterRequest, NewMember, Replacement};
+use telegraph_service::operator::overview::spare;
 use telegraph_service::operator::query::refusal;
 
 use crate::print;
@@ -126,9 +123,9 @@ async fn make(change: Change, args: &ChangeArgs, done: &str) -> anyhow::Result<E
     let after = reply.after.unwrap_or_default();
     let is_refused = args.dry_run && spare(after).is_none();
     if args.socket.json {
-        print::line(&as_json(&reply).to_string());
+        print::line(&change_as_json(&reply).to_string());
     } else {
-        print_reply(&reply, args.dry_run, done);
+        print_change("manager", &reply, args.dry_run, done);
         if is_new {
             let id = reply.member.as_ref().map_or(0, |member| member.node_id);
             let cluster = hex::encode(&reply.cluster_id);
@@ -149,65 +146,10 @@ async fn make(change: Change, args: &ChangeArgs, done: &str) -> anyhow::Result<E
     Ok(if is_refused { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-fn print_reply(reply: &ChangeReply, is_dry_run: bool, done: &str) {
-    let name = reply.member.as_ref().map(name).unwrap_or_default();
-    let name = if name == "0" { "another manager".to_owned() } else { name };
-    let (before, after) = (reply.before.unwrap_or_default(), reply.after.unwrap_or_default());
-    print::line(&match is_dry_run {
-        true => format!("afterwards  {name} {done}"),
-        false => format!("{name} {done}"),
-    });
-    if before == after {
-        print::line(&format!("voters      {}", in_words(after)));
-    } else {
-        print::line(&format!("voters      before: {}", in_words(before)));
-        print::line(&format!("            after: {}", in_words(after)));
-    }
-    if is_dry_run {
-        print::line("Nothing was changed.");
-    }
-}
-
 async fn list(args: &SocketArgs) -> anyhow::Result<ExitCode> {
     let mut manager = args.connect().await?;
     let cluster = manager.describe_cluster(DescribeClusterRequest {}).await;
     let cluster = cluster.map_err(refusal)?.into_inner();
-    if args.json {
-        let members: Vec<Value> = cluster.members.iter().map(member_as_json).collect();
-        print::line(&json!({ "members": members }).to_string());
-        return Ok(ExitCode::SUCCESS);
-    }
-    let mut rows = vec![["MANAGER", "VOTE", "ID", "RAFT", "REST"].map(String::from).to_vec()];
-    rows.extend(cluster.members.iter().map(|member| {
-        let vote = if member.is_voter { "yes" } else { "no" };
-        let (address, service) = (member.address.clone(), member.service_address.clone());
-        vec![name(member), vote.to_owned(), member.node_id.to_string(), address, service]
-    }));
-    print::table(&rows);
-    print::line(&format!("voters: {}", in_words(cluster.quorum.unwrap_or_default())));
+    print_members("manager", &cluster, args.json);
     Ok(ExitCode::SUCCESS)
-}
-
-pub(crate) fn quorum_as_json(quorum: Quorum) -> Value {
-    json!({ "voters": quorum.voters, "answering": quorum.answering, "spare": spare(quorum) })
-}
-
-pub(crate) fn member_as_json(member: &Member) -> Value {
-    json!({
-        "node_id": member.node_id,
-        "name": member.name,
-        "address": member.address,
-        "service_address": member.service_address,
-        "votes": member.is_voter,
-    })
-}
-
-fn as_json(reply: &ChangeReply) -> Value {
-    json!({
-        "changed": !reply.is_unchanged,
-        "member": reply.member.as_ref().map(member_as_json),
-        "before": quorum_as_json(reply.before.unwrap_or_default()),
-        "after": quorum_as_json(reply.after.unwrap_or_default()),
-        "cluster_id": hex::encode(&reply.cluster_id),
-    })
 }

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use clap::Args;
 use raft_core::error::StopReason;
+use raft_core_ops::cli::signals::Signals;
 use telegraph_service::operator::events::watch_events;
 use telegraph_service::telemetry::Exporter;
 use telegraph_service::{ConfigError, Manager, ManagerConfig, ManagerError, data_dir, telemetry};
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::timeout;
 
 use crate::cli::serve::dev::Development;
@@ -73,35 +73,6 @@ async fn export_metrics(exporter: Option<&Exporter>, manager: &Manager) -> Infal
     }
 }
 
-/// Signals that would otherwise end the process.
-struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-    hangup: Signal,
-}
-
-impl Signals {
-    fn listen() -> std::io::Result<Self> {
-        Ok(Self {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
-            hangup: signal(SignalKind::hangup())?,
-        })
-    }
-
-    /// Waits for the next request to stop.
-    async fn stop(&mut self) {
-        loop {
-            tokio::select! {
-                _ = self.terminate.recv() => return,
-                _ = self.interrupt.recv() => return,
-                _ = self.hangup.recv() => {}
-            }
-            tracing::info!("certificates are read from their files again every two seconds");
-        }
-    }
-}
-
 async fn bind(config: ManagerConfig, needs_discovery: bool) -> Result<Manager, ManagerError> {
     match needs_discovery {
         true => Manager::bind(config).await,
@@ -126,7 +97,9 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
     let (filter, exporter) = prepare_telemetry(&settings)?;
     telemetry::start(settings.log_format.unwrap_or_default(), filter, exporter.as_ref())?;
     // From here on, a signal requests a stop, even while the manager starts.
-    let mut signals = Signals::listen()?;
+    let mut signals = Signals::listen(|| {
+        tracing::info!("certificates are read from their files again every two seconds");
+    })?;
     let development = match args.dev {
         true => Some(Development::prepare(&settings)?),
         false => None,

@@ -9,9 +9,9 @@ use clap::ValueEnum;
 use raft_core::membership::ClusterId;
 use raft_core_discovery::Sweep;
 use raft_core_net::{OwnNetwork, OwnNetworkError};
+use raft_core_ops::cli::assembly::REST_PORT;
 use serde::{Deserialize, Deserializer};
 
-use crate::settings::assembly::{HostFlag, REST_PORT, ScanFlag};
 use crate::settings::members::MemberFlag;
 
 /// Duration, parsed from a number with a unit.
@@ -97,15 +97,7 @@ macro_rules! from_string {
         })+
     };
 }
-from_string!(
-    ClusterFlag,
-    DiscoveryListen,
-    DurationFlag,
-    HostFlag,
-    MemberFlag,
-    OwnNetworkFlag,
-    ScanFlag
-);
+from_string!(ClusterFlag, DiscoveryListen, DurationFlag, MemberFlag, OwnNetworkFlag);
 
 #[cfg(test)]
 mod tests {

@@ -2,9 +2,8 @@
 
 use std::str::FromStr;
 
+use raft_core_ops::cli::assembly::{RAFT_PORT, REST_PORT};
 use serde::Deserialize;
-
-use crate::settings::assembly::{RAFT_PORT, REST_PORT};
 
 /// Member of the static list.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use raft_core::error::StopReason;
+use raft_core_ops::admin::membership;
 use telegraph_proto::admin::admin_service_server::{AdminService, AdminServiceServer};
 use telegraph_proto::admin::{
     Account, AccountPage, Caller, ChangeAccountRequest, ChangeReply, ChangeRequest, ClusterStatus,
@@ -18,9 +19,10 @@ use tonic::transport::server::UdsConnectInfo;
 use tonic::{Request, Response, Status};
 
 use crate::admin::audit_log::Act;
-use crate::admin::{accounts, cluster_status, membership};
+use crate::admin::{accounts, cluster_status};
 use crate::api::administration::invitation_hash;
 use crate::api::token;
+use crate::config::program::PROGRAM;
 use crate::edge::state::Edge;
 use crate::storage::compaction::Compactor;
 use crate::telemetry;
@@ -150,9 +152,11 @@ impl AdminService for Administration {
     async fn change(&self, request: Request<ChangeRequest>) -> Answer<ChangeReply> {
         let (parts, change) = (self.admit(request.get_ref().caller.as_ref())?, request.get_ref());
         if self.caller == CallerKind::Manager {
-            return membership::change_as_leader(&parts.edge, change).await.map(Response::new);
+            return membership::change_as_leader(&parts.edge.api.node, PROGRAM, change)
+                .await
+                .map(Response::new);
         }
-        let changing = membership::change_anywhere(&parts.edge, change.clone());
+        let changing = membership::change_anywhere(&parts.edge.api.node, PROGRAM, change.clone());
         match change.change.as_ref().filter(|_| !change.dry_run).map(membership::describe) {
             Some((name, subject)) => parts.audited(act(&request, name, &subject), changing).await,
             None => changing.await.map(Response::new),

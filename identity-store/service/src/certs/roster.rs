@@ -1,7 +1,6 @@
 //! The authority's signature of a roster.
 
 use anyhow::ensure;
-use rcgen::SigningKey as _;
 use telegraph_proto::identity::RosterBody;
 use telegraph_proto::roster::Roster;
 
@@ -17,7 +16,9 @@ impl Authority {
 
     /// Returns the version of a roster if this authority has signed it, and otherwise 0.
     pub(crate) fn version_of(&self, roster: Option<&Roster>) -> u64 {
-        let own = roster.filter(|it| it.is_signed_by(&certificates_in(&self.cert_pem)));
+        let own = roster.filter(|it| {
+            it.is_signed_by(&certificates_in(&String::from_utf8_lossy(self.ca_pem())))
+        });
         own.map_or(0, |it| it.body().version)
     }
 
@@ -35,7 +36,7 @@ impl Authority {
             "the draft is dated in the future: check the clock"
         );
         draft.version = draft.version.max(next).max(now / 1000);
-        draft.authorities = certificates_in(&self.cert_pem);
-        Ok(Roster::new(&draft, |it| self.issuer.key().sign(it).unwrap_or_default())?)
+        draft.authorities = certificates_in(&String::from_utf8_lossy(self.ca_pem()));
+        Ok(Roster::new(&draft, |it| self.0.sign(it))?)
     }
 }

@@ -8,10 +8,10 @@ use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use bytes::Bytes;
+use raft_core_ops::http::connection::ActiveRequest;
 use serde::de::DeserializeOwned;
 
 use crate::api::token::PresentedToken;
-use crate::edge::connection::ActiveRequest;
 use crate::edge::problem::{Failure, ProblemKind};
 
 /// Maximum size of a body, in bytes. The largest possible registration takes less than a quarter of

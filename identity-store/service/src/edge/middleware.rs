@@ -10,13 +10,13 @@ use axum::http::{HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use raft_core_net::Full;
+use raft_core_ops::http::connection::{ActiveRequest, Connection, Purpose};
+use raft_core_ops::http::response_body::track_response;
 use tracing::Instrument;
 use tracing::field::Empty;
 
-use crate::edge::connection::{ActiveRequest, Connection, Purpose};
 use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
-use crate::edge::response_body::track_response;
 use crate::edge::state::Edge;
 use crate::edge::{routes, shortage};
 

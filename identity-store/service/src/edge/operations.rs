@@ -8,15 +8,16 @@ use axum::extract::{RawQuery, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use raft_core::membership::Role;
 use raft_core_metrics::Page;
+use raft_core_ops::admin::status;
+use raft_core_ops::http::connection::{Connection, Purpose};
+use telegraph_proto::admin::Check;
 use telegraph_proto::rest;
 use tokio::time::{sleep, timeout};
 
 use crate::api::error::ApiError;
 
 use crate::config::RegistrationPolicy;
-use crate::edge::connection::{Connection, Purpose};
 use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::rest::{HandlerResult, success};
@@ -27,13 +28,6 @@ use crate::telemetry::troubleshooting;
 
 /// Pause between two looks at the state of a manager that is not ready.
 const READY_PAUSE: Duration = Duration::from_millis(50);
-
-/// Condition that a manager must meet to be ready.
-pub(crate) struct Check {
-    pub(crate) name: &'static str,
-    pub(crate) is_met: bool,
-    pub(crate) detail: String,
-}
 
 pub(super) async fn livez(language: Language) -> HandlerResult<&'static str> {
     success(language.choose("alive", "vivo"))
@@ -79,48 +73,13 @@ pub(crate) async fn wait_until_ready(edge: &Edge) {
 
 /// Returns the conditions under which this manager is ready, and whether they are met.
 pub(crate) fn checks(edge: &Edge) -> [Check; 4] {
-    let status = edge.api.node.status();
-    let running = status.role != Role::Stopped && !edge.is_stopping();
-    let reaches_leader = edge.api.node.reaches_leader();
-    let leader = match status.leader {
-        Some(leader) if reaches_leader => format!("node {leader} in term {}", status.term),
-        Some(leader) => format!("node {leader} in term {} does not serve", status.term),
-        None => "none known".into(),
-    };
-    let member = match edge.api.node.refusals().into_iter().next() {
-        Some((by, why)) => {
-            let advice =
-                troubleshooting::advice_on_refusal(&why).map(|advice| format!(". {advice}"));
-            format!("refused by node {by}: {why}{}", advice.unwrap_or_default())
-        }
-        None if let Some(waiting) = edge.api.node.waiting_for() => waiting,
-        None => format!("of {} voters", status.voters.len()),
-    };
-    // Large while the manager is still catching up, for example from a snapshot.
-    let behind = status.committed.index.saturating_sub(status.applied.index);
-    [
-        Check { name: "running", is_met: running, detail: format!("node {}", status.node_id) },
-        Check { name: "member", is_met: !status.voters.is_empty(), detail: member },
-        Check { name: "leader", is_met: reaches_leader, detail: leader },
-        Check {
-            name: "applied",
-            is_met: status.applied.index > 0 && behind <= MAX_BEHIND,
-            detail: match status.applied.index {
-                0 => "nothing yet".into(),
-                _ => format!("up to {}, {behind} behind", status.applied),
-            },
-        },
-    ]
+    status::checks(&edge.api.node, edge.is_stopping(), troubleshooting::advice_on_refusal)
 }
 
 /// Time for which a rendered metrics page is reused. A client that requests thousands of pages and
 /// reads none can therefore occupy only the memory of those rendered within the idle timeout of its
 /// connection.
 const PAGE_LIFETIME: Duration = Duration::from_millis(250);
-
-/// Maximum number of committed entries that a ready manager has not applied yet: enough for a
-/// burst.
-const MAX_BEHIND: u64 = 1000;
 
 /// Returns `true` if this manager is ready, as reported by gRPC health checks.
 pub(crate) fn is_ready(edge: &Edge) -> bool {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use raft_core_ops::certs::tls::{self, TlsError};
 use reqwest::{Response, StatusCode};
 use serde::de::DeserializeOwned;
 use telegraph_proto::diagnosis::{Failure, NoCertificate};
 use telegraph_proto::rest;
 
 use crate::certs::SERVER_NAME;
-use crate::certs::tls::{self, TlsError};
 use crate::edge::problem::ProblemKind;
 
 /// Error of a request to a manager.

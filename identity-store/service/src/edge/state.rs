@@ -11,6 +11,7 @@ use futures_util::FutureExt as _;
 use raft_core::error::StopReason;
 use raft_core::membership::Member;
 use raft_core_net::Admission;
+use raft_core_ops::http::listener::Slots;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio_util::task::TaskTracker;
@@ -32,32 +33,15 @@ const HEALTH_CHECK_CONNECTIONS: usize = 16;
 /// Number of connection slots at the operators' port.
 const OPERATIONS_CONNECTIONS: usize = 64;
 
-/// Connection and request slots, shared out among callers.
-#[derive(Debug)]
-pub(crate) struct EdgeLimits {
-    /// Slots of connections.
-    pub(crate) connections: Admission,
-    /// Slots of requests whose response is not sent yet, except for health checks and metrics.
-    pub(crate) requests: Admission,
-    /// Slots of a few more connections, for health checks when `connections` is full.
-    pub(crate) health_checks: Admission,
-    /// Slots of the connections to the operators' port, if there is one.
-    pub(crate) operations: Option<Admission>,
-    /// Time after which an idle connection is closed.
-    pub(crate) idle_timeout: Duration,
-}
-
-impl EdgeLimits {
-    pub(crate) fn new(config: &ManagerConfig) -> Self {
-        let slots = |total| Admission::new(config.shares_of(total));
-        let requests = config.shares_of(config.max_requests);
-        Self {
-            connections: Admission::new(config.affordable_connections()),
-            requests: Admission::with_min_idle(requests, EVICTABLE_AFTER),
-            health_checks: slots(HEALTH_CHECK_CONNECTIONS),
-            operations: config.operations_listen.map(|_| slots(OPERATIONS_CONNECTIONS)),
-            idle_timeout: config.idle_timeout,
-        }
+fn slots(config: &ManagerConfig) -> Slots {
+    let slots = |total| Admission::new(config.shares_of(total));
+    let requests = config.shares_of(config.max_requests);
+    Slots {
+        connections: Admission::new(config.affordable_connections()),
+        requests: Admission::with_min_idle(requests, EVICTABLE_AFTER),
+        health_checks: slots(HEALTH_CHECK_CONNECTIONS),
+        operations: config.operations_listen.map(|_| slots(OPERATIONS_CONNECTIONS)),
+        idle_timeout: config.idle_timeout,
     }
 }
 
@@ -69,7 +53,7 @@ pub(crate) struct Edge(Arc<Shared>);
 pub(crate) struct Shared {
     pub(crate) api: Api,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) limits: EdgeLimits,
+    pub(crate) limits: Slots,
     /// Time limit for a whole request.
     pub(crate) request_timeout: Duration,
     /// Requests and connections that a shutdown waits for.
@@ -112,7 +96,7 @@ impl Edge {
         Self(Arc::new(Shared {
             api,
             metrics,
-            limits: EdgeLimits::new(config),
+            limits: slots(config),
             request_timeout,
             tracker,
             members: config.node.members.clone(),

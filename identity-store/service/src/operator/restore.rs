@@ -1,55 +1,21 @@
 //! A new cluster from a backup, or from the data of one manager.
 
-use std::fs;
-use std::os::unix::fs::{MetadataExt as _, lchown};
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::path::Path;
 
-use anyhow::Context as _;
-use futures_util::future::join_all;
-use raft_core::membership::Member;
 use raft_core::offline::recover::{Recovered, recover_only};
 use raft_core::offline::restore::{Restore, Restored, restore};
+use raft_core_ops::admin::socket::{REMOVED, SOCKET};
+use raft_core_ops::backup::request::BACKED_UP;
+use raft_core_ops::backup::restore::{self as shared, give_to_owner};
 use rustix::process::geteuid;
-use tokio::time::timeout;
 
 use crate::admin::Act;
-use crate::clock::unix_ms;
 use crate::config::ManagerConfig;
-use crate::storage::data_dir::{BACKED_UP, KEY_LOG_HEAD, REMOVED, SOCKET, VIEW};
+use crate::storage::data_dir::{KEY_LOG_HEAD, VIEW};
 
-/// Maximum time to wait for another manager: two dead name servers, and a far host. One that is
-/// overlooked would go on as a second cluster.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
-
-/// Returns the member to restore. One that finds the others by itself forms a cluster alone, and
-/// the others join it. Those of a fixed list are all restored.
+/// Returns the member to restore.
 pub fn wanted(config: ManagerConfig, attempt: u64) -> Restore {
-    let node = config.node;
-    match node.assembly {
-        None => Restore {
-            data_dir: node.data_dir,
-            node_id: node.node_id,
-            members: node.members,
-            attempt,
-        },
-        Some(own) => {
-            let member = Member {
-                id: 1,
-                address: own.address,
-                service_address: own.service_address,
-                name: own.name,
-            };
-            // Managers of an earlier cluster made from the same backup must not take this one for
-            // it.
-            Restore {
-                data_dir: node.data_dir,
-                node_id: 1,
-                members: vec![member],
-                attempt: unix_ms(),
-            }
-        }
-    }
+    shared::wanted(config.node, attempt)
 }
 
 /// Creates a manager's data directory from a backup. Blocks.
@@ -60,25 +26,9 @@ pub fn from_backup(file: &Path, wanted: &Restore, warn: fn(&str)) -> anyhow::Res
     Ok(restored)
 }
 
-/// Returns the addresses at which other managers answer, of all that the settings lead to.
+/// Returns the addresses at which other managers answer.
 pub async fn running_others(config: &ManagerConfig) -> Vec<String> {
-    let node = &config.node;
-    let mut others: Vec<String> = node.members.iter().map(|it| it.address.clone()).collect();
-    if let Some(assembly) = &node.assembly {
-        if let Some(alias) = &assembly.discovery.dns {
-            // The search would pass over a slow first lookup.
-            let _ = raft_core_net::resolve(&format!("{}:{}", alias.name, alias.port)).await;
-        }
-        let found = assembly.discovery.find().await;
-        others.extend(found.into_iter().map(|candidate| candidate.address));
-    }
-    let answers = async |address: &String| {
-        // A slow name server must not make a running manager seem absent.
-        raft_core_net::resolve(address).await.is_ok()
-            && matches!(timeout(ANSWER_TIMEOUT, raft_core_net::dial(address)).await, Ok(Ok(_)))
-    };
-    let answered = join_all(others.iter().map(answers)).await;
-    others.into_iter().zip(answered).filter_map(|(other, runs)| runs.then_some(other)).collect()
+    shared::running_others(&config.node).await
 }
 
 /// Turns the data of one manager into a new cluster. Blocks. Call it only if [`running_others`]
@@ -97,52 +47,5 @@ fn record(data_dir: &Path, act: &'static str, subject: String, warn: fn(&str)) {
     let act = Act::new(act, subject, Some(geteuid().as_raw()), Some(std::process::id()));
     if let Err(error) = act.record(data_dir, "done") {
         warn(&format!("this is missing from audit.log: {error}"));
-    }
-}
-
-/// Gives everything that root has written in a directory to its owner, because the manager may run
-/// as that user. What other users write is theirs already.
-fn give_to_owner(directory: &Path, foreign: &[PathBuf]) -> anyhow::Result<()> {
-    if !geteuid().is_root() {
-        return Ok(());
-    }
-    let owner = fs::metadata(directory)?;
-    for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        // The first belongs to the file system, which may begin in this directory.
-        if entry.file_name() == "lost+found" || foreign.contains(&entry.path()) {
-            continue;
-        }
-        let (path, own) = (entry.path(), entry.metadata()?);
-        if (own.uid(), own.gid()) != (owner.uid(), owner.gid()) {
-            lchown(&path, Some(owner.uid()), Some(owner.gid()))
-                .with_context(|| path.display().to_string())?;
-        }
-        if own.is_dir() {
-            give_to_owner(&path, foreign)?;
-        }
-    }
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_root_restores_belongs_to_the_owner_of_the_directory() {
-        let directory = tempfile::tempdir().unwrap();
-        let inner = directory.path().join("log/0001");
-        fs::create_dir(directory.path().join("log")).unwrap();
-        fs::write(&inner, "").unwrap();
-        let foreign = directory.path().join("lost+found");
-        fs::create_dir(&foreign).unwrap();
-        let owner = |path: &Path| fs::metadata(path).unwrap().uid();
-        let before = owner(&foreign);
-        // Only root can make this user the owner; for others, nothing changes.
-        let _ = lchown(directory.path(), Some(65_532), Some(65_532));
-        give_to_owner(directory.path(), &[]).unwrap();
-        assert_eq!(owner(directory.path()), owner(&inner));
-        assert_eq!(owner(&foreign), before);
     }
 }

@@ -1,181 +1,29 @@
-//! Backups at intervals, of which the newest are kept. Only intact backups of this cluster are
-//! counted or deleted: those of a lost cluster may be the only copy of its accounts.
+//! Logs and counts the manager's scheduled backups.
 
-use std::collections::HashSet;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
-use std::{fs, io};
 
-use raft_core::offline::backup::verify_backup;
-use raft_core::{Node, ReadLevel};
-use raft_core_disk::{Disk as _, RealDisk, Replacement};
-use tokio::task::spawn_blocking;
-use tokio::time::{sleep, timeout};
+use raft_core::Node;
+use raft_core_ops::backup::schedule::{self, BackupSchedule, Notice};
 
-use crate::clock;
-use crate::config::BackupSchedule;
 use crate::telemetry::metrics::Metrics;
 
 const LOG: &str = "telegraph_manager::server::backups";
 
-/// Beginning and end of the names of backups. The time between them sorts them by age.
-const NAME: (&str, &str) = ("telegraph-", ".backup");
-
-/// Form of the time, with a 0 for each digit.
-const TIME_FORM: &str = "00000000T000000Z";
-
-/// Extensions of an unfinished backup, in this version and in earlier ones.
-const UNFINISHED: [&str; 2] = [Replacement::EXTENSION, "partial"];
-
-/// Age at which an unfinished backup counts as abandoned.
-const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
-
-/// Maximum time to wait until this manager knows everything that was acknowledged. That takes
-/// two round trips, of at most 2 s each.
-const READ_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Pause before a failed backup is tried again.
-const RETRY_PAUSE: Duration = Duration::from_secs(60);
-
-/// Pause between two looks at the members while this manager is not listed completely.
-const LISTED_PAUSE: Duration = Duration::from_millis(100);
-
-/// Findings about the files of the directory, so that each is read or reported only once.
-#[derive(Default)]
-struct Checked {
-    /// Intact backups of this cluster, with the times of their last changes.
-    own: HashSet<(PathBuf, SystemTime)>,
-    reported: HashSet<PathBuf>,
-}
-
-/// Makes backups until the manager stops. A restart does not change when the next one is due.
+/// Makes backups until the manager stops.
 pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metrics>) {
-    let (mut is_reported, mut status) = (false, node.watch_status());
-    // A manager that belongs to no cluster yet has nothing to save.
-    if status.wait_for(|status| status.applied.index > 0).await.is_err() {
-        return;
-    }
-    // A backup is recognised by the incarnations in it, which a restored cluster has yet to list.
-    let listed = async {
-        while node.members().iter().all(|it| it.incarnation.is_none()) || node.members().changing {
-            sleep(LISTED_PAUSE).await;
+    let report = move |notice: Notice<'_>| match notice {
+        Notice::Newest(time) => metrics.last_backup.set(time),
+        Notice::Made { path, last } => {
+            tracing::info!(target: LOG, path = %path.display(), %last, "a backup was made");
         }
+        Notice::Failed { directory, error } => tracing::error!(
+            target: LOG,
+            directory = %directory.display(), error, "there is no new backup: tried each minute"
+        ),
+        Notice::Ignored { path, why } => tracing::warn!(
+            target: LOG,
+            path = %path.display(), why, "a file among the backups is not counted or deleted"
+        ),
     };
-    let _ = timeout(READ_TIMEOUT, listed).await;
-    let mut checked = Checked::default();
-    loop {
-        match make_if_due(&schedule, &node, &metrics, &mut checked).await {
-            Ok(pause) => {
-                is_reported = false;
-                sleep(pause).await;
-            }
-            Err(error) => {
-                if !std::mem::replace(&mut is_reported, true) {
-                    let directory = schedule.directory.display();
-                    tracing::error!(
-                        target: LOG, %directory, error, "there is no new backup: tried each minute"
-                    );
-                }
-                sleep(RETRY_PAUSE).await;
-            }
-        }
-    }
-}
-
-/// Makes a backup if one is due, and returns the time until the next one.
-async fn make_if_due(
-    schedule: &BackupSchedule,
-    node: &Node,
-    metrics: &Metrics,
-    checked: &mut Checked,
-) -> Result<Duration, String> {
-    let (directory, owner, mut known) =
-        (schedule.directory.clone(), node.clone(), std::mem::take(checked));
-    let listing = spawn_blocking(move || (backups_in(&directory, &owner, &mut known), known));
-    let (existing, known) = listing.await.map_err(|error| error.to_string())?;
-    *checked = known;
-    let existing = existing.map_err(|error| error.to_string())?;
-    if let Some((_, made)) = existing.last() {
-        metrics.last_backup.set(made.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
-        // The clock was ahead if the last backup is from the future.
-        let rest = made.elapsed().ok().and_then(|age| schedule.every.checked_sub(age));
-        if let Some(rest) = rest.filter(|rest| !rest.is_zero()) {
-            return Ok(rest);
-        }
-    }
-    let current = node.wait_for_read(ReadLevel::Linearizable, READ_TIMEOUT).await;
-    current.map_err(|error| error.to_string())?;
-    let time = clock::utc(clock::unix_ms()).format("%Y%m%dT%H%M%S").to_string();
-    let path = schedule.directory.join(format!("{}{time}Z{}", NAME.0, NAME.1));
-    let made = node.backup(&path).await.map_err(|error| error.to_string())?;
-    metrics.last_backup.set(Duration::from_millis(made.time_unix_ms));
-    tracing::info!(target: LOG, path = %path.display(), last = %made.last, "a backup was made");
-    let surplus = (existing.len() + 1).saturating_sub(schedule.keep);
-    for (old, _) in existing.iter().take(surplus) {
-        fs::remove_file(old).map_err(|error| format!("{}: {error}", old.display()))?;
-    }
-    Ok(schedule.every)
-}
-
-/// Returns the backups in a directory with their times, oldest first. Those from the future come
-/// before all others: the clock was ahead when they were made, and they are older. Creates the
-/// directory if it is missing, and deletes abandoned backups.
-fn backups_in(
-    directory: &Path,
-    node: &Node,
-    checked: &mut Checked,
-) -> io::Result<Vec<(PathBuf, SystemTime)>> {
-    RealDisk.create_dir(directory)?;
-    let mut found = Vec::new();
-    for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        let name = entry.file_name();
-        let name = name.to_string_lossy();
-        let begun = name.rsplit_once('.').filter(|(_, end)| UNFINISHED.contains(end));
-        if !is_backup(begun.map_or(&name, |(name, _)| name)) {
-            continue;
-        }
-        let (path, metadata) = (entry.path(), entry.metadata()?);
-        let file = (path.clone(), metadata.modified()?);
-        if begun.is_some() {
-            let is_abandoned = file.1.elapsed().is_ok_and(|age| age > ABANDONED_AFTER);
-            let is_own = || metadata.len() == 0 || node.owns_backup(&path).unwrap_or(false);
-            if is_abandoned && metadata.is_file() && is_own() {
-                fs::remove_file(path)?;
-            }
-        } else if !checked.own.contains(&file)
-            && let Err(why) = check(&path, &metadata, node)
-        {
-            if checked.reported.insert(path.clone()) {
-                let path = path.display();
-                tracing::warn!(
-                    target: LOG, %path, why, "a file among the backups is not counted or deleted"
-                );
-            }
-        } else {
-            found.push(file);
-        }
-    }
-    checked.own = found.iter().cloned().collect();
-    let now = SystemTime::now();
-    found.sort_by_cached_key(|(path, made)| (*made <= now, path.clone()));
-    Ok(found)
-}
-
-/// Fails with the reason if a file is not an intact backup of this cluster.
-fn check(path: &Path, metadata: &fs::Metadata, node: &Node) -> Result<(), String> {
-    if !metadata.is_file() {
-        return Err("it is not an ordinary file".into());
-    }
-    if !node.owns_backup(path).map_err(|error| error.to_string())? {
-        return Err("it is of another cluster, or of members that have all been replaced".into());
-    }
-    verify_backup(path).map(drop).map_err(|error| error.to_string())
-}
-
-/// Returns `true` if a file has a name that [`run`] gives. Others are not deleted.
-fn is_backup(name: &str) -> bool {
-    let time = name.strip_prefix(NAME.0).and_then(|name| name.strip_suffix(NAME.1));
-    time.is_some_and(|time| time.replace(|digit: char| digit.is_ascii_digit(), "0") == TIME_FORM)
+    schedule::run(schedule, node, "telegraph", report).await;
 }

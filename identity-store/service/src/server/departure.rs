@@ -1,107 +1,21 @@
-//! Decides when the others can do without a manager that was asked to stop.
+//! Delays a stop while the other managers need this one.
 
-use std::time::Duration;
+use raft_core_ops::admin::departure;
 
-use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member};
-use tokio::time::sleep;
-
-use crate::admin::cluster_status::describe_all;
+use crate::admin::cluster_status::describe;
 use crate::edge::state::Edge;
 
 const LOG: &str = "telegraph_manager::server::departure";
 
-/// Pause between two looks at the others.
-const PAUSE: Duration = Duration::from_millis(200);
-
 /// Waits until this manager can stop without taking the majority away.
 pub(super) async fn wait_until_expendable(edge: &Edge) {
     edge.request_stop();
-    let own = edge.api.node.status().node_id;
-    let mut is_reported = false;
-    while !is_expendable(&describe_all(edge).await, own) {
-        if !std::mem::replace(&mut is_reported, true) {
-            tracing::warn!(
-                target: LOG,
-                "without this manager, the others are too few to decide anything: it goes on until \
-                 one of them returns, or until its time is up"
-            );
-        }
-        sleep(PAUSE).await;
-    }
-}
-
-/// Returns `true` if the manager `own`, which was asked to stop, can do so without taking the
-/// majority away.
-fn is_expendable(cluster: &ClusterStatus, own: u64) -> bool {
-    let voters: Vec<&Member> = cluster.members.iter().filter(|member| member.is_voter).collect();
-    let majority = voters.len() / 2 + 1;
-    let others = || voters.iter().filter(|member| member.node_id != own);
-    if others().count() == voters.len() {
-        return true;
-    }
-    let running: Vec<(u64, &ManagerStatus)> = others()
-        .filter_map(|member| Some((member.node_id, member.status.as_ref()?)))
-        .filter(|(_, status)| status.checks.iter().any(|it| it.name == "running" && it.is_met))
-        .collect();
-    // Of two that are asked to stop, the one with the lower id goes first, so that they do not wait
-    // for each other.
-    let staying = running.iter().filter(|(id, status)| !status.stop_requested || *id > own).count();
-    let is_lost = running.len() + 1 < majority;
-    let all_stop = running.iter().all(|(_, status)| status.stop_requested);
-    let none_is_away = staying + 1 == voters.len();
-    staying >= majority || is_lost || all_stop || none_is_away
-}
-
-#[cfg(test)]
-mod tests {
-    use telegraph_proto::admin::Check;
-
-    use super::*;
-
-    /// State of a voter, as the others see it.
-    #[derive(Clone, Copy, PartialEq, Eq)]
-    enum Voter {
-        Runs,
-        Asked,
-        Away,
-    }
-    use Voter::{Asked, Away, Runs};
-
-    /// Returns the places of the voters that were asked to stop and may.
-    fn expendable(voters: &[Voter]) -> Vec<usize> {
-        let member = |(node_id, voter): (u64, &Voter)| {
-            let check = Check { name: "running".into(), is_met: true, detail: String::new() };
-            let (checks, stop_requested) = (vec![check], *voter == Asked);
-            let status = ManagerStatus { checks, stop_requested, ..ManagerStatus::default() };
-            let status = Some(status).filter(|_| *voter != Away);
-            Member { node_id, is_voter: true, status, ..Member::default() }
-        };
-        let members = (0..).zip(voters).map(member).collect();
-        let cluster = ClusterStatus { members, ..ClusterStatus::default() };
-        let asked = (0..voters.len()).filter(|at| voters[*at] == Asked);
-        asked.filter(|at| is_expendable(&cluster, *at as u64)).collect()
-    }
-
-    #[test]
-    fn a_manager_stays_while_it_is_needed_and_another_may_return() {
-        assert_eq!(expendable(&[Runs, Asked, Runs]), [1]);
-        assert!(expendable(&[Asked, Runs, Away]).is_empty());
-        assert!(expendable(&[Asked, Runs, Runs, Away, Away]).is_empty());
-        assert_eq!(expendable(&[Asked, Away, Away]), [0], "the majority is lost already");
-        assert_eq!(expendable(&[Asked, Runs]), [0], "nobody is missed who could return");
-        assert_eq!(expendable(&[Asked]), [0]);
-    }
-
-    #[test]
-    fn managers_that_stop_together_do_not_wait_for_each_other() {
-        assert_eq!(expendable(&[Asked, Asked, Runs]), [0]);
-        for size in [2, 3, 5, 7] {
-            let mut voters = vec![Asked; size];
-            while voters.contains(&Asked) {
-                let next = expendable(&voters);
-                assert!(!next.is_empty(), "one of {size} can always stop");
-                next.into_iter().for_each(|at| voters[at] = Away);
-            }
-        }
-    }
+    let on_wait = || {
+        tracing::warn!(
+            target: LOG,
+            "without this manager, the others are too few to decide anything: it goes on until \
+             one of them returns, or until its time is up"
+        );
+    };
+    departure::wait_until_expendable(&edge.api.node, &|| describe(edge), on_wait).await;
 }

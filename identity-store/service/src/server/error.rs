@@ -7,8 +7,8 @@ use std::sync::Arc;
 use identity_store::StoreError;
 use raft_core::error::{BootstrapError, StartError, StopReason};
 use raft_core_discovery::DiscoveryError;
+use raft_core_ops::certs::tls::TlsError;
 
-use crate::certs::tls::TlsError;
 use crate::config::ConfigError;
 
 /// Error of a manager that did not start, or reason why it ended.

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use raft_core::Tls;
+use raft_core_ops::certs::tls;
+use raft_core_ops::http::listener::Listener;
 use telegraph_proto::identity::manager_service_server::SERVICE_NAME;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
-use crate::certs::tls;
-use crate::edge::listener::HttpsListener;
 use crate::edge::operations;
 use crate::edge::state::Edge;
 
@@ -23,7 +23,7 @@ const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 /// which is stopped after all tasks.
 pub(super) async fn renew_certificate(
     mut in_force: watch::Receiver<Option<Tls>>,
-    https: HttpsListener,
+    https: Listener,
     stop: CancellationToken,
 ) {
     while let Some(Ok(())) = stop.run_until_cancelled(in_force.changed()).await {

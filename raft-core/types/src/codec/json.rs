@@ -17,6 +17,8 @@ use crate::schema::layout::JSON_NAME;
 /// JSON has no NaN or infinity, and at most 127 levels can be read back. In human-readable formats,
 /// such as the JSON of your own API, the wrapper leaves no trace.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(transparent, inline, description = ""))]
 pub struct Json<T>(pub T);
 
 impl<T> Deref for Json<T> {

@@ -23,7 +23,7 @@ const RULES: &[Rule] = &[
     Rule { name: "telegraph-version", uses: "", not_itself: "", not_at_all: "" },
     Rule {
         name: "telegraph-features",
-        uses: "raft-core raft-core-redb telegraph-relay",
+        uses: "raft-core raft-core-host raft-core-redb telegraph-relay",
         not_itself: "",
         not_at_all: "",
     },
@@ -105,6 +105,20 @@ const RULES: &[Rule] = &[
         not_at_all: "sled",
     },
     Rule {
+        name: "raft-core-ops",
+        uses: "raft-core raft-core-discovery raft-core-disk raft-core-net telegraph-input \
+               telegraph-proto",
+        not_itself: "openraft tracing",
+        not_at_all: "sled redb",
+    },
+    Rule {
+        name: "raft-core-host",
+        uses: "raft-core raft-core-disk raft-core-metrics raft-core-net raft-core-ops \
+               raft-core-redb raft-core-types telegraph-input telegraph-proto",
+        not_itself: "openraft redb",
+        not_at_all: "sled",
+    },
+    Rule {
         name: "raft-core-sim",
         uses: "raft-core raft-core-client identity-store telegraph-proto",
         not_itself: "openraft sled",
@@ -151,14 +165,14 @@ const RULES: &[Rule] = &[
     Rule {
         name: "telegraph-service",
         uses: "raft-core raft-core-discovery raft-core-disk raft-core-metrics raft-core-net \
-               identity-store telegraph-proto telegraph-input telegraph-circuit",
+               raft-core-ops identity-store telegraph-proto telegraph-input telegraph-circuit",
         not_itself: "openraft sled",
         not_at_all: "peer-messaging redb maud telegraph-relay",
     },
     Rule {
         name: "telegraph-manager",
         uses: "telegraph-service raft-core raft-core-discovery raft-core-disk raft-core-net \
-               telegraph-proto telegraph-input telegraph-web telegraph-version",
+               raft-core-ops telegraph-proto telegraph-input telegraph-web telegraph-version",
         not_itself: "openraft sled",
         not_at_all: "peer-messaging redb telegraph-relay",
     },

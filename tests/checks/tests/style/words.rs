@@ -33,6 +33,8 @@ const NAMED: [Named; 10] = [
             "raft-core/examples/kv_service/system.rs",
             "raft-core/net/src/lib.rs",
             "raft-core/net/src/system",
+            // The host and its parts are for Unix alone.
+            "raft-core/ops/",
             "raft-core/sim/src/system.rs",
         ],
         why: "these crates also build for Windows",

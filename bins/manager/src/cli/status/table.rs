@@ -1,5 +1,6 @@
 //! Overview of all managers of a cluster, for people and as JSON.
 
+use raft_core_ops::cli::output::{member_as_json, quorum_as_json};
 use serde_json::{Value, json};
 use telegraph_proto::admin::{Check, ClusterStatus, ManagerStatus, Member};
 use telegraph_service::admin::name;
@@ -8,7 +9,6 @@ use telegraph_service::operator::overview::{
 };
 use telegraph_service::unix_ms;
 
-use crate::cli::member::{member_as_json, quorum_as_json};
 use crate::print;
 
 const SECONDS_PER_DAY: u64 = 86_400;

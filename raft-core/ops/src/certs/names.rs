@@ -8,8 +8,8 @@ use yasna::{ASN1Result, BERReader, BERReaderSeq, Tag};
 const ALTERNATIVE_NAMES: [u64; 4] = [2, 5, 29, 17];
 
 /// Returns the DNS names and IP addresses of a certificate in DER. Other kinds of names are left
-/// out; managers' certificates have none. Fails if the input is not a certificate.
-pub(crate) fn read(certificate: &[u8]) -> ASN1Result<Vec<String>> {
+/// out; nodes' certificates have none. Fails if the input is not a certificate.
+pub fn read(certificate: &[u8]) -> ASN1Result<Vec<String>> {
     let found = yasna::parse_der(certificate, |certificate| {
         certificate.read_sequence(|parts| {
             let extensions = parts.next().read_sequence(extensions)?;

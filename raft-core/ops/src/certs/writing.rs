@@ -7,11 +7,12 @@ use std::path::Path;
 
 use raft_core_disk::{RealDisk, Replacement, replace, text};
 
-const LOG: &str = "telegraph_manager::certs::writing";
-
 /// Replaces or creates files in their order, durably. All are written before the first is replaced.
 /// If one then cannot be, such as a mount point, those that were replaced get their content back.
-pub(super) fn replace_all<'a>(files: &[(&'a Path, &[u8])]) -> Result<(), (&'a Path, io::Error)> {
+pub(super) fn replace_all<'a>(
+    files: &[(&'a Path, &[u8])],
+    on_failed_rollback: fn(&Path, &io::Error),
+) -> Result<(), (&'a Path, io::Error)> {
     let mut prepared = Vec::new();
     for &(path, pem) in files {
         prepared.push((path, prepare(path, pem).map_err(|error| (path, error))?));
@@ -22,9 +23,7 @@ pub(super) fn replace_all<'a>(files: &[(&'a Path, &[u8])]) -> Result<(), (&'a Pa
         if let Err(error) = new.commit() {
             for (path, old) in replaced {
                 if let Err(error) = replace(&RealDisk, path, &old) {
-                    tracing::warn!(
-                        target: LOG, path = %path.display(), %error, "only this file was replaced"
-                    );
+                    on_failed_rollback(path, &error);
                 }
             }
             return Err((path, error));

@@ -13,14 +13,14 @@ use axum::response::Response;
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 
-use crate::edge::connection::{ActiveRequest, UnsentChunk};
+use crate::http::connection::{ActiveRequest, UnsentChunk};
 
 /// Maximum size of a chunk of a response, in bytes. A client that reads one within the idle timeout
 /// of a connection is fast enough: that is half a kilobyte per second.
 const MAX_CHUNK_BYTES: usize = 16 * 1024;
 
 /// Attaches the slot of a request to its response.
-pub(super) fn track_response(response: Response, active_request: Arc<ActiveRequest>) -> Response {
+pub fn track_response(response: Response, active_request: Arc<ActiveRequest>) -> Response {
     response.map(|body| Body::new(ResponseBody { body, remaining: Bytes::new(), active_request }))
 }
 

@@ -1,8 +1,8 @@
-//! Listener of the REST edge: accepts connections, and decides when they end.
+//! Accepts connections, and decides when they end.
 //!
 //! Connection slots are shared out so that no caller can take them all (`raft_core_net`): idle
 //! connections are evicted. A few more slots are reserved for health checks when there is no other,
-//! because a manager that does not answer them is restarted.
+//! because a node that does not answer them is restarted.
 
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -16,17 +16,18 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto::Builder;
-use raft_core_net::{Admitted, accept_with, canonical};
+use raft_core_net::{Admission, Admitted, accept_with, canonical};
 use rustls::ServerConfig;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 use tower::Service;
 
-use crate::edge::connection::{Connection, Purpose};
-use crate::edge::state::Edge;
+use crate::http::connection::{Connection, Purpose};
 
 /// Time limit for a TLS handshake: two round trips of 2 s, and a packet that is sent again.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -50,12 +51,29 @@ const MAX_HEAD_BYTES: usize = 16 * 1024;
 /// occupy some 130 MB for 30 s.
 const MAX_STREAMS: u32 = 32;
 
+/// Connection and request slots, shared out among callers.
+#[derive(Clone, Debug)]
+pub struct Slots {
+    /// Slots of connections.
+    pub connections: Admission,
+    /// Slots of requests whose response is not sent yet, except for health checks and metrics.
+    pub requests: Admission,
+    /// Slots of a few more connections, for health checks when `connections` is full.
+    pub health_checks: Admission,
+    /// Slots of the connections to the operators' port, if there is one.
+    pub operations: Option<Admission>,
+    /// Time after which an idle connection is closed.
+    pub idle_timeout: Duration,
+}
+
 /// Listener that accepts and serves clients' connections; cheap to clone.
 #[derive(Clone)]
-pub(crate) struct HttpsListener {
-    edge: Edge,
+pub struct Listener {
+    limits: Slots,
+    /// Connections that a shutdown waits for.
+    tracker: TaskTracker,
     router: Router,
-    tls: Arc<watch::Sender<TlsAcceptor>>,
+    tls: Arc<watch::Sender<Option<TlsAcceptor>>>,
     http: Arc<Builder<TokioExecutor>>,
     /// Cancelled to accept no more connections, and to end the existing ones once their requests
     /// are answered.
@@ -64,46 +82,51 @@ pub(crate) struct HttpsListener {
     abort: CancellationToken,
 }
 
-impl HttpsListener {
-    /// Creates a listener that serves `router` until it is closed.
-    pub(crate) fn new(edge: Edge, router: Router, tls: ServerConfig) -> Self {
+impl Listener {
+    /// Creates a listener that serves `router` until it is closed; without `tls`, as plain HTTP.
+    pub fn new(
+        limits: Slots,
+        tracker: TaskTracker,
+        router: Router,
+        tls: Option<ServerConfig>,
+    ) -> Self {
         let mut http = Builder::new(TokioExecutor::new());
         http.http1().max_buf_size(MAX_HEAD_BYTES);
         http.http2()
             .max_concurrent_streams(MAX_STREAMS)
             .max_header_list_size(u32::try_from(MAX_HEAD_BYTES).unwrap_or(u32::MAX));
         let (closing, abort) = (CancellationToken::new(), CancellationToken::new());
-        let tls = watch::Sender::new(TlsAcceptor::from(Arc::new(tls)));
+        let tls = watch::Sender::new(tls.map(|tls| Arc::new(tls).into()));
         let (tls, http) = (Arc::new(tls), Arc::new(http));
-        Self { edge, router, tls, http, closing, abort }
+        Self { limits, tracker, router, tls, http, closing, abort }
     }
 
     /// Replaces the certificate for new connections.
-    pub(crate) fn replace_certificate(&self, tls: ServerConfig) {
-        self.tls.send_replace(TlsAcceptor::from(Arc::new(tls)));
+    pub fn replace_certificate(&self, tls: ServerConfig) {
+        self.tls.send_replace(Some(Arc::new(tls).into()));
     }
 
     /// Stops accepting connections. Existing ones end as soon as their current requests are
     /// answered.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         self.closing.cancel();
     }
 
     /// Closes all connections immediately.
-    pub(crate) fn abort(&self) {
+    pub fn abort(&self) {
         self.closing.cancel();
         self.abort.cancel();
     }
 
     /// Accepts connections for a purpose until the listener is closed.
-    pub(crate) async fn run(self, listener: TcpListener, purpose: Purpose) {
+    pub async fn run(self, listener: TcpListener, purpose: Purpose) {
         let accept = || accept_with(|| listener.accept());
         while let Some((stream, from)) = self.closing.run_until_cancelled(accept()).await {
             let Some((connection, stream)) = self.admit(stream, canonical(from), purpose) else {
                 continue;
             };
             let (server, abort) = (self.clone(), self.abort.clone());
-            self.edge.tracker.spawn(async move {
+            self.tracker.spawn(async move {
                 abort.run_until_cancelled(server.serve(connection, stream)).await;
             });
         }
@@ -116,7 +139,7 @@ impl HttpsListener {
         from: SocketAddr,
         purpose: Purpose,
     ) -> Option<(Arc<Connection>, Admitted<TcpStream>)> {
-        let (limits, ip) = (&self.edge.limits, from.ip());
+        let (limits, ip) = (&self.limits, from.ip());
         let (slot, purpose) = match purpose {
             Purpose::Operations => (limits.operations.as_ref()?.admit(ip).ok()?, purpose),
             _ if let Ok(slot) = limits.connections.admit(ip) => (slot, purpose),
@@ -132,11 +155,20 @@ impl HttpsListener {
     /// Serves a connection until it ends.
     async fn serve(self, connection: Arc<Connection>, stream: Admitted<TcpStream>) {
         let (tls, began) = (self.tls.borrow().clone(), Instant::now());
+        let Some(tls) = tls else { return self.answer(connection, stream, Duration::ZERO).await };
         let handshake = timeout(HANDSHAKE_TIMEOUT, tls.accept(stream));
         let Some(Ok(Ok(stream))) = self.closing.run_until_cancelled(handshake).await else {
             return;
         };
-        let round_trip = began.elapsed().min(ROUND_TRIP_MAX);
+        self.answer(connection, stream, began.elapsed().min(ROUND_TRIP_MAX)).await;
+    }
+
+    async fn answer(
+        self,
+        connection: Arc<Connection>,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        round_trip: Duration,
+    ) {
         let (router, shared) = (self.router.clone(), Arc::clone(&connection));
         let service = service_fn(move |request: hyper::Request<Incoming>| {
             let mut request: Request = request.map(Body::new);
@@ -146,7 +178,7 @@ impl HttpsListener {
         });
         let idle_timeout = match connection.purpose {
             Purpose::HealthChecks => HEALTH_CHECK_IDLE_TIMEOUT,
-            Purpose::Clients | Purpose::Operations => self.edge.limits.idle_timeout,
+            Purpose::Clients | Purpose::Operations => self.limits.idle_timeout,
         };
         let mut serving = pin!(self.http.serve_connection(TokioIo::new(stream), service));
         tokio::select! {
@@ -167,8 +199,8 @@ impl HttpsListener {
     }
 }
 
-impl std::fmt::Debug for HttpsListener {
+impl std::fmt::Debug for Listener {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("HttpsListener").field("closing", &self.closing).finish_non_exhaustive()
+        f.debug_struct("Listener").field("closing", &self.closing).finish_non_exhaustive()
     }
 }

@@ -1,9 +1,9 @@
-//! Change of the authority, without a moment in which managers or clients do not trust each other:
+//! Change of the authority, without a moment in which nodes or clients do not trust each other:
 //! first everyone trusts both authorities, then the new one signs, then the old one is dropped.
 
 use crate::certs::{
-    AUTHORITY_NAME, Authority, CertificateError, Files, certificates, contains, generate_authority,
-    names_in, read, remove, replace, unfit,
+    Authority, CertificateError, Files, certificates, contains, generate_authority, names_in, read,
+    remove, unfit,
 };
 
 /// Step that was taken.
@@ -11,7 +11,7 @@ use crate::certs::{
 pub enum RotationStep {
     /// `ca.pem` contains the new authority besides the old one.
     Announced,
-    /// The managers' certificate is of the new authority.
+    /// The nodes' certificate is of the new authority.
     Switched,
     /// `ca.pem` no longer contains the old authority.
     Completed,
@@ -19,7 +19,7 @@ pub enum RotationStep {
 
 impl Files {
     /// Takes the next of three steps to another authority. Between two of them, the changed files
-    /// have to reach all managers, and after the first one `ca.pem` also the clients. A step that
+    /// have to reach all nodes, and after the first one `ca.pem` also the clients. A step that
     /// was interrupted is repeated.
     pub fn rotate(&self) -> Result<RotationStep, CertificateError> {
         let next = Files {
@@ -29,7 +29,7 @@ impl Files {
         };
         let trusted = certificates(&self.ca)?;
         let coming = if next.ca.exists() { certificates(&next.ca)? } else { Vec::new() };
-        if !coming.iter().all(|it| contains(it, AUTHORITY_NAME.as_bytes())) {
+        if !coming.iter().all(|it| contains(it, self.program.authority.as_bytes())) {
             return Err(CertificateError::Foreign(next.ca));
         }
         if !coming.iter().any(|it| trusted.contains(it)) {
@@ -37,7 +37,7 @@ impl Files {
         } else if next.ca_key.exists() {
             self.switch(&next).map(|()| RotationStep::Switched)
         } else if next.is_issued()? {
-            replace(&[(&self.ca, &read(&next.ca)?)])?;
+            self.replace(&[(&self.ca, &read(&next.ca)?)])?;
             remove(&next.ca).map(|()| RotationStep::Completed)
         } else {
             Err(unfit(&next.ca_key, "it is missing: step 1 has put it beside the authority's key"))
@@ -46,12 +46,12 @@ impl Files {
 
     fn announce(&self, next: &Files) -> Result<(), CertificateError> {
         if !next.ca_key.exists() {
-            let authority = generate_authority()?;
+            let authority = generate_authority(self.program)?;
             let key = authority.issuer.key().serialize_pem();
-            replace(&[(&next.ca, authority.ca_pem()), (&next.ca_key, key.as_bytes())])?;
+            self.replace(&[(&next.ca, authority.ca_pem()), (&next.ca_key, key.as_bytes())])?;
         }
         let (old, new) = (read(&self.ca)?, Authority::read(next)?);
-        replace(&[(&self.ca, &[old.trim_ascii_end(), b"\n", new.ca_pem()].concat())])
+        self.replace(&[(&self.ca, &[old.trim_ascii_end(), b"\n", new.ca_pem()].concat())])
     }
 
     fn switch(&self, next: &Files) -> Result<(), CertificateError> {
@@ -60,7 +60,7 @@ impl Files {
             Authority::read(self)?;
         }
         let issued = Authority::read(next)?.issue(&names_in(&read(&self.cert)?)?)?;
-        replace(&[
+        self.replace(&[
             (&self.cert, &issued.cert_pem),
             (&self.key, &issued.key_pem),
             (&self.ca_key, &read(&next.ca_key)?),
@@ -76,11 +76,12 @@ mod tests {
     use super::*;
     use crate::certs;
     use crate::certs::tls;
+    use crate::program::EXAMPLE;
 
     #[test]
     fn in_three_steps_each_certificate_is_trusted_by_the_files_before_and_after() {
         let directory = tempfile::tempdir().unwrap();
-        let files = Files::of(directory.path());
+        let files = Files::of(EXAMPLE, directory.path());
         files.initialise(&["a.example".into()]).unwrap();
         let mut before = files.read();
         let first = certs::fingerprint(&before.as_ref().unwrap().ca_pem).unwrap();
@@ -107,12 +108,12 @@ mod tests {
     #[test]
     fn neither_a_second_authority_nor_a_mistyped_key_skips_a_step() {
         let directory = tempfile::tempdir().unwrap();
-        let files = Files::of(directory.path());
+        let files = Files::of(EXAMPLE, directory.path());
         files.initialise(&[]).unwrap();
-        let other = generate_authority().unwrap();
+        let other = generate_authority(EXAMPLE).unwrap();
         fs::write(&files.ca, [&read(&files.ca).unwrap(), other.ca_pem()].concat()).unwrap();
         assert_eq!(files.rotate().unwrap(), RotationStep::Announced);
-        for mistyped in ["elsewhere/ca.key", "manager.key"] {
+        for mistyped in ["elsewhere/ca.key", "node.key"] {
             Files { ca_key: directory.path().join(mistyped), ..files.clone() }
                 .rotate()
                 .unwrap_err();

@@ -1,7 +1,7 @@
 //! Threads that serve clients, apart from those of consensus.
 //!
-//! Requests read the view, which may wait for the disk, and strangers decide how many there are. On
-//! shared threads, heartbeats between managers would queue behind them until a leader is deposed.
+//! Requests read the state, which may wait for the disk, and strangers decide how many there are. On
+//! shared threads, heartbeats between nodes would queue behind them until a leader is deposed.
 
 use std::io;
 
@@ -9,14 +9,19 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 /// Runtime with a thread for each core. Dropping it ends its tasks, without waiting for them.
 #[derive(Debug)]
-pub(super) struct ClientThreads {
-    pub(super) handle: Handle,
+pub struct ClientThreads {
+    pub handle: Handle,
     runtime: Option<Runtime>,
 }
 
 impl ClientThreads {
-    pub(super) fn start() -> io::Result<Self> {
-        let runtime = Builder::new_multi_thread().thread_name("clients").enable_all().build()?;
+    pub fn start() -> io::Result<Self> {
+        // The stack suffices for the deepest JSON, also in a build without optimisation.
+        let runtime = Builder::new_multi_thread()
+            .thread_name("clients")
+            .thread_stack_size(8 << 20)
+            .enable_all()
+            .build()?;
         Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime) })
     }
 }

@@ -1,4 +1,4 @@
-//! Settings of a manager that finds its cluster by itself, in the syntax of the command line.
+//! Settings of a node that finds its cluster by itself, in the syntax of the command line.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::str::FromStr;
@@ -8,29 +8,29 @@ use raft_core_discovery::{AddressRange, Discovery, DnsAlias, Sweep};
 use serde::Deserialize;
 use telegraph_input::Host;
 
-/// Port for other managers' calls, unless another one is given.
-pub(crate) const RAFT_PORT: u16 = 7000;
+/// Port for other nodes' calls, unless another one is given.
+pub const RAFT_PORT: u16 = 7000;
 /// Port for clients, unless another one is given.
-pub(crate) const REST_PORT: u16 = 8000;
+pub const REST_PORT: u16 = 8000;
 
-/// Host with an optional port: `manager-1`, `10.0.0.1:7001`, `::1` or `[::1]:7001`.
+/// Host with an optional port: `node-1`, `10.0.0.1:7001`, `::1` or `[::1]:7001`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
-pub(crate) struct HostFlag(Host);
+pub struct HostFlag(Host);
 
 impl HostFlag {
     /// Returns `true` if a port was given.
-    pub(crate) fn has_port(&self) -> bool {
+    pub fn has_port(&self) -> bool {
         self.0.port.is_some()
     }
 
-    /// Returns the host with the name of a manager.
-    pub(crate) fn named(name: &str) -> Self {
+    /// Returns the host with the name of a node.
+    pub fn named(name: &str) -> Self {
         Self(Host::named(name))
     }
 
     /// Returns `host:port`, with `port` if no other one was given.
-    pub(crate) fn address(&self, port: u16) -> String {
+    pub fn address(&self, port: u16) -> String {
         self.0.address(port)
     }
 }
@@ -54,7 +54,7 @@ impl FromStr for HostFlag {
 /// Range of IPv4 addresses: `10.0.0.0/24` or `10.0.0.1-10.0.0.9`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
-pub(crate) struct ScanFlag(AddressRange);
+pub struct ScanFlag(AddressRange);
 
 impl FromStr for ScanFlag {
     type Err = String;
@@ -64,17 +64,38 @@ impl FromStr for ScanFlag {
     }
 }
 
-/// Sources of the addresses of other managers.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Sources {
-    pub(crate) hosts: Vec<HostFlag>,
-    pub(crate) dns: Option<HostFlag>,
-    pub(crate) scan: Option<ScanFlag>,
+impl TryFrom<String> for HostFlag {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
+    }
 }
 
-/// Returns the settings of the manager `name`, which others reach at `host` and at the ports of the
+impl TryFrom<String> for ScanFlag {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
+    }
+}
+
+/// Returns the name of this machine, which is the default name of a node.
+pub fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
+/// Sources of the addresses of other nodes.
+#[derive(Debug, Clone, Default)]
+pub struct Sources {
+    pub hosts: Vec<HostFlag>,
+    pub dns: Option<HostFlag>,
+    pub scan: Option<ScanFlag>,
+}
+
+/// Returns the settings of the node `name`, which others reach at `host` and at the ports of the
 /// two addresses it listens on. Those ports are also the default for the others.
-pub(crate) fn assembly(
+pub fn assembly(
     name: String,
     host: &HostFlag,
     bootstrap_expect: u32,
@@ -98,7 +119,7 @@ pub(crate) fn assembly(
             cache_file: None,
         },
         bootstrap_expect,
-        // Managers that search the network expect to be searched for.
+        // Nodes that search the network expect to be searched for.
         answer_sweeps_at: sources.scan.map(|_| SocketAddr::new(for_sweeps(raft_listen.ip()), port)),
         ..Assembly::default()
     }

@@ -1,4 +1,4 @@
-//! TLS of the REST edge, and of the client that asks managers for their state. Only TLS 1.3.
+//! TLS of the HTTP listener, and of its clients. Only TLS 1.3.
 
 use std::sync::Arc;
 
@@ -30,13 +30,13 @@ pub enum TlsError {
     Unusable(#[from] rustls::Error),
 }
 
-/// Returns the configuration of the REST edge. Clients present a session token, not a certificate.
-pub(crate) fn server_config(credentials: &Tls) -> Result<ServerConfig, TlsError> {
-    let mut chain = certificates("the manager's certificate", &credentials.cert_pem)?;
+/// Returns the configuration of the listener. Clients present a token, not a certificate.
+pub fn server_config(credentials: &Tls) -> Result<ServerConfig, TlsError> {
+    let mut chain = certificates("the server's certificate", &credentials.cert_pem)?;
     // Sent along for clients that know only the authority's fingerprint.
     chain.extend(certificates("the authority's certificate", &credentials.ca_pem)?);
     let key = PrivateKeyDer::from_pem_slice(&credentials.key_pem)
-        .map_err(|source| TlsError::Pem { what: "the manager's key", source })?;
+        .map_err(|source| TlsError::Pem { what: "the server's key", source })?;
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])?
         .with_no_client_auth()
@@ -46,7 +46,7 @@ pub(crate) fn server_config(credentials: &Tls) -> Result<ServerConfig, TlsError>
 }
 
 /// Returns the configuration of a client that trusts only this authority.
-pub(crate) fn client_config(ca_pem: &[u8]) -> Result<ClientConfig, TlsError> {
+pub fn client_config(ca_pem: &[u8]) -> Result<ClientConfig, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates("the authority's certificate", ca_pem)? {
         roots.add(certificate)?;
@@ -57,8 +57,8 @@ pub(crate) fn client_config(ca_pem: &[u8]) -> Result<ClientConfig, TlsError> {
         .with_no_client_auth())
 }
 
-/// Returns `true` if managers and clients that trust the authority accept the certificate now.
-pub(crate) fn is_trusted(credentials: &Tls) -> bool {
+/// Returns `true` if nodes and clients that trust the authority accept the certificate now.
+pub fn is_trusted(credentials: &Tls) -> bool {
     let verify = || {
         let mut roots = RootCertStore::empty();
         for certificate in certificates("the authority's certificate", &credentials.ca_pem).ok()? {
@@ -89,18 +89,19 @@ fn certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'st
 mod tests {
     use super::*;
     use crate::certs;
+    use crate::program::EXAMPLE;
 
     #[test]
     fn issued_credentials_serve_and_their_authority_is_believed() {
-        let credentials = certs::generate_authority().unwrap().issue(&[]).unwrap();
-        assert!(server_config(&credentials.clone().into()).is_ok());
+        let credentials = certs::generate_authority(EXAMPLE).unwrap().issue(&[]).unwrap();
+        assert!(server_config(&credentials).is_ok());
         assert!(client_config(&credentials.ca_pem).is_ok());
     }
 
     #[test]
     fn a_key_of_another_certificate_and_what_is_no_pem_are_refused() {
-        let authority = certs::generate_authority().unwrap();
-        let [one, other] = [(); 2].map(|()| Tls::from(authority.issue(&[]).unwrap()));
+        let authority = certs::generate_authority(EXAMPLE).unwrap();
+        let [one, other] = [(); 2].map(|()| authority.issue(&[]).unwrap());
         let mixed = Tls { key_pem: other.key_pem, ..one.clone() };
         assert!(matches!(server_config(&mixed), Err(TlsError::Unusable(_))));
         let empty = Tls { cert_pem: Vec::new(), ..one.clone() };

@@ -1,4 +1,4 @@
-//! Connections of the REST edge: their callers, and whether they are still in use.
+//! Connections of the listener: their callers, and whether they are still in use.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,17 +10,17 @@ use tokio::time::Instant;
 
 /// Connection, as seen by its requests.
 #[derive(Debug)]
-pub(crate) struct Connection {
+pub struct Connection {
     /// Address of the caller; IPv4-mapped addresses are converted to IPv4.
-    pub(crate) from: SocketAddr,
-    pub(crate) purpose: Purpose,
+    pub from: SocketAddr,
+    pub purpose: Purpose,
     slot: Arc<Slot>,
     usage: Mutex<Usage>,
 }
 
 /// Requests that a connection may make.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     /// All requests of the clients' port.
     Clients,
     /// Health checks at the clients' port, where no other slot was free.
@@ -58,7 +58,7 @@ impl Usage {
 }
 
 impl Connection {
-    pub(crate) fn new(from: SocketAddr, slot: Arc<Slot>, purpose: Purpose) -> Arc<Self> {
+    pub fn new(from: SocketAddr, slot: Arc<Slot>, purpose: Purpose) -> Arc<Self> {
         let (processing, last_active) = (0, Instant::now());
         let usage =
             Mutex::new(Usage { processing, last_active, unsent: BTreeMap::new(), chunk_count: 0 });
@@ -76,7 +76,7 @@ impl Connection {
 
     /// Waits until the connection has been idle for `timeout`: the client requested nothing, or did
     /// not read a response.
-    pub(super) async fn wait_until_idle(&self, timeout: Duration) {
+    pub async fn wait_until_idle(&self, timeout: Duration) {
         loop {
             let since = self.usage().idle_since();
             if since.elapsed() >= timeout {
@@ -98,7 +98,7 @@ impl Connection {
 ///   While we wait for the caller, to send the body or to read the response, both can be. The
 ///   connection is then closed.
 #[derive(Debug)]
-pub(super) struct ActiveRequest {
+pub struct ActiveRequest {
     connection: Arc<Connection>,
     slot: Option<Slot>,
     /// Guards against eviction; `None` while we wait for the caller.
@@ -107,12 +107,12 @@ pub(super) struct ActiveRequest {
 
 impl ActiveRequest {
     /// Creates a request that needs no slot.
-    pub(super) fn unlimited(connection: &Arc<Connection>) -> Self {
+    pub fn unlimited(connection: &Arc<Connection>) -> Self {
         Self::new(connection, None)
     }
 
     /// Creates a request with a slot among all others. Fails if there is none.
-    pub(super) fn admit(all: &Admission, connection: &Arc<Connection>) -> Result<Self, Full> {
+    pub fn admit(all: &Admission, connection: &Arc<Connection>) -> Result<Self, Full> {
         let displaced = connection.slot.displaced().clone();
         let slot = all.admit_with(connection.from.ip(), displaced)?;
         Ok(Self::new(connection, Some(slot)))
@@ -123,7 +123,7 @@ impl ActiveRequest {
     }
 
     /// Marks the request as being processed.
-    pub(super) fn mark_processing(&self) {
+    pub fn mark_processing(&self) {
         let mut processing = self.processing.lock().unwrap_or_else(PoisonError::into_inner);
         if processing.is_none() {
             *processing =
@@ -133,7 +133,7 @@ impl ActiveRequest {
     }
 
     /// Marks the request as waiting for the caller.
-    pub(super) fn mark_waiting(&self) {
+    pub fn mark_waiting(&self) {
         let mut processing = self.processing.lock().unwrap_or_else(PoisonError::into_inner);
         if processing.take().is_some() {
             let mut usage = self.connection.usage();
@@ -143,7 +143,7 @@ impl ActiveRequest {
     }
 
     /// Records that a chunk of the response waits to be sent, until the guard is dropped.
-    pub(super) fn track_chunk(&self) -> UnsentChunk {
+    pub fn track_chunk(&self) -> UnsentChunk {
         self.connection.track_chunk()
     }
 }
@@ -156,7 +156,7 @@ impl Drop for ActiveRequest {
 
 /// Guard of a chunk of a response that waits to be sent.
 #[derive(Debug)]
-pub(super) struct UnsentChunk {
+pub struct UnsentChunk {
     connection: Arc<Connection>,
     number: u64,
 }

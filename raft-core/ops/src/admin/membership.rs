@@ -1,4 +1,4 @@
-//! Changes of the members and of the leader. Only the leader can make them; other managers pass
+//! Changes of the members and of the leader. Only the leader can make them; other nodes pass
 //! them on.
 
 use std::time::Duration;
@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
-use crate::admin::cluster_status::{member_of, own_identity};
-use crate::edge::state::Edge;
+use crate::admin::status::{member_of, own_identity};
+use crate::program::Program;
 
 /// Maximum time for a change: a new member may have to receive a large state first.
 const TIMEOUT_MAX: Duration = Duration::from_secs(600);
@@ -27,13 +27,13 @@ const LEADER_PAUSE: Duration = Duration::from_millis(100);
 
 /// Makes a change on the leader, wherever that is. If the leader is lost meanwhile, the next one is
 /// asked to make the same change, which is a success if it was made.
-pub(super) async fn change_anywhere(
-    edge: &Edge,
+pub async fn change_anywhere(
+    node: &Node,
+    program: Program,
     mut request: ChangeRequest,
 ) -> Result<ChangeReply, Status> {
-    let node = &edge.api.node;
     let deadline = Instant::now() + timeout_of(&request);
-    request.caller = Some(own_identity(edge));
+    request.caller = Some(own_identity(node));
     let before = node.members();
     request.change = request.change.map(|change| by_id(&before, change)).transpose()?;
     // Whether an attempt without an answer may have made the change.
@@ -43,7 +43,7 @@ pub(super) async fn change_anywhere(
         request.timeout_ms = u32::try_from(left.as_millis()).unwrap_or(u32::MAX);
         let changed = match node.status().leader {
             Some(leader) => match node.channel(leader) {
-                None => change_as_leader(edge, &request).await,
+                None => change_as_leader(node, program, &request).await,
                 Some(channel) => pass_on(channel, request.clone()).await,
             },
             None => Err(Status::aborted("no leader is known")),
@@ -65,7 +65,7 @@ pub(super) async fn change_anywhere(
 }
 
 /// Returns the command of a change and its subject, for the audit log.
-pub(super) fn describe(change: &Change) -> (&'static str, String) {
+pub fn describe(change: &Change) -> (&'static str, String) {
     match change {
         Change::Add(NewMember { node_id, address, service_address }) => {
             ("member add", format!("{node_id}={address}/{service_address}"))
@@ -88,7 +88,7 @@ fn with_name(before: &Members, mut reply: ChangeReply) -> ChangeReply {
     reply
 }
 
-/// Returns `true` if another attempt may succeed: the manager that was asked does not lead, cannot
+/// Returns `true` if another attempt may succeed: the node that was asked does not lead, cannot
 /// make the change now, or has not said whether it did.
 fn may_succeed_later(status: &Status) -> bool {
     matches!(status.code(), Code::Aborted | Code::Unavailable | Code::Unknown)
@@ -123,13 +123,13 @@ async fn pass_on(leader: Channel, request: ChangeRequest) -> Result<ChangeReply,
     made.map_err(late)?.map(Response::into_inner)
 }
 
-/// Makes a change, or describes its effect, as leader. Fails with [`Code::Aborted`] if this manager
+/// Makes a change, or describes its effect, as leader. Fails with [`Code::Aborted`] if this node
 /// does not lead.
-pub(super) async fn change_as_leader(
-    edge: &Edge,
+pub async fn change_as_leader(
+    node: &Node,
+    program: Program,
     request: &ChangeRequest,
 ) -> Result<ChangeReply, Status> {
-    let node = &edge.api.node;
     let change = request.change.as_ref();
     let change = change.ok_or_else(|| Status::invalid_argument("the change is missing"))?;
     let before = node.quorum_after(None, None).map_err(refused)?;
@@ -137,7 +137,8 @@ pub(super) async fn change_as_leader(
     let after = node.quorum_after(planned.leaving, planned.joining).map_err(refused)?;
     let mut member = planned.member.clone();
     if !request.dry_run && !planned.is_done {
-        member = make(node, &planned, change, timeout_of(request)).await?.unwrap_or(member);
+        member =
+            make(node, program, &planned, change, timeout_of(request)).await?.unwrap_or(member);
     }
     Ok(ChangeReply {
         member: Some(member),
@@ -184,7 +185,7 @@ impl Planned {
             }
             Change::Add(new) => {
                 let is_done = members.get(new.node_id).is_some_and(|known| {
-                    // A manager that has answered announces its address for clients itself.
+                    // A node that has answered announces its address for clients itself.
                     let is_served = known.incarnation.is_some()
                         || known.member.service_address == new.service_address;
                     known.member.address == new.address && is_served
@@ -251,6 +252,7 @@ impl Planned {
 /// Makes the change. Returns the new leader, if that is what changes.
 async fn make(
     node: &Node,
+    program: Program,
     planned: &Planned,
     change: &Change,
     timeout: Duration,
@@ -269,14 +271,14 @@ async fn make(
         Change::Promote(_) => node.promote(id, timeout).await,
         Change::Replace(_) => node.replace(planned.replaced.unwrap_or_default(), id, timeout).await,
         Change::Remove(_) => node.remove(id, timeout).await,
-        Change::Transfer(_) => return transfer(node, id).await.map(Some),
+        Change::Transfer(_) => return transfer(node, program, id).await.map(Some),
     };
     changed.map_err(refused)?;
     Ok(None)
 }
 
 /// Transfers leadership to a voter, or with id 0 to the best one, and returns the new leader.
-async fn transfer(node: &Node, to: NodeId) -> Result<Member, Status> {
+async fn transfer(node: &Node, program: Program, to: NodeId) -> Result<Member, Status> {
     let transferred = node.transfer_leadership(Some(to).filter(|id| *id != 0)).await;
     let leader = transferred.map_err(|error| match error {
         OperatorError::NotLeader { .. } => Status::aborted(error.to_string()),
@@ -289,14 +291,15 @@ async fn transfer(node: &Node, to: NodeId) -> Result<Member, Status> {
         let instead = instead.unwrap_or_else(|| leader.to_string());
         return Err(Status::failed_precondition(format!(
             "it could not take over in time, and {instead} leads now. Its disk or machine may be \
-             slow: see `telegraph-manager doctor` there"
+             slow: see `{} {}` there",
+            program.name, program.diagnosis
         )));
     }
     let found = members.get(leader).map(|record| member_of(&record.member, true));
     Ok(found.unwrap_or(Member { node_id: leader, ..Member::default() }))
 }
 
-/// Returns the name of a manager, or its id if it has none.
+/// Returns the name of a node, or its id if it has none.
 pub fn name(member: &Member) -> String {
     if member.name.is_empty() { member.node_id.to_string() } else { member.name.clone() }
 }

@@ -1,0 +1,16 @@
+//! The manager's names, for the parts that it shares with other services.
+
+use raft_core_ops::program::Program;
+
+pub(crate) const PROGRAM: Program = Program {
+    name: "telegraph-manager",
+    noun: "manager",
+    diagnosis: "doctor",
+    authority: "Telegraph cluster authority",
+    on_failed_rollback: |path, error| {
+        tracing::warn!(
+            target: "telegraph_manager::certs::writing",
+            path = %path.display(), %error, "only this file was replaced"
+        );
+    },
+};

@@ -1,0 +1,150 @@
+//! The gRPC service for an operator's commands. The owner of the data directory calls it at the
+//! socket there, and nodes call each other for their status and to reach the leader.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use raft_core::ReadLevel;
+use raft_core_ops::admin::{membership, status};
+use raft_core_ops::program::Program;
+use telegraph_proto::admin::admin_service_server::{AdminService, AdminServiceServer};
+use telegraph_proto::admin::clock_service_server::{ClockService, ClockServiceServer};
+use telegraph_proto::admin::{
+    AcceptClockRequest, Account, AccountPage, Caller, ChangeAccountRequest, ChangeReply,
+    ChangeRequest, ClusterStatus, CompactReply, CompactRequest, DescribeAccountRequest,
+    DescribeClusterRequest, DescribeManagerRequest, Done, Invitation, InviteRequest,
+    ListAccountsRequest, LogFilter, ManagerStatus, TakeSnapshotReply, TakeSnapshotRequest,
+};
+use tonic::service::Routes;
+use tonic::{Request, Response, Status};
+
+use crate::replica::Replica;
+
+/// Time in which a quorum should answer, also across an election.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
+
+type Answer<T> = Result<Response<T>, Status>;
+
+#[derive(Clone)]
+pub(crate) struct Admin {
+    program: Program,
+    /// Empty until the node has started, which needs this service first.
+    replica: Arc<OnceLock<Arc<Replica>>>,
+    is_for_owner: bool,
+}
+
+impl Admin {
+    pub(crate) fn new(program: Program) -> Admin {
+        Admin { program, replica: Arc::default(), is_for_owner: false }
+    }
+
+    pub(crate) fn for_nodes(&self) -> Routes {
+        Routes::new(AdminServiceServer::new(self.clone()))
+    }
+
+    /// Connects both services with the started node, and returns the one for the socket.
+    pub(crate) fn for_owner_of(self, replica: &Arc<Replica>) -> Routes {
+        self.replica.get_or_init(|| Arc::clone(replica));
+        let owner = Admin { is_for_owner: true, ..self };
+        owner.for_nodes().add_service(ClockServiceServer::new(owner))
+    }
+
+    /// Admits the owner, and the member that `caller` names.
+    fn admit(&self, caller: Option<&Caller>) -> Result<&Replica, Status> {
+        let replica =
+            self.replica.get().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let (node, cluster) = (&replica.node, replica.node.cluster_id());
+        let caller = caller.filter(|caller| caller.cluster_id == cluster.as_bytes());
+        match self.is_for_owner || caller.is_some_and(|it| node.knows(it.node_id, &it.incarnation))
+        {
+            true => Ok(replica),
+            false => Err(refused("the caller is not a member of this cluster")),
+        }
+    }
+}
+
+#[tonic::async_trait]
+impl AdminService for Admin {
+    async fn describe_manager(
+        &self,
+        request: Request<DescribeManagerRequest>,
+    ) -> Answer<ManagerStatus> {
+        Ok(Response::new(self.admit(request.get_ref().caller.as_ref())?.describe()))
+    }
+
+    async fn describe_cluster(&self, _: Request<DescribeClusterRequest>) -> Answer<ClusterStatus> {
+        let replica = self.admit(None)?;
+        Ok(Response::new(status::describe_all(&replica.node, &|| replica.describe()).await))
+    }
+
+    async fn change(&self, request: Request<ChangeRequest>) -> Answer<ChangeReply> {
+        let request = request.into_inner();
+        let node = &self.admit(request.caller.as_ref())?.node;
+        if !self.is_for_owner {
+            return membership::change_as_leader(node, self.program, &request)
+                .await
+                .map(Response::new);
+        }
+        if let Some(change) = request.change.as_ref().filter(|_| !request.dry_run) {
+            let (command, subject) = membership::describe(change);
+            tracing::info!(command, subject, "an operator requests a change");
+        }
+        membership::change_anywhere(node, self.program, request).await.map(Response::new)
+    }
+
+    async fn take_snapshot(&self, _: Request<TakeSnapshotRequest>) -> Answer<TakeSnapshotReply> {
+        let node = &self.admit(None)?.node;
+        let is_current = node.wait_for_read(ReadLevel::Linearizable, QUORUM_TIMEOUT).await.is_ok();
+        let index = node.take_snapshot().await.map_err(refused)?.index;
+        Ok(Response::new(TakeSnapshotReply { index, term: node.status().term, is_current }))
+    }
+
+    async fn list_accounts(&self, _: Request<ListAccountsRequest>) -> Answer<AccountPage> {
+        only_for_managers()
+    }
+
+    async fn describe_account(&self, _: Request<DescribeAccountRequest>) -> Answer<Account> {
+        only_for_managers()
+    }
+
+    async fn change_account(&self, _: Request<ChangeAccountRequest>) -> Answer<Done> {
+        only_for_managers()
+    }
+
+    async fn invite(&self, _: Request<InviteRequest>) -> Answer<Invitation> {
+        only_for_managers()
+    }
+
+    async fn revoke_invitation(&self, _: Request<Invitation>) -> Answer<Done> {
+        only_for_managers()
+    }
+
+    async fn set_log_filter(&self, _: Request<LogFilter>) -> Answer<LogFilter> {
+        only_for_managers()
+    }
+
+    async fn compact(&self, _: Request<CompactRequest>) -> Answer<CompactReply> {
+        only_for_managers()
+    }
+}
+
+#[tonic::async_trait]
+impl ClockService for Admin {
+    async fn accept_clock(&self, _: Request<AcceptClockRequest>) -> Answer<Done> {
+        let node = &self.admit(None)?.node;
+        if node.log_time().is_none_or(|time| time.gap_ms < 1000) {
+            return Err(refused("log time is not behind this node's clock"));
+        }
+        Box::pin(node.accept_clock(QUORUM_TIMEOUT)).await.map_err(refused)?;
+        Ok(Response::new(Done {}))
+    }
+}
+
+fn refused(error: impl ToString) -> Status {
+    Status::failed_precondition(error.to_string())
+}
+
+/// The protocol is shared with Telegraph's manager, which has further calls.
+fn only_for_managers<T>() -> Answer<T> {
+    Err(Status::unimplemented("this node is not a Telegraph manager"))
+}

@@ -1,0 +1,31 @@
+//! The application without its types, so that the rest of the host is compiled only once.
+
+use std::sync::Arc;
+
+use axum::Router;
+use clap::ArgMatches;
+use futures_util::future::BoxFuture;
+use raft_core::error::StartError;
+use raft_core::{Node, NodeBuilder};
+use raft_core_ops::program::Program;
+
+use crate::gateway::state::Gateway;
+
+/// Creates all routes of a started node. It runs on the threads that serve HTTP.
+pub(crate) type MakeRouter<'a> = Box<dyn FnOnce(&Arc<Gateway>) -> Router + Send + 'a>;
+
+pub(crate) trait Application: Sync {
+    fn program(&self) -> Program;
+
+    /// Adds the application's own flags to `serve`.
+    fn add_flags(&self, serve: clap::Command) -> clap::Command;
+
+    /// Returns the OpenAPI document.
+    fn document(&self) -> String;
+
+    fn start<'a>(
+        &'a self,
+        builder: NodeBuilder,
+        flags: &'a ArgMatches,
+    ) -> BoxFuture<'a, Result<(Node, MakeRouter<'a>), StartError>>;
+}

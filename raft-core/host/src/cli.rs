@@ -1,0 +1,116 @@
+//! The command line: its commands, and the exit code of each failure.
+
+mod cluster;
+mod credentials;
+mod data;
+mod sources;
+
+use std::ffi::OsString;
+use std::io::{Write as _, stderr};
+use std::process::ExitCode;
+
+use clap::{ArgMatches, FromArgMatches as _, Subcommand};
+use raft_core::error::{StartError, StopReason};
+use raft_core_ops::admin::socket::AdminError;
+use raft_core_ops::cli::output;
+use telegraph_proto::diagnosis::with_causes;
+use tokio::time::error::Elapsed;
+use tracing::Level;
+
+use crate::application::Application;
+use crate::cli::cluster::ClusterCommand;
+use crate::cli::credentials::{CertsCommand, TokenCommand};
+use crate::cli::data::DataCommand;
+use crate::server;
+use crate::settings::{Settings, WrongSettings};
+
+const SERVE: &str = "Run a node until SIGTERM or SIGINT";
+
+#[derive(Subcommand)]
+enum Command {
+    Serve(Box<Settings>),
+    /// Create and renew the certificates of the nodes.
+    #[command(subcommand)]
+    Certs(CertsCommand),
+    /// Add, list and revoke the tokens of callers.
+    #[command(subcommand)]
+    Token(TokenCommand),
+    #[command(flatten)]
+    Cluster(ClusterCommand),
+    #[command(flatten)]
+    Data(Box<DataCommand>),
+    /// Print the OpenAPI document of the HTTP API.
+    Openapi,
+}
+
+pub(crate) fn run(application: &dyn Application, arguments: &[OsString]) -> ExitCode {
+    let attempt = || {
+        let matches = sources::parse(definition(application), arguments)?;
+        let runtime = tokio::runtime::Runtime::new()?;
+        let ended = runtime.block_on(Box::pin(dispatch(application, &matches)));
+        // A thread that hangs on a dead disk must not keep the process alive.
+        runtime.shutdown_background();
+        ended
+    };
+    attempt().unwrap_or_else(|error| {
+        if let Some(usage) = error.downcast_ref::<clap::Error>() {
+            let _ = usage.print();
+            return ExitCode::from(if usage.use_stderr() { 2 } else { 0 });
+        }
+        let refusal = error.downcast_ref::<tonic::Status>().map(|it| it.message().to_owned());
+        let text = refusal.unwrap_or_else(|| with_causes(error.as_ref()));
+        let _ = writeln!(stderr(), "{}: {text}", application.program().name);
+        exit_code(&error).into()
+    })
+}
+
+fn definition(application: &dyn Application) -> clap::Command {
+    let name = application.program().name;
+    let about = format!("A replicated service. To try it, run `{name} serve --dev`.");
+    let codes = "Exit codes: 0 done; 1 failed; 2 wrong usage or settings; 3 not ready; 4 this node \
+                 must not be started again; 69 no node answers.";
+    let with_own = |serve: clap::Command| {
+        application.add_flags(serve.next_help_heading("Application")).about(SERVE).long_about(None)
+    };
+    Command::augment_subcommands(clap::Command::new(name))
+        .mut_subcommand("serve", with_own)
+        .about(about)
+        .after_help(codes)
+        .version(raft_core::metric::build())
+        .subcommand_required(true)
+        .arg_required_else_help(true)
+}
+
+async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Result<ExitCode> {
+    let (program, serve) = (application.program(), all.subcommand_matches("serve"));
+    if serve.is_none() {
+        let log = tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false);
+        let _ = log.with_max_level(Level::WARN).with_writer(stderr).try_init();
+    }
+    match Command::from_arg_matches(all)? {
+        Command::Serve(it) => {
+            Box::pin(server::serve(application, *it, serve.unwrap_or(all))).await?
+        }
+        Command::Certs(command) => command.run(program)?,
+        Command::Token(command) => command.run()?,
+        Command::Cluster(command) => return command.run(program).await,
+        Command::Data(command) => command.run(program).await?,
+        Command::Openapi => output::line(&application.document()),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn exit_code(error: &anyhow::Error) -> u8 {
+    let start = error.downcast_ref::<StartError>();
+    if error.is::<WrongSettings>() || matches!(start, Some(StartError::Config(_))) {
+        2
+    } else if start.is_some_and(StartError::is_final)
+        || error.downcast_ref().is_some_and(StopReason::is_final)
+    {
+        4
+    } else if error.is::<AdminError>() || error.is::<Elapsed>() {
+        69
+    } else {
+        1
+    }
+}

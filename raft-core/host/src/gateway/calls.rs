@@ -1,0 +1,203 @@
+//! Commands and queries as JSON. They are decoded into the application's types, so the log holds
+//! the same bytes as for a caller in Rust.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::http::HeaderMap;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::{MethodRouter, get, post};
+use bytes::Bytes;
+use raft_core::command::codec::{self, Variants};
+use raft_core::command::schema::Checksum;
+use raft_core::command::{Handle, IdempotencyKey, Protocol};
+use raft_core::error::CommandError;
+use raft_core::{Answer, Position, ReadLevel};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::gateway::changes::changes;
+use crate::gateway::problem::{Kind, Problem};
+use crate::gateway::state::Gateway;
+use crate::service::{CommandOf, ReplyOf, Service};
+use crate::settings::duration;
+use crate::tokens::Caller;
+
+/// Maximum length of an idempotency key, in bytes.
+pub(super) const KEY_BYTES: usize = 255;
+
+pub(crate) type Authorize<S> = Arc<dyn Fn(&Caller, &CommandOf<S>) -> bool + Send + Sync>;
+
+pub(crate) struct Calls<S: Service> {
+    handle: Handle<S::Protocol>,
+    gateway: Arc<Gateway>,
+    authorize: Authorize<S>,
+    command_checksum: Checksum,
+    query_variants: Variants,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Level {
+    at_least: Option<String>,
+    max_age: Option<String>,
+}
+
+impl<S: Service> Calls<S> {
+    pub(crate) fn new(
+        handle: &Handle<S::Protocol>,
+        gateway: &Arc<Gateway>,
+        authorize: Authorize<S>,
+    ) -> Calls<S> {
+        let (command_checksum, query_variants) = match handle.schema() {
+            Some(_) => (Checksum::for_type::<CommandOf<S>>(), Variants::of::<S::Query>()),
+            None => (Checksum::unchecked(), Variants::default()),
+        };
+        let (handle, gateway) = (handle.clone(), Arc::clone(gateway));
+        Calls { handle, gateway, authorize, command_checksum, query_variants }
+    }
+
+    /// Returns the handlers of commands, queries and changes.
+    pub(crate) fn routes(self) -> [MethodRouter; 3] {
+        let (for_feeds, calls) = ((self.handle.clone(), Arc::clone(&self.gateway)), Arc::new(self));
+        [
+            post(Self::command).with_state(Arc::clone(&calls)),
+            post(Self::query).with_state(calls),
+            get(changes::<S::Protocol>).with_state(for_feeds),
+        ]
+    }
+
+    async fn command(
+        State(calls): State<Arc<Self>>,
+        Extension(caller): Extension<Caller>,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> Result<Response, Problem> {
+        let command = calls.encode_command(&caller, &parse(&headers, &body)?)?;
+        let (node, timeout) = (calls.handle.node(), calls.gateway.timeout);
+        let applied = match idempotency_key(&caller, &headers)? {
+            Some(key) => Box::pin(node.propose_once(key, command.clone(), timeout)).await,
+            None => Box::pin(node.propose(command.clone(), timeout)).await,
+        };
+        let applied = applied.map_err(CommandError::from)?;
+        if applied.replayed
+            && calls.is_other(applied.position, &command.payload).await == Some(true)
+        {
+            let detail = "this Idempotency-Key was used for a different command";
+            return Err(Kind::KeyReused.because(detail).at(applied.position));
+        }
+        respond(&applied.answer::<ReplyOf<S>>().map_err(CommandError::from)?, Kind::UnreadableReply)
+    }
+
+    async fn query(
+        State(calls): State<Arc<Self>>,
+        level: Result<Query<Level>, QueryRejection>,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> Result<Response, Problem> {
+        let query = calls.encode_query(&parse(&headers, &body)?)?;
+        let Query(level) = level.map_err(|error| Kind::BadRequest.because(error.body_text()))?;
+        let level = level.resolve(&calls.gateway).await?;
+        let found =
+            Box::pin(calls.handle.node().query(query, level, calls.gateway.timeout)).await?;
+        let value = codec::decode::<S::Found>(&found.value);
+        let value =
+            value.map_err(|error| Kind::QueryFailed.because(format!("the answer: {error}")))?;
+        respond(&Answer { position: found.position, value }, Kind::QueryFailed)
+    }
+
+    fn encode_command(
+        &self,
+        caller: &Caller,
+        command: &CommandOf<S>,
+    ) -> Result<raft_core::Command, Problem> {
+        match (self.authorize)(caller, command) {
+            true => Ok(self.handle.encode(command)?),
+            false => Err(Kind::Forbidden.because("this caller may not send this command")),
+        }
+    }
+
+    fn encode_query(&self, query: &S::Query) -> Result<Vec<u8>, Problem> {
+        let bytes = self.query_variants.encode(query);
+        let bytes =
+            bytes.map_err(|error| Kind::Unprocessable.because(format!("the query: {error}")))?;
+        let checked = codec::within_limits(|| drop(codec::decode::<S::Query>(&bytes)));
+        checked
+            .map(|()| bytes)
+            .ok_or_else(|| Kind::BadRequest.because("the query is nested too deeply"))
+    }
+
+    /// Returns whether the log has another command at a position; `None` if it no longer has any.
+    async fn is_other(&self, position: Position, payload: &[u8]) -> Option<bool> {
+        let first = self.handle.node().command_at(position, self.gateway.timeout).await?;
+        // An earlier release may have encoded the same command in another way.
+        let checksum = |version, bytes: &[u8]| {
+            let command = S::Protocol::read_command(version, bytes).ok()?;
+            Some(self.command_checksum.of(&codec::encode(&command).ok()?))
+        };
+        let is_valid = !first.is_void() && first.payload != payload;
+        Some(
+            is_valid
+                && checksum(first.version, &first.payload)? != self.command_checksum.of(payload),
+        )
+    }
+}
+
+impl Level {
+    async fn resolve(self, gateway: &Gateway) -> Result<ReadLevel, Problem> {
+        match (self.at_least, self.max_age) {
+            (None, None) => Ok(ReadLevel::Linearizable),
+            (Some(text), None) => gateway.reach("at_least", &text).await.map(ReadLevel::AtLeast),
+            (None, Some(text)) => match duration(&text) {
+                Ok(max_age) => Ok(ReadLevel::Stale { max_age }),
+                Err(why) => Err(Kind::BadRequest.because(format!("`max_age`: {why}"))),
+            },
+            _ => Err(Kind::BadRequest.because("give `at_least` or `max_age`, but not both")),
+        }
+    }
+}
+
+/// Returns the key of a request. It includes the caller's name, so that callers share no replies.
+fn idempotency_key(
+    caller: &Caller,
+    headers: &HeaderMap,
+) -> Result<Option<IdempotencyKey>, Problem> {
+    let Some(key) = headers.get("idempotency-key") else { return Ok(None) };
+    let ([b'"', key @ .., b'"'] | key) = key.as_bytes().trim_ascii();
+    if !(1..=KEY_BYTES).contains(&key.len()) {
+        return Err(Kind::BadRequest.because("an Idempotency-Key has 1 to 255 bytes"));
+    }
+    Ok(Some([b"http", caller.name().as_bytes(), key].join(&0)[..].into()))
+}
+
+fn parse<T: DeserializeOwned>(headers: &HeaderMap, body: &[u8]) -> Result<T, Problem> {
+    let kind = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.split(';').next());
+    if !kind.is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/json")) {
+        return Err(Kind::NotJson.because("send the header `Content-Type: application/json`"));
+    }
+    if body.starts_with(b"\xff\xfe") || body.starts_with(b"\xfe\xff") {
+        return Err(Kind::BadRequest.because("the body is in UTF-16; send it in UTF-8"));
+    }
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+    let mut json = serde_json::Deserializer::from_slice(body);
+    let value = serde_path_to_error::deserialize(&mut json).map_err(|error| {
+        Kind::BadRequest.because(format!(
+            "in `{:.200}`: {}",
+            error.path().to_string(),
+            error.inner()
+        ))
+    })?;
+    json.end().map(|()| value).map_err(|error| Kind::BadRequest.because(error))
+}
+
+fn respond(answer: &Answer<impl Serialize>, failure: Kind) -> Result<Response, Problem> {
+    let mut body = format!(r#"{{"position":"{}","value":"#, answer.position).into_bytes();
+    serde_json::to_writer(&mut body, &answer.value).map_err(|error| {
+        failure.because(format!("failed to write the result as JSON: {error}")).at(answer.position)
+    })?;
+    body.extend_from_slice(b"}\n");
+    Ok(([(CONTENT_TYPE, "application/json")], body).into_response())
+}

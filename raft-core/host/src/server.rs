@@ -1,0 +1,249 @@
+//! Runs a node with its gateway, and stops the parts in order.
+
+use std::io::{IsTerminal as _, stderr};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use clap::ArgMatches;
+use raft_core::error::{BootstrapError, StopReason};
+use raft_core::offline::rejoin;
+use raft_core::{Config, Node, NodeBuilder};
+use raft_core_ops::admin::departure::wait_until_expendable;
+use raft_core_ops::admin::socket;
+use raft_core_ops::backup::schedule::{self, BackupSchedule, Notice};
+use raft_core_ops::certs::tls::server_config;
+use raft_core_ops::cli::output;
+use raft_core_ops::cli::signals::Signals;
+use raft_core_ops::http::client_threads::ClientThreads;
+use raft_core_ops::http::connection::Purpose;
+use raft_core_ops::http::listener::Listener;
+use tokio::task::{JoinSet, block_in_place};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tracing_subscriber::EnvFilter;
+
+use crate::admin::Admin;
+use crate::application::Application;
+use crate::gateway::state::Gateway;
+use crate::replica::Replica;
+use crate::service::MACHINE_FILES;
+use crate::settings::{LogFormat, Settings, WrongSettings};
+use crate::tokens::Tokens;
+
+/// Maximum time for the requests in progress at a shutdown, and again for the node to stop.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Time for one attempt to set the limits of idempotency keys, and the pause after a failed one.
+const KEY_LIMITS_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What lasts for the whole process, also if the node has to rejoin.
+struct Process<'a> {
+    application: &'a dyn Application,
+    flags: &'a ArgMatches,
+    settings: Settings,
+    config: Config,
+    backups: Option<BackupSchedule>,
+    tokens: Arc<Tokens>,
+    address: SocketAddr,
+}
+
+/// One life of the node.
+struct Server {
+    replica: Arc<Replica>,
+    http: Listener,
+    connections: TaskTracker,
+    tasks: JoinSet<()>,
+    _threads: ClientThreads,
+}
+
+/// Serves until SIGTERM, SIGINT or a failure.
+pub(crate) async fn serve(
+    application: &dyn Application,
+    mut settings: Settings,
+    flags: &ArgMatches,
+) -> anyhow::Result<()> {
+    start_logging(&settings)?;
+    let mut signals = Signals::listen(|| {
+        tracing::info!("SIGHUP is not needed: certificates and tokens are reloaded by themselves");
+    })?;
+    let data_dir = &mut settings.node.data.data_dir;
+    let temporary = (settings.dev && data_dir.is_none()).then(tempfile::tempdir).transpose()?;
+    *data_dir = temporary.as_ref().map(|it| it.path().join("data")).or(data_dir.take());
+    let process = Process::prepare(application, settings, flags)?;
+    let data_dir = &process.config.data_dir;
+    let mut must_rejoin = rejoin::is_interrupted(data_dir);
+    loop {
+        if must_rejoin {
+            let kept = block_in_place(|| rejoin::set_aside(data_dir, &MACHINE_FILES))?;
+            let kept = kept.display();
+            tracing::warn!(%kept, "this node was replaced, and joins again without its old data");
+        }
+        let server = tokio::select! {
+            server = Box::pin(process.start()) => server?,
+            // No caller has been served, and all files withstand an end at any point.
+            () = signals.stop() => return Ok(()),
+        };
+        let node = server.replica.node.clone();
+        let failure = tokio::select! {
+            failure = Box::pin(failure_of(&node)) => failure,
+            () = signals.stop() => {
+                server.linger(process.settings.stop_wait, &mut signals).await;
+                return Ok(Box::pin(server.stop()).await?);
+            }
+        };
+        // Its error is the failure.
+        let _ = Box::pin(server.stop()).await;
+        let is_removed = matches!(failure.downcast_ref(), Some(StopReason::Removed));
+        must_rejoin = is_removed && node.is_replaced();
+        if !must_rejoin {
+            if is_removed {
+                socket::note_removal(data_dir);
+            }
+            return Err(failure);
+        }
+    }
+}
+
+impl<'a> Process<'a> {
+    /// Checks all settings, before any data is changed.
+    fn prepare(
+        application: &'a dyn Application,
+        settings: Settings,
+        flags: &'a ArgMatches,
+    ) -> anyhow::Result<Process<'a>> {
+        let (config, backups) = (settings.config(application.program().name)?, settings.backups()?);
+        let tokens = Tokens::open(settings.tokens()?);
+        let tokens = Arc::new(tokens.map_err(|error| WrongSettings(format!("{error:#}")))?);
+        tokio::spawn(Arc::clone(&tokens).follow());
+        let address = settings.rest_listen()?;
+        Ok(Process { application, flags, settings, config, backups, tokens, address })
+    }
+
+    async fn start(&self) -> anyhow::Result<Server> {
+        let Process { application, settings, config, address, .. } = self;
+        let port = raft_core_net::listen(*address)
+            .with_context(|| format!("failed to listen at {address} (--rest-listen)"))?;
+        let address = port.local_addr()?;
+        let (program, data_dir) = (application.program(), &config.data_dir);
+        let (admin, builder) = (Admin::new(program), NodeBuilder::from(config.clone()));
+        let builder = builder.leader_priority(settings.node.leader_priority);
+        let started = application.start(builder.services(admin.for_nodes()), self.flags);
+        let (node, make_router) = started.await?;
+        socket::forget_removal(data_dir);
+        let replica = Arc::new(Replica::new(node.clone()));
+        let gateway = Gateway::new(&replica, &self.tokens, settings, application.document());
+
+        let (threads, connections) = (ClientThreads::start()?, TaskTracker::new());
+        let tls = node.watch_tls().borrow().as_ref().map(server_config).transpose()?;
+        let on_client_threads = threads.handle.enter();
+        let router = make_router(&gateway);
+        let http = Listener::new(gateway.slots.clone(), connections.clone(), router, tls);
+        let accepting = tokio::net::TcpListener::from_std(port)?;
+        connections.spawn(http.clone().run(accepting, Purpose::Clients));
+        drop(on_client_threads);
+
+        let mut tasks = JoinSet::new();
+        let owner = socket::listen(data_dir).context("failed to create the admin socket")?;
+        let commands = socket::serve(owner, admin.for_owner_of(&replica), CancellationToken::new());
+        tasks.spawn(async {
+            if let Err(error) = commands.await {
+                tracing::error!(%error, "the admin socket has failed");
+            }
+        });
+        tasks.spawn(renew_certificate(node.clone(), http.clone()));
+        if let Some(backups) = self.backups.clone() {
+            let report = move |notice: Notice<'_>| report_backup(&gateway, notice);
+            tasks.spawn(schedule::run(backups, node.clone(), program.name, report));
+        }
+        if let Some(keys) = settings.idempotency_keys {
+            let keep_for = settings.idempotency_ttl.unwrap_or(Duration::from_hours(1));
+            tasks.spawn(set_key_limits(node, keys, keep_for));
+        }
+        let data_dir = data_dir.display();
+        tracing::info!(%address, %data_dir, "serving the HTTP API");
+        if settings.dev {
+            output::line(&format!("Serving http://{address} with --data-dir {data_dir}"));
+        }
+        Ok(Server { replica, http, connections, tasks, _threads: threads })
+    }
+}
+
+impl Server {
+    /// Goes on while the quorum needs this node, until `limit` or a second signal.
+    async fn linger(&self, limit: Duration, signals: &mut Signals) {
+        self.replica.stop_requested.store(true, Ordering::Relaxed);
+        let on_wait = || tracing::warn!("delaying the stop, because the quorum needs this node");
+        let describe = || self.replica.describe();
+        tokio::select! {
+            _ = timeout(limit, wait_until_expendable(&self.replica.node, &describe, on_wait)) => {}
+            () = signals.stop() => {}
+        }
+    }
+
+    /// Answers the requests in progress, and then stops the node, which they need.
+    async fn stop(mut self) -> Result<(), StopReason> {
+        tracing::info!("stopping");
+        self.replica.stopping.cancel();
+        self.http.close();
+        self.connections.close();
+        if timeout(STOP_TIMEOUT, self.connections.wait()).await.is_err() {
+            tracing::warn!("some requests have not ended in time, and are cut off");
+            self.http.abort();
+        }
+        self.tasks.abort_all();
+        self.replica.node.shutdown_within(STOP_TIMEOUT).await
+    }
+}
+
+/// Forms or joins the cluster, and waits until the node cannot go on.
+async fn failure_of(node: &Node) -> anyhow::Error {
+    match node.bootstrap().await {
+        Ok(()) | Err(BootstrapError::Stopped(_)) => node.stopped().await.into(),
+        Err(error) => error.into(),
+    }
+}
+
+/// Installs a subscriber, unless the application has installed its own.
+fn start_logging(settings: &Settings) -> Result<(), WrongSettings> {
+    let filter = EnvFilter::try_new(&settings.log);
+    let filter = filter.map_err(|error| WrongSettings(format!("--log: {error}")))?;
+    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(stderr);
+    let _ = match settings.log_format {
+        LogFormat::Text => log.with_ansi(stderr().is_terminal()).try_init(),
+        LogFormat::Json => log.json().try_init(),
+    };
+    Ok(())
+}
+
+async fn renew_certificate(node: Node, http: Listener) {
+    let mut in_force = node.watch_tls();
+    while in_force.changed().await.is_ok() {
+        match in_force.borrow_and_update().as_ref().map(server_config) {
+            Some(Ok(tls)) => http.replace_certificate(tls),
+            Some(Err(error)) => tracing::error!(%error, "failed to renew the HTTPS certificate"),
+            None => {}
+        }
+    }
+}
+
+async fn set_key_limits(node: Node, keys: u32, keep_for: Duration) {
+    while let Err(error) = Box::pin(node.set_key_limits(keys, keep_for, KEY_LIMITS_TIMEOUT)).await {
+        tracing::warn!(%error, "failed to set the limits of idempotency keys; retrying");
+        sleep(KEY_LIMITS_TIMEOUT).await;
+    }
+}
+
+fn report_backup(gateway: &Gateway, notice: Notice<'_>) {
+    match notice {
+        Notice::Newest(time) => gateway.last_backup.set(time),
+        Notice::Made { path, last } => tracing::info!(?path, %last, "made a backup"),
+        Notice::Failed { directory, error } => {
+            tracing::error!(?directory, error, "failed to make a backup; retrying every minute");
+        }
+        Notice::Ignored { path, why } => tracing::warn!(?path, why, "ignoring a backup file"),
+    }
+}

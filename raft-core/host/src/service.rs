@@ -1,0 +1,70 @@
+//! The two kinds of state machines that can be hosted.
+
+use std::marker::PhantomData;
+use std::ops::Deref;
+
+use futures_util::future::BoxFuture;
+use raft_core::command::{Handle, Protocol};
+use raft_core::error::StartError;
+use raft_core::query::Queries;
+use raft_core::{NodeBuilder, TypedNode};
+#[cfg(feature = "tables")]
+use raft_core_redb::{RedbNode, RedbQueries, Store};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// Files that a state machine keeps in the data directory.
+pub(crate) const MACHINE_FILES: [&str; 2] = ["tables.redb", "tables.damaged"];
+
+pub(crate) type CommandOf<S> = <<S as Service>::Protocol as Protocol>::Command;
+pub(crate) type ReplyOf<S> = <<S as Service>::Protocol as Protocol>::Reply;
+
+/// A state machine with the way to start it. [`Host`](crate::Host) chooses the implementation.
+pub trait Service: 'static {
+    /// Commands and replies.
+    type Protocol: Protocol;
+
+    /// Question that callers send.
+    type Query: Serialize + DeserializeOwned + 'static;
+
+    /// Answer that they receive.
+    type Found: Serialize + DeserializeOwned + 'static;
+
+    /// Handle of a running member.
+    type Node: Deref<Target = Handle<Self::Protocol>> + Clone + Send + Sync + 'static;
+
+    /// Starts a member that answers queries.
+    fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Self::Node, StartError>>;
+}
+
+/// A service whose state is in memory.
+#[derive(Debug)]
+pub struct InMemory<M>(PhantomData<fn() -> M>);
+
+impl<M: Queries<Query: Serialize>> Service for InMemory<M> {
+    type Protocol = M;
+    type Query = M::Query;
+    type Found = M::Found;
+    type Node = TypedNode<M>;
+
+    fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<TypedNode<M>, StartError>> {
+        Box::pin(builder.start_with_queries())
+    }
+}
+
+/// A service whose state is in tables on disk.
+#[cfg(feature = "tables")]
+#[derive(Debug)]
+pub struct OnDisk<M>(PhantomData<fn() -> M>);
+
+#[cfg(feature = "tables")]
+impl<M: RedbQueries<Query: Serialize>> Service for OnDisk<M> {
+    type Protocol = Store<M>;
+    type Query = M::Query;
+    type Found = M::Found;
+    type Node = RedbNode<M>;
+
+    fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<RedbNode<M>, StartError>> {
+        Box::pin(Store::new().with_queries().start(builder))
+    }
+}

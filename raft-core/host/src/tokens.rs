@@ -1,0 +1,185 @@
+//! The callers' bearer tokens.
+//!
+//! Their file has a line for each: a name, its scopes separated by commas, and the SHA-256 of the
+//! token. A token has 256 random bits, so a plain hash is enough to keep it secret.
+
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use raft_core_disk::{Disk as _, RealDisk, replace, text};
+use sha2::{Digest as _, Sha256};
+use tokio::task::spawn_blocking;
+
+/// The scopes, each of which opens one route.
+pub(crate) const SCOPES: [&str; 4] = ["commands", "queries", "changes", "metrics"];
+
+/// Longest time for which a change of the file goes unnoticed.
+const RELOAD_PAUSE: Duration = Duration::from_secs(1);
+
+type Hash = [u8; 32];
+
+/// Who has sent a request. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Caller(Arc<Grant>);
+
+#[derive(Debug)]
+struct Grant {
+    name: String,
+    scopes: String,
+    hash: Hash,
+}
+
+impl Caller {
+    /// Returns the name of the caller's token. It is empty on a node that asks for no tokens.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.0.name
+    }
+
+    /// Returns whether the token has a scope: `commands`, `queries`, `changes` or `metrics`.
+    #[must_use]
+    pub fn has_scope(&self, scope: &str) -> bool {
+        self.scopes().split(',').any(|own| own == scope)
+    }
+
+    pub(crate) fn scopes(&self) -> &str {
+        &self.0.scopes
+    }
+}
+
+/// The tokens that a node accepts.
+pub(crate) enum Tokens {
+    /// None is needed, and everybody is this caller.
+    Open(Caller),
+    File(PathBuf, RwLock<HashMap<Hash, Caller>>),
+}
+
+impl Tokens {
+    /// Reads a file, or without one lets everybody in.
+    pub(crate) fn open(file: Option<PathBuf>) -> anyhow::Result<Tokens> {
+        let Some(file) = file else {
+            let all = Grant { name: String::new(), scopes: SCOPES.join(","), hash: [0; 32] };
+            return Ok(Tokens::Open(Caller(all.into())));
+        };
+        let known = by_hash(list(&file)?);
+        Ok(Tokens::File(file, known.into()))
+    }
+
+    pub(crate) fn find(&self, token: &str) -> Option<Caller> {
+        self.with_hash(&Sha256::digest(token).into())
+    }
+
+    /// Returns whether the token of an earlier request still has a scope.
+    pub(crate) fn still_allow(&self, caller: &Caller, scope: &str) -> bool {
+        self.with_hash(&caller.0.hash).is_some_and(|now| now.has_scope(scope))
+    }
+
+    /// Follows the file for ever. A line that cannot be read, or a missing file, grants nothing.
+    pub(crate) async fn follow(self: Arc<Self>) {
+        let (Tokens::File(file, known), mut reported) = (&*self, None) else { return };
+        loop {
+            tokio::time::sleep(RELOAD_PAUSE).await;
+            let file = file.clone();
+            let Ok(lines) = spawn_blocking(move || read(&file)).await else { return };
+            let error = lines.iter().find_map(|it| it.as_ref().err()).map(|it| format!("{it:#}"));
+            if error.is_some() && error != reported {
+                tracing::error!(
+                    error,
+                    "failed to reload some tokens, so their callers are refused"
+                );
+            }
+            reported = error;
+            let now = by_hash(lines.into_iter().flatten());
+            *known.write().unwrap_or_else(PoisonError::into_inner) = now;
+        }
+    }
+
+    fn with_hash(&self, hash: &Hash) -> Option<Caller> {
+        match self {
+            Tokens::Open(everybody) => Some(everybody.clone()),
+            Tokens::File(_, known) => known.read().ok()?.get(hash).cloned(),
+        }
+    }
+}
+
+/// Returns the callers in a file. Fails with the first line that cannot be read.
+pub(crate) fn list(file: &Path) -> anyhow::Result<Vec<Caller>> {
+    read(file).into_iter().collect()
+}
+
+/// Adds a caller to a file, which is created if it is missing, and returns the new token.
+pub(crate) fn add(file: &Path, name: &str, scopes: &[String]) -> anyhow::Result<String> {
+    let is_plain = name.chars().all(|it| it.is_alphanumeric() || "-_.@".contains(it));
+    let is_valid = is_plain && (1..=64).contains(&name.chars().count());
+    ensure!(is_valid, "a name has 1 to 64 letters, digits or the characters - _ . @");
+    let mut secret = [0; 32];
+    getrandom::fill(&mut secret).map_err(anyhow::Error::msg)?;
+    let token = hex::encode(secret);
+    let (scopes, hash) = (scopes.join(",").to_lowercase(), hex::encode(Sha256::digest(&token)));
+    edit(file, |lines| {
+        let is_taken = lines.iter().any(|line| is_named(line, name));
+        ensure!(!is_taken, "`{name}` already has a token; revoke it, or choose another name");
+        lines.push(format!("{name} {scopes} {hash}"));
+        Ok(())
+    })?;
+    Ok(token)
+}
+
+pub(crate) fn revoke(file: &Path, name: &str) -> anyhow::Result<()> {
+    edit(file, |lines| match lines.extract_if(.., |line| is_named(line, name)).count() {
+        0 => bail!("there is no token named `{name}`"),
+        _ => Ok(()),
+    })
+}
+
+fn edit(
+    file: &Path,
+    change: impl FnOnce(&mut Vec<String>) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let attempt = || {
+        // Otherwise an addition could bring back a token that is revoked at the same moment.
+        let lock = RealDisk.lock(&file.with_added_extension("lock"))?;
+        let _lock = lock.context("another command is changing it; try again")?;
+        let content = if file.try_exists()? { text::read(file)? } else { String::new() };
+        let mut lines = Vec::from_iter(content.lines().map(String::from));
+        change(&mut lines)?;
+        lines.push(String::new());
+        anyhow::Ok(replace(&RealDisk, file, lines.join("\n").as_bytes())?)
+    };
+    attempt().with_context(|| format!("failed to change {}", file.display()))
+}
+
+fn is_named(line: &str, name: &str) -> bool {
+    line.split_whitespace().next() == Some(name)
+}
+
+fn by_hash(callers: impl IntoIterator<Item = Caller>) -> HashMap<Hash, Caller> {
+    callers.into_iter().map(|caller| (caller.0.hash, caller)).collect()
+}
+
+fn read(file: &Path) -> Vec<anyhow::Result<Caller>> {
+    let failed = || format!("failed to read the tokens in {}", file.display());
+    let content = match text::read(file).with_context(failed) {
+        Ok(content) => content,
+        Err(error) => return vec![Err(error)],
+    };
+    let lines = content.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
+    let lines = lines.zip(1..).filter(|(line, _)| !line.is_empty());
+    lines
+        .map(|(line, nth)| parse(line).with_context(|| format!("{}, line {nth}", failed())))
+        .collect()
+}
+
+fn parse(line: &str) -> anyhow::Result<Caller> {
+    let words = line.split(|it: char| it == ',' || it.is_whitespace());
+    let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
+    let [name, scopes @ .., digits] = &words[..] else { bail!("expected NAME SCOPES HASH") };
+    if let Some(other) = scopes.iter().find(|scope| !SCOPES.contains(scope)) {
+        bail!("`{other}` is no scope; there are {}", SCOPES.join(", "));
+    }
+    let hash = telegraph_input::fingerprint(digits).context("the line does not end with a hash")?;
+    Ok(Caller(Grant { name: (*name).into(), scopes: scopes.join(","), hash }.into()))
+}

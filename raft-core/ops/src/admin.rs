@@ -1,0 +1,7 @@
+//! Administration by the owner of a node's files, over `admin.proto`.
+
+pub mod departure;
+pub mod membership;
+pub mod overview;
+pub mod socket;
+pub mod status;

@@ -1,0 +1,167 @@
+//! State of this node, and of all others that answer it.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use raft_core::Node;
+use raft_core::membership::Role;
+use telegraph_proto::admin::admin_service_client::AdminServiceClient;
+use telegraph_proto::admin::{
+    Caller, Check, ClusterStatus, DescribeManagerRequest, ManagerStatus, Member, Quorum,
+};
+use tokio::time::{Instant, timeout};
+
+use crate::clock::unix_ms;
+
+/// Shortest time to wait for another node, which may be busy or farther than configured.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Maximum number of committed entries that a ready node has not applied yet: enough for a
+/// burst.
+const MAX_BEHIND: u64 = 1000;
+
+/// Returns the whole status of this node.
+pub type Describe<'a> = &'a (dyn Fn() -> ManagerStatus + Sync);
+
+/// Returns the conditions under which a node is ready, and whether they are met. Other nodes
+/// compare their names. `advise` returns the remedy for a refusal by another member.
+pub fn checks(
+    node: &Node,
+    is_stopping: bool,
+    advise: fn(&str) -> Option<&'static str>,
+) -> [Check; 4] {
+    let status = node.status();
+    let running = status.role != Role::Stopped && !is_stopping;
+    let reaches_leader = node.reaches_leader();
+    let leader = match status.leader {
+        Some(leader) if reaches_leader => format!("node {leader} in term {}", status.term),
+        Some(leader) => format!("node {leader} in term {} does not serve", status.term),
+        None => "none known".into(),
+    };
+    let member = match node.refusals().into_iter().next() {
+        Some((by, why)) => {
+            let advice = advise(&why).map(|advice| format!(". {advice}"));
+            format!("refused by node {by}: {why}{}", advice.unwrap_or_default())
+        }
+        None if let Some(waiting) = node.waiting_for() => waiting,
+        None => format!("of {} voters", status.voters.len()),
+    };
+    // Large while the node is still catching up, for example from a snapshot.
+    let behind = status.committed.index.saturating_sub(status.applied.index);
+    [
+        Check {
+            name: "running".into(),
+            is_met: running,
+            detail: format!("node {}", status.node_id),
+        },
+        Check { name: "member".into(), is_met: !status.voters.is_empty(), detail: member },
+        Check { name: "leader".into(), is_met: reaches_leader, detail: leader },
+        Check {
+            name: "applied".into(),
+            is_met: status.applied.index > 0 && behind <= MAX_BEHIND,
+            detail: match status.applied.index {
+                0 => "nothing yet".into(),
+                _ => format!("up to {}, {behind} behind", status.applied),
+            },
+        },
+    ]
+}
+
+/// Returns the part of the status that every service has.
+pub fn describe(node: &Node, checks: [Check; 4], stop_requested: bool) -> ManagerStatus {
+    let (status, until) = (node.status(), node.certificate_expiry());
+    ManagerStatus {
+        node_id: status.node_id,
+        name: node.own_member().name,
+        version: raft_core::metric::build().into(),
+        cluster_id: id_of_cluster(node),
+        term: status.term,
+        leader_node_id: status.leader.unwrap_or(0),
+        committed_index: status.committed.index,
+        applied_index: status.applied.index,
+        free_bytes: node.free_bytes(),
+        clock_unix_ms: unix_ms(),
+        certificate_until_unix_s: until.map_or(0, |until| until.as_secs()),
+        checks: checks.into(),
+        stop_requested,
+        ..ManagerStatus::default()
+    }
+}
+
+/// Describes all members of the cluster, or only this node while it belongs to none.
+pub async fn describe_all(node: &Node, describe: Describe<'_>) -> ClusterStatus {
+    let members = node.members();
+    let described = members.iter().map(|record| async {
+        let member = member_of(&record.member, members.is_voter(record.member.id));
+        describe_member(node, describe, member).await
+    });
+    let mut described = join_all(described).await;
+    described.sort_by(|one, other| (&one.name, one.node_id).cmp(&(&other.name, other.node_id)));
+    if described.is_empty() {
+        let status = describe();
+        let (node_id, name) = (status.node_id, status.name.clone());
+        described.push(Member { node_id, name, status: Some(status), ..Member::default() });
+    }
+    let count = |of: fn(&&Member) -> bool| described.iter().filter(of).count() as u32;
+    let quorum = Quorum {
+        voters: count(|member| member.is_voter),
+        answering: count(|member| member.is_voter && member.status.is_some()),
+    };
+    ClusterStatus { cluster_id: id_of_cluster(node), members: described, quorum: Some(quorum) }
+}
+
+/// Returns the id of the cluster; empty while this node belongs to none.
+fn id_of_cluster(node: &Node) -> Vec<u8> {
+    match node.status().voters.is_empty() {
+        true => Vec::new(),
+        false => node.cluster_id().as_bytes().to_vec(),
+    }
+}
+
+/// Identity of this node, for calls to others.
+pub fn own_identity(node: &Node) -> Caller {
+    Caller {
+        cluster_id: node.cluster_id().as_bytes().to_vec(),
+        node_id: node.status().node_id,
+        incarnation: node.incarnation().to_vec(),
+    }
+}
+
+pub fn member_of(member: &raft_core::membership::Member, is_voter: bool) -> Member {
+    Member {
+        node_id: member.id,
+        name: member.name.clone(),
+        address: member.address.clone(),
+        service_address: member.service_address.clone(),
+        is_voter,
+        ..Member::default()
+    }
+}
+
+async fn describe_member(node: &Node, describe: Describe<'_>, member: Member) -> Member {
+    let Some(channel) = node.channel(member.node_id) else {
+        return Member { status: Some(describe()), ..member };
+    };
+    let request = DescribeManagerRequest { caller: Some(own_identity(node)) };
+    let (began, began_unix_ms) = (Instant::now(), unix_ms());
+    let mut client = AdminServiceClient::new(channel);
+    // A call on a new connection takes three round trips.
+    let limit = ANSWER_TIMEOUT.max(node.max_round_trip() * 4);
+    let error = match timeout(limit, client.describe_manager(request)).await {
+        // Its successor, for example, which has an empty disk and is no voter yet.
+        Ok(Ok(reply)) if reply.get_ref().node_id != member.node_id => {
+            format!("node {} answers in its place", reply.get_ref().node_id)
+        }
+        Ok(Ok(reply)) => {
+            let status = reply.into_inner();
+            // The clock was read in the middle of the call, more or less.
+            let round_trip_us = u64::try_from(began.elapsed().as_micros()).unwrap_or_default();
+            let own = began_unix_ms.saturating_add(round_trip_us / 2000);
+            let clock_offset_ms = status.clock_unix_ms.wrapping_sub(own).cast_signed();
+            return Member { status: Some(status), clock_offset_ms, round_trip_us, ..member };
+        }
+        Ok(Err(status)) => status.message().to_owned(),
+        Err(_) => format!("no answer within {limit:?}"),
+    };
+    Member { error, ..member }
+}

@@ -1,0 +1,5 @@
+//! Backups on request and on a schedule, and new clusters from them.
+
+pub mod request;
+pub mod restore;
+pub mod schedule;

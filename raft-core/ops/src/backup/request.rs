@@ -1,0 +1,78 @@
+//! A backup on request, from a running or a stopped node.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+use raft_core::offline::backup::{BackupSummary, Tail, backup, backup_newest_snapshot};
+use raft_core::offline::identity::identity;
+use telegraph_proto::admin::TakeSnapshotRequest;
+use telegraph_proto::admin::admin_service_client::AdminServiceClient;
+use tokio::task::spawn_blocking;
+
+use crate::admin::socket::channel;
+use crate::program::Program;
+
+/// Empty file whose time is that of the last backup on request.
+pub const BACKED_UP: &str = "admin.backed-up";
+
+/// Backs up a node. Of a running one, the newest snapshot is copied, at most `limit` bytes a
+/// second, and `progress` gets the copied and the total bytes. If the node refuses, the error is
+/// its `tonic::Status`.
+pub async fn back_up(
+    program: Program,
+    data_dir: PathBuf,
+    file: PathBuf,
+    whole_log: bool,
+    limit: Option<u64>,
+    mut progress: impl FnMut(u64, u64) + Send + 'static,
+    warn: fn(&str),
+) -> anyhow::Result<BackupSummary> {
+    let noun = program.noun;
+    let mut admin = match channel(&data_dir, program).await {
+        Ok(_) if whole_log => anyhow::bail!("--whole-log is for a stopped {noun}"),
+        Ok(channel) => AdminServiceClient::new(channel),
+        Err(error) if !error.is_absent() && !is_stopped(&data_dir) => return Err(error.into()),
+        Err(_) => {
+            let tail = if whole_log { Tail::Whole } else { Tail::Committed };
+            return Ok(spawn_blocking(move || backup(&data_dir, &file, tail)).await??);
+        }
+    };
+    let taken = admin.take_snapshot(TakeSnapshotRequest {}).await?.into_inner();
+    if !taken.is_current {
+        warn(&format!("no leader answers this {noun}: the backup may lack the latest changes"));
+    }
+    let began = Instant::now();
+    let mut pace = move |copied: u64, all: u64| {
+        progress(copied, all);
+        let due = limit.map(|limit| Duration::from_secs_f64(copied as f64 / limit as f64));
+        std::thread::sleep(due.unwrap_or_default().saturating_sub(began.elapsed()));
+    };
+    let copying = spawn_blocking(move || {
+        let summary = backup_newest_snapshot(&data_dir, taken.term, &file, &mut pace)?;
+        if let Err(error) = note_backup(&data_dir) {
+            warn(&format!("the {noun}'s metrics do not show this backup: {error}"));
+        }
+        Ok(summary)
+    });
+    copying.await?
+}
+
+/// Returns `true` if the lock shows that no node runs, for a user who may only read its files.
+fn is_stopped(data_dir: &Path) -> bool {
+    identity(data_dir).is_ok_and(|found| !found.in_use)
+}
+
+/// Records that a backup was made now, for the node's metrics.
+pub fn note_backup(data_dir: &Path) -> io::Result<()> {
+    // The last one may belong to root, and root must not follow a link of the node's user.
+    let _ = fs::remove_file(data_dir.join(BACKED_UP));
+    File::create_new(data_dir.join(BACKED_UP)).map(drop)
+}
+
+/// Returns the time of the last [`note_backup`], since 1970, unless that is in the future.
+pub fn noted_backup(data_dir: &Path) -> Option<Duration> {
+    let made = fs::metadata(data_dir.join(BACKED_UP)).ok()?.modified().ok()?;
+    made.elapsed().and(made.duration_since(UNIX_EPOCH)).ok()
+}

@@ -1,0 +1,224 @@
+//! Backups at intervals, of which the newest are kept. Only intact backups of this cluster are
+//! counted or deleted: those of a lost cluster may be the only copy of its data.
+
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+use std::{fs, io};
+
+use raft_core::offline::backup::verify_backup;
+use raft_core::{Node, Position, ReadLevel};
+use raft_core_disk::{Disk as _, RealDisk, Replacement};
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+
+use crate::clock;
+
+/// End of the names of backups. The time before it sorts them by age.
+const EXTENSION: &str = ".backup";
+
+/// Form of the time, with a 0 for each digit.
+const TIME_FORM: &str = "00000000T000000Z";
+
+/// Extensions of an unfinished backup, in this version and in earlier ones.
+const UNFINISHED: [&str; 2] = [Replacement::EXTENSION, "partial"];
+
+/// Age at which an unfinished backup counts as abandoned.
+const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
+
+/// Maximum time to wait until this node knows everything that was acknowledged. That takes
+/// two round trips, of at most 2 s each.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Pause before a failed backup is tried again.
+const RETRY_PAUSE: Duration = Duration::from_secs(60);
+
+/// Pause between two looks at the members while this node is not listed completely.
+const LISTED_PAUSE: Duration = Duration::from_millis(100);
+
+/// Backups at intervals.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BackupSchedule {
+    /// Directory of the backups. Other files in it are left alone.
+    pub directory: PathBuf,
+    /// Time between two backups; at least a minute.
+    pub every: Duration,
+    /// Number of backups that are kept; at least 1.
+    pub keep: usize,
+}
+
+/// What the program should log or count.
+#[derive(Debug)]
+pub enum Notice<'a> {
+    /// Time of the newest backup, since 1970.
+    Newest(Duration),
+    Made {
+        path: &'a Path,
+        last: Position,
+    },
+    /// Reported once, until a backup succeeds.
+    Failed {
+        directory: &'a Path,
+        error: &'a str,
+    },
+    /// A file with the name of a backup is neither counted nor deleted.
+    Ignored {
+        path: &'a Path,
+        why: &'a str,
+    },
+}
+
+/// The program's part in the backups.
+#[derive(Clone)]
+struct Owner {
+    prefix: String,
+    report: Arc<dyn Fn(Notice<'_>) + Send + Sync>,
+}
+
+/// Findings about the files of the directory, so that each is read or reported only once.
+#[derive(Default)]
+struct Checked {
+    /// Intact backups of this cluster, with the times of their last changes.
+    own: HashSet<(PathBuf, SystemTime)>,
+    reported: HashSet<PathBuf>,
+}
+
+/// Makes backups until the node stops. A restart does not change when the next one is due.
+/// The names of the files begin with `name`.
+pub async fn run(
+    schedule: BackupSchedule,
+    node: Node,
+    name: &str,
+    report: impl Fn(Notice<'_>) + Send + Sync + 'static,
+) {
+    let owner = Owner { prefix: format!("{name}-"), report: Arc::new(report) };
+    let (mut is_reported, mut status) = (false, node.watch_status());
+    // A node that belongs to no cluster yet has nothing to save.
+    if status.wait_for(|status| status.applied.index > 0).await.is_err() {
+        return;
+    }
+    // A backup is recognised by the incarnations in it, which a restored cluster has yet to list.
+    let listed = async {
+        while node.members().iter().all(|it| it.incarnation.is_none()) || node.members().changing {
+            sleep(LISTED_PAUSE).await;
+        }
+    };
+    let _ = timeout(READ_TIMEOUT, listed).await;
+    let mut checked = Checked::default();
+    loop {
+        match make_if_due(&schedule, &node, &owner, &mut checked).await {
+            Ok(pause) => {
+                is_reported = false;
+                sleep(pause).await;
+            }
+            Err(error) => {
+                if !std::mem::replace(&mut is_reported, true) {
+                    (owner.report)(Notice::Failed {
+                        directory: &schedule.directory,
+                        error: &error,
+                    });
+                }
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Makes a backup if one is due, and returns the time until the next one.
+async fn make_if_due(
+    schedule: &BackupSchedule,
+    node: &Node,
+    owner: &Owner,
+    checked: &mut Checked,
+) -> Result<Duration, String> {
+    let (directory, mut known) = (schedule.directory.clone(), std::mem::take(checked));
+    let ours = (node.clone(), owner.clone());
+    let listing =
+        spawn_blocking(move || (backups_in(&directory, &ours.0, &ours.1, &mut known), known));
+    let (existing, known) = listing.await.map_err(|error| error.to_string())?;
+    *checked = known;
+    let existing = existing.map_err(|error| error.to_string())?;
+    if let Some((_, made)) = existing.last() {
+        (owner.report)(Notice::Newest(
+            made.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default(),
+        ));
+        // The clock was ahead if the last backup is from the future.
+        let rest = made.elapsed().ok().and_then(|age| schedule.every.checked_sub(age));
+        if let Some(rest) = rest.filter(|rest| !rest.is_zero()) {
+            return Ok(rest);
+        }
+    }
+    let current = node.wait_for_read(ReadLevel::Linearizable, READ_TIMEOUT).await;
+    current.map_err(|error| error.to_string())?;
+    let time = clock::utc(clock::unix_ms()).format("%Y%m%dT%H%M%S").to_string();
+    let path = schedule.directory.join(format!("{}{time}Z{}", owner.prefix, EXTENSION));
+    let made = node.backup(&path).await.map_err(|error| error.to_string())?;
+    (owner.report)(Notice::Newest(Duration::from_millis(made.time_unix_ms)));
+    (owner.report)(Notice::Made { path: &path, last: made.last });
+    let surplus = (existing.len() + 1).saturating_sub(schedule.keep);
+    for (old, _) in existing.iter().take(surplus) {
+        fs::remove_file(old).map_err(|error| format!("{}: {error}", old.display()))?;
+    }
+    Ok(schedule.every)
+}
+
+/// Returns the backups in a directory with their times, oldest first. Those from the future come
+/// before all others: the clock was ahead when they were made, and they are older. Creates the
+/// directory if it is missing, and deletes abandoned backups.
+fn backups_in(
+    directory: &Path,
+    node: &Node,
+    owner: &Owner,
+    checked: &mut Checked,
+) -> io::Result<Vec<(PathBuf, SystemTime)>> {
+    RealDisk.create_dir(directory)?;
+    let mut found = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let name = entry.file_name();
+        let name = name.to_string_lossy();
+        let begun = name.rsplit_once('.').filter(|(_, end)| UNFINISHED.contains(end));
+        if !is_backup(&owner.prefix, begun.map_or(&name, |(name, _)| name)) {
+            continue;
+        }
+        let (path, metadata) = (entry.path(), entry.metadata()?);
+        let file = (path.clone(), metadata.modified()?);
+        if begun.is_some() {
+            let is_abandoned = file.1.elapsed().is_ok_and(|age| age > ABANDONED_AFTER);
+            let is_own = || metadata.len() == 0 || node.owns_backup(&path).unwrap_or(false);
+            if is_abandoned && metadata.is_file() && is_own() {
+                fs::remove_file(path)?;
+            }
+        } else if !checked.own.contains(&file)
+            && let Err(why) = check(&path, &metadata, node)
+        {
+            if checked.reported.insert(path.clone()) {
+                (owner.report)(Notice::Ignored { path: &path, why: &why });
+            }
+        } else {
+            found.push(file);
+        }
+    }
+    checked.own = found.iter().cloned().collect();
+    let now = SystemTime::now();
+    found.sort_by_cached_key(|(path, made)| (*made <= now, path.clone()));
+    Ok(found)
+}
+
+/// Fails with the reason if a file is not an intact backup of this cluster.
+fn check(path: &Path, metadata: &fs::Metadata, node: &Node) -> Result<(), String> {
+    if !metadata.is_file() {
+        return Err("it is not an ordinary file".into());
+    }
+    if !node.owns_backup(path).map_err(|error| error.to_string())? {
+        return Err("it is of another cluster, or of members that have all been replaced".into());
+    }
+    verify_backup(path).map(drop).map_err(|error| error.to_string())
+}
+
+/// Returns `true` if a file has a name that [`run`] gives. Others are not deleted.
+fn is_backup(prefix: &str, name: &str) -> bool {
+    let time = name.strip_prefix(prefix).and_then(|name| name.strip_suffix(EXTENSION));
+    time.is_some_and(|time| time.replace(|digit: char| digit.is_ascii_digit(), "0") == TIME_FORM)
+}

@@ -1,0 +1,6 @@
+//! The HTTP listener, whose slots no caller can use up.
+
+pub mod client_threads;
+pub mod connection;
+pub mod listener;
+pub mod response_body;

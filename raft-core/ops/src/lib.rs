@@ -1,0 +1,29 @@
+//! What it takes to operate a raft-core service. `raft-core-host` and Telegraph's manager are both
+//! built from these parts, which need Unix. **They are no stable API**: use `raft-core-host`.
+//!
+//! # The life of an operator's command
+//!
+//! The command connects to the socket in the data directory (`admin/socket.rs`). The node there
+//! asks the others for their status (`admin/status.rs`), or passes a change on to the leader
+//! (`admin/membership.rs`). The command draws its conclusions (`admin/overview.rs`) and prints them
+//! (`cli/output.rs`).
+//!
+//! # What this crate does not do
+//!
+//! It does not log, because each program has log targets of its own: it reports through callbacks.
+//! It defines no command line and no route.
+
+#[doc(hidden)]
+pub mod admin;
+#[doc(hidden)]
+pub mod backup;
+#[doc(hidden)]
+pub mod certs;
+#[doc(hidden)]
+pub mod cli;
+#[doc(hidden)]
+pub mod clock;
+#[doc(hidden)]
+pub mod http;
+#[doc(hidden)]
+pub mod program;

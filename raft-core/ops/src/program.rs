@@ -1,0 +1,28 @@
+//! What differs between the programs that use this crate.
+
+use std::io;
+use std::path::Path;
+
+/// The names by which a program appears in messages and certificates.
+#[derive(Clone, Copy, Debug)]
+pub struct Program {
+    /// Name of the command, and the DNS name that the certificates of all nodes have in common.
+    pub name: &'static str,
+    /// Its word for a node.
+    pub noun: &'static str,
+    /// Its command that examines a slow node.
+    pub diagnosis: &'static str,
+    /// Common name of the CAs that it creates.
+    pub authority: &'static str,
+    /// Reports a certificate file that could not be rolled back when the next one failed.
+    pub on_failed_rollback: fn(&Path, &io::Error),
+}
+
+#[cfg(test)]
+pub(crate) const EXAMPLE: Program = Program {
+    name: "example",
+    noun: "node",
+    diagnosis: "status",
+    authority: "Example authority",
+    on_failed_rollback: |_, _| {},
+};
