@@ -26,7 +26,7 @@ printf '\n[lib]\nname = "raft_core"\n' >>raft-core/Cargo.toml
 sed -i "s/^raft-core = { /&package = \"$name\", /" Cargo.toml raft-core/Cargo.toml
 version=$(sed -n 's/^version = //p' Cargo.toml)
 sed -i -e "s|raft-core = { path = \"[^\"]*\"|$name = { version = $version|" \
-  -e "s|path = \"../telegraph/[^\"]*\"|version = $version|" raft-core/{README.md,*/README.md,src/testing.rs}
+  -e "s|path = \"../telegraph/[^\"]*\"|version = $version|" raft-core/{README.md,*/README.md,host/TUTORIAL.md,src/testing.rs}
 
 packages=()
 while read -r manifest; do

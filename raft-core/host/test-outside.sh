@@ -1,0 +1,104 @@
+#!/usr/bin/env bash
+# Follows TUTORIAL.md outside the checkout, with the last commit. It needs the ports 7001 to 7004 and
+# 8000 to 8004, and for `git` a Docker engine without a stack, image or volume named after `seats`.
+#
+#   raft-core/host/test-outside.sh [git] [packages] [callers]     all three by default
+#
+# `git` and `packages` name the source of the crates; only `git` goes on to Docker Swarm. `callers` runs
+# a generated Python client through KILLS (50) kills of the leader, and then schemathesis.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+root=$PWD target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+scratch=$(mktemp -d) has_stack='' has_swarm=''
+trap clean_up EXIT
+
+fail() { echo "$*" >&2; exit 1; }
+
+clean_up() {
+  (($? == 0)) || find "$scratch" -name '*.log' -exec tail -v -n 15 {} +
+  if [[ $has_stack ]]; then
+    docker stack rm seats
+    while [[ $(docker ps --all --quiet --filter name=seats_seats) ]]; do sleep 1; done
+    docker volume rm --force seats_data{1,2,3} seats_backups
+    docker image rm --force seats
+  fi >/dev/null
+  [[ -z $has_swarm ]] || docker swarm leave --force >/dev/null
+  rm -rf "$scratch"
+}
+
+# Turns the tutorial on standard input into a script that does what its reader does. A `text` block is
+# the output of the commands before it, apart from the positions.
+script_of_tutorial() {
+  cat <<'BASH'
+trap 'kill $(jobs -p) 2>/dev/null || true' EXIT
+output=$PWD/output
+any_position() { sed -E 's/T[0-9]+-I[0-9]+/POSITION/g'; }
+block_sh() { eval "$(cat)" >"$output"; cat "$output"; }
+block_text() { any_position | diff - <(any_position <"$output"); }
+block_toml() { cat - ../patches >>Cargo.toml; }
+block_rust() { cat >src/main.rs; }
+block_diff() { { printf -- '--- a/src/main.rs\n+++ b/src/main.rs\n'; cat; } | git apply; }
+BASH
+  awk '/^```./ { print "block_" substr($0, 4) " <<\\BLOCK"; inside = 1; next }
+    /^```/ { print "BLOCK"; inside = 0 } inside'
+}
+
+follow_tutorial() {
+  script_of_tutorial >tutorial.sh
+  env -u RUSTC_WORKSPACE_WRAPPER -u CARGO_TARGET_DIR CARGO_BUILD_BUILD_DIR="$target/outside" \
+    CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_TERM_QUIET=true timeout 1500 bash -e tutorial.sh
+}
+
+test_git() {
+  if [[ $(docker info --format '{{.Swarm.LocalNodeState}}') != active ]]; then
+    docker swarm init --advertise-addr 127.0.0.1 >/dev/null
+    has_swarm=yes
+  fi
+  [[ -z $(docker volume ls -q -f name=^seats_; docker service ls -q -f name=seats_; docker images -q seats) ]] ||
+    fail "Docker already has a stack, image or volume named after seats"
+  has_stack=yes
+  touch patches
+  sed "s|path = \"../telegraph/[^\"]*\"|git = \"file://$root\"|" "$root/raft-core/host/TUTORIAL.md" | follow_tutorial
+  local container clusters=()
+  for container in $(docker ps --quiet --filter name=seats_seats); do
+    timeout 60 sh -c "until docker exec $container /seats status --json | grep -q '\"answering\":3'; do sleep 1; done"
+    clusters+=("$(docker exec "$container" /seats status --json | grep -o '"cluster_id":"[0-9a-f]*"')")
+  done
+  [[ ${clusters[*]} == "${clusters[0]} ${clusters[0]} ${clusters[0]}" ]] || fail "the stack is not one cluster of three"
+}
+
+test_packages() {
+  "$root/raft-core/export.sh" archives
+  echo '[patch.crates-io]' >patches
+  local archive name
+  for archive in archives/*.crate; do
+    name=$(basename "${archive%-[0-9]*}")
+    mkdir "$name"
+    tar -xf "$archive" --touch --strip-components 1 -C "$name"
+    echo "$name = { path = \"../$name\" }" >>patches
+  done
+  sed '/^## .* Docker Swarm/,$d' raft-core-host/TUTORIAL.md | follow_tutorial
+}
+
+test_callers() {
+  local tools=$target/tmp/host-callers
+  if [[ ! -x $tools/bin/schemathesis ]]; then
+    python3 -m venv "$tools"
+    "$tools/bin/pip" install -q --disable-pip-version-check schemathesis==4.32.5 hypothesis==6.177.3 \
+      openapi-python-client==0.29.1
+  fi
+  (cd "$root" && cargo build --locked --example seats)
+  PATH=$tools/bin:$target/debug/examples:$PATH
+  seats openapi >openapi.json
+  openapi-python-client generate --path openapi.json --meta none --fail-on-warning --output-path seats_client
+  PYTHONPATH=. timeout 1200 python "$root/raft-core/host/tests/callers.py" "${KILLS:-50}"
+}
+
+(($#)) || set -- git packages callers
+for part; do
+  declare -F "test_$part" >/dev/null || fail "there is no part '$part'; give git, packages or callers"
+  mkdir "$scratch/$part"
+  cd "$scratch/$part"
+  "test_$part"
+  echo "passed: $part"
+done

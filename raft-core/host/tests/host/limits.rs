@@ -1,0 +1,65 @@
+//! No caller can use up what all share.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpStream;
+
+use serde_json::json;
+
+use crate::support::{Feed, Site, ok, refused, send};
+
+fn connect(site: &Site, request: &str) -> TcpStream {
+    let mut stream = TcpStream::connect((site.ip, 18000)).unwrap();
+    stream.write_all(request.as_bytes()).unwrap();
+    stream
+}
+
+#[tokio::test]
+async fn one_address_gets_half_of_the_feeds_and_requests() {
+    let site = Site::new("memory");
+    let mut node = site.dev("--max-feeds 4 --max-requests 4 --request-timeout 1h").await;
+    let feeds =
+        [Feed::open(node.get("/v1/changes")).await, Feed::open(node.get("/v1/changes")).await];
+    refused(node.get("/v1/changes"), 503, "too many open feeds").await;
+    let _hanging = ["hang", "hang", "wait"]
+        .map(|it| connect(&site, &format!("GET /{it} HTTP/1.1\r\nhost: localhost\r\n\r\n")));
+    let (further, probe) = (node.get("/who"), node.get("/readyz"));
+
+    node.client = site.client([127, 0, 1, 1]);
+    node.until_metric("host_http_requests 3\n").await;
+    refused(further, 503, "too many open requests").await;
+    ok(probe).await;
+    let mut feed = Feed::open(node.get("/v1/changes")).await;
+    assert_eq!(node.add("a").await, feed.next().await.1["position"]);
+    drop(feeds);
+    node.until_metric("host_http_feeds 1\n").await;
+}
+
+#[tokio::test]
+async fn idle_connections_give_way_to_callers_and_end_no_feed() {
+    let site = Site::new("memory");
+    let mut node = site.dev("--max-connections 8").await;
+    let mut feed = Feed::open(node.get("/v1/changes")).await;
+    let _idle = [(); 100].map(|()| connect(&site, ""));
+    node.client = site.client([127, 0, 1, 1]);
+    assert_eq!(node.add("a").await, feed.next().await.1["position"]);
+    node.until_metric("host_http_connections 5\n").await;
+}
+
+#[tokio::test]
+async fn bodies_and_handlers_are_bounded() {
+    let site = Site::new("memory");
+    let node = site.dev("--tokens tokens --request-timeout 500ms").await;
+    for (token, length, status) in
+        [("other", 10, "401"), (&site.token, 10, "408"), (&site.token, (1 << 20) + 1, "413")]
+    {
+        let headers = format!("authorization: Bearer {token}\r\ncontent-length: {length}");
+        let stream = connect(
+            &site,
+            &format!("POST /v1/commands HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n\r\n"),
+        );
+        let line = BufReader::new(stream).lines().next().unwrap().unwrap();
+        assert!(line.contains(status), "{line}");
+    }
+    assert_eq!(send(node.get("/hang")).await.1["code"], "outcome_unknown");
+    assert_eq!(node.notes().await, json!([]));
+}

@@ -1,0 +1,18 @@
+//! The host as its users get it: processes on real sockets and disks.
+
+#![cfg(test)]
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "shows what the processes print")]
+
+mod calls;
+mod changes;
+mod cluster;
+mod limits;
+mod program;
+mod settings;
+mod support;
+mod tokens;
+
+#[test]
+fn the_tutorial_shows_the_example() {
+    assert!(include_str!("../../TUTORIAL.md").contains(include_str!("../../examples/seats.rs")));
+}

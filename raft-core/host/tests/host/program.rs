@@ -1,0 +1,140 @@
+//! The hosted program, `notes`. The tests run it by starting their own executable.
+
+use std::collections::{BTreeMap, HashMap};
+use std::net::IpAddr;
+use std::process::ExitCode;
+
+use raft_core::query::Queries;
+use raft_core::{Context, StateMachine};
+use raft_core_host::axum::routing::get;
+use raft_core_host::axum::{Extension, Router};
+use raft_core_host::{Caller, Host, HostBuilder, Service};
+use raft_core_redb::{MachineError, RedbMachine, RedbQueries, Table};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+enum Command {
+    Add(String),
+    Echo(String),
+    Tag {
+        from: IpAddr,
+        #[serde(default)]
+        tags: HashMap<String, u8>,
+    },
+    Nest(Tree),
+    Grid,
+    Internal,
+    Panic,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct Tree(Vec<Tree>);
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+enum Reply {
+    Count(u64),
+    Text(String),
+    /// JSON has no such keys.
+    Grid(BTreeMap<(u8, u8), u8>),
+    Done,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+enum Query {
+    All,
+    Nest(Tree),
+    Like(String),
+    Panic,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct InMemory(Vec<String>);
+
+#[derive(Serialize, Deserialize)]
+struct InTables {
+    notes: Table<u64, String>,
+}
+
+#[derive(clap::Args)]
+struct Flags {
+    /// Text of /motto.
+    #[arg(long, default_value = "none")]
+    motto: String,
+}
+
+fn without_state(command: Command) -> Reply {
+    match command {
+        Command::Echo(text) => Reply::Text(text),
+        Command::Grid => Reply::Grid([((1, 2), 3)].into()),
+        Command::Panic => panic!("a mistake in apply"),
+        _ => Reply::Done,
+    }
+}
+
+impl StateMachine for InMemory {
+    type Command = Command;
+    type Reply = Reply;
+
+    fn apply(&mut self, command: Command, _: &Context) -> Reply {
+        let Command::Add(note) = command else { return without_state(command) };
+        self.0.push(note);
+        Reply::Count(self.0.len() as u64)
+    }
+}
+
+impl Queries for InMemory {
+    type Query = Query;
+    type Found = Vec<String>;
+
+    fn query(&self, query: Query) -> Vec<String> {
+        assert!(!matches!(query, Query::Panic));
+        self.0.clone()
+    }
+}
+
+impl RedbMachine for InTables {
+    type Command = Command;
+    type Reply = Reply;
+
+    fn apply(&mut self, command: Command, _: &Context) -> Result<Reply, MachineError> {
+        let Command::Add(note) = command else { return Ok(without_state(command)) };
+        let count = self.notes.iter().count() as u64 + 1;
+        self.notes.insert(&count, &note)?;
+        Ok(Reply::Count(count))
+    }
+}
+
+impl RedbQueries for InTables {
+    type Query = Query;
+    type Found = Vec<String>;
+
+    fn query(&self, query: Query) -> Result<Vec<String>, MachineError> {
+        assert!(!matches!(query, Query::Panic));
+        self.notes.iter().map(|row| Ok(row?.1)).collect()
+    }
+}
+
+fn run(host: HostBuilder<impl Service>, arguments: &str) -> ExitCode {
+    let who = async |Extension(caller): Extension<Caller>| caller.name().to_owned();
+    let hang = || get(std::future::pending::<()>);
+    host.flags::<Flags>()
+        .routes(move |_, _| Router::new().route("/who", get(who)).route("/hang", hang()))
+        .public_routes(move |_, flags| {
+            Router::new().route("/motto", get(flags.motto)).route("/wait", hang())
+        })
+        .run_with(arguments.split_whitespace())
+}
+
+#[test]
+#[ignore = "the other tests start it as a process"]
+fn main() {
+    let Ok(arguments) = std::env::var("ARGUMENTS") else { return };
+    println!("<output>");
+    let allows = |_: &Caller, command: &Command| !matches!(command, Command::Internal);
+    let code = match std::env::var("STORE").unwrap().as_str() {
+        "memory" => run(Host::memory::<InMemory>("notes").schemas().authorize(allows), &arguments),
+        _ => run(Host::tables::<InTables>("notes").schemas().authorize(allows), &arguments),
+    };
+    std::process::exit((0..=u8::MAX).find(|it| ExitCode::from(*it) == code).unwrap().into());
+}

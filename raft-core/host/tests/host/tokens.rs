@@ -1,0 +1,87 @@
+//! Who may call what.
+
+use std::fs;
+
+use reqwest::Method;
+use serde_json::json;
+
+use crate::support::{Feed, Site, ok, refused, send, until};
+
+const SCOPES: [&str; 4] = ["commands", "queries", "changes", "metrics"];
+
+#[tokio::test]
+async fn each_route_opens_only_for_its_scope() {
+    let site = Site::new("memory");
+    let add =
+        |scope| (scope, site.ok(&format!("token add {scope} --allow {scope} --tokens tokens")));
+    let mut callers = SCOPES.map(add).to_vec();
+    let file = fs::read_to_string(site.path("tokens")).unwrap();
+    assert!(!file.contains(&site.token));
+    callers.extend([("", String::new()), ("", file.split_whitespace().last().unwrap().into())]);
+    let node = site.start(0, 1, "").ready().await;
+    for (method, path, body, needs) in [
+        (Method::POST, "/v1/commands", json!({"Add": "a"}), "commands"),
+        (Method::POST, "/v1/queries", json!("All"), "queries"),
+        (Method::GET, "/v1/changes", json!(0), "changes"),
+        (Method::GET, "/metrics", json!(0), "metrics"),
+        (Method::GET, "/openapi.json", json!(0), "any"),
+        (Method::GET, "/who", json!(0), "any"),
+        (Method::GET, "/motto", json!(0), "none"),
+        (Method::GET, "/livez", json!(0), "none"),
+        (Method::GET, "/readyz", json!(0), "none"),
+    ] {
+        for (scope, token) in &callers {
+            let expected = match (needs, *scope) {
+                ("none", _) => 200,
+                (_, "") => 401,
+                _ if needs == "any" || needs == *scope => 200,
+                _ => 403,
+            };
+            let request = node.client.request(method.clone(), format!("{}{path}", node.url));
+            let response =
+                request.bearer_auth(token).header("idempotency-key", "a").json(&body).send().await;
+            assert_eq!(response.unwrap().status(), expected, "{path} with `{scope}`");
+        }
+    }
+    // Another caller has used this key above.
+    node.add("a").await;
+    assert_eq!(node.notes().await, json!(["a", "a"]));
+    assert_eq!(ok(node.get("/who")).await, "all");
+    assert!(node.client.get(node.url.replace("https", "http") + "/livez").send().await.is_err());
+}
+
+#[tokio::test]
+async fn a_running_node_follows_its_tokens_and_certificates() {
+    let site = Site::new("memory");
+    let mut node = site.start(0, 1, "").ready().await;
+    let (mut feed, saved) = (
+        Feed::open(node.get("/v1/changes")).await,
+        fs::read_to_string(site.path("tokens")).unwrap(),
+    );
+    site.ok("token revoke all --tokens tokens");
+    assert_eq!(feed.next().await.1["code"], "unauthorized");
+    refused(node.get("/who"), 401, "does not know").await;
+    fs::write(site.path("tokens"), format!("\u{feff}# shop\r\nbroken\r\n{}\r\n", saved.trim()))
+        .unwrap();
+    until("the token is back", async || send(node.get("/who")).await.0 == 200).await;
+    assert!(node.log().contains("line 2"));
+
+    for step in ["Step 1", "Step 2", "Step 3"] {
+        site.ends("certs rotate", 0, step);
+    }
+    node.client = site.client([127, 0, 0, 1]);
+    assert_eq!(node.ready().await.notes().await, json!([]));
+}
+
+#[tokio::test]
+async fn a_web_page_cannot_call_a_development_node() {
+    let site = Site::new("memory");
+    let node = site.dev("").await;
+    for (name, value) in
+        [("host", "example.org:8000"), ("origin", "https://example.org"), ("origin", "null")]
+    {
+        refused(node.post("commands", json!({"Add": "a"})).header(name, value), 403, "localhost")
+            .await;
+    }
+    assert_eq!(node.notes().await, json!([]));
+}
