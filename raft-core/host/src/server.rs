@@ -24,7 +24,7 @@ use tokio::task::{JoinSet, block_in_place};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::{EnvFilter, LevelFilter};
 
 use crate::admin::Admin;
 use crate::application::Application;
@@ -209,7 +209,13 @@ async fn failure_of(node: &Node) -> anyhow::Error {
 
 /// Installs a subscriber, unless the application has installed its own.
 fn start_logging(settings: &Settings) -> Result<(), WrongSettings> {
-    let filter = EnvFilter::try_new(&settings.log);
+    // The filter would take any other word for a target, and then log nothing.
+    let is_wrong = |part: &&str| !part.contains('=') && part.trim().parse::<LevelFilter>().is_err();
+    if let Some(word) = settings.log.split(',').find(is_wrong) {
+        let levels = "error, warn, info, debug, trace or TARGET=LEVEL";
+        return Err(WrongSettings(format!("--log: expected {levels}, but found `{word}`")));
+    }
+    let filter = EnvFilter::try_new(settings.log.replace(' ', ""));
     let filter = filter.map_err(|error| WrongSettings(format!("--log: {error}")))?;
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(stderr);
     let _ = match settings.log_format {

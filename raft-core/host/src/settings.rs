@@ -118,7 +118,8 @@ pub(crate) struct Settings {
     #[arg(long, value_name = "TIME", default_value = "10s", help_heading = "Limits")]
     #[arg(value_parser = duration)]
     pub(crate) request_timeout: Duration,
-    /// Keep this many idempotency keys in a table of their own. Give all nodes the same value.
+    /// Keep this many idempotency keys in a table of their own. This sets the limit of the whole
+    /// cluster, and it stays when the flag is removed.
     #[arg(long, value_name = "NUMBER", help_heading = "Limits")]
     #[arg(value_parser = value_parser!(u32).range(1..=1 << 25))]
     pub(crate) idempotency_keys: Option<u32>,
@@ -152,8 +153,8 @@ impl NodeSettings {
     /// Returns the configuration of a member of a cluster, without its credentials.
     pub(crate) fn config(&self) -> Result<Config, WrongSettings> {
         let expect = self.bootstrap_expect.unwrap_or_default();
-        let usual = "--bootstrap-expect is missing. Give the number of nodes, such as 3, or try the \
-                     service with `serve --dev`";
+        let usual = "--bootstrap-expect is missing. Give the number of nodes, such as 3, or try \
+                     the service with `serve --dev`";
         require(expect > 0, usual)?;
         let (hosts, dns) = (self.discovery_host.clone(), self.discovery_dns.clone());
         let can_find = expect == 1 || dns.is_some() || !hosts.is_empty();

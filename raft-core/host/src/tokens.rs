@@ -111,7 +111,12 @@ pub(crate) fn list(file: &Path) -> anyhow::Result<Vec<Caller>> {
 }
 
 /// Adds a caller to a file, which is created if it is missing, and returns the new token.
-pub(crate) fn add(file: &Path, name: &str, scopes: &[String]) -> anyhow::Result<String> {
+pub(crate) fn add(
+    file: &Path,
+    name: &str,
+    scopes: &[String],
+    may_exist: bool,
+) -> anyhow::Result<String> {
     let is_plain = name.chars().all(|it| it.is_alphanumeric() || "-_.@".contains(it));
     let is_valid = is_plain && (1..=64).contains(&name.chars().count());
     ensure!(is_valid, "a name has 1 to 64 letters, digits or the characters - _ . @");
@@ -121,17 +126,22 @@ pub(crate) fn add(file: &Path, name: &str, scopes: &[String]) -> anyhow::Result<
     let (scopes, hash) = (scopes.join(",").to_lowercase(), hex::encode(Sha256::digest(&token)));
     edit(file, |lines| {
         let is_taken = lines.iter().any(|line| is_named(line, name));
-        ensure!(!is_taken, "`{name}` already has a token; revoke it, or choose another name");
+        ensure!(
+            may_exist || !is_taken,
+            "`{name}` already has a token; to change it, add --another"
+        );
         lines.push(format!("{name} {scopes} {hash}"));
         Ok(())
     })?;
     Ok(token)
 }
 
-pub(crate) fn revoke(file: &Path, name: &str) -> anyhow::Result<()> {
-    edit(file, |lines| match lines.extract_if(.., |line| is_named(line, name)).count() {
-        0 => bail!("there is no token named `{name}`"),
-        _ => Ok(()),
+pub(crate) fn revoke(file: &Path, name: &str, keeps_newest: bool) -> anyhow::Result<()> {
+    edit(file, |lines| {
+        let newest = lines.iter().rfind(|line| is_named(line, name)).cloned();
+        let newest = newest.with_context(|| format!("there is no token named `{name}`"))?;
+        lines.retain(|line| !is_named(line, name) || (keeps_newest && *line == newest));
+        Ok(())
     })
 }
 

@@ -1,5 +1,7 @@
 //! Client sessions: commands that are applied exactly once, however often they are sent.
 
+mod retries;
+
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,7 +9,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{Either, select};
-use raft_core_types::allowance::allowance;
 use raft_core_types::command::Command;
 use raft_core_types::error::ProposeError;
 use raft_core_types::id::SessionId;
@@ -15,22 +16,11 @@ use raft_core_types::key::IdempotencyKey;
 use raft_core_types::limits::SESSION_WINDOW;
 use telegraph_proto::raft;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
-use crate::propose::{Propose, RETRY_PAUSE, deadline, wire_command};
+use crate::propose::{Propose, deadline, wire_command};
 use crate::reply::Outcome;
-
-/// Timeout of the first attempt, longer than an election so that a leader that is merely busy does
-/// not receive the command twice. The timeout doubles with each further attempt.
-const FIRST_ATTEMPT: Duration = Duration::from_secs(2);
-
-/// Number of round trips added to [`FIRST_ATTEMPT`]: one to a follower, one to the leader, and as
-/// many for lost packets.
-const FIRST_ATTEMPT_ROUND_TRIPS: u32 = 4;
-
-/// Maximum pause between attempts that are refused as too many. Each refusal by a full table is a
-/// log entry, so the pause doubles.
-const OVERLOADED_PAUSE_MAX: Duration = Duration::from_millis(320);
+use crate::session::retries::{Overload, settle};
 
 /// A client session (Raft dissertation §6.3). Each command proposed in it is applied once, however
 /// often it had to be sent, and returns the reply of that one application. This holds also after a
@@ -97,6 +87,26 @@ pub async fn propose_once<P: Propose>(
     command: Command,
     timeout: Duration,
 ) -> Outcome {
+    propose_keyed(proposer, key, command, timeout, Overload::Wait).await
+}
+
+/// Works like [`propose_once`], but does not retry after [`ProposeError::Overloaded`].
+pub async fn try_propose_once<P: Propose>(
+    proposer: &P,
+    key: IdempotencyKey,
+    command: Command,
+    timeout: Duration,
+) -> Outcome {
+    propose_keyed(proposer, key, command, timeout, Overload::Fail).await
+}
+
+async fn propose_keyed<P: Propose>(
+    proposer: &P,
+    key: IdempotencyKey,
+    command: Command,
+    timeout: Duration,
+    overload: Overload,
+) -> Outcome {
     let (began, deadline, id) = (Instant::now(), deadline(timeout), key.session_id());
     let keyed = |command, sequence| {
         let mut command = stamped(command, id, sequence, 1);
@@ -105,8 +115,8 @@ pub async fn propose_once<P: Propose>(
     };
     // A leader with a table of keys answers the opening without a log entry.
     let (opening, command) = (keyed(Command::new(Bytes::new()), 0), keyed(command, 1));
-    let opened = pin!(settle(proposer, &opening, deadline));
-    let outcome = pin!(settle(proposer, &command, deadline));
+    let opened = pin!(settle(proposer, &opening, deadline, overload));
+    let outcome = pin!(settle(proposer, &command, deadline, overload));
     let both = match select(opened, outcome).await {
         Either::Left((opened, outcome)) => (opened, outcome.await),
         Either::Right((early @ Err(ProposeError::SessionExpired { .. }), opened)) => {
@@ -118,7 +128,7 @@ pub async fn propose_once<P: Propose>(
     let outcome = match both {
         // The command arrived before the session was open.
         (Ok(_), Err(ProposeError::SessionExpired { proposed: false })) => {
-            Box::pin(settle(proposer, &command, deadline)).await
+            Box::pin(settle(proposer, &command, deadline, overload)).await
         }
         (Err(why), Err(ProposeError::SessionExpired { proposed: false })) => Err(why),
         (_, outcome) => outcome,
@@ -194,7 +204,7 @@ impl<P: Propose> Session<P> {
         deadline: Instant,
     ) -> Outcome {
         let command = stamped(command, number.id, number.sequence, number.lowest);
-        match settle(&self.proposer, &command, deadline).await {
+        match settle(&self.proposer, &command, deadline, Overload::Wait).await {
             Err(ProposeError::SessionExpired { proposed: false }) => match self.origin {
                 SessionOrigin::Ours => self.move_on(command, number, deadline).await,
                 SessionOrigin::Named => Err(ProposeError::SessionExpired { proposed: false }),
@@ -219,7 +229,7 @@ impl<P: Propose> Session<P> {
         if let Some(session) = &mut command.session {
             session.client_id = id.into();
         }
-        settle(&self.proposer, &command, deadline).await
+        settle(&self.proposer, &command, deadline, Overload::Wait).await
     }
 
     /// Returns the id of the session that replaced the one of `number`, and opens it if necessary.
@@ -292,67 +302,7 @@ async fn open<P: Propose>(
     deadline: Instant,
 ) -> Result<(), ProposeError> {
     let opening = stamped(Command::new(Bytes::new()), id, 0, lowest);
-    settle(proposer, &opening, deadline).await.map(drop)
-}
-
-/// Proposes a command of a session again and again until its outcome is certain or the deadline has
-/// passed.
-async fn settle<P: Propose>(proposer: &P, command: &raft::Command, deadline: Instant) -> Outcome {
-    let began = Instant::now();
-    // The reply to an attempt that starts later would probably miss the deadline.
-    let last_start = began + allowance(deadline.saturating_duration_since(began));
-    let mut timeout = FIRST_ATTEMPT + proposer.round_trip() * FIRST_ATTEMPT_ROUND_TRIPS;
-    let mut pause = RETRY_PAUSE;
-    // Failure of an attempt that may have succeeded; only a later reply settles it.
-    let mut unknown = None;
-    loop {
-        let until = deadline.min(Instant::now() + timeout);
-        timeout = timeout.saturating_mul(2).min(deadline.saturating_duration_since(began));
-        let error = match proposer.attempt(command.clone(), until).await {
-            Ok(applied) => return Ok(applied),
-            Err(error) => error,
-        };
-        if let ProposeError::Timeout { detail } = &error {
-            unknown = Some(detail.clone());
-        }
-        let retry = matches!(
-            error,
-            ProposeError::Timeout { .. } | ProposeError::NoLeader { .. } | ProposeError::Overloaded
-        );
-        if !retry || Instant::now() + pause >= last_start {
-            return Err(honest(error, unknown));
-        }
-        sleep(pause).await;
-        pause = match error {
-            ProposeError::Overloaded => OVERLOADED_PAUSE_MAX.min(pause * 2),
-            _ => RETRY_PAUSE,
-        };
-    }
-}
-
-/// Adjusts the error of the last attempt if an earlier attempt, which failed for the reason
-/// `unknown`, may have succeeded.
-fn honest(error: ProposeError, unknown: Option<String>) -> ProposeError {
-    match (error, unknown) {
-        (error, None) => error,
-        (ProposeError::SessionExpired { .. }, _) => ProposeError::SessionExpired { proposed: true },
-        (ProposeError::Stopped { reason, .. }, _) => {
-            ProposeError::Stopped { reason, proposed: true }
-        }
-        (error, _) if error.may_have_happened() => error,
-        (_, Some(detail)) => ProposeError::Timeout { detail },
-    }
-}
-
-fn stamped(
-    command: Command,
-    id: SessionId,
-    sequence: u64,
-    lowest_unacknowledged: u64,
-) -> raft::Command {
-    let client_id = id.into();
-    let session = raft::Session { client_id, sequence, lowest_unacknowledged, ..<_>::default() };
-    wire_command(command, Some(session))
+    settle(proposer, &opening, deadline, Overload::Wait).await.map(drop)
 }
 
 #[cfg(test)]
@@ -363,6 +313,7 @@ mod tests {
     use raft_core_types::position::Position;
     use raft_core_types::stop_reason::StopReason;
 
+    use super::retries::honest;
     use super::*;
 
     const LONG: Duration = Duration::from_secs(60);

@@ -62,4 +62,15 @@ impl Node {
     ) -> Result<Applied, ProposeError> {
         raft_core_rpc::session::propose_once(self, key.into(), command.into(), timeout).await
     }
+
+    /// Works like [`propose_once`](Node::propose_once), but fails with [`ProposeError::Overloaded`]
+    /// at once instead of waiting for room. Use it in a server whose callers retry by themselves.
+    pub async fn try_propose_once(
+        &self,
+        key: impl Into<IdempotencyKey>,
+        command: impl Into<Command>,
+        timeout: Duration,
+    ) -> Result<Applied, ProposeError> {
+        raft_core_rpc::session::try_propose_once(self, key.into(), command.into(), timeout).await
+    }
 }

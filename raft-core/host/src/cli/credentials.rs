@@ -42,10 +42,13 @@ pub(super) enum TokenCommand {
     Add {
         /// Name of the caller.
         name: String,
-        /// What the token may do, separated by commas.
-        #[arg(long, value_name = "SCOPES", required = true, value_delimiter = ',')]
+        /// What the token may do, separated by commas. Every token opens the application's routes.
+        #[arg(long, value_name = "SCOPES", value_delimiter = ',')]
         #[arg(value_parser = SCOPES)]
         allow: Vec<String>,
+        /// Give a known caller another token. Once it uses that, run `token revoke --older`.
+        #[arg(long)]
+        another: bool,
         #[command(flatten)]
         file: TokenFile,
     },
@@ -55,6 +58,9 @@ pub(super) enum TokenCommand {
     Revoke {
         /// Name of the caller.
         name: String,
+        /// Keep its newest token.
+        #[arg(long)]
+        older: bool,
         #[command(flatten)]
         file: TokenFile,
     },
@@ -96,10 +102,10 @@ impl CertsCommand {
 impl TokenCommand {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Add { name, allow, file } => {
-                line(&tokens::add(&file.tokens, name.trim(), &allow)?)
+            Self::Add { name, allow, another, file } => {
+                line(&tokens::add(&file.tokens, name.trim(), &allow, another)?)
             }
-            Self::Revoke { name, file } => tokens::revoke(&file.tokens, name.trim())?,
+            Self::Revoke { name, older, file } => tokens::revoke(&file.tokens, name.trim(), older)?,
             Self::List(file) => {
                 let all = tokens::list(&file.tokens)?.into_iter();
                 table(&Vec::from_iter(all.map(|it| vec![it.name().into(), it.scopes().into()])));

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::io::{Write as _, stderr};
 use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
@@ -29,6 +30,9 @@ pub(super) fn parse(command: Command, arguments: &[OsString]) -> anyhow::Result<
     let file = first.and_then(|found| found.get_one::<PathBuf>("config").cloned());
     let defaults = file.map(|file| read(&file, &settings)).transpose()?.unwrap_or_default();
 
+    let known = Vec::from_iter(settings.iter().filter_map(Arg::get_long).map(variable));
+    warn_of_typos(&name, &variable(""), &known);
+
     let add_sources = |mut flag: Arg| {
         // A flag of the application may have the name of another command's own.
         let is_same = |it: &&Arg| {
@@ -48,6 +52,17 @@ pub(super) fn parse(command: Command, arguments: &[OsString]) -> anyhow::Result<
         }
     };
     Ok(for_all_flags(command, &add_sources).try_get_matches_from(line())?)
+}
+
+/// Warns of variables that nearly name a setting. Others with the prefix may be the application's.
+fn warn_of_typos(program: &str, prefix: &str, known: &[String]) {
+    let given = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in given.filter(|name| name.starts_with(prefix) && !known.contains(name)) {
+        let limit = ((name.len() - prefix.len()) / 4).min(2);
+        if let Some(meant) = known.iter().find(|it| strsim::osa_distance(it, &name) <= limit) {
+            let _ = writeln!(stderr(), "{program}: ignoring {name}; did you mean {meant}?");
+        }
+    }
 }
 
 fn for_all_flags(command: Command, edit: &dyn Fn(Arg) -> Arg) -> Command {

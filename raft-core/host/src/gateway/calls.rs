@@ -1,11 +1,12 @@
 //! Commands and queries as JSON. They are decoded into the application's types, so the log holds
 //! the same bytes as for a caller in Rust.
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use axum::Extension;
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::extract::{Query, RawQuery, State};
 use axum::http::HeaderMap;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
@@ -18,6 +19,7 @@ use raft_core::error::CommandError;
 use raft_core::{Answer, Position, ReadLevel};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::gateway::changes::changes;
 use crate::gateway::problem::{Kind, Problem};
@@ -73,21 +75,22 @@ impl<S: Service> Calls<S> {
     async fn command(
         State(calls): State<Arc<Self>>,
         Extension(caller): Extension<Caller>,
+        RawQuery(parameters): RawQuery,
         headers: HeaderMap,
         body: Bytes,
     ) -> Result<Response, Problem> {
+        if parameters.is_some_and(|it| !it.is_empty()) {
+            return Err(Kind::BadRequest.because("commands take no parameters in the URL"));
+        }
         let command = calls.encode_command(&caller, &parse(&headers, &body)?)?;
         let (node, timeout) = (calls.handle.node(), calls.gateway.timeout);
         let applied = match idempotency_key(&caller, &headers)? {
-            Some(key) => Box::pin(node.propose_once(key, command.clone(), timeout)).await,
+            Some(key) => Box::pin(node.try_propose_once(key, command.clone(), timeout)).await,
             None => Box::pin(node.propose(command.clone(), timeout)).await,
         };
         let applied = applied.map_err(CommandError::from)?;
-        if applied.replayed
-            && calls.is_other(applied.position, &command.payload).await == Some(true)
-        {
-            let detail = "this Idempotency-Key was used for a different command";
-            return Err(Kind::KeyReused.because(detail).at(applied.position));
+        if applied.replayed {
+            calls.check_repetition(applied.position, &command).await?;
         }
         respond(&applied.answer::<ReplyOf<S>>().map_err(CommandError::from)?, Kind::UnreadableReply)
     }
@@ -130,19 +133,32 @@ impl<S: Service> Calls<S> {
             .ok_or_else(|| Kind::BadRequest.because("the query is nested too deeply"))
     }
 
-    /// Returns whether the log has another command at a position; `None` if it no longer has any.
-    async fn is_other(&self, position: Position, payload: &[u8]) -> Option<bool> {
-        let first = self.handle.node().command_at(position, self.gateway.timeout).await?;
-        // An earlier release may have encoded the same command in another way.
-        let checksum = |version, bytes: &[u8]| {
-            let command = S::Protocol::read_command(version, bytes).ok()?;
-            Some(self.command_checksum.of(&codec::encode(&command).ok()?))
-        };
-        let is_valid = !first.is_void() && first.payload != payload;
-        Some(
-            is_valid
-                && checksum(first.version, &first.payload)? != self.command_checksum.of(payload),
-        )
+    /// Fails if the key was first used for another command, as long as the log still has that.
+    async fn check_repetition(
+        &self,
+        at: Position,
+        again: &raft_core::Command,
+    ) -> Result<(), Problem> {
+        let (node, timeout) = (self.handle.node(), self.gateway.timeout);
+        let reached = node.wait_for_read(ReadLevel::AtLeast(at), timeout).await;
+        reached.map_err(|error| Kind::OutcomeUnknown.because(error))?;
+        let first = node.command_at(at, timeout).await;
+        let first = first.filter(|first| !first.is_void() && first.payload != again.payload);
+        match first.and_then(|first| self.identity(first.version, &first.payload)) {
+            Some(first) if Some(first) != self.identity(again.version, &again.payload) => {
+                let detail = "this Idempotency-Key was used for a different command";
+                Err(Kind::KeyReused.because(detail).at(at))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns what equal commands have in common, even if hash maps or an earlier release give
+    /// them other bytes. The first part tells lists from sets, and the second compares texts.
+    fn identity(&self, version: u32, payload: &[u8]) -> Option<(u64, u64)> {
+        let command = S::Protocol::read_command(version, payload).ok()?;
+        let json = serde_json::to_value(&command).unwrap_or_default();
+        Some((self.command_checksum.of(&codec::encode(&command).ok()?), unordered_hash(&json)))
     }
 }
 
@@ -157,6 +173,19 @@ impl Level {
             },
             _ => Err(Kind::BadRequest.because("give `at_least` or `max_age`, but not both")),
         }
+    }
+}
+
+/// Hashes JSON without regard to the order within objects and arrays.
+fn unordered_hash(json: &Value) -> u64 {
+    let hasher = BuildHasherDefault::<DefaultHasher>::new();
+    let add = |sum: u64, (name, part): (&str, &Value)| {
+        sum.wrapping_add(hasher.hash_one((name, unordered_hash(part))))
+    };
+    match json {
+        Value::Array(parts) => parts.iter().map(|part| ("", part)).fold(0, add),
+        Value::Object(parts) => parts.iter().map(|(name, part)| (&**name, part)).fold(1, add),
+        plain => hasher.hash_one(plain),
     }
 }
 

@@ -11,11 +11,11 @@ use axum::extract::{Query, State};
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::stream;
-use raft_core::ReadLevel;
 use raft_core::command::{Handle, Protocol, TypedAppliedCommand, TypedSubscription};
 use raft_core::error::SubscriptionError;
+use raft_core::{Node, Position, ReadLevel};
 use serde::{Deserialize, Serialize};
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
 
 use crate::gateway::problem::{Kind, Problem};
 use crate::gateway::state::Gateway;
@@ -23,6 +23,9 @@ use crate::tokens::Caller;
 
 /// Time between two checks of the token and of the node's readiness.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time for which a response waits for the first read of the log.
+const FIRST_READ: Duration = Duration::from_millis(100);
 
 /// Number of checks for each message that keeps the connection open.
 const CHECKS_PER_HEARTBEAT: u64 = 10;
@@ -67,11 +70,8 @@ pub(super) async fn changes<P: Protocol>(
             now.map_err(|error| Kind::Unavailable.because(error))?
         }
     };
-    // After a restore, terms are higher and indexes can be lower.
-    if after.index > handle.node().applied().index {
-        return Err(gap(&SubscriptionError::OtherLog { position: after }));
-    }
     gateway.replica.readiness().map_err(|why| Kind::Unavailable.because(why))?;
+    check_start(handle.node(), after).await.map_err(|error| gap(&error))?;
     let (subscription, mut checks) = (handle.subscribe(Some(after)), interval(CHECK_INTERVAL));
     checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let feed = Feed { subscription, gateway, caller, checks, checked: 0 };
@@ -90,6 +90,22 @@ pub(super) async fn changes<P: Protocol>(
         ("x-accel-buffering", "no"),
     ];
     Ok((headers, Body::from_stream(events)).into_response())
+}
+
+/// Finds a gap before the response begins, because only an error status keeps an `EventSource` from
+/// reconnecting for ever. If the log is slow to read, the feed itself reports the gap.
+async fn check_start(node: &Node, after: Position) -> Result<(), SubscriptionError> {
+    match node.applied() {
+        applied if applied == after => Ok(()),
+        // After a restore, terms are higher and indexes can be lower.
+        applied if applied.index < after.index => {
+            Err(SubscriptionError::OtherLog { position: after })
+        }
+        _ => timeout(FIRST_READ, node.subscribe(Some(after)).next())
+            .await
+            .unwrap_or(Ok(None))
+            .map(drop),
+    }
 }
 
 impl<P: Protocol> Feed<P> {
@@ -121,7 +137,10 @@ impl<P: Protocol> Feed<P> {
 fn event(applied: TypedAppliedCommand<impl Serialize, impl Serialize>) -> Result<String, Problem> {
     let TypedAppliedCommand { position, time_unix_ms, command, reply, .. } = applied;
     let change = Change { position: position.to_string(), time_unix_ms, command, reply };
-    let data = serde_json::to_string(&change).map_err(|error| {
+    // A reply that JSON cannot express must not end all feeds.
+    let data = serde_json::to_string(&change)
+        .or_else(|_| serde_json::to_string(&Change { reply: None, ..change }));
+    let data = data.map_err(|error| {
         Kind::Gap.because(format!("failed to write a change as JSON: {error}")).at(position)
     })?;
     // Raw JSON from a caller can have line breaks, but only between its tokens.
@@ -129,10 +148,14 @@ fn event(applied: TypedAppliedCommand<impl Serialize, impl Serialize>) -> Result
 }
 
 fn gap(error: &SubscriptionError) -> Problem {
-    let detail = format!("{error}. Query the state, and resume after the position of the answer");
+    let advice = "Query the state, and resume after the position of that answer";
     match error {
-        SubscriptionError::Purged { resume_from } => Kind::Gap.because(detail).at(*resume_from),
-        SubscriptionError::OtherLog { .. } => Kind::Gap.because(detail),
+        SubscriptionError::Purged { .. } => {
+            Kind::Gap.because(format!("the log no longer has the next changes. {advice}"))
+        }
+        SubscriptionError::OtherLog { .. } => {
+            Kind::Gap.because(format!("the log lacks this position, as after a restore. {advice}"))
+        }
         _ => Kind::Unavailable.because(error),
     }
 }

@@ -60,8 +60,24 @@ impl Payloads {
             rename_references(&mut schema, &rename);
             named.insert(rename(&name), schema);
         }
-        named.iter_mut().for_each(|(name, schema)| name_variants(name, schema));
-        Payloads { requests, responses, named }
+        name_variants(&mut named);
+        Payloads { requests, responses, named }.without_single_choices()
+    }
+
+    /// Replaces an enum of one variant by that variant, because some generators fail on it.
+    fn without_single_choices(mut self) -> Payloads {
+        for (name, schema) in self.named.clone() {
+            let Some([only]) = schema["oneOf"].as_array().map(Vec::as_slice) else { continue };
+            let Some(only) = only["$ref"].as_str().and_then(|it| it.strip_prefix(SCHEMAS)) else {
+                continue;
+            };
+            self.named.remove(&name);
+            for user in self.named.values_mut().chain(&mut self.requests).chain(&mut self.responses)
+            {
+                rename_references(user, &|used| if used == name { only } else { used }.to_owned());
+            }
+        }
+        self
     }
 }
 
@@ -76,12 +92,21 @@ fn rename_references(schema: &mut Value, rename: &dyn Fn(&str) -> String) {
     }
 }
 
-/// Gives each variant of an enum a title, from which generators name its class.
-fn name_variants(name: &str, schema: &mut Value) {
-    for variant in schema.get_mut("oneOf").and_then(Value::as_array_mut).into_iter().flatten() {
-        if let Some([Value::String(tag)]) = variant["required"].as_array().map(Vec::as_slice) {
-            variant["title"] = format!("{name}{tag}").into();
+/// Makes each variant with data a named schema, such as `CommandBuy`, after which generators name
+/// its class.
+fn name_variants(named: &mut Map<String, Value>) {
+    for (name, mut schema) in named.clone() {
+        for variant in schema.get_mut("oneOf").and_then(Value::as_array_mut).into_iter().flatten() {
+            let Some(key) = variant["required"][0].as_str() else { continue };
+            let tag = variant["properties"][key]["const"].as_str().unwrap_or(key);
+            let mut own = name.clone() + &tag.replace(|it: char| !it.is_ascii_alphanumeric(), "");
+            while named.contains_key(&own) {
+                own += "Variant";
+            }
+            let content = std::mem::replace(variant, reference(&own));
+            named.insert(own, content);
         }
+        named.insert(name, schema);
     }
 }
 
@@ -143,7 +168,6 @@ pub(crate) fn document(name: &str, payloads: Payloads) -> Value {
 
 /// Returns the host's own types.
 fn envelopes([reply, found, command]: [Value; 3]) -> [(&'static str, Value); 4] {
-    let object = |required: &[&str], properties| json!({"type": "object", "required": required, "properties": properties});
     let answer =
         |value| object(&["position", "value"], json!({"position": position(), "value": value}));
     let [text, integer, boolean] = ["string", "integer", "boolean"].map(|it| json!({"type": it}));
@@ -182,6 +206,10 @@ fn parameter(place: &str, name: &str, schema: Value, description: &str) -> Value
 
 fn body(schema: Value) -> Value {
     json!({"required": true, "content": {"application/json": {"schema": schema}}})
+}
+
+fn object(required: &[&str], properties: Value) -> Value {
+    json!({"type": "object", "required": required, "properties": properties})
 }
 
 fn position() -> Value {

@@ -89,7 +89,7 @@ impl IntoResponse for Problem {
 
 impl From<CommandError> for Problem {
     fn from(error: CommandError) -> Problem {
-        use ProposeError::{ReplyForgotten, TooDeep, TooLarge};
+        use ProposeError::{Overloaded, ReplyForgotten, TooDeep, TooLarge};
         match &error {
             CommandError::Reply(ReplyError::Unreadable { position, .. }) => {
                 Kind::UnreadableReply.because(&error).at(*position)
@@ -100,6 +100,10 @@ impl From<CommandError> for Problem {
             _ if error.may_have_happened() => Kind::OutcomeUnknown.because(error),
             CommandError::Propose(TooLarge { .. }) => Kind::TooLarge.because(error),
             CommandError::Propose(TooDeep { .. }) => Kind::BadRequest.because(error),
+            CommandError::Propose(Overloaded) => Kind::Unavailable.because(
+                "the cluster has too many pending commands, or no room for a new Idempotency-Key; \
+                 its operator can raise --idempotency-keys",
+            ),
             CommandError::Propose(_) => Kind::Unavailable.because(error),
             _ => Kind::Unprocessable.because(error),
         }

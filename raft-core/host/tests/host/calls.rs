@@ -14,6 +14,10 @@ async fn a_key_applies_one_command_however_its_json_is_written() {
         assert_eq!(ok(node.keyed("\"k\"", "\u{feff}{ \"Add\": \"\\u0061\" }\r\n")).await, first);
         refused(node.keyed("k", json!({"Add": "b"})), 422, "key_reused").await;
         refused(node.keyed(&"k".repeat(256), json!({"Add": "b"})), 400, "255 bytes").await;
+        ok(node.keyed("text", json!({"Echo": "[1,2]"}))).await;
+        refused(node.keyed("text", json!({"Echo": "[2,1]"})), 422, "key_reused").await;
+        ok(node.keyed("list", json!({"Nest": [[], [[]]]}))).await;
+        refused(node.keyed("list", json!({"Nest": [[[]], []]})), 422, "key_reused").await;
         let tags = Map::from_iter((0..20).map(|nth| (nth.to_string(), nth.into())));
         let tagged = json!({"Tag": {"from": "::1", "tags": tags}});
         assert_eq!(ok(node.keyed("map", &tagged)).await, ok(node.keyed("map", &tagged)).await);
@@ -48,6 +52,7 @@ async fn a_bad_request_is_refused_with_its_cause_and_the_node_goes_on() {
             ("commands", r#"{"Tag":{}}"#, 400, "missing field `from`"),
             ("commands", r#"{"add":"a"}"#, 400, "`Add`"),
             ("commands", r#"{"Add":"a"}{"Add":"b"}"#, 400, "trailing"),
+            ("commands?dry_run=true", r#"{"Add":"a"}"#, 400, "no parameters"),
             ("commands", "", 400, "EOF"),
             ("commands", &nested(100_000), 400, "recursion limit"),
             ("commands", r#""Internal""#, 403, "may not send"),
@@ -103,9 +108,7 @@ fn the_document_describes_types_as_json_reads_and_writes_them() {
     for (name, required) in
         [("Command", json!(["from"])), ("Command-AsWritten", json!(["from", "tags"]))]
     {
-        let mut variants =
-            document["components"]["schemas"][name]["oneOf"].as_array().unwrap().iter();
-        let tag = variants.find_map(|it| it["properties"].get("Tag")).unwrap();
+        let tag = &document["components"]["schemas"][format!("{name}Tag")]["properties"]["Tag"];
         assert_eq!(
             (&tag["required"], &tag["properties"]["from"]["type"]),
             (&required, &json!("string"))

@@ -3,7 +3,7 @@
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::support::{Feed, STORES, Site, ok, refused};
+use crate::support::{Feed, STORES, Site, ok, refused, send};
 
 #[tokio::test]
 async fn a_feed_has_each_command_once_and_says_why_it_ends() {
@@ -29,6 +29,9 @@ async fn a_feed_has_each_command_once_and_says_why_it_ends() {
         for wrong in ["after=", "after=%ff", "after=T1-I18446744073709551615", "since=T1-I1"] {
             refused(node.get(&format!("/v1/changes?{wrong}")), 400, "after").await;
         }
+
+        send(node.post("commands", json!("Grid"))).await;
+        assert_eq!(live.next().await.1["command"], "Grid");
 
         node.signal(Signal::TERM);
         let (head, problem) = live.next().await;

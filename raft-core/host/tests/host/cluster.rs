@@ -113,7 +113,7 @@ async fn a_scheduled_backup_restores_state_and_keys_and_feeds_notice_the_loss() 
             restored.add(note).await;
         }
         assert_eq!(restored.notes().await, json!(["a", "b", "c"]));
-        let mut feed = Feed::open(restored.get(&format!("/v1/changes?after={lost}"))).await;
-        assert_eq!(feed.next().await.1["code"], "gap");
+        let resume = || restored.get(&format!("/v1/changes?after={lost}"));
+        until("the gap is a status", async || send(resume()).await.0 == 410).await;
     }
 }

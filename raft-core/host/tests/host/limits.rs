@@ -63,3 +63,13 @@ async fn bodies_and_handlers_are_bounded() {
     assert_eq!(send(node.get("/hang")).await.1["code"], "outcome_unknown");
     assert_eq!(node.notes().await, json!([]));
 }
+
+#[tokio::test]
+async fn a_full_table_of_keys_refuses_new_ones_without_waiting_for_the_timeout() {
+    let site = Site::new("memory");
+    let node = site.dev("--idempotency-keys 1 --request-timeout 30m").await;
+    node.until_metric("raft_idempotency_keys_limit 1\n").await;
+    let first = node.add("a").await;
+    refused(node.keyed("b", json!({"Add": "b"})), 503, "--idempotency-keys").await;
+    assert_eq!(node.add("a").await, first);
+}

@@ -29,7 +29,8 @@ async fn a_flag_overrides_a_variable_which_overrides_the_file() {
 
 #[test]
 fn a_mistake_names_its_cause_and_creates_no_data() {
-    let site = Site::new("memory");
+    let mut site = Site::new("memory");
+    site.variables = vec![("NOTES_BACKUP_DIRR", "backups")];
     fs::write(site.path("key.toml"), "data-dri = 'a'").unwrap();
     fs::write(site.path("value.toml"), "max-feeds = 'many'").unwrap();
     for (arguments, code, words) in [
@@ -45,6 +46,8 @@ fn a_mistake_names_its_cause_and_creates_no_data() {
         ("serve --config key.toml", 2, "`data-dir`"),
         ("--config value.toml serve", 2, "value.toml: `max-feeds`"),
         ("serve --config lost.toml", 2, "lost.toml"),
+        ("serve --dev --log warning", 2, "`warning`"),
+        ("serve", 2, "did you mean NOTES_BACKUP_DIR?"),
         ("certs init", 1, "certs/"),
         ("token add all --allow queries --tokens tokens", 1, "already"),
         ("token add other --allow all --tokens tokens", 2, "commands"),

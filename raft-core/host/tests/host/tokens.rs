@@ -58,9 +58,14 @@ async fn a_running_node_follows_its_tokens_and_certificates() {
         Feed::open(node.get("/v1/changes")).await,
         fs::read_to_string(site.path("tokens")).unwrap(),
     );
-    site.ok("token revoke all --tokens tokens");
+    let next = site.ok("token add all --another --tokens tokens");
+    site.ok("token revoke all --older --tokens tokens");
     assert_eq!(feed.next().await.1["code"], "unauthorized");
     refused(node.get("/who"), 401, "does not know").await;
+    let with_next = || node.client.get(format!("{}/who", node.url)).bearer_auth(&next);
+    assert_eq!(ok(with_next()).await, "all");
+    site.ok("token revoke all --tokens tokens");
+    until("no token is left", async || send(with_next()).await.0 == 401).await;
     fs::write(site.path("tokens"), format!("\u{feff}# shop\r\nbroken\r\n{}\r\n", saved.trim()))
         .unwrap();
     until("the token is back", async || send(node.get("/who")).await.0 == 200).await;

@@ -1,7 +1,7 @@
 //! Threads that serve clients, apart from those of consensus.
 //!
-//! Requests read the state, which may wait for the disk, and strangers decide how many there are. On
-//! shared threads, heartbeats between nodes would queue behind them until a leader is deposed.
+//! Requests read the state, which may wait for the disk, and strangers decide how many there are.
+//! On shared threads, heartbeats between nodes would queue behind them until a leader is deposed.
 
 use std::io;
 
