@@ -305,6 +305,17 @@ async fn open<P: Propose>(
     settle(proposer, &opening, deadline, Overload::Wait).await.map(drop)
 }
 
+fn stamped(
+    command: Command,
+    id: SessionId,
+    sequence: u64,
+    lowest_unacknowledged: u64,
+) -> raft::Command {
+    let client_id = id.into();
+    let session = raft::Session { client_id, sequence, lowest_unacknowledged, ..<_>::default() };
+    wire_command(command, Some(session))
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::VecDeque;

@@ -83,14 +83,3 @@ pub(super) fn honest(error: ProposeError, unknown: Option<String>) -> ProposeErr
         (_, Some(detail)) => ProposeError::Timeout { detail },
     }
 }
-
-fn stamped(
-    command: Command,
-    id: SessionId,
-    sequence: u64,
-    lowest_unacknowledged: u64,
-) -> raft::Command {
-    let client_id = id.into();
-    let session = raft::Session { client_id, sequence, lowest_unacknowledged, ..<_>::default() };
-    wire_command(command, Some(session))
-}
