@@ -58,8 +58,15 @@ impl Pasted {
     /// Finds the value that `parse` accepts among the runs of whole words with `length` characters
     /// in all. Returns `None` if there are two different ones, because a guess could be wrong.
     pub fn find<T>(&self, length: usize, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
-        let (words, mut found) = (Vec::from_iter(self.words()), None);
-        for first in 0..words.len() {
+        let mut found = self.runs(length).filter_map(|run| Some((parse(&run)?, run)));
+        let (value, first) = found.next()?;
+        found.all(|(_, run)| run == first).then_some(value)
+    }
+
+    /// Returns each run of whole words that has `length` characters in all. Runs may overlap.
+    pub fn runs(&self, length: usize) -> impl Iterator<Item = Zeroizing<String>> {
+        let words = Vec::from_iter(self.words());
+        (0..words.len()).filter_map(move |first| {
             let mut run = Zeroizing::new(String::with_capacity(length));
             for word in &words[first..] {
                 if run.len() + word.len() > length {
@@ -67,16 +74,8 @@ impl Pasted {
                 }
                 run.push_str(word);
             }
-            if run.len() == length
-                && let Some(value) = parse(&run)
-            {
-                if found.as_ref().is_some_and(|(other, _)| *other != run) {
-                    return None;
-                }
-                found = Some((run, value));
-            }
-        }
-        found.map(|(_, value)| value)
+            (run.len() == length).then_some(run)
+        })
     }
 }
 

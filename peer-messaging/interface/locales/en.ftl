@@ -619,12 +619,12 @@ ui-not-opened = You went on meanwhile, so the conversation with { $with } was no
 
 invite-advice = Send this line to your friend, who installs Telegraph and runs it in a terminal. Their first message reaches you as a request.
 invite-local = This link probably works only on this machine or its network. For a friend elsewhere, give a manager's public address with --address.
-error-link = that is no whole contact link or invitation link: copy all of it, from "telegraph:" on, in quotes
+error-link = that is no whole contact link or invitation link: copy all of one link, from "telegraph:" on, in quotes
 error-code-needed = these managers admit newcomers only with a code: ask their operator for one (`telegraph-manager account invite`), and add --invitation CODE
 error-not-a-code = A code from the operator has only the characters 0 to 9 and a to f.
 error-not-an-emoji = { $text } is not an emoji: react with one such as 👍, or with a short code such as :+1:
 error-registration-closed = These managers take no new accounts: ask the person who runs them.
-error-invitation-damaged = This invitation link is incomplete or damaged: copy all of it again, as one line, or ask for a new one.
+error-invitation-damaged = This invitation link is incomplete or damaged: copy all of it again, as one line and without other links, or ask for a new one.
 error-invitation-contact = This is a contact link, for people who have an account: ask for an invitation link, or give this one to “telegraph add”.
 error-invitation-used = This invitation is used up or no longer valid: ask { $who } for a new link.
 error-invitation-foreign = This link is for other managers than those of this profile: to join them too, add --profile with a new folder.
@@ -786,7 +786,7 @@ error-holder-version = another version of Telegraph runs on this profile, and `c
 ## Restores, clocks, proxies and memory
 
 error-lost-by-restore = { $why }
-secrets-restored = The managers were restored from a backup, and have your former password or recovery code again. Repeat the change: `telegraph login` with the former password and then `telegraph passwd`, or `telegraph recover` with the former code.
+secrets-restored = The managers were restored from a backup, and their password or recovery code for you differs from the one that this profile had. If you have set a new one on another device since the restore, that one holds. Otherwise the former one is back, so repeat the change: `telegraph login` with the former password and then `telegraph passwd`, or `telegraph recover` with the former code.
 registered-again = { $username } is registered again and logged in. Your key, recovery code, contacts and messages are the same as before.
 session-missing = You are not logged in, so others cannot find you: run `telegraph login`.
 error-offline = This client is offline, and cannot log in by itself. { $why }

@@ -166,7 +166,7 @@ more-new-again = (otros sin leer: { $next }; repite el comando para verlos)
 error-name = un nombre de usuario tiene de 2 a 32 caracteres entre a-z, 0-9, '.', '_' y '-', y empieza y termina con una letra o un dígito
 error-no-account = aquí no hay cuenta: primero `telegraph register NOMBRE` o `telegraph login NOMBRE`
 error-message-id = el id de un mensaje es un UUID de la versión 7
-error-link = no es un enlace de contacto ni de invitación completo: cópialo entero, desde "telegraph:", entre comillas
+error-link = no es un enlace de contacto ni de invitación completo: copia entero un solo enlace, desde "telegraph:", entre comillas
 error-receipts-off = los avisos de lectura están desactivados en ambos sentidos: usa --wait delivered
 error-other-conversation = #{ $number } es de la conversación con { $with }: responde allí o usa --forward
 error-session-id = el id de una sesión tiene 32 dígitos hexadecimales: mira `telegraph sessions`
@@ -933,7 +933,7 @@ invite-local = Es probable que este enlace solo funcione en este equipo o en su 
 error-code-needed = estos gestores solo admiten cuentas nuevas con un código: pídelo a quien los administra (`telegraph-manager account invite`) y añade --invitation CÓDIGO
 error-not-a-code = Un código de invitación solo tiene los caracteres de 0 a 9 y de a a f.
 error-registration-closed = Estos gestores no admiten cuentas nuevas: pregunta a quien los administra.
-error-invitation-damaged = Este enlace de invitación está incompleto o dañado: cópialo entero otra vez, en una sola línea, o pide uno nuevo.
+error-invitation-damaged = Este enlace de invitación está incompleto o dañado: cópialo entero otra vez, en una sola línea y sin otros enlaces, o pide uno nuevo.
 error-invitation-contact = Este es un enlace de contacto, para quien ya tiene cuenta: pide un enlace de invitación, o pásale este a «telegraph add».
 error-invitation-used = Esta invitación ya se usó o dejó de ser válida: pide a { $who } un enlace nuevo.
 error-invitation-foreign = Este enlace es de otros gestores que los de este perfil: para unirte también a ellos, añade --profile con una carpeta nueva.
@@ -1115,7 +1115,7 @@ help-recover--new-key = Cambia también tu clave, para dejar fuera a quien conoz
 ## Restauraciones, relojes, proxies y memoria
 
 error-lost-by-restore = Los gestores se restauraron desde una copia y ya no tienen la cuenta, la contraseña o la clave de este perfil. Tus mensajes y contactos están a salvo. Repite en este perfil lo que hiciste después de la copia. Un registro: `telegraph register NOMBRE`. Una contraseña nueva: `telegraph login` con la anterior y luego `telegraph passwd`. Una recuperación o una clave nueva: `telegraph recover` o `telegraph recover --new-key`, con el código de recuperación anterior y la contraseña de este perfil. Si pusiste una contraseña en otro dispositivo, entra con esa.
-secrets-restored = Los gestores se restauraron desde una copia y vuelven a tener tu contraseña o tu código de recuperación anteriores. Repite el cambio: `telegraph login` con la contraseña anterior y luego `telegraph passwd`, o `telegraph recover` con el código anterior.
+secrets-restored = Los gestores se restauraron desde una copia, y tu contraseña o tu código de recuperación difieren allí de los que tenía este perfil. Si los cambiaste en otro dispositivo después de la restauración, valen los nuevos. Si no, han vuelto los anteriores, así que repite el cambio: `telegraph login` con la contraseña anterior y luego `telegraph passwd`, o `telegraph recover` con el código anterior.
 registered-again = La cuenta de { $username } vuelve a estar registrada, con la sesión abierta. Tu clave, tu código de recuperación, tus contactos y tus mensajes son los de antes.
 session-missing = No tienes sesión, así que los demás no pueden encontrarte: ejecuta `telegraph login`.
 error-offline = Este cliente está sin conexión y no puede abrir una sesión por sí solo. { $why }

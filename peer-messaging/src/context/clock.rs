@@ -34,8 +34,8 @@ impl MessengerContext {
         let mut time = self.time();
         self.store.hide_until(if time.is_doubted() { time.latest() } else { 0 }).await?;
         if time.was_ahead() {
-            self.store.correct_timers(time.wall).await?;
-            time = self.change_time(|time| time.highest = time.wall);
+            self.store.correct_timers(time.latest()).await?;
+            time = self.change_time(|time| time.highest = time.latest());
         }
         let saved = self.store.read_now(|view| view.saved_time())?.unwrap_or_default();
         let age_ms = saved.wall.abs_diff(time.wall).max(saved.believed.abs_diff(time.believed));

@@ -11,6 +11,9 @@ const ROUNDS: usize = 4096;
 const EMOJI: &str = "🐘🐍🐙🐝🐌🐬🐫🐸🦀🦉🦋🦒🐞🐳🦇🦓🍇🍉🍋🍍🍒🥕🥑🧀🍞🥚🍩🍦🌵🌴🌻🍁\
                      🌈🌋🌊🌙🚀🚜🚁🚌🛶🏰🎪🏠🎻🥁🎲🎯🏀🎈🎨👑👟🧦💎🔦🔭🧲🚪📷🔋📦👂💀";
 
+/// Number of these pictures that a text may have as decoration, without being a safety number.
+const MAX_STRAY_EMOJI: usize = 3;
+
 /// Safety number of two accounts, the same for both.
 ///
 /// Each half depends on one key alone, and has about 100 bits. An attacker between the two has to
@@ -56,9 +59,14 @@ impl SafetyNumber {
     /// Returns `true` if a pasted text has all digits or all emoji of this number, and no other.
     pub fn matches(&self, text: &str) -> bool {
         let (text, own) = (Pasted::new(text), self.digits().replace(' ', ""));
-        let compare = |it: &str| it.bytes().all(|it| it.is_ascii_digit()).then(|| it == own);
-        text.find(own.len(), compare)
-            .unwrap_or_else(|| text.joined().replace(|it| !EMOJI.contains(it), "") == self.emoji())
+        let numbers = text.runs(own.len()).filter(|it| it.bytes().all(|it| it.is_ascii_digit()));
+        let mut verdicts = Vec::from_iter(numbers.map(|it| *it == own));
+        let emoji = text.joined().replace(|it| !EMOJI.contains(it), "");
+        if emoji.chars().count() > MAX_STRAY_EMOJI {
+            verdicts.push(emoji.replace(&self.emoji(), "").is_empty());
+        }
+        // A reply may quote our own number beside a different one.
+        !verdicts.is_empty() && !verdicts.contains(&false)
     }
 }
 

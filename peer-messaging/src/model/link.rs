@@ -34,9 +34,11 @@ impl FromStr for ContactLink {
     type Err = NotALink;
 
     /// Finds a link in a pasted text: in any case, broken into lines, quoted, escaped, or between
-    /// other words. Unknown parameters are ignored.
+    /// other words. Unknown parameters are ignored. Two different links are refused.
     fn from_str(text: &str) -> Result<Self, NotALink> {
-        Pasted::new(text).joined().split("telegraph:").skip(1).find_map(read).ok_or(NotALink)
+        let text = Pasted::new(text).joined();
+        let mut links = text.split("telegraph:").skip(1).filter_map(read);
+        links.next().filter(|first| links.all(|it| it == *first)).ok_or(NotALink)
     }
 }
 

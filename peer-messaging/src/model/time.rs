@@ -36,9 +36,9 @@ impl Time {
         self.wall != self.believed
     }
 
-    /// Returns `true` if the clock is right again after it was far ahead.
+    /// Returns `true` if the clock has come back from far ahead, even if it is still doubted.
     pub(crate) fn was_ahead(self) -> bool {
-        !self.is_doubted() && self.highest.saturating_sub(self.wall) > PLAUSIBLE_MS
+        self.highest.saturating_sub(self.latest()) > PLAUSIBLE_MS
     }
 
     /// Returns the time by which messages are deleted.

@@ -57,7 +57,7 @@ impl<R: Rows> View<'_, R> {
         // Damage to that message is reported when it is read, and must not prevent the start.
         let newest = self.highest(Table::Messages).and_then(|row| self.message_row(row));
         let added = newest.ok().flatten().and_then(|it| it.added_unix_ms().ok());
-        let last = added.unwrap_or(now_unix_ms).min(now_unix_ms);
+        let last = added.unwrap_or(now_unix_ms);
         Ok(Time { wall: last, believed: last, highest: last })
     }
 

@@ -78,3 +78,14 @@ async fn a_message_under_a_clock_that_is_behind_outlives_the_correction() {
     restart_at(&mut alice, NOW + 3).await;
     assert_eq!(texts(&alice).await, ["keepsake"]);
 }
+
+#[tokio::test]
+async fn a_timer_from_the_future_is_corrected_although_the_clock_is_still_doubted() {
+    let (mut alice, bob) = with_retention().await;
+    restart_at(&mut alice, 2 * NOW).await;
+    send_for_two_hours(&alice, &bob, "secret").await;
+    restart_at(&mut alice, NOW + 60).await;
+    assert_eq!(texts(&alice).await, ["secret"]);
+    restart_at(&mut alice, NOW + 63).await;
+    assert!(texts(&alice).await.is_empty());
+}

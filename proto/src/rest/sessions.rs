@@ -23,6 +23,9 @@ pub enum EndReason {
     PasswordChanged,
     /// The user logged in on another device.
     Replaced,
+    /// The account has a newer login, password or key. The session's record is gone, so it may
+    /// also have been revoked.
+    Superseded,
     /// The account was deleted.
     AccountDeleted,
     /// Any other reason, including one that a later version adds.
@@ -39,6 +42,6 @@ impl EndReason {
 
     /// Returns `true` if the user has continued on another device.
     pub fn is_replaced(self) -> bool {
-        matches!(self, Self::Replaced | Self::PasswordChanged)
+        matches!(self, Self::Replaced | Self::PasswordChanged | Self::Superseded)
     }
 }

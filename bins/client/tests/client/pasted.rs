@@ -41,6 +41,18 @@ fn each_value_is_found_in_each_form_unless_it_is_cut_short() {
     check(&code, &|it| !is_link(it) && telegraph_input::invitation_code(it) == Some(code.clone()));
     check(&["1f"; 32].join(":"), &|it| telegraph_input::fingerprint(it) == Some([0x1f; 32]));
     assert!(!number.matches(&format!("mine {}, yours {}", "1".repeat(60), number.digits())));
+    let other = SafetyNumber::new([keys[0].account_id(); 2]);
+    let both = format!("{} {}", number.digits(), number.emoji());
+    assert!(number.matches(&format!("{both}, you wrote: {both}")));
+    for theirs in [other.digits(), other.emoji()] {
+        for quoted in [&number.digits(), &number.emoji(), &both] {
+            assert!(!number.matches(&format!("{theirs}, you wrote: {quoted}")));
+        }
+    }
+    let newer = ContactLink { public_key: keys[1], ..link.clone() };
+    assert!(format!("> {link}\n{newer}").parse::<ContactLink>().is_err());
+    assert_eq!(format!("> {link}\n{link}").parse(), Ok(link));
+    assert!(is_link(&format!("telegraph:bob?cluster={code}&key={code}{code}")));
     assert_eq!(telegraph_input::name("@\u{2068}bob\u{2069}"), "bob");
 }
 

@@ -1,6 +1,6 @@
 //! Sessions that expire or are ended while their user is away.
 
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 use identity_store::IdentityStore;
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
@@ -29,20 +29,30 @@ async fn a_swept_session_is_resumed_unless_it_was_ended_on_purpose() {
     let (moved, ended) = (site.person("moved").await, site.person("ended").await);
     // This profile keeps its token, as a copy of it would.
     ended.managers().logout().await.unwrap();
+    let copy = site.person("copied").await;
+    let mut copying = Command::new("cp");
+    copying.arg("-Rp").arg(copy.directory()).arg(site.profile("owner"));
+    assert!(copying.status().unwrap().success());
     manager.shutdown().await.unwrap();
     drop(manager);
     pass_five_weeks(&site);
     let (_manager, newer) = (site.manager().await, site.client("newer"));
     newer.login(Some(&name("moved")), &password(PASSWORD)).await.unwrap();
+    let owner = site.client("owner");
+    owner.login(None, &password(PASSWORD)).await.unwrap();
 
     away.ok("accept moved");
     assert_ne!(away.ok("sessions")["sessions"][0]["session_id"], first);
-    for (client, reason) in [(&moved, EndReason::Replaced), (&ended, EndReason::Other)] {
+    for (client, reason) in [
+        (&moved, EndReason::Superseded),
+        (&copy, EndReason::Superseded),
+        (&ended, EndReason::Other),
+    ] {
         assert_eq!(client.peers().await.unwrap_err().exit_code(), 6);
         assert_eq!(client.managers().end_reason(), Some(reason));
+        client.renew(&password(PASSWORD)).await.unwrap();
+        client.peers().await.unwrap_err();
     }
-    ended.renew(&password(PASSWORD)).await.unwrap();
-    ended.peers().await.unwrap_err();
     newer.peers().await.unwrap();
 }
 

@@ -12,6 +12,7 @@ use crate::api::addresses::SignedAddress;
 use crate::api::authentication::AuthenticatedUser;
 use crate::api::error::ApiError;
 use crate::api::passwords::Password;
+use crate::api::resumption::resumed_id;
 use crate::api::token::{self, PresentedToken, RandomnessError};
 use crate::api::{Api, unexpected};
 
@@ -65,13 +66,17 @@ impl Api {
         if account.is_disabled {
             return Err(ApiError::AccountDisabled);
         }
-        if let Some(token) = request.resumes {
+        let mut new = new_token(&account, request.device.id, request.device.key.as_deref())?;
+        if let Some(old) = request.resumes {
             // Another device may have logged in while the password was checked.
             self.barrier().await?;
-            self.check_resumption(&account.account_id, request.device.id, token)?;
+            let successor = token::hash(&new.secret);
+            self.check_resumption(&account.account_id, request.device.id, old, successor)?;
+            new.session_id = resumed_id(&successor, old.login_unix_ms());
         }
         let (account_id, is_reachable) = (account.account_id, request.device.address.is_some());
-        let (new, expires_unix_ms) = self.open_session(account, request.device, new_hash).await?;
+        let (new, expires_unix_ms) =
+            self.open_session(account, request.device, new, new_hash).await?;
         self.metrics.logins.one("right");
         // The response must include the new sequence number, if there was an address statement.
         self.barrier().await.map_err(|_| ApiError::OutcomeUnknown)?;
@@ -110,9 +115,9 @@ impl Api {
         &self,
         account: Account,
         device: LoginDevice,
+        mut new: NewToken,
         new_hash: Option<String>,
     ) -> Result<(NewToken, u64), ApiError> {
-        let mut new = new_token(&account, device.id, device.key.as_deref())?;
         if let Some(earlier) = self.reader.session(&token::hash(&new.secret))? {
             if earlier.is_live(self.current_log_time_unix_ms()) {
                 return Ok((new, earlier.expires_unix_ms));

@@ -70,7 +70,8 @@ pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map
     schemas["Problem"]["properties"]["reason"] = json!({
         "type": "string",
         "description": "Why a session is refused: expired, unknown, logged-out, revoked, \
-                        ended-by-operator, password-changed, replaced, account-deleted or other.",
+                        ended-by-operator, password-changed, replaced, superseded, \
+                        account-deleted or other.",
     });
     // Only older managers leave it out.
     schemas["Heartbeat"]["properties"]["address_sequence"]["type"] = "integer".into();

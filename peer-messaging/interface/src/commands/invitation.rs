@@ -57,7 +57,7 @@ pub fn is_link(text: &str) -> bool {
         .joined()
         .split("telegraph:")
         .skip(1)
-        .any(|it| it.starts_with("invite/") || it.contains("?key="));
+        .any(|it| it.starts_with("invite/") || it.contains("key="));
     let is_code = !has_scheme && telegraph_input::invitation_code(text).is_some();
     !is_code && (text.contains(':') || text.trim().len() > LONGEST_NAME)
 }

@@ -364,3 +364,11 @@ fn no_text_of_a_removed_message_waits_for_a_new_device() {
         assert_eq!(view.queued(BOB, has_text).unwrap().len(), 0);
     });
 }
+
+#[test]
+fn without_a_saved_time_the_newest_message_outweighs_a_clock_that_is_behind() {
+    with_outbox(|outbox, view| {
+        outbox.send(BOB, "hello");
+        assert_eq!(view.time(1).unwrap().believed, outbox.origin.unix_ms);
+    });
+}

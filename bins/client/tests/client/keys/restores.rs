@@ -8,7 +8,7 @@ use telegraph_sdk::managers::error::LOST_BY_RESTORE;
 use telegraph_sdk::{Client, ClientError, ClientEvent};
 use tokio::sync::broadcast::Receiver;
 
-use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, password};
+use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, name, password};
 use crate::keys::{
     SECOND, THIRD, assert_shut_out, change, deliver, enrol, enter, follows, id, new_key, signed,
     texts, until,
@@ -144,4 +144,28 @@ async fn a_stolen_laptop_that_runs_through_a_restore_is_shut_out_again_by_the_fo
     deliver(&bob, "alice", "after").await;
     assert_eq!(texts(&alice, "bob").await, ["before", "after"]);
     assert_eq!(texts(&bob, "alice").await, ["hello", "before", "after"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_lost_logins_the_newest_wins_and_none_undoes_an_operators_revocation() {
+    let (site, manager) = Site::running().await;
+    let ([older, newer, bob], _first) =
+        (["older", "newer", "bob"].map(|it| site.client(it)), site.person("alice").await);
+    bob.register(&name("bob"), &password(PASSWORD)).await.unwrap();
+    back_up(&site, &manager).await;
+    for (client, who) in [(&older, "alice"), (&newer, "alice"), (&bob, "bob")] {
+        client.login(Some(&name(who)), &password(PASSWORD)).await.unwrap();
+    }
+    let _manager = restored(&site, manager, 0).await;
+    older.peers().await.unwrap();
+    newer.peers().await.unwrap();
+    assert_eq!(older.peers().await.unwrap_err().exit_code(), 6);
+
+    let mut operator = telegraph_manager::admin::connect(&site.data_dir(1)).await.unwrap();
+    let (account, action) = ("bob".into(), Action::EndSessions.into());
+    operator
+        .change_account(ChangeAccountRequest { account, action, reason: String::new() })
+        .await
+        .unwrap();
+    assert_eq!(bob.peers().await.unwrap_err().exit_code(), 6);
 }

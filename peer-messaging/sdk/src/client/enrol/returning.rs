@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use telegraph_proto::rest::{Cluster, OwnAccount, Secret};
+use telegraph_proto::rest::{Cluster, EndReason, OwnAccount, Secret};
 
 use crate::account::password::Password;
 use crate::client::Client;
@@ -34,7 +34,7 @@ impl Client {
         let asked = self.managers().account();
         match self.managers().distance().briefly(SESSION_CHECK_TIMEOUT, asked).await {
             Some(Err(ManagerError::SessionEnded(why))) => {
-                let reason = self.managers().end_reason();
+                let reason = self.managers().end_reason().filter(|it| *it != EndReason::Superseded);
                 let Some(reason) = reason.filter(|it| it.is_replaced() || it.may_resume()) else {
                     return Ok(None);
                 };
@@ -75,8 +75,8 @@ impl Client {
         cluster.filter(|it| self.profile().is_restored(it))
     }
 
-    /// Records that the profile now agrees with restored managers. Tells the user if that has
-    /// undone a change that the `former` vault had.
+    /// Records that the profile now agrees with restored managers. Tells the user if that may
+    /// have undone a change that the `former` vault had.
     pub(super) async fn agree_after_login(&self, former: Option<&Vault>, own: &OwnAccount) {
         let Some(cluster) = self.restored_cluster().await else { return };
         if former.is_some_and(|it| !it.agrees_with(own)) {

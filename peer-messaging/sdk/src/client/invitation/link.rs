@@ -159,8 +159,10 @@ impl FromStr for Invitation {
         let symbols = Pasted::new(text).symbols().to_ascii_uppercase();
         let marked = symbols.match_indices(MARK).map(|(at, _)| at + MARK.len());
         // A double click selects a link without its prefix.
-        let mut places = marked.take(MAX_PLACES).chain([0]);
-        places.find_map(|at| Self::read(&symbols[at..])).ok_or(NotAnInvitation)
+        let places = marked.take(MAX_PLACES).chain([0]);
+        let mut links = places.filter_map(|at| Self::read(&symbols[at..]));
+        // Of two different links, either may be an outdated quotation.
+        links.next().filter(|first| links.all(|it| it == *first)).ok_or(NotAnInvitation)
     }
 }
 
@@ -239,6 +241,12 @@ mod tests {
                 assert_eq!(text.parse::<Invitation>(), Err(NotAnInvitation), "{text}");
             }
         }
+    }
+
+    #[test]
+    fn two_different_links_are_refused() {
+        let other = Invitation { voters: 5, ..invitation() };
+        assert_eq!(format!("> {GOLDEN}\n{other}").parse::<Invitation>(), Err(NotAnInvitation));
     }
 
     #[test]

@@ -62,19 +62,12 @@ impl ManagerClient {
         };
         // With the same key, an attempt after a cancelled one leads to the same session.
         let key = Some(hex::encode(Sha256::digest(&refusal.token.0)));
-        let plain = Call { key, ..Self::write_call("login", &login)? };
-        let mut guarded = Call { token: Some(refusal.token.clone()), ..plain.clone() };
-        guarded.path.push("resume".into());
-        let mut answer = self.send::<LoggedIn>(&guarded).await;
-        if let Err(AttemptError::Final(ManagerError::NotFound(_))) = answer {
-            // Older managers lack the route. They call a session expired only until a command
-            // sweeps it, so no other device has logged in since. An unknown one proves nothing.
-            if refusal.reason != EndReason::Expired {
-                return Ok(());
-            }
-            answer = self.send(&plain).await;
-        }
-        match answer {
+        let token = Some(refusal.token.clone());
+        let mut call = Call { key, token, ..Self::write_call("login", &login)? };
+        call.path.push("resume".into());
+        match self.send::<LoggedIn>(&call).await {
+            // Older managers lack the route, and a plain login could evict a newer device.
+            Err(AttemptError::Final(ManagerError::NotFound(_))) => {}
             Ok(new) if owner().is_some_and(|it| it.adopt(&refusal.token, &new)) => {
                 self.set_token(Some(new.token))
             }

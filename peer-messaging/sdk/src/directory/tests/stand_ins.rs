@@ -150,11 +150,16 @@ async fn serve(stream: TcpStream, node_id: u8, stand_in: Arc<Mutex<StandIn>>) ->
     stream.read_buf(&mut request).await.ok()?;
     let path = str::from_utf8(&request).ok()?.split(' ').nth(1)?;
     let message = stand_in.lock().unwrap().answer(node_id, path);
-    let status = if message.is_some() { 200 } else { 404 };
+    let (status, kind, detail) = match path {
+        _ if message.is_some() => (200, "", ""),
+        "/account" => (401, "session-ended", "it expired at noon"),
+        "/login" => (403, "forbidden", "a newer device would be logged out"),
+        _ => (404, "not-found", ""),
+    };
     let body = match message {
         Some(message) => json!({"message": message, "status": status}),
         None => json!({
-            "type": "not-found", "title": "", "status": status, "detail": "", "request_id": "",
+            "type": kind, "title": "", "status": status, "detail": detail, "request_id": "",
         }),
     };
     let reply = format!("HTTP/1.1 {status} X\r\nconnection: close\r\n\r\n{body}");
