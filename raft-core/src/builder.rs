@@ -37,6 +37,7 @@ pub struct NodeBuilder {
     services: Routes,
     environment: Environment,
     leader_priority: u8,
+    never_votes: bool,
 }
 
 impl Node {
@@ -60,6 +61,7 @@ impl From<Config> for NodeBuilder {
             services: Routes::default(),
             environment: Environment::default(),
             leader_priority: 0,
+            never_votes: false,
         }
     }
 }
@@ -149,6 +151,14 @@ impl NodeBuilder {
         self
     }
 
+    /// Keeps this node a learner. Leaders refuse to promote it, and with an [`Assembly`] it only
+    /// joins a cluster that others have formed. A node that has a vote already keeps it, and
+    /// leaders of version 0.1.0 ignore the setting.
+    pub fn never_votes(mut self, never_votes: bool) -> NodeBuilder {
+        self.never_votes = never_votes;
+        self
+    }
+
     /// Changes any setting that has no method of its own.
     pub fn configure(mut self, change: impl FnOnce(&mut Config)) -> NodeBuilder {
         change(&mut self.config);
@@ -202,14 +212,22 @@ impl NodeBuilder {
     /// Starts the node with a state machine that stores its own state; otherwise like
     /// [`start`](NodeBuilder::start).
     pub async fn start_on_disk(self, machine: impl OnDiskStateMachine) -> Result<Node, StartError> {
-        let NodeBuilder { mut config, listener, services, mut environment, leader_priority } = self;
+        let NodeBuilder {
+            mut config,
+            listener,
+            services,
+            mut environment,
+            leader_priority,
+            never_votes,
+        } = self;
         if let Some(listener) = listener {
             let listening = BoundListener::new(listener)
                 .map_err(|source| StartError::Bind { address: config.listen, source })?;
             config.listen = listening.address();
             environment.transport = Arc::new(listening);
         }
-        let node = Node::start_with(config, Box::new(machine), services, environment).await?;
+        let node =
+            Node::start_as(config, Box::new(machine), services, environment, never_votes).await?;
         node.set_leader_priority(leader_priority);
         Ok(node)
     }

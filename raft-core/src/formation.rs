@@ -37,5 +37,6 @@ pub(crate) mod next_change;
 pub(crate) mod peer;
 pub(crate) mod promise;
 mod recent_peers;
+mod search;
 pub(crate) mod state;
 mod sweep_responder;

@@ -108,8 +108,19 @@ impl Node {
         services: Routes,
         environment: Environment,
     ) -> BoxFuture<'static, Result<Node, StartError>> {
+        Node::start_as(config, machine, services, environment, false)
+    }
+
+    /// [`Node::start_with`], for a node that may have to stay a learner.
+    pub(crate) fn start_as(
+        config: Config,
+        machine: Box<dyn OnDiskStateMachine>,
+        services: Routes,
+        environment: Environment,
+        never_votes: bool,
+    ) -> BoxFuture<'static, Result<Node, StartError>> {
         Box::pin(async move {
-            let started = start::start(config, machine, services, environment);
+            let started = start::start(config, machine, services, environment, never_votes);
             let running = Box::pin(started.instrument(tasks::node_span())).await?;
             Ok(Node { running: Arc::new(running) })
         })

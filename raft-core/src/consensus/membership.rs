@@ -7,6 +7,7 @@ mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use openraft::errors::{InitializeError, RaftError};
 use raft_core_types::member::{Member, NodeId};
@@ -78,6 +79,11 @@ impl Engine {
     ) -> Result<Position, ChangeError> {
         let change = change::change(&self.raft, &self.view, &self.change_lock, change, deadline);
         self.log_scope.wrap(change).await
+    }
+
+    /// Returns `true` if a member has told this leader that it must stay a learner.
+    pub(crate) fn never_votes(&self, id: NodeId) -> bool {
+        self.observer().metrics.peer(id).never_votes.load(Ordering::Relaxed)
     }
 
     /// Returns the highest command version that was applied on this node.

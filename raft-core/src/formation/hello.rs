@@ -132,15 +132,16 @@ impl HelloClient {
     /// Sends a hello to one address.
     pub(crate) async fn send_hello(&self, at: String) -> Option<HelloAnswer> {
         let own = self.formation_state.own.wire();
-        let belongs = self.members.registry.belongs();
-        // A member calls as a guest, because it does not know yet which node it has reached.
-        let caller = match belongs {
+        // A member calls as a guest, because it does not know yet which node it has reached. So
+        // does a node that never votes, which others must not count for a new cluster.
+        let is_guest = self.members.registry.belongs() || self.members.never_votes;
+        let caller = match is_guest {
             true => proto::Caller { protocol_version: PROTOCOL_VERSION, ..Default::default() },
             false => self.caller(0),
         };
         let request = proto::HelloRequest {
             caller: Some(caller),
-            member: (!belongs).then_some(own),
+            member: (!is_guest).then_some(own),
             ..proto::HelloRequest::default()
         };
         let mut client = self.client(&at);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use raft_core_discovery::{Candidate, Discovery, Source};
+use raft_core_discovery::Discovery;
 use raft_core_types::member::ClusterId;
 use telegraph_proto::raft::join_reply;
 use tokio::sync::watch;
@@ -19,6 +19,7 @@ use crate::formation::decision::{
 use crate::formation::hello::{HelloAnswer, HelloClient};
 use crate::formation::join::{JoinResult, join};
 use crate::formation::peer::Peer;
+use crate::formation::search::{await_names, candidates};
 use crate::formation::state::FormationState;
 use crate::formation::sweep_responder::SweepResponder;
 use crate::identity::adoption::adopt_cluster;
@@ -120,6 +121,11 @@ impl ClusterJoiner {
     /// Carries out the decision of a round. Returns `true` once the node belongs to a cluster.
     async fn act(&mut self, heard: &[HelloResult]) -> bool {
         if !self.see(heard).await {
+            return false;
+        }
+        if self.engine.observer().never_votes && clusters_of(heard).is_empty() {
+            let why = WaitReason::Admission("it never votes, and no cluster answers yet".into());
+            self.events.emit_lasting(Event::Waiting { why });
             return false;
         }
         // Once a cluster was seen, no other node can obtain a promise from this one.
@@ -363,31 +369,6 @@ impl ClusterJoiner {
 /// Returns the event that reports a promise.
 pub(crate) fn promised(formation: &InitialMembers) -> Event {
     Event::Promised { cluster_id: formation.cluster_id(), members: formation.public() }
-}
-
-/// Waits for the lookups that a round has left without an answer. Returns `true` if there were any.
-async fn await_names(discovery: &Discovery) -> bool {
-    let mut names = discovery.static_list.clone();
-    names.extend(discovery.dns.iter().map(|alias| format!("{}:{}", alias.name, alias.port)));
-    names.retain(|name| raft_core_net::lookup_problem(name).is_some());
-    for name in &names {
-        let _ = raft_core_net::resolve(name).await;
-    }
-    !names.is_empty()
-}
-
-async fn candidates(discovery: &Discovery, sweep: bool) -> Vec<String> {
-    let mut stages = discovery.stages();
-    let mut found: Vec<Candidate> = Vec::new();
-    let quick = Discovery { sweep: None, ..discovery.clone() };
-    if !sweep {
-        stages = quick.stages();
-    }
-    while let Some(more) = stages.next().await {
-        found.extend(more);
-    }
-    tracing::trace!(swept = found.iter().filter(|c| c.source == Source::Sweep).count(), "searched");
-    found.into_iter().map(|candidate| candidate.address).collect()
 }
 
 fn peers_of(answer: &HelloAnswer) -> Vec<String> {

@@ -93,7 +93,7 @@ impl MembershipController {
             let lag = self.engine.lag(id);
             let reads = learner.readable_version.max(1) >= self.engine.version_in_use();
             let behind = lag.is_none_or(|lag| lag > self.max_lag);
-            if behind || !reads || self.is_silent(id, term.since) {
+            if behind || !reads || self.engine.never_votes(id) || self.is_silent(id, term.since) {
                 term.kept_up.remove(&id);
             } else {
                 term.kept_up.entry(id).or_insert_with(Instant::now);

@@ -39,6 +39,8 @@ pub(crate) struct MemberClient {
     pub(crate) round_trips: watch::Sender<BTreeMap<NodeId, Duration>>,
     /// Types of a typed service, which are compared in each hello.
     pub(crate) types: Option<Arc<CheckedTypes>>,
+    /// Whether this node must stay a learner.
+    pub(crate) never_votes: bool,
     metrics: Arc<Metrics>,
 }
 
@@ -52,7 +54,8 @@ impl MemberClient {
     ) -> MemberClient {
         let refusals = Arc::new(Refusals::new(&observer.events, &registry));
         let (round_trips, metrics) = (watch::Sender::default(), Arc::clone(&observer.metrics));
-        MemberClient { registry, channels, types, refusals, round_trips, metrics }
+        let never_votes = observer.never_votes;
+        MemberClient { registry, channels, types, refusals, round_trips, never_votes, metrics }
     }
 
     /// Returns a client for calls over the application's connection to a member; `None` for an

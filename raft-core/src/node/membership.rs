@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::config::Config;
 use crate::node::Node;
 use crate::types::membership::{
-    ChangeError, MemberRecord, Members, MembershipChange, QuorumHealth,
+    ChangeError, MemberRecord, Members, MembershipChange, QuorumHealth, Unsuitable,
 };
 use crate::types::status::Role;
 
@@ -224,6 +224,9 @@ impl Node {
                 return Ok(());
             }
             let lag = self.running.engine.lag(id);
+            if self.running.engine.never_votes(id) {
+                return Err(ChangeError::Unsuitable { id, why: Unsuitable::NeverVotes });
+            }
             let now = Instant::now();
             // A member that has never met a voter must know from the log whether it was wiped.
             let is_named = members.get(id).is_some_and(|record| record.incarnation.is_some());

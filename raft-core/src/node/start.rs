@@ -52,6 +52,7 @@ pub(crate) async fn start(
     machine: Box<dyn OnDiskStateMachine>,
     services: Routes,
     environment: Environment,
+    never_votes: bool,
 ) -> Result<Running, StartError> {
     config.validate()?;
     let mut config = with_effective_heartbeat(config);
@@ -64,7 +65,8 @@ pub(crate) async fn start(
     let storage = prepared.map_err(|error| StartError::Engine(error.into()))??;
     // If this call is dropped, the task keeps the data directory until the write has ended.
     let restored = tokio::spawn(storage.restore_vote().in_current_span()).await;
-    let storage = restored.map_err(|error| StartError::Engine(error.into()))??;
+    let mut storage = restored.map_err(|error| StartError::Engine(error.into()))??;
+    storage.observer.never_votes = never_votes;
     let listener = environment
         .transport
         .listen(config.listen)

@@ -33,6 +33,8 @@ pub(crate) struct Observer {
     pub(crate) handed_over_until: watch::Sender<Option<Instant>>,
     /// Position of the last snapshot and the reason, if it was discarded as unreadable.
     pub(crate) discarded_snapshot: watch::Sender<Option<(Position, String)>>,
+    /// Whether this node must stay a learner. It is set before consensus starts.
+    pub(crate) never_votes: bool,
     /// Fatal error that stops the node, once a part of it has failed.
     pub(crate) fatal_error: FatalError,
 }
@@ -48,6 +50,7 @@ impl Default for Observer {
             reached_leader: Arc::default(),
             handed_over_until: watch::Sender::new(None),
             discarded_snapshot: watch::Sender::new(None),
+            never_votes: false,
             fatal_error: FatalError::default(),
         }
     }

@@ -198,6 +198,9 @@ pub enum Unsuitable {
     /// The node would take its own place.
     #[error("cannot replace itself")]
     ReplacesItself,
+    /// The node was started with [`never_votes`](crate::NodeBuilder::never_votes).
+    #[error("is set never to vote")]
+    NeverVotes,
 }
 
 /// Error of a membership change.

@@ -215,6 +215,7 @@ impl InboundCalls {
             leader_unreachable: self.observer.misses_leader.load(Ordering::Relaxed),
             leader_priority: self.observer.metrics.leader_priority.get() as u32,
             has_handed_over: self.observer.has_handed_over(),
+            never_votes: self.observer.never_votes,
         }
     }
 }

@@ -141,6 +141,7 @@ impl AppendStream {
         peer.metrics.applied.set(reply.applied_index);
         peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);
         peer.metrics.leader_priority.set(reply.leader_priority.into());
+        peer.metrics.never_votes.store(reply.never_votes, Ordering::Relaxed);
         peer.metrics.has_handed_over.store(reply.has_handed_over, Ordering::Relaxed);
         match result {
             Ok(Some(matched)) => peer.metrics.record_acknowledged(self.term, position(matched)),

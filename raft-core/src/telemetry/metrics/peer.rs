@@ -27,6 +27,8 @@ pub(crate) struct PeerMetrics {
     pub(crate) leader_priority: Gauge,
     /// True if the member last reported a transfer that priorities must not undo.
     pub(crate) has_handed_over: AtomicBool,
+    /// True if the member last reported that it must stay a learner.
+    pub(crate) never_votes: AtomicBool,
     /// Index of the last entry that the member reported as applied.
     pub(crate) applied: Gauge,
     /// Held by a stream of entries, so that a later one can wait for its end.
@@ -45,6 +47,7 @@ impl Default for PeerMetrics {
             misses_us: AtomicBool::new(false),
             leader_priority: Gauge::default(),
             has_handed_over: AtomicBool::new(false),
+            never_votes: AtomicBool::new(false),
             applied: Gauge::default(),
             sending: tokio::sync::Mutex::default(),
             acknowledged: Mutex::default(),
