@@ -1,4 +1,4 @@
-# Alerts for Telegraph's managers. Each says what to do, or where that is written: "runbook" is
+# Alerts for Telegraph's managers and relay. Each says what to do, or where that is written: "runbook" is
 # a section of docs/runbook.md. alerts_test.yml tests every one of them.
 groups:
   - name: telegraph
@@ -114,3 +114,18 @@ groups:
         annotations:
           summary: The key log has half of the entries that clients read.
           runbook: docs/roster.md
+      # A relay that has ended leaves Docker's DNS, and then has no `up` at all.
+      - alert: RelayAway
+        expr: count(up{job="relay"} == 0) or (count(max_over_time(up{job="relay"}[1d])) unless count(up{job="relay"}))
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A relay does not answer. People behind routers may not reach each other.
+          runbook: docs/relay.md
+      - alert: RelayNearlyFull
+        expr: telegraph_relay_lines / telegraph_relay_lines_limit > 0.9 or telegraph_relay_circuits / telegraph_relay_circuits_limit > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The relay {{ $labels.instance }} is near its limit. Raise that, or add a relay."
+          runbook: docs/relay.md

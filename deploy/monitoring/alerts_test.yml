@@ -153,3 +153,27 @@ tests:
         exp_samples:
           - {labels: '{alertname="KeyLogDiverged"}', value: 1}
           - {labels: '{alertname="KeyLogHalfFull"}', value: 1}
+
+  - name: a relay fills, hangs, and leaves the DNS
+    interval: 1m
+    input_series:
+      - {series: 'raft_has_leader{instance="a"}', values: '1x60'}
+      - {series: 'up{job="relay", instance="r"}', values: '1x29 0x9 stale'}
+      - {series: 'telegraph_relay_lines{instance="r"}', values: '10x9 95x19 stale'}
+      - {series: 'telegraph_relay_lines_limit{instance="r"}', values: '100x29 stale'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="RelayNearlyFull"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="RelayAway"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 55m
+        exp_samples:
+          - {labels: '{alertname="RelayAway"}', value: 1}

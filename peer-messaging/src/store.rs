@@ -28,6 +28,7 @@ mod journal;
 mod memtable;
 mod merge;
 pub(crate) mod message;
+mod misdelivery;
 pub(crate) mod outbox;
 mod outbox_index;
 pub(crate) mod peer;

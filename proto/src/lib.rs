@@ -38,6 +38,9 @@ mod codec;
 pub mod diagnosis;
 #[cfg(feature = "identity")]
 pub mod handover;
+#[cfg(feature = "rest")]
+#[doc(hidden)]
+pub mod invitation;
 #[cfg(feature = "identity")]
 pub mod key_log;
 #[cfg(feature = "rest")]

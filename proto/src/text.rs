@@ -11,6 +11,16 @@ pub fn printable(text: &str) -> String {
     defuse(text, |it| if it == '\t' { " ".into() } else { it.escape_unicode().to_string() })
 }
 
+/// Returns the first 12 lines of a text, cut to 200 characters each. It is for the errors of
+/// parsers, which quote their input.
+pub fn abridged(text: &str) -> String {
+    let cut = |line: &str| match line.char_indices().nth(200) {
+        Some((end, _)) => format!("{}…", &line[..end]),
+        None => line.to_owned(),
+    };
+    Vec::from_iter(text.lines().take(12).map(cut)).join("\n")
+}
+
 /// Replaces control characters, overrides of the direction, separators and stray tags. Leaves out
 /// the invisible hints for direction and line breaks that keyboards and editors add.
 pub fn defuse(text: &str, replacement: impl Fn(char) -> String) -> String {

@@ -108,6 +108,16 @@ enum Command {
     Upgrade(roster::UpgradeCommand),
     /// Write everything that the managers know to a file, from a running or a stopped manager.
     Backup(backup::BackupArgs),
+    /// Verify and list backups, the newest last. No manager needs to run. Exits with 1 if one is
+    /// damaged, or if there is none.
+    Backups {
+        /// A backup, or a directory to search for files named *.backup.
+        #[arg(env = "TELEGRAPH_BACKUP_DIR")]
+        path: PathBuf,
+        /// Print one JSON object per backup.
+        #[arg(long)]
+        json: bool,
+    },
     /// Create the data directory of a manager of a new cluster from a backup. Takes the settings of
     /// `serve`. Start this manager first, then the others with empty data directories. Those of a
     /// fixed list (`--member`) are all restored.
@@ -166,6 +176,7 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Roster(command) => Box::pin(roster::run(command)).await,
         Command::Upgrade(command) => roster::upgrade(command).await,
         Command::Backup(args) => backup::run(args).await,
+        Command::Backups { path, json } => backup::list(&path, json),
         Command::Restore(args) => restore::from_backup(*args).await,
         Command::Recover(args) => restore::from_survivor(*args).await,
         Command::Transfer(args) => member::transfer(args).await,

@@ -2,6 +2,7 @@
 //! defaults.
 
 pub(crate) mod args;
+mod exposure;
 pub(crate) mod file;
 pub(crate) mod flags;
 pub(crate) mod list;
@@ -22,7 +23,7 @@ use telegraph_service::certs::Files;
 use telegraph_service::telemetry::LogFormat;
 use telegraph_service::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy};
 
-use crate::settings::file::{SettingsError, read_toml};
+use crate::settings::file::{SettingsError, by_setting, read_toml};
 use crate::settings::flags::{ClusterFlag, DiscoveryListen, DurationFlag, OwnNetworkFlag};
 use crate::settings::list::{nearest_to_unknown, settings_of};
 use crate::settings::members::MemberFlag;
@@ -44,6 +45,15 @@ pub(crate) struct Settings {
     /// name, which DNS must then know].
     #[arg(long, env = "TELEGRAPH_ADVERTISE_HOST", value_name = "HOST")]
     pub(crate) advertise: Option<HostFlag>,
+    /// Address at which people reach a manager, if they cannot use the voters' own. Clients and
+    /// invitation links get only these, so give all managers the same. Repeatable; in the
+    /// environment separated by commas, in the file a list named `client-addresses`.
+    #[arg(long = "client-address", env = "TELEGRAPH_CLIENT_ADDRESSES", value_name = "HOST[:PORT]")]
+    #[arg(value_delimiter = ',')]
+    pub(crate) client_addresses: Vec<String>,
+    /// With `true`, this manager stays a standby: it forms no cluster, and is never given a vote.
+    #[arg(long, env = "TELEGRAPH_NEVER_VOTES", value_name = "BOOLEAN")]
+    pub(crate) never_votes: Option<bool>,
     /// DNS name that leads to all managers. The port is that of --raft-listen unless given, here
     /// and below.
     #[arg(long, env = "TELEGRAPH_DISCOVERY_DNS", value_name = "NAME[:PORT]")]
@@ -227,6 +237,8 @@ impl Settings {
             name: self.name.or(other.name),
             bootstrap_expect: self.bootstrap_expect.or(other.bootstrap_expect),
             advertise: self.advertise.or(other.advertise),
+            client_addresses: or(self.client_addresses, other.client_addresses),
+            never_votes: self.never_votes.or(other.never_votes),
             discovery_dns: self.discovery_dns.or(other.discovery_dns),
             discovery_hosts: or(self.discovery_hosts, other.discovery_hosts),
             discovery_scan: self.discovery_scan.or(other.discovery_scan),
@@ -286,6 +298,7 @@ impl Settings {
         {
             return Err(SettingsError::NoBackupDirectory);
         }
+        self.exposure()?;
         let missing = self.missing();
         if !missing.is_empty() {
             return Err(SettingsError::Missing(missing));
@@ -317,7 +330,7 @@ impl Settings {
             None => self.list_members(&mut config),
         }
         round_trip.map_or(Ok(()), |DurationFlag(time)| config.fit_round_trip(time))?;
-        config.validate()?;
+        config.validate().map_err(by_setting)?;
         Ok(config)
     }
 

@@ -15,6 +15,7 @@ pub(crate) mod directory;
 pub(crate) mod error;
 pub(crate) mod group_commit;
 pub(crate) mod key_log;
+mod links;
 pub(crate) mod notary;
 pub(crate) mod passwords;
 pub(crate) mod recovery;
@@ -23,9 +24,10 @@ mod resumption;
 pub(crate) mod roster;
 pub(crate) mod sessions;
 pub(crate) mod token;
+pub(crate) mod witnesses;
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use identity_store::{Account, Command, IdentityReader, Reply, TrustCommand};
@@ -33,12 +35,14 @@ use ipnet::IpNet;
 use raft_core::{Node, ReadLevel};
 use raft_core_net::{Caller, Limits};
 use telegraph_proto::account::Username;
+use telegraph_proto::rest::KeyNews;
 use tokio::sync::watch;
 
 use crate::api::error::ApiError;
 use crate::api::group_commit::GroupCommit;
 use crate::api::notary::Notary;
 use crate::api::passwords::{Password, PasswordCheck, PasswordHasher};
+use crate::api::witnesses::Witnesses;
 use crate::config::RegistrationPolicy;
 use crate::config::relays::Relays;
 use crate::limits::limiter::{AttemptKey, Limiter};
@@ -63,6 +67,11 @@ pub(crate) struct Api {
     /// Limit on large pages of the key log for one network.
     pub(crate) key_pages: Limiter<IpNet>,
     pub(crate) notary: Notary,
+    pub(crate) witnesses: Witnesses,
+    /// End of the key log, with the index of the Raft log at which it was read.
+    pub(crate) key_news: Mutex<(u64, Option<KeyNews>)>,
+    /// Addresses that clients are told in place of the voters' own.
+    pub(crate) client_addresses: Vec<String>,
     pub(crate) registration: RegistrationPolicy,
     pub(crate) relays: watch::Sender<Option<Relays>>,
     pub(crate) presence: PresenceHandle,

@@ -1,5 +1,6 @@
 //! Configuration of a manager, with the reason for each default.
 
+pub mod exposure;
 pub(crate) mod program;
 pub mod relays;
 

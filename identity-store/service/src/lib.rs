@@ -73,7 +73,9 @@ pub mod telemetry;
 pub mod testing;
 
 pub use clock::unix_ms;
-pub use config::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy, relays};
+pub use config::{
+    BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy, exposure, relays,
+};
 #[doc(hidden)]
 pub use deprecated::*;
 pub use edge::probe;

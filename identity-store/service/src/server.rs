@@ -22,7 +22,7 @@ use raft_core::error::{BootstrapError, StopReason};
 use raft_core::membership::Role;
 use raft_core::{Node, NodeBuilder};
 use raft_core_discovery::Responder;
-use raft_core_net::{descriptors, listen};
+use raft_core_net::descriptors;
 use raft_core_ops::certs::tls;
 use raft_core_ops::http::client_threads::ClientThreads;
 use raft_core_ops::http::connection::Purpose;
@@ -38,6 +38,7 @@ use crate::admin::socket;
 use crate::api::Api;
 use crate::api::group_commit::GroupCommit;
 use crate::api::key_log::PAGE_LIMIT;
+use crate::config::exposure::Exposure;
 use crate::config::{ConfigError, ManagerConfig};
 use crate::edge::state::Edge;
 use crate::edge::{self, grpc, openapi, operations};
@@ -47,7 +48,7 @@ use crate::presence::worker::PresenceWorker;
 use crate::server::error::ManagerError;
 use crate::server::followers::{renew_certificate, report_health, set_health};
 use crate::server::formation::form_cluster;
-use crate::server::start::{bind_discovery, prepare};
+use crate::server::start::{bind_discovery, bind_https, prepare};
 use crate::server::tasks::Tasks;
 use crate::storage::data_dir;
 use crate::telemetry::metrics::Metrics;
@@ -92,24 +93,27 @@ impl Manager {
     ///
     /// If a later step fails, everything that was started is stopped again.
     pub async fn bind(config: ManagerConfig) -> Result<Self, ManagerError> {
-        Self::bind_boxed(config, true).await
+        Self::bind_with(config, Exposure { needs_discovery: true, ..Exposure::default() }).await
     }
 
     /// Works like [`Manager::bind`], but only warns if the address for discovery is taken. Its
     /// default port is also that of mDNS.
     pub async fn bind_with_optional_discovery(config: ManagerConfig) -> Result<Self, ManagerError> {
-        Self::bind_boxed(config, false).await
+        Self::bind_with(config, Exposure::default()).await
     }
 
-    fn bind_boxed(
+    /// Works like [`Manager::bind`], with further settings.
+    pub fn bind_with(
         config: ManagerConfig,
-        needs_discovery: bool,
+        exposure: Exposure,
     ) -> BoxFuture<'static, Result<Self, ManagerError>> {
-        Box::pin(start::mending_view(config, move |config| Self::start(config, needs_discovery)))
+        Box::pin(start::mending_view(config, move |config| Self::start(config, exposure.clone())))
     }
 
-    async fn start(config: ManagerConfig, needs_discovery: bool) -> Result<Self, ManagerError> {
+    async fn start(config: ManagerConfig, exposure: Exposure) -> Result<Self, ManagerError> {
         config.validate()?;
+        let unusable = |why| ConfigError { field: "client-addresses", why };
+        let client_addresses = exposure.checked_addresses().map_err(unusable)?;
         let missing = ConfigError { field: "tls", why: "is missing".into() };
         let tls = tls::server_config(config.node.tls.as_ref().ok_or(missing)?)?;
         descriptors::raise();
@@ -128,11 +132,13 @@ impl Manager {
         let presence = PresenceHandle::new(config.lease, Arc::clone(&metrics));
         let (services, health) = grpc::services(presence.clone());
         let admin = AdminHandle::default();
-        let services = services.add_service(admin.for_managers());
+        let services =
+            services.add_service(admin.for_managers()).add_service(admin.for_checkpoints());
         set_health(&health, false).await;
         let readable_version = Command::NEWEST_VERSION;
         let node = raft_core::Config { readable_version, ..config.node.clone() };
-        let node = NodeBuilder::from(node).services(services).start_on_disk(prepared.store).await?;
+        let node = NodeBuilder::from(node).services(services).never_votes(exposure.never_votes);
+        let node = node.start_on_disk(prepared.store).await?;
         presence.attach(node.clone());
         let api = Api {
             announcements: GroupCommit::new(node.clone(), config.consensus_deadline),
@@ -145,6 +151,9 @@ impl Manager {
             by_network: Limiter::new(config.network_limit),
             key_pages: Limiter::new(PAGE_LIMIT),
             notary: Default::default(),
+            witnesses: Default::default(),
+            key_news: Default::default(),
+            client_addresses,
             registration: config.registration,
             relays: watch::Sender::new(None),
             presence,
@@ -153,7 +162,8 @@ impl Manager {
             session_lifetime: config.session_lifetime,
         };
         let manager =
-            Self::serve(&config, api, listeners, tls, health, admin, needs_discovery).await;
+            Self::serve(&config, api, listeners, tls, health, admin, exposure.needs_discovery)
+                .await;
         if manager.is_err() {
             node.halt().await;
         }
@@ -377,15 +387,4 @@ struct Listeners {
     rest_addr: SocketAddr,
     client_threads: ClientThreads,
     operations: Option<(TcpListener, SocketAddr)>,
-}
-
-fn bind_https(
-    purpose: &'static str,
-    address: SocketAddr,
-) -> Result<(TcpListener, SocketAddr), ManagerError> {
-    let bound = listen(address).and_then(TcpListener::from_std).and_then(|listener| {
-        let address = listener.local_addr()?;
-        Ok((listener, address))
-    });
-    bound.map_err(|source| ManagerError::Bind { purpose, address, source })
 }

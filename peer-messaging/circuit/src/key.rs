@@ -37,6 +37,7 @@ impl RelayKey {
         pem.and_then(|pem| Self::from_pem(&pem)).map_err(|error| {
             let remedy = match error.kind() {
                 io::ErrorKind::PermissionDenied => "Let this user read it",
+                io::ErrorKind::InvalidData => "If it is damaged, copy it again from a manager",
                 _ => "`telegraph-manager certs init --if-missing --dir DIR` writes relay.key",
             };
             io::Error::new(error.kind(), format!("{}: {error}. {remedy}", path.display()))

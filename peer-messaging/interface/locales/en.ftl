@@ -718,7 +718,7 @@ recovered-new-key = You have a new key. Contacts refuse the old one as soon as t
 recovered-same-key = If somebody knew an old password, only `telegraph recover --new-key` shuts them out.
 ui-theft = Could somebody else know your password?
 ui-theft-yes = Yes, give me a new key
-ui-theft-note = Only a new key shuts that person out. Your name, contacts and messages stay; your contacts see that the key has changed.
+ui-theft-note = Only a new key shuts that person out. You keep your name, and only the contacts and messages that are on this computer. Your contacts see that the key has changed.
 ui-actions = React, forward and more
 ui-forward = Forward
 ui-forwarded = Forwarded
@@ -803,3 +803,13 @@ proxy-used = The proxy { $proxy } has to allow CONNECT to that host and port.
 proxy-ignored = { $variable } is ignored: to use that proxy, give its address with --proxy.
 relay-proxy = A relay cannot be used. { $proxy }
 error-memory = This needs { $mib } MiB of free memory, and the client cannot get that much. Nothing was changed. Raise its memory limit or close other programs, and try again.
+
+## Lost devices, and links from an operator
+
+keep-with-code = Keep this command with the code. If you lose this machine, it gets your name back on another one. No server keeps your contacts and messages: save them with `telegraph backup FILE`.
+recovered-empty = You have your name back, but not your earlier contacts and messages, because no server keeps them. If you have an export, import it; a backup needs `telegraph restore` into a new profile. Until then, your contacts appear as requests when they write.
+taken-by-old-key = it went to a device of { $who } whose key was already replaced. Retry it to reach the new key
+contact-signed-key = { $who } has a new key, and their former key has signed the change. Messages from the new key that appear here once you verify or accept it: { $count }. Nothing is sent until you decide.
+mark-new-key-messages = { $count } from the new key
+link-sender = its sender
+error-invitation-nobody = This link is from the managers' operator, and names no person to add.

@@ -628,7 +628,7 @@ transfer-later = No se ha perdido nada. Puede seguir mientras estés en línea: 
 help-revoke-others = Cierra todas las sesiones menos esta
 help--notify = Hace que el terminal suene (sound) o muestre además una notificación con el nombre del remitente (desktop) cuando llega un mensaje
 notification = Telegraph: mensaje de { $who }
-help-recover = Sustituye una contraseña olvidada o robada con el código de recuperación, y muestra un código nuevo una sola vez. Las demás sesiones terminan; los mensajes y los contactos se conservan. Si se interrumpe, repítelo en el mismo perfil
+help-recover = Sustituye una contraseña olvidada o robada con el código de recuperación, y muestra un código nuevo una sola vez. Las demás sesiones terminan; los mensajes y los contactos del perfil se conservan, y un perfil nuevo no tiene ninguno. Si se interrumpe, repítelo en el mismo perfil
 help-export = Escribe tu historial en un archivo: cifrado, o como JSON Lines o HTML. No incluye solicitudes, borradores, mensajes temporales ni la clave de la cuenta
 help-export--format = age (cifrado, con contactos y archivos), jsonl o html (sin cifrar). Si no se indica, el de un nombre que acabe en .jsonl o .html, y si no, age
 help-import = Añade los contactos, mensajes y archivos de una exportación cifrada tuya que falten aquí. Quedan donde ocurrieron; los que ya están reciben los cambios posteriores
@@ -1043,7 +1043,7 @@ recovered-new-key = Tienes una clave nueva. Tus contactos rechazan la anterior e
 recovered-same-key = Si alguien conocía una contraseña anterior, solo `telegraph recover --new-key` lo deja fuera.
 ui-theft = ¿Podría alguien más conocer tu contraseña?
 ui-theft-yes = Sí, quiero una clave nueva
-ui-theft-note = Solo una clave nueva deja fuera a esa persona. Conservas tu nombre, tus contactos y tus mensajes; tus contactos ven que la clave ha cambiado.
+ui-theft-note = Solo una clave nueva deja fuera a esa persona. Conservas tu nombre, y solo los contactos y mensajes que estén en este equipo. Tus contactos ven que la clave ha cambiado.
 ui-actions = Reaccionar, reenviar y más
 ui-forward = Reenviar
 ui-forwarded = Reenviado
@@ -1110,7 +1110,7 @@ help-delete-account--final = Pide el código de recuperación y elimina para sie
 help-delete-account--code-file = Lee el código de recuperación de un archivo. Implica --final
 help-delete-conversation = Elimina una conversación en este dispositivo: mensajes, archivos y borrador. El contacto se conserva
 help-delete-conversation--yes = Confirma la eliminación, que no se puede deshacer
-help-recover--new-key = Cambia también tu clave, para dejar fuera a quien conozca una contraseña tuya. El nombre, los contactos y el historial se conservan
+help-recover--new-key = Cambia también tu clave, para dejar fuera un dispositivo perdido o a quien conozca una contraseña tuya. Se conservan tu nombre y todo lo que hay en este perfil
 
 ## Restauraciones, relojes, proxies y memoria
 
@@ -1133,3 +1133,14 @@ proxy-used = El proxy { $proxy } tiene que permitir CONNECT a ese host y puerto.
 proxy-ignored = { $variable } se ignora: para usar ese proxy, indica su dirección con --proxy.
 relay-proxy = No se puede usar un repetidor. { $proxy }
 error-memory = Esto necesita { $mib } MiB de memoria libre y el cliente no puede obtenerlos. No se ha cambiado nada. Sube su límite de memoria o cierra otros programas, y vuelve a intentarlo.
+
+## Dispositivos perdidos y enlaces de quien administra
+
+keep-with-code = Guarda este comando junto al código. Si pierdes esta máquina, te devuelve tu nombre en otra. Ningún servidor guarda tus contactos ni tus mensajes: cópialos con `telegraph backup ARCHIVO`.
+recovered-empty = Has recuperado tu nombre, pero no tus contactos ni tus mensajes anteriores, porque ningún servidor los guarda. Si tienes una exportación, impórtala; una copia necesita `telegraph restore` en un perfil nuevo. Hasta entonces, tus contactos aparecen como solicitudes cuando escriben.
+taken-by-old-key = llegó a un dispositivo de { $who } cuya clave ya se había sustituido. Reinténtalo para que llegue a la clave nueva
+contact-signed-key = { $who } tiene una clave nueva, y su clave anterior ha firmado el cambio. Mensajes de la clave nueva que aparecerán aquí cuando la verifiques o la aceptes: { $count }. No se envía nada hasta que decidas.
+mark-new-key-messages = { $count } de la clave nueva
+link-sender = quien te lo envió
+error-invitation-nobody = Este enlace es de quien administra los gestores y no nombra a nadie a quien añadir.
+help-recover--invitation = Encuentra los gestores con cualquier enlace de invitación a ellos, aunque ya se haya usado

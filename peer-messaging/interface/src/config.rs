@@ -11,6 +11,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, ValueEnum};
 use raft_core_disk::{RealDisk, replace};
 use serde::Serialize;
+use telegraph_proto::text::abridged;
 use telegraph_sdk::local_file::failed;
 
 use crate::response::command_error::CommandError;
@@ -40,6 +41,7 @@ impl ConfigFile {
     pub fn read(profile: &Path) -> Result<Self, CommandError> {
         let path = profile.join("config.toml");
         let unreadable = |why: &dyn std::error::Error| {
+            let why = abridged(&why.to_string());
             CommandError::usage(phrase!("error-config", why, path = path.display()))
         };
         let text = match raft_core_disk::text::read(&path) {

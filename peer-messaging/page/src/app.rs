@@ -14,7 +14,7 @@ use telegraph_interface::commands::files::automatic;
 use telegraph_interface::text::language::Phrase;
 use telegraph_interface::view::online::Online;
 use telegraph_sdk::client::Client;
-use telegraph_sdk::client::invitation::Invitation;
+use telegraph_sdk::client::invitation::{ClusterLink, Invitation};
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::unix_ms;
@@ -43,6 +43,8 @@ pub struct Settings {
     /// Link by which a new profile finds the managers and its first contact. The owner of an
     /// account is only offered the contact.
     pub invitation: Option<Invitation>,
+    /// Takes the place of `invitation`, and may also be an operator's link.
+    pub cluster_link: Option<ClusterLink>,
     /// Whether a relay may be used where no direct way works.
     pub uses_relay: bool,
     /// Whether small pictures of contacts are accepted without asking, within a quota.
@@ -79,6 +81,7 @@ impl Default for Settings {
             lock_after: Duration::from_secs(15 * 60),
             password_file: None,
             invitation: None,
+            cluster_link: None,
             uses_relay: true,
             fetches_pictures: true,
             is_unattended: false,
@@ -101,7 +104,7 @@ pub(super) struct App {
     pub(super) quit: CancellationToken,
     pub(super) profile: PathBuf,
     /// Link that the user has opened, and neither followed nor declined.
-    invitation: watch::Sender<Option<Invitation>>,
+    invitation: watch::Sender<Option<ClusterLink>>,
     /// Setting of the next client.
     pub(super) uses_relay: AtomicBool,
     is_closing: AtomicBool,
@@ -141,7 +144,7 @@ impl App {
     pub(super) fn new(options: Options, settings: Settings) -> Self {
         Self {
             profile: options.profile.clone(),
-            invitation: watch::Sender::new(settings.invitation.clone()),
+            invitation: watch::Sender::new(settings.cluster_link.clone()),
             uses_relay: AtomicBool::new(settings.uses_relay),
             options: Mutex::new(options),
             stage: watch::Sender::default(),
@@ -183,11 +186,11 @@ impl App {
         self.stage.borrow().clone()
     }
 
-    pub(super) fn invitation(&self) -> Option<Invitation> {
+    pub(super) fn invitation(&self) -> Option<ClusterLink> {
         self.invitation.borrow().clone()
     }
 
-    pub(super) fn set_invitation(&self, link: Option<Invitation>) {
+    pub(super) fn set_invitation(&self, link: Option<ClusterLink>) {
         self.invitation.send_replace(link);
     }
 

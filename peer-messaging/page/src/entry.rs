@@ -12,7 +12,7 @@ use telegraph_interface::opening::open_profile;
 use telegraph_interface::text::language::phrase;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
-use telegraph_sdk::client::invitation::Invitation;
+use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::options::Options;
@@ -74,7 +74,7 @@ pub(super) async fn enter(State(app): State<Arc<App>>, Json(form): Json<Form>) -
     })
 }
 
-async fn take_way(app: &App, form: Form, link: Option<&Invitation>) -> Result<(), ClientError> {
+async fn take_way(app: &App, form: Form, link: Option<&ClusterLink>) -> Result<(), ClientError> {
     let password = Password::new(&form.password.0)?;
     if form.way == Way::Unlock {
         return Box::pin(unlock(app, &password)).await;
@@ -97,7 +97,7 @@ async fn take_way(app: &App, form: Form, link: Option<&Invitation>) -> Result<()
     {
         let invitation = form.invitation.clone().filter(|code| !code.0.is_empty());
         let enrolled = match link {
-            Some(link) => client.register_by_link(&username, &password, link).await?,
+            Some(link) => client.register_at(&username, &password, link).await?,
             None => client.register_invited(&username, &password, invitation).await?,
         };
         client.keep_recovery_code(&enrolled).await?;
@@ -120,8 +120,8 @@ async fn take_way(app: &App, form: Form, link: Option<&Invitation>) -> Result<()
         client.keep_recovery_code(&new).await?;
     }
     // Otherwise a banner offers the contact, and its button shows the obstacle.
-    if let Some(link) = link.filter(|_| form.way == Way::Register)
-        && client.add_inviter(link).await.is_ok()
+    if let Some(link) = link.filter(|_| form.way == Way::Register).and_then(ClusterLink::invitation)
+        && client.add_inviter(&link).await.is_ok()
     {
         app.set_invitation(None);
     }
@@ -129,7 +129,10 @@ async fn take_way(app: &App, form: Form, link: Option<&Invitation>) -> Result<()
     app.leave().await?;
     app.go_online(client).await?;
     app.notify((form.way == Way::Recover && form.new_key).then(|| phrase!("recovered-new-key")));
-    app.notify(is_new_device.then(|| phrase!("new-device")));
+    app.notify(is_new_device.then(|| match form.way {
+        Way::Recover => phrase!("recovered-empty"),
+        _ => phrase!("new-device"),
+    }));
     Ok(())
 }
 

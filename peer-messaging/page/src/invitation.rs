@@ -9,7 +9,7 @@ use raft_core_disk::RealDisk;
 use serde::Deserialize;
 use telegraph_interface::CommandError;
 use telegraph_interface::commands::invitation::{explain, parse};
-use telegraph_sdk::client::invitation::Invitation;
+use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::local_file::failed;
 use telegraph_sdk::options::Options;
 
@@ -24,7 +24,7 @@ pub(super) struct Pasted {
     link: String,
 }
 
-pub(super) async fn locate(link: &Invitation, options: Options) -> Result<Options, CommandError> {
+pub(super) async fn locate(link: &ClusterLink, options: Options) -> Result<Options, CommandError> {
     link.locate(options).await.map_err(|error| explain(link, &error))
 }
 
@@ -36,13 +36,13 @@ pub(super) async fn paste(State(app): State<Arc<App>>, Json(form): Json<Pasted>)
     Ok(())
 }
 
-pub(super) fn hand_over(profile: &Path, link: &Invitation) -> Result<(), CommandError> {
+pub(super) fn hand_over(profile: &Path, link: &ClusterLink) -> Result<(), CommandError> {
     let file = profile.join(HANDED_OVER);
     let written = raft_core_disk::replace_unsynced(&RealDisk, &file, link.to_string().as_bytes());
     Ok(written.map_err(failed(&file))?)
 }
 
-pub(super) fn take_over(profile: &Path) -> Option<Invitation> {
+pub(super) fn take_over(profile: &Path) -> Option<ClusterLink> {
     let file = profile.join(HANDED_OVER);
     let text = std::fs::read_to_string(&file).ok()?;
     let _ = std::fs::remove_file(file);

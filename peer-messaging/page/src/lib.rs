@@ -54,11 +54,12 @@ const BROWSER_TIMEOUT: Duration = Duration::from_secs(20);
 /// the port, the password or the invitation cannot be used.
 pub async fn run(
     options: Options,
-    settings: Settings,
+    mut settings: Settings,
     report: impl Fn(Event),
     until: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
-    if let Some(link) = &settings.invitation {
+    settings.cluster_link = settings.cluster_link.or(settings.invitation.take().map(Into::into));
+    if let Some(link) = &settings.cluster_link {
         invitation::locate(link, options.clone()).await?;
     }
     let profile = options.profile.clone();
@@ -67,7 +68,7 @@ pub async fn run(
         RealDisk.create_dir(&profile).and_then(|()| RealDisk.lock(&profile.join("page.lock")));
     let link_file = profile.join("page-link");
     let Some(_lock) = lock.map_err(failed(&profile))? else {
-        settings.invitation.iter().try_for_each(|it| invitation::hand_over(&profile, it))?;
+        settings.cluster_link.iter().try_for_each(|it| invitation::hand_over(&profile, it))?;
         return reopen(&link_file, settings.opens_browser, report).await;
     };
     let _ = std::fs::remove_file(&link_file);
@@ -97,7 +98,7 @@ async fn follow_profile(
     let mut password = file.map(|it| opening::password(Some(it))).transpose()?;
     loop {
         if let Some(host) = hosting::connect(&profile).await {
-            settings.invitation.iter().try_for_each(|it| invitation::hand_over(&profile, it))?;
+            settings.cluster_link.iter().try_for_each(|it| invitation::hand_over(&profile, it))?;
             let page = hosting::attach(host, &options, &mut settings, &mut password, &report);
             let end = tokio::select! {
                 end = page => end?,
@@ -135,7 +136,7 @@ async fn follow_profile(
             }
             (options, settings) = (app.options.lock().await.clone(), app.present_settings());
         }
-        (is_first, settings.opens_browser, settings.invitation) = (false, false, None);
+        (is_first, settings.opens_browser, settings.cluster_link) = (false, false, None);
     }
 }
 

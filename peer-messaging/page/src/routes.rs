@@ -18,7 +18,7 @@ use telegraph_interface::commands::{Request, Response};
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_interface::view::online::{Arrival, Online};
 use telegraph_interface::view::timeline::attributed;
-use telegraph_sdk::client::invitation::Invitation;
+use telegraph_sdk::client::invitation::ClusterLink;
 use tokio::sync::mpsc;
 
 use crate::app::{App, Open};
@@ -100,7 +100,9 @@ async fn begin(
         link if is_link(link) => add(&online.client, link).await?,
         name => online.messenger.set_preferences(name, Default::default()).await?.with,
     };
-    let is_of_another = |it: &Invitation| it.inviter().public_key.account_id() != with.account_id;
+    let is_of_another = |it: &ClusterLink| {
+        it.inviter().is_some_and(|it| it.public_key.account_id() != with.account_id)
+    };
     app.set_invitation(app.invitation().filter(is_of_another));
     let message = t!("ui-not-opened", with);
     Ok(Json(json!({ "open": with.to_string(), "message": message })))

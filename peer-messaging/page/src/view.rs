@@ -20,6 +20,7 @@ use std::sync::Arc;
 use axum::extract::{Path, Query, State};
 use maud::{Markup, html};
 use serde::Deserialize;
+use telegraph_interface::opening::recovery::recovery_command;
 use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::language::phrase;
 use telegraph_interface::view::online::Online;
@@ -65,7 +66,10 @@ pub(super) async fn root(
         return Ok(gate::form(&app, &stage, &*app.options.lock().await, it.way));
     };
     Ok(match online.client.kept_recovery_code().await? {
-        Some(code) => gate::recovery_code(&code, app.lock_after_ms()),
+        Some(code) => {
+            let command = recovery_command(&online.client, None).await;
+            gate::recovery_code(&code, &command, app.lock_after_ms())
+        }
         None => frame::render(&online.client, app.lock_after_ms()).await?,
     })
 }
@@ -85,7 +89,9 @@ pub(super) async fn list(
         div #list data-unread=(unread(&all)) { (list::conversations(&online, &all)) }
         div #people { (list::people(&online, &all, own.as_str())) }
         div #warnings {
-            @if let Some(link) = app.invitation() { (invitation::banner(&link, &all)) }
+            @if let Some(link) = app.invitation().and_then(|it| it.invitation()) {
+                (invitation::banner(&link, &all))
+            }
             (list::warnings(&online))
         }
     })

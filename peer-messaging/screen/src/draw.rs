@@ -193,7 +193,7 @@ impl Chat {
             (with.is_request() || with.standing == "ignored")
                 .then(|| t!("ui-request", who) + " /read /accept /ignore /block"),
             (with.standing == "blocked").then(|| t!("ui-blocked", who) + " /unblock"),
-            with.new_account_id.as_ref().map(|_| t!("ui-new-key", who) + " /verify"),
+            with.key_warning(&who).map(|it| format!("{it} /verify")),
             with.unconfirmed.then(|| t!("page-contact-unconfirmed", who) + " /verify"),
             timeline.is_gone.then(|| t!("contact-gone", who)),
             timeline.is_outdated.then(|| t!("contact-outdated", who)),

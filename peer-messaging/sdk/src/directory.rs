@@ -162,6 +162,11 @@ impl ManagerDirectory {
         (person.online && (moved || came)).then_some(person)
     }
 
+    /// Makes the watcher read the key log.
+    pub(crate) fn read_keys_soon(&self) {
+        self.strangers.notify_one();
+    }
+
     /// Asks one manager about a known user. Another key is a first contact again.
     async fn look_again(&self, known: &Person) -> Result<Person, LookupError> {
         let late = |_| LookupError::Managers(ManagerError::Unavailable("too late".into()));

@@ -1,8 +1,9 @@
 //! Entry points for `tests/fuzz`.
 
+use telegraph_proto::invitation::frame;
 use telegraph_proto::rest;
 
-use crate::client::invitation::link::{Invitation, frame};
+use crate::client::invitation::link::ClusterLink;
 use crate::directory::managers::error::classify;
 use crate::directory::person::Person;
 
@@ -19,7 +20,7 @@ pub fn problem(problem: rest::Problem) {
 /// Reads bytes as a pasted invitation link, and as the fields behind a right checksum.
 pub fn invitation(bytes: &[u8]) -> bool {
     let texts = [String::from_utf8_lossy(bytes).into_owned(), frame(bytes)];
-    let Some(link) = texts.iter().find_map(|it| it.parse::<Invitation>().ok()) else {
+    let Some(link) = texts.iter().find_map(|it| it.parse::<ClusterLink>().ok()) else {
         return false;
     };
     assert!(!link.managers().concat().contains(|it: char| it.is_control() || it == '/'));

@@ -1,5 +1,6 @@
 //! Trust in managers: established by TLS with a private authority, never by an address.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use raft_core_disk::text;
@@ -50,6 +51,18 @@ impl Trust {
     /// colons and a label such as `sha256:`. Fails with [`TrustError::Fingerprint`].
     pub fn parse_fingerprint(text: &str) -> Result<Self, TrustError> {
         telegraph_input::fingerprint(text).map(Self::Fingerprint).ok_or(TrustError::Fingerprint)
+    }
+
+    /// Checks the content of an authority's file. Fails with [`TrustError::Authority`], which names
+    /// the file.
+    pub fn of_file(path: &Path, pem: Vec<u8>) -> Result<Self, TrustError> {
+        let checked = roots(&pem).map(|_| Self::Authority(pem));
+        checked.and_then(|it| it.roster().map(|_| it)).map_err(|error| match error {
+            TrustError::Authority(why) => {
+                TrustError::Authority(format!("{}: {why}", path.display()))
+            }
+            other => other,
+        })
     }
 
     /// Returns the roster that comes with the certificates, if one does.
@@ -111,7 +124,8 @@ fn roots(pem: &[u8]) -> Result<RootCertStore, TrustError> {
     let mut roots = RootCertStore::empty();
     let pem = text::pem(pem).map_err(|e| TrustError::Authority(e.to_string()))?;
     for certificate in CertificateDer::pem_slice_iter(&pem) {
-        let certificate = certificate.map_err(|e| TrustError::Authority(e.to_string()))?;
+        let damaged = "it is cut short, changed or without its line breaks: copy it again";
+        let certificate = certificate.map_err(|_| TrustError::Authority(damaged.into()))?;
         roots.add(certificate).map_err(|e| TrustError::Authority(e.to_string()))?;
     }
     if roots.is_empty() {

@@ -3,6 +3,7 @@
 use crate::context::{LookupError, MessengerContext, invalid_answer, is_dialable};
 use crate::model::directory::{Confirmation, Contact};
 use crate::model::event::Event;
+use crate::store::outbox::Origin;
 use crate::store::peer::PinResult;
 
 const LOG: &str = "peer_messaging::context";
@@ -46,13 +47,14 @@ impl MessengerContext {
             (contact.account_id, contact.username.clone(), self.sender);
         self.paths.record_presence(account_id, contact.is_online);
         let retires = !judgement.handovers().is_empty();
+        let origin = Origin { sender, unix_ms: self.unix_ms() };
         let pin = self.store.write(move |view| {
             if account_id == sender.account_id {
                 let mut own = view.peer_with_key(&contact.public_key)?;
                 own.state.is_self = true;
                 view.put_peer(&own)?;
             }
-            view.pin_judged(sender, &contact, &judgement)
+            view.pin_judged(origin, &contact, &judgement)
         });
         let (result, has_followed) = pin.await?;
         if retires {

@@ -12,7 +12,7 @@ use crate::messenger::Messenger;
 use crate::messenger::error::{ComposeError, MessengerError};
 use crate::model::content::{NewMessage, check_label, of_kind};
 use crate::model::directory::DirectoryError;
-use crate::model::message::{DeliveryStage, MessageId};
+use crate::model::message::{DeliveryStage, MessageId, TAKEN_BY_OLD_KEY};
 use crate::model::progress::Report;
 use crate::store::amendment::{AmendError, Amendment};
 use crate::store::blob::SealedFile;
@@ -102,7 +102,9 @@ impl Messenger {
     /// Fails with [`MessengerError::UnknownMessage`], and with [`AmendError::KeyReplaced`].
     pub async fn retry(&self, number: u64) -> Result<(), MessengerError> {
         let message = self.message(number).await?;
-        if message.is_of_former_key && matches!(message.stage, DeliveryStage::Failed(_)) {
+        if message.is_of_former_key
+            && matches!(&message.stage, DeliveryStage::Failed(why) if why != TAKEN_BY_OLD_KEY)
+        {
             return Err(AmendError::KeyReplaced.into());
         }
         let sender = self.inner.context.sender;

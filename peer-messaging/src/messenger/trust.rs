@@ -76,6 +76,17 @@ impl Messenger {
         Ok(mark.await?)
     }
 
+    /// Returns the number of messages that appear in a conversation once its new key is accepted.
+    /// Returns `None` unless there is a new key that the pinned one has signed for.
+    pub fn messages_of_new_key(&self, conversation: &Conversation) -> Option<u64> {
+        let account = conversation.new_account_id?;
+        let usage = self.inner.context.store.read_now(|view| {
+            let new = view.peer_of(&account)?.filter(Peer::awaits_name);
+            new.map(|it| view.stranger_usage(it.number)).transpose()
+        });
+        Some(usage.ok()??.messages)
+    }
+
     /// Returns the keys that have or had a name here, except those of our user.
     pub async fn pinned_keys(&self) -> Result<Vec<PinnedKey>, MessengerError> {
         let all = self.inner.context.store.read(|view| {

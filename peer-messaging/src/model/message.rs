@@ -12,6 +12,9 @@ use crate::model::file::Transfer;
 /// Reason in [`DeliveryStage::Failed`] of a message that was exported before it was delivered.
 pub const IMPORTED_UNSENT: &str = "it was not delivered when it was exported";
 
+/// Reason in [`DeliveryStage::Failed`] for a message that a replaced key has taken.
+pub const TAKEN_BY_OLD_KEY: &str = "it went to a key that its owner had replaced";
+
 /// Permanent id of a message: a UUIDv7 created when it was composed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageId(Uuid);

@@ -30,7 +30,7 @@ impl<R: Rows> View<'_, R> {
                 || conversation.request_messages > 0
                 || self.has_written(&peer)?;
             let is_listed = with_deleted || peer.is_blocked || !self.is_deleted(&peer)?;
-            if is_met && is_listed && !peer.state.is_superseded {
+            if is_met && is_listed && !peer.state.is_superseded && !peer.awaits_name() {
                 all.push(conversation);
             }
         }
@@ -44,7 +44,7 @@ impl<R: Rows> View<'_, R> {
     pub(crate) fn conversation(&self, peer: &Peer) -> Result<Conversation, StoreError> {
         let (state, peers) = (&peer.state, self.with_predecessors(peer)?);
         let newest = self.history(&peers, Page::Before(u64::MAX), peer.is_contact().into())?.pop();
-        let requests = peers.iter().filter(|_| !peer.is_known);
+        let requests = peers.iter().filter(|_| !peer.is_known && !peer.awaits_name());
         let requests = requests.map(|it| self.stranger_usage(*it).map(|usage| usage.messages));
         Ok(Conversation {
             with: peer.correspondent(),

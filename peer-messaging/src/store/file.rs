@@ -127,7 +127,7 @@ impl<R: Rows> View<'_, R> {
         Ok(files)
     }
 
-    fn file_row(&self, row: u64) -> Result<Option<FileRow>, StoreError> {
+    pub(super) fn file_row(&self, row: u64) -> Result<Option<FileRow>, StoreError> {
         self.record(Table::Files, &row.to_be_bytes())
     }
 }

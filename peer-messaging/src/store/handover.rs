@@ -22,7 +22,7 @@ use crate::store::view::View;
 
 /// Age up to which a text is sent again to a new device, on our clock. A thief of the password gets
 /// no more by this than by a login that much earlier.
-const RECENT_MS: u64 = 180_000;
+pub(super) const RECENT_MS: u64 = 180_000;
 /// Number of waiting control messages from which none is repeated. A contact can claim any number
 /// of devices.
 const MAX_QUEUED: usize = 4 * CHUNK;
@@ -73,7 +73,7 @@ impl<R: Rows> View<'_, R> {
     }
 
     /// Returns the newest [`CHUNK`] messages with a peer.
-    fn newest(&self, peer: u64) -> Result<Vec<(u64, MessageRow)>, StoreError> {
+    pub(super) fn newest(&self, peer: u64) -> Result<Vec<(u64, MessageRow)>, StoreError> {
         let (all, mut found) = (self.order()?.numbers(0..u64::MAX), Vec::new());
         for row in self.listed(Table::Conversations, &[peer], all, Order::Descending, CHUNK)? {
             found.extend(self.message_row(row)?.map(|it| (row, it)));
@@ -298,6 +298,6 @@ fn repeated_timer(peer: &Peer) -> Content {
     Content { is_forwarded: true, ..of_kind(Kind::Timer(timer)) }
 }
 
-fn is_recent(origin: Origin, unix_ms: u64) -> bool {
+pub(super) fn is_recent(origin: Origin, unix_ms: u64) -> bool {
     unix_ms > 0 && origin.unix_ms.abs_diff(unix_ms) < RECENT_MS
 }

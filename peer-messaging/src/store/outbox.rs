@@ -302,14 +302,12 @@ impl<C: WritableRows> View<'_, C> {
     /// Puts a refused message back into the outbox. Returns the peer of any message.
     pub(crate) fn retry(&self, sender: Sender, row: u64) -> Result<Option<u64>, StoreError> {
         let Some(record) = self.message_row(row)? else { return Ok(None) };
-        if !record.failed.is_empty()
-            && !record.is_deleted
-            && !self.peer(record.peer)?.state.is_superseded
-        {
+        let to = self.recipient_of(&record)?;
+        if !record.failed.is_empty() && !record.is_deleted && !to.state.is_superseded {
             let entry = OutboxRow { envelope: record.envelope, row, ..OutboxRow::default() };
-            self.update_peer(record.peer, |peer| self.enqueue_again(sender, peer, &entry))?;
+            self.update_peer(to.number, |peer| self.enqueue_again(sender, peer, &entry))?;
         }
-        Ok(Some(record.peer))
+        Ok(Some(to.number))
     }
 
     fn take_outbox(&self, peer: u64) -> Result<Vec<Queued>, StoreError> {

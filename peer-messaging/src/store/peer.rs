@@ -104,6 +104,12 @@ impl Peer {
         self.is_blocked || self.state.is_retired
     }
 
+    /// Returns `true` for a contact's new key that our user has yet to accept. It belongs to that
+    /// contact's conversation, and is no stranger.
+    pub(crate) fn awaits_name(&self) -> bool {
+        self.state.is_successor && self.username.is_none() && !self.is_known && !self.is_shut_out()
+    }
+
     /// Returns `true` if the person is known and not blocked.
     pub(crate) fn is_contact(&self) -> bool {
         self.is_known && !self.is_blocked

@@ -123,6 +123,9 @@ pub(crate) struct ConversationRow {
     /// Whether our user has deleted the conversation, and not opened it since.
     #[prost(bool, tag = "28")]
     pub(crate) is_deleted: bool,
+    /// Whether a contact's key has signed its name over to this one.
+    #[prost(bool, tag = "29")]
+    pub(crate) is_successor: bool,
 }
 
 /// Incoming or outgoing message.

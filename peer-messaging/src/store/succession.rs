@@ -6,6 +6,7 @@ use crate::model::directory::{Confirmation, Contact};
 use crate::model::envelope::Sender;
 use crate::model::message::MessageId;
 use crate::store::error::StoreError;
+use crate::store::outbox::Origin;
 use crate::store::peer::{Peer, PinResult};
 use crate::store::record::DeviceRow;
 use crate::store::table::{Table, WritableRows, second};
@@ -16,7 +17,7 @@ impl<C: WritableRows> View<'_, C> {
     /// whether a conversation has followed to a new key.
     pub(crate) fn pin_judged(
         &self,
-        sender: Sender,
+        origin: Origin,
         contact: &Contact,
         judgement: &Confirmation,
     ) -> Result<(PinResult, bool), StoreError> {
@@ -27,7 +28,7 @@ impl<C: WritableRows> View<'_, C> {
         {
             return Ok((PinResult::KeyChanged { peer, is_new_key: false }, false));
         }
-        let has_followed = self.follow(sender, contact, judgement)?;
+        let has_followed = self.follow(origin, contact, judgement)?;
         let mark = match judgement {
             Confirmation::Confirmed(_) => Some(false),
             Confirmation::Unconfirmed if pinned.is_none() => Some(true),
@@ -48,13 +49,14 @@ impl<C: WritableRows> View<'_, C> {
 
     fn follow(
         &self,
-        sender: Sender,
+        origin: Origin,
         contact: &Contact,
         judgement: &Confirmation,
     ) -> Result<bool, StoreError> {
-        let handovers = judgement.handovers();
+        let (sender, handovers) = (origin.sender, judgement.handovers());
         // Our own key ends with its session, and a login.
         for former in handovers.iter().filter(|it| it.old_key.account_id() != sender.account_id) {
+            self.take_back(origin, former)?;
             self.retire(&former.old_key)?;
         }
         let has_signed = |old: &Peer| {
@@ -65,9 +67,14 @@ impl<C: WritableRows> View<'_, C> {
             return Ok(false);
         };
         let mut new = self.peer_with_key(&contact.public_key)?;
+        new.state.is_successor = old.is_known;
         new.state.new_since_unix_ms = handovers.last().map_or(0, |it| it.issued_unix_ms.max(1));
         self.put_peer(&new)?;
         if old.state.is_verified || !matches!(judgement, Confirmation::Confirmed(_)) {
+            // What the new key has written is no longer a request.
+            if self.has_written(&new)? && old.new_public_key != Some(contact.public_key) {
+                self.journal_conversation(&new);
+            }
             return Ok(false);
         }
         self.release_shared_quota(&mut old)?;

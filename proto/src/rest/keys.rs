@@ -27,6 +27,29 @@ pub struct KeyCheckpoint {
     pub checkpoint: Base64,
     /// Encoded `SignedRoster`; empty if there is none.
     pub roster: Base64,
+    /// Recent checkpoints of other managers on the roster. Older managers pass none on.
+    #[serde(default)]
+    pub others: Vec<Base64>,
+}
+
+/// End of the key log, in the reply to a heartbeat. It tells a client whether to read the log now.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct KeyNews {
+    /// Number of entries in the whole log.
+    pub size: u64,
+    /// First two bytes of each of the last entries, oldest first.
+    pub recent: Base64,
+}
+
+impl KeyNews {
+    /// Returns the first two bytes of each entry from an index on, or `None` if some are missing.
+    pub fn since(&self, index: u64) -> Option<&[[u8; 2]]> {
+        let (recent, _) = self.recent.0.as_chunks();
+        let count = usize::try_from(self.size.checked_sub(index)?).ok()?;
+        recent.get(recent.len().checked_sub(count)?..)
+    }
 }
 
 /// Reply to `GET /handovers/{account_id}`.

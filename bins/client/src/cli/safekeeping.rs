@@ -11,8 +11,9 @@ use telegraph_sdk::local_file::parse_path;
 pub(crate) enum Safekeeping {
     /// Replaces a forgotten or stolen password, with the recovery code. Prints a new code, once.
     ///
-    /// All other sessions end. Messages and contacts in the profile stay. A new profile needs
-    /// --manager and --ca, as for `login`. If this is interrupted, repeat it in the same profile.
+    /// All other sessions end. Messages and contacts in the profile stay. A new profile has none,
+    /// and needs --invitation, or --manager and --ca as for `login`. If this is interrupted, repeat
+    /// it in the same profile.
     Recover(Recovery),
     /// Writes your history to a file: encrypted, or as JSON Lines or HTML.
     ///
@@ -49,10 +50,13 @@ pub(crate) struct Recovery {
     /// Reads the new password from a file.
     #[arg(long, value_name = "FILE", env = "TELEGRAPH_NEW_PASSWORD_FILE")]
     pub(crate) new_password_file: Option<PathBuf>,
-    /// Also replaces your key, to shut out a person who knows a password of yours. Name, contacts
-    /// and history stay.
+    /// Also replaces your key, to shut out a lost device or a person who knows a password of yours.
+    /// Your name stays, and so does all that is in this profile.
     #[arg(long)]
     pub(crate) new_key: bool,
+    /// Finds the managers by any invitation link to them, even a used one.
+    #[arg(long, value_name = "LINK")]
+    pub(crate) invitation: Option<String>,
 }
 
 #[derive(Debug, Clone, Args)]

@@ -5,7 +5,7 @@ use telegraph_interface::commands::Response;
 use telegraph_interface::commands::account::{Enrolled, Recovered};
 use telegraph_interface::commands::invitation::{explain, is_link, parse};
 use telegraph_interface::opening::executor::Warnings;
-use telegraph_interface::opening::recovery::{announce_new_key, has_weak_code};
+use telegraph_interface::opening::recovery::{announce_new_key, has_weak_code, recovery_command};
 use telegraph_interface::opening::{open_profile, password};
 use telegraph_interface::output;
 use telegraph_interface::output::stdout;
@@ -13,6 +13,7 @@ use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_proto::account::Username;
 use telegraph_proto::rest::Secret;
+use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file::blocking;
 use telegraph_sdk::managers::error::ManagerError;
@@ -32,10 +33,7 @@ pub(super) async fn register(
 ) -> Result<u8, CommandError> {
     let username = parse_name(username)?;
     let link = invitation.as_deref().filter(|it| is_link(it)).map(parse).transpose()?;
-    let options = match &link {
-        Some(link) => link.locate(options).await.map_err(|error| explain(link, &error))?,
-        None => options,
-    };
+    let options = locate(link.as_ref(), options).await?;
     let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
     let password =
@@ -52,7 +50,7 @@ pub(super) async fn register(
     }
     let enrolled = match &link {
         Some(link) => {
-            let outcome = client.register_by_link(&username, &password, link).await;
+            let outcome = client.register_at(&username, &password, link).await;
             outcome.map_err(|error| explain(link, &error))?
         }
         None => client.register_invited(&username, &password, invitation.map(Secret)).await?,
@@ -60,11 +58,13 @@ pub(super) async fn register(
     let recovery_code = enrolled.recovery_code.to_string();
     let login = client.login(Some(&username), &password).await;
     let account_id = client.whoami().await.ok().and_then(|who| who.account_id);
+    let recovery_command = recovery_command(&client, Some(&username)).await;
     let username = username.to_string();
     // Printed even if the login failed, because the recovery code is shown only now.
-    Response::from(Enrolled { username, account_id, recovery_code }).print(global.json)?;
+    Response::from(Enrolled { username, account_id, recovery_code, recovery_command })
+        .print(global.json)?;
     login?;
-    if let Some(link) = link {
+    if let Some(link) = link.and_then(|it| it.invitation()) {
         client.set_relay(global.relay);
         let added = client.add_inviter(&link).await;
         client.go_offline().await?;
@@ -102,9 +102,12 @@ pub(super) async fn recover(
     arguments: Recovery,
 ) -> Result<u8, CommandError> {
     let username = arguments.username.as_deref().map(parse_name).transpose()?;
-    if username.is_none() && !Profile::has_account(&options.profile) {
+    let is_new_device = !Profile::has_account(&options.profile);
+    if username.is_none() && is_new_device {
         return Err(CommandError::usage(phrase!("error-missing", flag = "<USERNAME>")));
     }
+    let link = arguments.invitation.as_deref().map(parse).transpose()?;
+    let options = locate(link.as_ref(), options).await?;
     let client = open_profile(options).await.map_err(|e| in_use_error(&e))?;
     let _warnings = Warnings::of(&client);
     let code = secrets::recovery_code(arguments.code_file.as_deref())?;
@@ -120,8 +123,10 @@ pub(super) async fn recover(
         output::note(&t!("recover-again"));
     }
     let recovery_code = recovered?.recovery_code.to_string();
+    let recovery_command = recovery_command(&client, username).await;
     // Unlike other output, this must not get lost in a closed pipe.
-    let shown = Response::from(Recovered { recovery_code, new_key }).format(global.json);
+    let shown =
+        Response::from(Recovered { recovery_code, new_key, recovery_command }).format(global.json);
     shown.and_then(|it| stdout::write_line(&it)).map_err(|error| CommandError::output(&error))?;
     let login = client.login(username, &password).await;
     client.set_relay(global.relay);
@@ -134,6 +139,9 @@ pub(super) async fn recover(
     // Up to here, the same command with the old code finishes an interrupted one.
     client.finish_recovery()?;
     login.inspect_err(|_| output::note(&t!("recover-login")))?;
+    if is_new_device && !global.json {
+        output::note(&t!("recovered-empty"));
+    }
     Ok(0)
 }
 
@@ -147,6 +155,12 @@ pub(super) async fn restore(
     let done =
         blocking(move || backup::restore(&options.profile, &archive.file, &passphrase)).await?;
     Response::from(done).print(global.json).map(|()| 0)
+}
+
+/// Completes the options with the managers of a link, if there is one.
+async fn locate(link: Option<&ClusterLink>, options: Options) -> Result<Options, CommandError> {
+    let Some(link) = link else { return Ok(options) };
+    Box::pin(link.locate(options)).await.map_err(|error| explain(link, &error))
 }
 
 fn parse_name(text: &str) -> Result<Username, CommandError> {

@@ -33,7 +33,7 @@ pub(super) async fn page(
     settings.is_unattended =
         page.no_open && global.password_file.is_some() && !std::io::stdin().is_terminal();
     (settings.uses_relay, settings.fetches_pictures) = (global.relay, page.pictures);
-    settings.invitation = (!link.is_empty()).then(|| parse(&link.join(" "))).transpose()?;
+    settings.cluster_link = (!link.is_empty()).then(|| parse(&link.join(" "))).transpose()?;
     let report = |event| match event {
         Event::Link(link) => {
             let event = serde_json::json!({ "event": "link", "link": link }).to_string();

@@ -57,7 +57,7 @@ pub(super) fn options(global: &Global) -> Result<Options, CommandError> {
             let pem = raft_core_disk::text::read_bytes(path).map_err(|why| {
                 CommandError::usage(phrase!("error-ca", why, path = path.display()))
             })?;
-            Some(Trust::Authority(pem))
+            Some(Trust::of_file(path, pem).map_err(unfit)?)
         }
         (None, Some(hex)) => Some(Trust::parse_fingerprint(hex).map_err(unfit)?),
         (Some(_), Some(_)) => {

@@ -1,6 +1,7 @@
 //! Changes of key and deletions, with real managers.
 
 mod contacts;
+mod lost;
 mod owner;
 mod restores;
 
@@ -91,6 +92,8 @@ async fn deliver(from: &Client, to: &str, text: &str) -> MessageId {
 
 /// Sends a message to bob, and waits until two attempts have failed.
 async fn assert_shut_out(thief: &Client) {
+    // The thief's program does not obey the managers, and sends without being online.
+    thief.go_offline().await.unwrap();
     let id = send(thief, "bob", "stolen").await;
     let has_failed = async || {
         let message = Box::pin(thief.own_message(id)).await.unwrap();

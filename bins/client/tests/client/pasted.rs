@@ -64,3 +64,12 @@ async fn an_authority_is_read_from_a_quoted_mail() {
     let client = Client::open(Options { trust, ..site.options("alice") }).unwrap();
     assert_eq!(client.managers().cluster().await.unwrap().voters, 1);
 }
+
+#[test]
+fn an_authority_that_was_copied_badly_is_named_with_the_remedy() {
+    let whole = String::from_utf8_lossy(Site::new().authority.ca_pem()).into_owned();
+    for damaged in [&whole[..100], &whole.replace('\n', " ")] {
+        let said = Trust::of_file("my.pem".as_ref(), damaged.into()).unwrap_err().to_string();
+        assert!(said.contains("my.pem") && said.ends_with("copy it again"), "{said}");
+    }
+}

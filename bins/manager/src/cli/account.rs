@@ -10,6 +10,7 @@ use telegraph_proto::admin::{
     Account, ChangeAccountRequest, DescribeAccountRequest, Invitation, InviteRequest,
     ListAccountsRequest,
 };
+use telegraph_proto::invitation::{Fields, PREFIX};
 use telegraph_proto::text::printable;
 use telegraph_service::operator::query::refusal;
 
@@ -44,6 +45,9 @@ pub(crate) enum AccountCommand {
     },
     /// Print a code that allows one registration at managers with `--registration invite`.
     Invite {
+        /// Print a link for `telegraph web`, which also has the managers' address and authority.
+        #[arg(long)]
+        link: bool,
         /// Time for which the code is valid, from 1s to 400d.
         #[arg(long, value_name = "TIME", default_value = "7d")]
         valid_for: DurationFlag,
@@ -55,7 +59,7 @@ pub(crate) enum AccountCommand {
     },
     /// Make an unused invitation invalid.
     RevokeInvitation {
-        /// The code that `account invite` printed.
+        /// The code or the link that `account invite` printed.
         code: String,
         #[command(flatten)]
         socket: SocketArgs,
@@ -84,16 +88,28 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
             change(act, Action::EndSessions, "has no session any more").await?;
         }
         AccountCommand::Delete { act, .. } => change(act, Action::Delete, "is deleted").await?,
-        AccountCommand::Invite { valid_for: DurationFlag(time), reason, socket } => {
+        AccountCommand::Invite {
+            link: wants_link,
+            valid_for: DurationFlag(time),
+            reason,
+            socket,
+        } => {
             let lifetime_ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
             let request = InviteRequest { lifetime_ms, reason: reason.unwrap_or_default() };
             let invited = socket.connect().await?.invite(request).await;
-            let code = invited.map_err(refusal)?.into_inner().code;
-            print::result(socket.json, &json!({ "code": code }), &code);
+            let Invitation { code, link } = invited.map_err(refusal)?.into_inner();
+            let text = if wants_link { &link } else { &code };
+            anyhow::ensure!(!text.is_empty(), "the running manager is too old to make a link");
+            print::result(socket.json, &json!({ "code": code, "link": link }), text);
         }
         AccountCommand::RevokeInvitation { code, socket } => {
             let mut manager = socket.connect().await?;
-            manager.revoke_invitation(Invitation { code }).await.map_err(refusal)?;
+            let linked = code.trim().strip_prefix(PREFIX).map(str::to_ascii_uppercase);
+            let code = linked.and_then(|it| Fields::read(&it)?.code).unwrap_or(code);
+            manager
+                .revoke_invitation(Invitation { code, link: String::new() })
+                .await
+                .map_err(refusal)?;
             print::result(socket.json, &json!({ "done": true }), "the invitation is revoked");
         }
     }

@@ -1,4 +1,4 @@
-//! `backup`: everything that the managers know, in one file.
+//! `backup` and `backups`: everything that the managers know, in one file.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -6,10 +6,12 @@ use std::process::ExitCode;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
+use chrono::DateTime;
 use clap::Args;
-use raft_core::offline::backup::BackupSummary;
-use serde_json::json;
-use telegraph_service::operator::backup::back_up;
+use raft_core::offline::backup::{BackupSummary, verify_backup};
+use serde_json::{Value, json};
+use telegraph_proto::diagnosis::with_causes;
+use telegraph_service::operator::backup::{back_up, find};
 
 use crate::print;
 use crate::settings::args::SocketArgs;
@@ -50,7 +52,8 @@ pub(crate) async fn run(args: BackupArgs) -> anyhow::Result<ExitCode> {
     let limit = args.limit.map(|BytesFlag(bytes)| bytes);
     let summary =
         back_up(data_dir, file, args.whole_log, limit, progress_bar(), print::warning).await?;
-    print_summary(&args.file, &summary, args.socket.json);
+    let text = format!("{}  up to entry {}", args.file.display(), summary.last);
+    print::result(args.socket.json, &describe(&args.file, &summary), &text);
     Ok(ExitCode::SUCCESS)
 }
 
@@ -73,19 +76,39 @@ fn progress_bar() -> impl FnMut(u64, u64) {
     }
 }
 
-fn print_summary(file: &Path, summary: &BackupSummary, as_json: bool) {
-    if as_json {
-        let summary = json!({
-            "file": file,
-            "backup_id": hex::encode(summary.backup_id),
-            "cluster_id": summary.cluster_id.to_string(),
-            "last": { "term": summary.last.term, "index": summary.last.index },
-            "time_unix_ms": summary.time_unix_ms,
-        });
-        print::line(&summary.to_string());
-        return;
+/// Verifies and lists backups, the newest last. Fails if one is damaged, or there is none.
+pub(crate) fn list(path: &Path, as_json: bool) -> anyhow::Result<ExitCode> {
+    let mut all = Vec::from_iter(find(path)?.into_iter().map(|it| (verify_backup(&it), it)));
+    anyhow::ensure!(!all.is_empty(), "{} has no file named *.backup", path.display());
+    all.sort_by_key(|(read, _)| read.as_ref().ok().map(|it| it.time_unix_ms));
+    for (read, file) in &all {
+        match read {
+            Ok(it) => {
+                let time = DateTime::from_timestamp_millis(it.time_unix_ms.cast_signed());
+                let time = time.unwrap_or_default().format("%FT%TZ");
+                let (cluster, last) = (it.cluster_id, it.last);
+                let text =
+                    format!("intact   {time}  cluster {cluster}  {last}  {}", file.display());
+                print::result(as_json, &describe(file, it), &text);
+            }
+            Err(error) => {
+                let (file, why) = (file.to_string_lossy(), with_causes(error));
+                let json = json!({ "file": file, "error": why });
+                print::result(as_json, &json, &format!("UNUSABLE {file}: {why}"));
+            }
+        }
     }
-    print::line(&format!("{}  up to entry {}", file.display(), summary.last));
+    Ok(if all.iter().all(|it| it.0.is_ok()) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn describe(file: &Path, summary: &BackupSummary) -> Value {
+    json!({
+        "file": file.to_string_lossy(),
+        "backup_id": hex::encode(summary.backup_id),
+        "cluster_id": summary.cluster_id.to_string(),
+        "last": { "term": summary.last.term, "index": summary.last.index },
+        "time_unix_ms": summary.time_unix_ms,
+    })
 }
 
 #[cfg(test)]

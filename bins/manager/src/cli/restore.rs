@@ -105,4 +105,5 @@ fn explain(restored: &Restored, is_alone: bool, others: &str) {
         false => format!("next        {others}"),
     });
     print::line("roster      when all vote, compare their keys and run `roster renew --force`");
+    print::line("            (in Swarm `renew_roster --force`; on one server, repeat the set-up)");
 }

@@ -73,13 +73,6 @@ async fn export_metrics(exporter: Option<&Exporter>, manager: &Manager) -> Infal
     }
 }
 
-async fn bind(config: ManagerConfig, needs_discovery: bool) -> Result<Manager, ManagerError> {
-    match needs_discovery {
-        true => Manager::bind(config).await,
-        false => Manager::bind_with_optional_discovery(config).await,
-    }
-}
-
 /// Ends the process during its start, which may take longer than a supervisor waits. No client has
 /// been served, and all files withstand an end at any point.
 fn abandon_start(config: &ManagerConfig, development: Option<Development>) -> ! {
@@ -106,13 +99,13 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
     };
     let stop_wait = settings.stop_wait.map_or(STOP_WAIT, |DurationFlag(time)| time);
     let leader_priority = settings.leader_priority.unwrap_or(0);
-    let needs_discovery = settings.discovery_listen.is_some();
+    let exposure = settings.exposure().map_err(SettingsError::from)?;
     let settings = development.as_ref().map_or(settings.clone(), |it| it.settings(settings));
     let (config, relays) = (settings.clone().configure()?, settings.read_relays()?);
     let listed: Vec<u64> = config.node.members.iter().map(|member| member.id).collect();
     let (manager, failed) = loop {
         let manager = tokio::select! {
-            bound = Box::pin(bind(config.clone(), needs_discovery)) => bound?,
+            bound = Manager::bind_with(config.clone(), exposure.clone()) => bound?,
             () = signals.stop() => abandon_start(&config, development),
         };
         manager.node().set_leader_priority(leader_priority);

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
+use telegraph_proto::text::abridged;
 use telegraph_service::ConfigError;
 use telegraph_service::certs::CertificateError;
 
@@ -25,9 +26,9 @@ pub(crate) enum SettingsError {
     NoDataDirectory(PathBuf),
     #[error("{}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
-    #[error("{}: {source}", path.display())]
-    Toml { path: PathBuf, source: Box<toml::de::Error> },
-    #[error("{}: unknown key `{key}`; the nearest known one is `{nearest}`", path.display())]
+    #[error("{}: {}", path.display(), abridged(why))]
+    Toml { path: PathBuf, why: String },
+    #[error("{}: unknown key `{key:.80}`; the nearest known one is `{nearest}`", path.display())]
     UnknownKey { path: PathBuf, key: String, nearest: String },
     #[error(transparent)]
     Credentials(#[from] CertificateError),
@@ -41,6 +42,15 @@ const EXAMPLE: &str = "One of three managers, for example: `telegraph-manager se
     --cert manager.pem --key manager.key`, with the files of `telegraph-manager certs init --dir \
     .`; to try things, `serve --dev` needs nothing";
 
+/// Names the setting in place of the field of raft-core that it fills.
+pub(crate) fn by_setting(error: ConfigError) -> ConfigError {
+    let field = match error.field {
+        "assembly.address" | "assembly.service_address" => "advertise",
+        field => field.trim_start_matches("assembly."),
+    };
+    ConfigError { field, ..error }
+}
+
 /// Returns the data directory that a file of settings names.
 pub(crate) fn data_dir_in(path: &Path) -> Result<PathBuf, SettingsError> {
     let settings: toml::Table = read_toml(path)?;
@@ -53,5 +63,5 @@ pub(crate) fn read_toml<T: DeserializeOwned>(path: &Path) -> Result<T, SettingsE
     let text = raft_core_disk::text::read(path)
         .map_err(|source| SettingsError::Read { path: path.into(), source })?;
     toml::from_str(&text)
-        .map_err(|source| SettingsError::Toml { path: path.into(), source: Box::new(source) })
+        .map_err(|error| SettingsError::Toml { path: path.into(), why: error.to_string() })
 }

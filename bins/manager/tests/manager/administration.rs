@@ -81,7 +81,10 @@ async fn an_invitation_admits_one_person_and_rests_in_no_file() {
         let request = InviteRequest { lifetime_ms: 3_600_000, reason: String::new() };
         codes.push(operator.invite(request).await.unwrap().into_inner().code);
     }
-    operator.revoke_invitation(Invitation { code: codes[1].clone() }).await.unwrap();
+    operator
+        .revoke_invitation(Invitation { code: codes[1].clone(), link: String::new() })
+        .await
+        .unwrap();
     let needed = "invitation-needed";
     for (name, key, code, expected) in [
         ("alice", "alice", None, needed),

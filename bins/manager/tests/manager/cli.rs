@@ -5,6 +5,7 @@ mod assembling;
 mod diagnosing;
 mod fleet;
 mod operating;
+mod publishing;
 mod relays;
 mod rosters;
 mod starting;

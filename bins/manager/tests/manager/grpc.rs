@@ -105,7 +105,9 @@ fn admin_messages(method: &str, good: &RenewRequest) -> Vec<(&'static str, Vec<u
     };
     let stranger = Caller { node_id: 99, ..caller.clone() };
     match method {
-        "/telegraph.admin.v1.AdminService/DescribeManager" => vec![
+        // Both requests begin with the caller.
+        "/telegraph.admin.v1.CheckpointService/GetCheckpoint"
+        | "/telegraph.admin.v1.AdminService/DescribeManager" => vec![
             ("good", DescribeManagerRequest { caller: Some(caller) }.encode_to_vec(), OK),
             ("empty", Vec::new(), FAILED_PRECONDITION),
             ("garbage", vec![0xff; 50], INTERNAL),

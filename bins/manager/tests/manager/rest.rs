@@ -2,6 +2,7 @@
 
 use serde_json::json;
 use telegraph_manager::{Access, ProblemKind, Route, routes};
+use telegraph_relay::{Relay, RelayConfig, RelayKey};
 
 use crate::cases::{Case, TestUsers, good_body, path_of, specific_cases};
 use crate::harness::{TestManager, TestResponse, alone, read_response};
@@ -345,7 +346,10 @@ async fn requests_are_named_and_operations_answered() {
 async fn alerts_and_dashboard_ask_for_metrics_that_exist() {
     let (_environment, server) = alone().await;
     let page = server.client.get(format!("{}/metrics", server.base)).send().await.unwrap();
-    let page = page.text().await.unwrap();
+    let mut config = RelayConfig::at("127.0.0.1:0".parse().unwrap());
+    config.operations_listen = None;
+    let relay = Relay::bind(config, &RelayKey::generate().unwrap()).unwrap();
+    let page = page.text().await.unwrap() + &relay.metrics();
     for file in ["alerts.yml", "alerts_test.yml", "dashboard.json"] {
         let path = format!("{}/../../deploy/monitoring/{file}", env!("CARGO_MANIFEST_DIR"));
         let queries = std::fs::read_to_string(path).unwrap();

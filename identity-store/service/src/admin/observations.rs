@@ -12,7 +12,8 @@ use crate::api::roster::RosterHealth;
 use crate::clock::{is_future, rfc3339, unix_ms};
 use crate::telemetry::troubleshooting::advice_on_distance;
 
-const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is (docs/roster.md)";
+const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is, or in Swarm \
+                     `renew_roster` (docs/roster.md)";
 const UNFINISHED: &str = "keys are neither confirmed nor changed yet: once all managers are \
                           updated for good, run `telegraph-manager upgrade finish`";
 const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.head is damaged: \

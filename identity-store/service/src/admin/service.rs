@@ -200,7 +200,7 @@ impl AdminService for Administration {
         let act = act(&request, "account invite", &invitation_name(&code));
         let inviting = async {
             parts.edge.api.invite(&code, wanted.lifetime_ms).await.map_err(accounts::status)?;
-            Ok(Invitation { code })
+            Ok(Invitation { link: parts.edge.api.link(&code).map_err(accounts::status)?, code })
         };
         parts.audited(act.because(&wanted.reason), inviting).await
     }

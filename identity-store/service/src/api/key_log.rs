@@ -1,11 +1,13 @@
 //! The key log: its beginning, which ends the way back to older programs, and its pages.
 
 use std::net::IpAddr;
+use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use identity_store::{KeyLogPage, TrustCommand};
 use raft_core::membership::{MemberRecord, Role};
 use telegraph_proto::key_log::{Checkpoint, PAGE};
+use telegraph_proto::rest::KeyNews;
 use tokio::time::sleep;
 
 use crate::api::Api;
@@ -20,6 +22,10 @@ pub(crate) const PAGE_LIMIT: LoginLimit =
 
 /// Number of entries up to which a page costs no more than any other reply.
 const SMALL_PAGE: u64 = 256;
+
+/// Number of entries that a heartbeat's reply hints at. If more are added between two heartbeats,
+/// every client reads the log.
+const RECENT: usize = 32;
 
 /// Time for managers that have just started to record their versions and keys.
 const RECORD_TIME: Duration = Duration::from_secs(3);
@@ -107,6 +113,31 @@ impl Api {
             taken.map_err(|wait| ApiError::TooManyAttempts { wait })?;
         }
         read(PAGE)
+    }
+
+    /// Returns the end of the key log. The view is read once for each applied command at most.
+    pub(crate) fn key_news(&self) -> Option<KeyNews> {
+        let read = || {
+            let from = self.reader.key_log(0, 0).ok()??.size.saturating_sub(RECENT as u64);
+            let (page, mut news) = (self.reader.key_log(from, RECENT).ok()??, KeyNews::default());
+            news.size = from + page.entries.len() as u64;
+            news.recent.0 = page.entries.iter().flat_map(|it| [it[0], it[1]]).collect();
+            Some(news)
+        };
+        let index = self.reader.position().index;
+        let mut kept = self.key_news.lock().unwrap_or_else(PoisonError::into_inner);
+        if kept.0 != index {
+            *kept = (index, read());
+        }
+        kept.1.clone()
+    }
+
+    /// Returns recent checkpoints of the other managers on the roster. Needs no leader.
+    pub(crate) async fn other_checkpoints(&self) -> Result<Vec<Checkpoint>, ApiError> {
+        Ok(match self.roster()?.zip(self.reader.key_log(0, 0)?) {
+            Some((roster, log)) => self.witnesses.collect(&self.node, &roster, log.size).await,
+            None => Vec::new(),
+        })
     }
 
     /// Returns this manager's newest checkpoint. Needs no leader.

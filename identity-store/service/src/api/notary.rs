@@ -51,7 +51,7 @@ impl Notary {
     }
 
     /// Returns the standing, after a short wait for a checkpoint with `size` entries.
-    pub(super) async fn standing_at(&self, size: u64) -> Standing {
+    pub(crate) async fn standing_at(&self, size: u64) -> Standing {
         let is_final = |it: &Standing| {
             it.has_diverged || it.checkpoint.is_some_and(|signed| signed.head.size >= size)
         };

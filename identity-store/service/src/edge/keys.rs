@@ -37,7 +37,9 @@ pub(super) async fn checkpoint(
     _: Authenticated,
 ) -> HandlerResult<rest::KeyCheckpoint> {
     let mut reply = rest::KeyCheckpoint::default();
-    reply.checkpoint = Base64(edge.api.checkpoint().await?.encode());
+    let (own, others) = tokio::try_join!(edge.api.checkpoint(), edge.api.other_checkpoints())?;
+    reply.checkpoint = Base64(own.encode());
+    reply.others = others.iter().map(|it| Base64(it.encode())).collect();
     reply.roster = Base64(edge.api.reader.roster().map_err(ApiError::from)?.unwrap_or_default());
     success(reply)
 }

@@ -93,6 +93,7 @@ pub(super) struct Described {
     cluster: rest::Cluster,
     registration: &'static str,
     key_log: bool,
+    published: bool,
     roster: rest::Base64,
 }
 
@@ -117,7 +118,7 @@ pub(super) async fn cluster(
         node_id: status.node_id,
         leader: status.leader.filter(|_| edge.api.node.reaches_leader()).unwrap_or(0),
         voters: u32::try_from(members.len()).unwrap_or(u32::MAX),
-        managers: members.iter().map(|member| member.service_address.clone()).collect(),
+        managers: edge.api.addresses_for_clients(members),
         version: if shows_version { raft_core::metric::build() } else { "" }.into(),
         instance_id: edge.api.node.cluster_id().to_string(),
         authorities: edge.api.authorities(),
@@ -129,7 +130,8 @@ pub(super) async fn cluster(
     };
     let roster =
         rest::Base64(edge.api.reader.roster().map_err(ApiError::from)?.unwrap_or_default());
-    success(Described { cluster, registration, key_log: edge.api.has_key_log()?, roster })
+    let (key_log, published) = (edge.api.has_key_log()?, !edge.api.client_addresses.is_empty());
+    success(Described { cluster, registration, key_log, published, roster })
 }
 
 pub(super) async fn metrics(State(edge): State<Edge>) -> Result<Response, Failure> {

@@ -152,6 +152,8 @@ pub(super) struct Renewed {
     #[serde(flatten)]
     heartbeat: rest::Heartbeat,
     revision: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keys: Option<rest::KeyNews>,
 }
 
 pub(super) async fn heartbeat(
@@ -182,7 +184,7 @@ pub(super) async fn heartbeat(
         watched: found.iter().map(|a| convert::peer(a, &edge.api.reader)).collect(),
         address_sequence: Some(user.owner.address_sequence),
     };
-    success(Renewed { heartbeat, revision })
+    success(Renewed { heartbeat, revision, keys: edge.api.key_news() })
 }
 
 pub(super) async fn leave(

@@ -47,6 +47,7 @@ pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map
     written.subschema_for::<(rest::Registered, rest::LoggedIn, rest::Peers, rest::Heartbeat)>();
     written.subschema_for::<(rest::RecoveryKey, rest::Session, rest::Cluster, rest::Problem)>();
     written.subschema_for::<(rest::Relays, rest::KeyPage, rest::KeyCheckpoint, rest::KeyHistory)>();
+    let news = written.subschema_for::<rest::KeyNews>();
     let mut schemas = read.take_definitions(false);
     schemas.extend(written.take_definitions(false));
     let objects = schemas.values_mut().filter_map(|it| it["properties"].as_object_mut());
@@ -58,6 +59,13 @@ pub(super) fn components(requests: impl Iterator<Item = &'static Schema>) -> Map
     schemas["Heartbeat"]["properties"]["revision"] = json!({
         "type": ["integer", "null"],
         "description": "While it stays the same, so does `/peers`. Null without a leader.",
+    });
+    schemas["Heartbeat"]["properties"]["keys"] = news.into();
+    schemas["Heartbeat"]["properties"]["keys"]["description"] =
+        "End of the key log, once it has begun.".into();
+    schemas["Cluster"]["properties"]["published"] = json!({
+        "type": "boolean",
+        "description": "Whether the operator has chosen the addresses in `managers` for clients.",
     });
     schemas["Cluster"]["properties"]["key_log"] = json!({
         "type": "boolean",

@@ -8,6 +8,8 @@ use identity_store::{IdentityReader, IdentityStore};
 use raft_core::offline::rejoin;
 use raft_core::{Node, NodeBuilder};
 use raft_core_discovery::Responder;
+use raft_core_net::listen;
+use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::admin::service::AdminHandle;
@@ -91,4 +93,15 @@ pub(super) async fn bind_discovery(
         }
         bound => bound.map(Some).map_err(|source| ManagerError::Bind { purpose, address, source }),
     }
+}
+
+pub(super) fn bind_https(
+    purpose: &'static str,
+    address: SocketAddr,
+) -> Result<(TcpListener, SocketAddr), ManagerError> {
+    let bound = listen(address).and_then(TcpListener::from_std).and_then(|listener| {
+        let address = listener.local_addr()?;
+        Ok((listener, address))
+    });
+    bound.map_err(|source| ManagerError::Bind { purpose, address, source })
 }

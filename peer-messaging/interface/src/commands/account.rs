@@ -134,15 +134,32 @@ entries!(
         Ok(phrase!("account-deleted", recoverable).into())
     }
 
-    fn Enrolled(username: String, account_id: Option<String>, recovery_code: String) -> String {
-        format!("{}\n\n    {recovery_code}\n", t!("enrolled", username))
+    fn Enrolled(
+        username: String,
+        account_id: Option<String>,
+        recovery_code: String,
+        /// Command with which a new profile recovers the account. Keep it with the code.
+        #[serde(default)]
+        recovery_command: String,
+    ) -> String {
+        with_code(&t!("enrolled", username), recovery_code, recovery_command)
     }
 
-    fn Recovered(recovery_code: String, #[serde(default)] new_key: bool) -> String {
+    fn Recovered(
+        recovery_code: String,
+        #[serde(default)] new_key: bool,
+        /// Command with which a new profile recovers the account. Keep it with the code.
+        #[serde(default)]
+        recovery_command: String,
+    ) -> String {
         let key = if *new_key { t!("recovered-new-key") } else { t!("recovered-same-key") };
-        format!("{}\n\n    {recovery_code}\n", t!("recovered", key))
+        with_code(&t!("recovered", key), recovery_code, recovery_command)
     }
 );
+
+fn with_code(news: &str, code: &str, command: &str) -> String {
+    format!("{news}\n\n    {code}\n\n{}\n\n{command}\n", t!("keep-with-code"))
+}
 
 fn peer(peer: &PeerRow) -> String {
     let address = peer.address.clone().unwrap_or_else(|| t!("not-reachable"));

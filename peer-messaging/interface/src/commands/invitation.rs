@@ -6,7 +6,7 @@ use peer_messaging::{Correspondent, MessengerError};
 use telegraph_input::pasted::Pasted;
 use telegraph_proto::rest::Secret;
 use telegraph_sdk::client::Client;
-use telegraph_sdk::client::invitation::Invitation;
+use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::managers::error::ManagerError;
 
@@ -62,7 +62,7 @@ pub fn is_link(text: &str) -> bool {
     !is_code && (text.contains(':') || text.trim().len() > LONGEST_NAME)
 }
 
-pub fn parse(text: &str) -> Result<Invitation, CommandError> {
+pub fn parse(text: &str) -> Result<ClusterLink, CommandError> {
     text.parse().map_err(|_| {
         CommandError::usage(match text.parse::<ContactLink>() {
             Ok(_) => phrase!("error-invitation-contact"),
@@ -73,8 +73,9 @@ pub fn parse(text: &str) -> Result<Invitation, CommandError> {
 
 /// Adds the person of a contact link or of an invitation link.
 pub async fn add(client: &Client, text: &str) -> Result<Correspondent, ClientError> {
-    match text.parse() {
-        Ok(invitation) => client.add_inviter(&invitation).await,
+    match text.parse::<ClusterLink>().map(|it| it.invitation()) {
+        Ok(Some(invitation)) => client.add_inviter(&invitation).await,
+        Ok(None) => Err(refusal(phrase!("error-invitation-nobody"))),
         Err(_) if Pasted::new(text).joined().contains("telegraph:invite/") => {
             Err(refusal(phrase!("error-invitation-damaged")))
         }
@@ -83,8 +84,8 @@ pub async fn add(client: &Client, text: &str) -> Result<Correspondent, ClientErr
 }
 
 /// Describes a failure to a person who has given only a link, and knows nothing of its parts.
-pub fn explain(invitation: &Invitation, error: &ClientError) -> CommandError {
-    let who = &invitation.inviter().username;
+pub fn explain(invitation: &ClusterLink, error: &ClientError) -> CommandError {
+    let who = invitation.inviter().map_or_else(|| t!("link-sender"), |it| it.username.to_string());
     let phrase = match error {
         ClientError::Messenger(MessengerError::ForeignLink) => phrase!("error-invitation-foreign"),
         ClientError::Managers(cause) => match cause {

@@ -195,7 +195,8 @@ entries!(
         if stage >= DeliveryStage::Delivered || stage == DeliveryStage::Cancelled {
             return Ok(SendStatus::of(client, &message, TargetStage::Pending).await?.into());
         }
-        if is_of_former_key {
+        // The messenger decides whether a failed message may go to the new key.
+        if is_of_former_key && !matches!(stage, DeliveryStage::Failed(_)) {
             return Err(MessengerError::from(AmendError::KeyReplaced).into());
         }
         client.messenger().await?.retry(number).await?;

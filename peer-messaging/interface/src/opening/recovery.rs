@@ -3,9 +3,11 @@
 use std::time::{Duration, Instant};
 
 use peer_messaging::conversation::ContactStanding;
+use telegraph_proto::account::Username;
 use telegraph_proto::verifier;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
+use telegraph_sdk::profile::Profile;
 
 use crate::response::reach;
 
@@ -18,6 +20,18 @@ const INTERVAL: Duration = Duration::from_millis(50);
 pub async fn has_weak_code(client: &Client) -> bool {
     let own = client.managers().account().await;
     own.is_ok_and(|it| verifier::admits(&it.sealed_by_recovery_code.0, it.credential_version, ""))
+}
+
+/// Returns the command that recovers an account in an empty profile. While the managers trust
+/// several authorities, there is a line for each.
+pub async fn recovery_command(client: &Client, username: Option<&Username>) -> String {
+    let own = username.cloned().or_else(|| Profile::settings_of(client.directory())?.username);
+    let name = own.map(|it| it.to_string()).unwrap_or_default();
+    let (address, fingerprints) = client.way_back().await;
+    let line = |it| {
+        format!("telegraph recover {name} --new-key --manager '{address}' --ca-fingerprint {it}")
+    };
+    Vec::from_iter(fingerprints.iter().map(line)).join("\n")
 }
 
 /// Goes online for a moment. A contact that an unknown key calls reads the key log at once.

@@ -42,6 +42,7 @@ fn marks(row: &ConversationRow) -> Vec<String> {
         row.verified.then(|| t!("mark-verified")),
         row.unconfirmed.then(|| t!("mark-unconfirmed")),
         row.new_account_id.as_ref().map(|_| t!("mark-key-changed")),
+        row.new_key_messages.filter(|it| *it > 0).map(|count| t!("mark-new-key-messages", count)),
         (row.unread > 0).then(|| t!("mark-unread", count = row.unread)),
         (row.pending > 0).then(|| t!("mark-pending", count = row.pending)),
         row.awaits_acceptance.then(|| t!("mark-awaiting")),

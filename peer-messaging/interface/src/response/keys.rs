@@ -42,7 +42,11 @@ pub async fn of_contact(messenger: &Messenger, who: &Correspondent, at: u64) -> 
     let mut key = messenger.pinned_key(&who.account_id)?;
     let who = key.username.to_string();
     if key.is_retired {
-        key = messenger.pinned_key(&messenger.conversation(&who).await.ok()?.with.account_id)?;
+        let conversation = messenger.conversation(&who).await.ok()?;
+        if let Some(count) = messenger.messages_of_new_key(&conversation) {
+            return Some(phrase!("contact-signed-key", who, count));
+        }
+        key = messenger.pinned_key(&conversation.with.account_id)?;
     }
     if key.is_unconfirmed {
         return Some(phrase!("contact-unconfirmed", who));

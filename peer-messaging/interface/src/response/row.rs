@@ -4,7 +4,7 @@ mod account;
 mod content;
 
 use peer_messaging::conversation::{ContactStanding, Conversation};
-use peer_messaging::message::{HoldReason, IMPORTED_UNSENT};
+use peer_messaging::message::{HoldReason, IMPORTED_UNSENT, TAKEN_BY_OLD_KEY};
 use peer_messaging::{Correspondent, DeliveryStage, Direction, Message, Messenger};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -125,6 +125,10 @@ pub struct ConversationRow {
     /// Account that the managers name instead. Nothing is sent until `accept-key` or `verify`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new_account_id: Option<String>,
+    /// Number of messages from that account that wait for its acceptance. Present only if the
+    /// user's former key has signed the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new_key_messages: Option<u64>,
     /// True if the user had not accepted this account when they last answered.
     pub awaits_acceptance: bool,
     pub unread: u64,
@@ -245,6 +249,7 @@ impl ConversationRow {
             verified: it.is_verified,
             unconfirmed: key.as_ref().is_some_and(|key| key.is_unconfirmed),
             new_key_since_unix_ms: key.and_then(|key| key.new_since_unix_ms),
+            new_key_messages: messenger.messages_of_new_key(it),
             new_account_id: it.new_account_id.map(|id| id.to_string()),
             awaits_acceptance: it.awaits_acceptance,
             unread: it.unread,
@@ -287,6 +292,14 @@ impl ConversationRow {
         !self.is_request() && (self.archived || ["ignored", "blocked"].contains(&&*self.standing))
     }
 
+    /// Returns the warning about a new key that waits for acceptance.
+    pub fn key_warning(&self, who: &str) -> Option<Phrase> {
+        self.new_account_id.as_ref().map(|_| match self.new_key_messages {
+            Some(count) => phrase!("contact-signed-key", who, count),
+            None => phrase!("ui-new-key", who),
+        })
+    }
+
     pub fn is_request(&self) -> bool {
         self.standing == "stranger" && self.request_messages > 0
     }
@@ -317,6 +330,9 @@ impl Progress {
             }
             DeliveryStage::Failed(why) if why == IMPORTED_UNSENT => {
                 ("failed", Some(phrase!("imported-unsent")))
+            }
+            DeliveryStage::Failed(why) if why == TAKEN_BY_OLD_KEY => {
+                ("failed", Some(phrase!("taken-by-old-key", who)))
             }
             DeliveryStage::Failed(why) => ("failed", Some(phrase!("refused", who, why))),
         };

@@ -115,9 +115,9 @@ fn standing(timeline: &Timeline) -> Markup {
                 button data-do="verify" { (t!("ui-compare")) }
             }
         }
-        @if with.new_account_id.is_some() {
+        @if let Some(warning) = with.key_warning(&who) {
             div #new-key .banner.row {
-                p role="alert" { (t!("ui-new-key", who)) }
+                p role="alert" { (warning) }
                 button data-do="verify" { (t!("ui-compare")) }
             }
         } @else if timeline.is_gone {

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use serde_json::json;
 use telegraph_interface::text::language::{Language, t};
-use telegraph_sdk::client::invitation::Invitation;
+use telegraph_sdk::client::invitation::ClusterLink;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::profile::Profile;
 
@@ -111,10 +111,10 @@ fn theft() -> Markup {
 }
 
 /// Says where the opened link leads, and takes one in its place.
-fn invitation(link: Option<&Invitation>) -> Markup {
+fn invitation(link: Option<&ClusterLink>) -> Markup {
     html! { div #invited .panel.stack {
         @if let Some(link) = link {
-            b { (t!("ui-invited", who = link.inviter().username)) }
+            @if let Some(it) = link.inviter() { b { (t!("ui-invited", who = it.username)) } }
             small { (t!("ui-invited-at", managers = link.managers().join(", "))) }
         }
         details {
@@ -139,13 +139,17 @@ fn managers(options: &Options) -> Markup {
     }
 }
 
-pub(super) fn recovery_code(code: &str, lock_after_ms: u128) -> Markup {
+pub(super) fn recovery_code(code: &str, command: &str, lock_after_ms: u128) -> Markup {
     html! { main .card data-lock-after=(lock_after_ms) {
         h1 { (t!("recovery-code")) }
         p { (t!("ui-code-note")) }
         code #code .panel { (code) }
+        p { (t!("keep-with-code")) }
+        @for line in command.lines() { code .panel.way-back { (line) } }
         form .stack data-post="confirm-code" {
-            button type="button" data-do="copy" data-text=(code) { (t!("ui-copy")) }
+            button type="button" data-do="copy" data-text={ (code) "\n" (command) } {
+                (t!("ui-copy"))
+            }
             (field(&t!("ui-code-group"), "group", "off"))
             (submit(&t!("ui-code-kept")))
         }

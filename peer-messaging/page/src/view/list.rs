@@ -98,7 +98,7 @@ pub(super) fn warnings(online: &Online) -> Markup {
         @for warning in online.warnings() {
             div .banner.row {
                 p role="alert" { (wording(&warning)) }
-                @if warning.code == "new-device" {
+                @if warning.code == "new-device" || warning.code == "recovered-empty" {
                     button data-do="account" { (t!("ui-import")) }
                 } @else if warning.code == "unreachable" {
                     button data-do="settings" { (t!("ui-settings")) }

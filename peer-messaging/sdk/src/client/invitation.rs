@@ -15,14 +15,15 @@ use peer_messaging::{ComposeError, Correspondent};
 use raft_core_discovery::Discovery;
 use telegraph_input::Host;
 use telegraph_proto::account::Username;
+use telegraph_proto::invitation::MAX_ENTRIES;
 use telegraph_proto::rest::Secret;
 use telegraph_proto::roster::Roster;
 
 use crate::account::password::Password;
 use crate::client::Client;
 use crate::client::enrol::Enrolled;
-pub use crate::client::invitation::link::{Invitation, NotAnInvitation};
-use crate::client::invitation::link::{MAX_ENTRIES, MAX_ENTRY_BYTES, is_address};
+pub use crate::client::invitation::link::{ClusterLink, Invitation, NotAnInvitation};
+use crate::client::invitation::link::{MAX_ENTRY_BYTES, is_address};
 use crate::client::registration::bare_code;
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
@@ -59,14 +60,15 @@ impl Client {
         let fingerprints =
             fingerprints.filter_map(|it| telegraph_input::fingerprint(&it)).collect();
         let roster_version = self.managers().roster().map_or(0, |it| it.body().version);
-        Ok(Invitation {
+        Ok(Invitation(ClusterLink {
             roster_version,
-            inviter,
+            cluster_id: inviter.cluster_id,
+            inviter: Some(inviter),
             managers,
             fingerprints,
             voters: self.managers().voters(),
             code,
-        })
+        }))
     }
 
     /// Works like [`Client::register`], with the code of the link. If no account comes of it, the
@@ -78,6 +80,16 @@ impl Client {
         password: &Password,
         invitation: &Invitation,
     ) -> Result<Enrolled, ClientError> {
+        self.register_at(username, password, &invitation.0).await
+    }
+
+    /// Works like [`Client::register_by_link`], also with an operator's link.
+    pub async fn register_at(
+        &self,
+        username: &Username,
+        password: &Password,
+        invitation: &ClusterLink,
+    ) -> Result<Enrolled, ClientError> {
         let (profile, mut before) = (self.profile(), Vec::new());
         for name in ["profile.toml", "managers.json", profile.authority_name()?] {
             before.push((name, profile.read(name)?));
@@ -86,7 +98,7 @@ impl Client {
         if is_new {
             let settings = &mut self.state().await.settings;
             // A refused registration or a deleted account may have left another cluster's id.
-            settings.cluster_id = Some(invitation.inviter.cluster_id);
+            settings.cluster_id = Some(invitation.cluster_id);
             // Another network may need the addresses that have not answered here.
             let mut others = invitation.managers.clone();
             others.retain(|it| !settings.managers.contains(it));
@@ -108,7 +120,7 @@ impl Client {
     /// same key: fails with [`LinkMismatch`] otherwise. Also fails with [`ForeignLink`], with
     /// [`ComposeError::Blocked`], and with the errors of requests to managers.
     pub async fn add_inviter(&self, invitation: &Invitation) -> Result<Correspondent, ClientError> {
-        let (inviter, messenger) = (invitation.inviter.clone(), self.messenger().await?);
+        let (inviter, messenger) = (invitation.inviter().clone(), self.messenger().await?);
         if inviter.cluster_id != self.link().await?.cluster_id {
             return Err(ForeignLink.into());
         }
@@ -117,7 +129,7 @@ impl Client {
         {
             return Err(ComposeError::Blocked(inviter.username.to_string()).into());
         }
-        self.require_roster(invitation).await?;
+        self.require_roster(&invitation.0).await?;
         let needs_confirmation =
             self.managers().roster().is_some() && !messenger.is_known(&inviter.username);
         if self.managers().user(&inviter.username).await?.account_id != id
@@ -130,7 +142,7 @@ impl Client {
     }
 
     /// Fails unless some manager has the link's roster or a newer one, by one of its authorities.
-    async fn require_roster(&self, link: &Invitation) -> Result<(), ClientError> {
+    async fn require_roster(&self, link: &ClusterLink) -> Result<(), ClientError> {
         // An account that has a roster may have outlived the link's authorities.
         let is_own = Profile::has_account(self.directory()) && self.managers().roster().is_some();
         let is_enough = |it: &Roster| {
@@ -139,7 +151,7 @@ impl Client {
                     || link.fingerprints.iter().any(|given| hex::encode(given) == it.signer()))
         };
         if link.roster_version == 0
-            || Box::pin(self.managers().find_roster(&link.inviter.cluster_id, is_enough)).await?
+            || Box::pin(self.managers().find_roster(&link.cluster_id, is_enough)).await?
         {
             return Ok(());
         }
@@ -147,13 +159,29 @@ impl Client {
         Err(ManagerError::Refused { kind: "roster-withheld".into(), detail }.into())
     }
 
-    /// Returns the addresses for a link, those first that more people can reach.
+    /// Returns an address of a manager, and the fingerprints of the trusted authorities. A new
+    /// profile needs the address and one fingerprint to recover the account. Asks no manager.
+    #[doc(hidden)]
+    pub async fn way_back(&self) -> (String, Vec<String>) {
+        let (settings, managers) = (&self.state().await.settings, self.managers());
+        let given = settings.dns.iter().chain(&settings.managers).cloned();
+        let all = given.chain(managers.published()).chain(managers.addresses());
+        let address =
+            all.map(|it| telegraph_input::address(&it, DEFAULT_PORT)).find(|it| is_address(it));
+        (address.unwrap_or_default(), managers.fingerprints())
+    }
+
+    /// Returns the addresses for a link: the given ones, or those that the operator has published,
+    /// or else all known ones, those first that more people can reach.
     async fn addresses_for_others(&self, given: &[String]) -> Result<Vec<String>, OptionsError> {
         let complete = |it: &String| telegraph_input::address(it, DEFAULT_PORT).to_lowercase();
         let mut all: Vec<_> = given.iter().map(complete).collect();
         if let Some(wrong) = all.iter().find(|it| !is_address(it)) {
             let reason = format!("{wrong:?} is not HOST or HOST:PORT");
             return Err(OptionsError::Address { flag: "--address", reason });
+        }
+        if all.is_empty() {
+            all = self.managers().published();
         }
         if all.is_empty() {
             let (settings, known) = (&self.state().await.settings, self.managers().addresses());
@@ -168,6 +196,19 @@ impl Client {
 }
 
 impl Invitation {
+    /// See [`ClusterLink::locate`].
+    pub async fn locate(&self, options: Options) -> Result<Options, ClientError> {
+        self.0.locate(options).await
+    }
+
+    /// Returns `true` if no address looks as if it could be reached from the internet.
+    #[doc(hidden)]
+    pub fn is_local(&self) -> bool {
+        self.managers().iter().all(|it| scope(it) != Scope::Anywhere)
+    }
+}
+
+impl ClusterLink {
     /// Finds the link's managers, and adds them to what `options` leave open. Writes nothing. A
     /// profile with an account keeps its own managers and authority, and none is asked.
     ///
@@ -176,7 +217,7 @@ impl Invitation {
     pub async fn locate(&self, options: Options) -> Result<Options, ClientError> {
         if Profile::has_account(&options.profile) {
             let own = Profile::settings_of(&options.profile).and_then(|it| it.cluster_id);
-            let is_foreign = own.is_some_and(|it| it != self.inviter.cluster_id);
+            let is_foreign = own.is_some_and(|it| it != self.cluster_id);
             return if is_foreign { Err(ForeignLink.into()) } else { Ok(options) };
         }
         let mut outcome = Err(OptionsError::NoTrust.into());
@@ -197,12 +238,6 @@ impl Invitation {
         }
     }
 
-    /// Returns `true` if no address looks as if it could be reached from the internet.
-    #[doc(hidden)]
-    pub fn is_local(&self) -> bool {
-        self.managers.iter().all(|it| scope(it) != Scope::Anywhere)
-    }
-
     async fn locate_with(
         &self,
         trust: Trust,
@@ -214,7 +249,7 @@ impl Invitation {
         let managers = ManagerClient::new(trust.clone(), find, options.timeout, |_| {});
         let managers = managers.map_err(OptionsError::from)?;
         let (found, expected) =
-            (managers.cluster().await?.cluster_id, hex::encode(self.inviter.cluster_id));
+            (managers.cluster().await?.cluster_id, hex::encode(self.cluster_id));
         if found != expected {
             return Err(ManagerError::WrongCluster { expected, found }.into());
         }
@@ -272,14 +307,15 @@ mod tests {
         let alice = Client::open(alice).unwrap();
         alice.register(&"alice".parse().unwrap(), &password).await.unwrap();
         let mut link = alice.invite(None, &[]).await.unwrap();
-        link.fingerprints.insert(0, [1; 32]);
-        link.inviter.public_key = peer_messaging::AccountKey::generate().unwrap().public_key();
+        link.0.fingerprints.insert(0, [1; 32]);
+        link.0.inviter.as_mut().unwrap().public_key =
+            peer_messaging::AccountKey::generate().unwrap().public_key();
 
         let bob = Client::open(link.locate(options("bob")).await.unwrap()).unwrap();
         bob.register_by_link(&"bob".parse().unwrap(), &password, &link).await.unwrap();
         bob.login(None, &password).await.unwrap();
         let added = bob.add_inviter(&link).await;
         assert!(matches!(added, Err(ClientError::Messenger(LinkMismatch(_)))), "{added:?}");
-        assert!(!bob.messenger().await.unwrap().is_known(&link.inviter.username));
+        assert!(!bob.messenger().await.unwrap().is_known(&link.inviter().username));
     }
 }

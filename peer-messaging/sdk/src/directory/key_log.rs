@@ -16,7 +16,7 @@ use telegraph_proto::identity::Testimony;
 use telegraph_proto::key_log::{Checkpoint, Entry, Head, MAX_ENTRIES};
 use telegraph_proto::rest::KeyCheckpoint;
 use telegraph_proto::roster::{MAX_BYTES, MAX_MANAGERS, Roster};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 
 use crate::directory::key_log::chain::Chain;
 use crate::directory::key_log::download::Download;
@@ -31,6 +31,10 @@ pub(super) const READING_TIME: Duration = Duration::from_secs(60);
 
 /// Time of a failed reading after which the shortest logs are read first.
 const STALLING_TIME: Duration = Duration::from_secs(2);
+
+/// Time for the other managers' own answers, once the checkpoints that one has passed on would do.
+/// It may have chosen old ones to hide a change of key.
+const GRACE: Duration = Duration::from_millis(500);
 
 /// Copy of the log, and the warnings that came of it. Lock order: `copy`, `warnings`.
 pub(crate) struct KeyLog {
@@ -117,51 +121,77 @@ impl KeyLog {
         self.warn(KeyWarning::Restarted, is_restarted);
     }
 
-    /// Reads the managers' checkpoints until a majority has answered and `is_enough` holds, or none
-    /// is left. Returns whether a majority has answered.
+    /// Reads the managers' checkpoints until a majority has signed and `is_enough` holds, or none
+    /// is left. Returns whether a majority has signed.
     pub(super) async fn ask_majority(&self, is_enough: impl Fn(&Chain, &Roster) -> bool) -> bool {
         let (mut answers, mut signers) =
             (self.managers.get_each(&["keys", "checkpoint"]), BTreeSet::new());
-        let mut has_majority = false;
+        let (mut direct, mut end) = (BTreeSet::new(), None);
+        let is_majority = |signers: &BTreeSet<_>| {
+            self.managers.roster().is_some_and(|it| signers.len() >= it.majority())
+        };
         let mut rest: Vec<(Source, KeyCheckpoint)> = Vec::new();
-        while let Some((source, answer)) = answers.next().await.or_else(|| rest.pop()) {
+        while let Some((source, answer)) = answers.next_before(end).await.or_else(|| rest.pop()) {
             let begun = Instant::now();
-            match self.read_up_to(&source, &answer).await {
-                Some(signer) => _ = signers.insert(signer),
-                // A manager that stalls must not get the next turns too, under other addresses.
-                None if begun.elapsed() > STALLING_TIME => {
-                    while let Some(next) = answers.next().await {
-                        rest.push(next);
-                    }
-                    rest.sort_by_cached_key(|it| {
-                        Reverse(Checkpoint::verify(&it.1.checkpoint.0).map(|it| it.head.size))
-                    });
+            let (read, is_complete) = self.read_up_to(&source, &answer).await;
+            let own = Checkpoint::verify(&answer.checkpoint.0).map(|it| it.signer);
+            direct.extend(own.filter(|it| read.contains(it)));
+            signers.extend(read);
+            // A manager that stalls must not get the next turns too, under other addresses.
+            if !is_complete && begun.elapsed() > STALLING_TIME {
+                while let Some(next) = answers.next().await {
+                    rest.push(next);
                 }
-                None => {}
+                rest.sort_by_cached_key(|it| {
+                    Reverse(Checkpoint::verify(&it.1.checkpoint.0).map(|it| it.head.size))
+                });
             }
-            has_majority = self.managers.roster().is_some_and(|it| signers.len() >= it.majority());
-            if has_majority && self.with(|chain, roster| is_enough(chain, roster)) == Some(true) {
+            if !is_majority(&signers)
+                || self.with(|chain, roster| is_enough(chain, roster)) != Some(true)
+            {
+                end = None;
+            } else if is_majority(&direct) {
                 break;
+            } else {
+                end.get_or_insert(Instant::now() + self.managers.distance().extend(GRACE));
             }
         }
-        has_majority
+        is_majority(&signers)
     }
 
-    /// Takes one manager's answer, with the entries up to it. Returns its signer, if that counts.
+    /// Takes the checkpoints in one manager's answer, with the entries up to them. Returns the
+    /// signers that count, and whether all could be read.
     pub(super) async fn read_up_to(
         &self,
         source: &Source,
         answer: &KeyCheckpoint,
-    ) -> Option<[u8; 32]> {
+    ) -> (Vec<[u8; 32]>, bool) {
         self.managers.offer_roster(&answer.roster.0, &self.cluster_id);
-        let signed = Checkpoint::verify(&answer.checkpoint.0)?;
+        let all = answer.others.iter().take(MAX_MANAGERS).chain([&answer.checkpoint]);
+        let mut all = Vec::from_iter(all.filter_map(|it| Checkpoint::verify(&it.0)));
+        all.retain(|it| self.managers.roster().is_some_and(|roster| roster.covers(it)));
+        // One manager's claim of a long log must not keep the others from counting.
+        all.sort_by_key(|it| it.head.size);
+        let (mut signers, end) = (Vec::new(), Instant::now() + READING_TIME);
+        for signed in &all {
+            signers.extend(self.read_one(source, *signed, end).await);
+        }
+        let is_complete = signers.len() == all.len();
+        (signers, is_complete)
+    }
+
+    async fn read_one(
+        &self,
+        source: &Source,
+        signed: Checkpoint,
+        end: Instant,
+    ) -> Option<[u8; 32]> {
         if self.with_covered(&signed, |chain| chain.compare(signed, None))? {
             return Some(signed.signer);
         }
         if signed.head.size <= MAX_ENTRIES {
             let mut unsigned = self.unsigned.lock().await;
-            let _ =
-                timeout(READING_TIME, Box::pin(self.download(source, signed, &mut unsigned))).await;
+            let _ = timeout_at(end, Box::pin(self.download(source, signed, &mut unsigned))).await;
         }
         self.with_covered(&signed, |chain| chain.compare(signed, None))?.then_some(signed.signer)
     }

@@ -78,6 +78,7 @@ struct Inner {
     /// Locked while a session is resumed. It holds the last refusal of that.
     resuming: tokio::sync::Mutex<Option<Refusal>>,
     pulses: watch::Sender<Option<pulse::Pulse>>,
+    key_news: watch::Sender<rest::KeyNews>,
     /// Maximum time for a request, with all its attempts.
     timeout: Duration,
 }
@@ -103,6 +104,8 @@ struct State {
     /// Known managers, the preferred one first.
     endpoints: Vec<Arc<Endpoint>>,
     cluster: Option<rest::Cluster>,
+    /// Addresses that the operator has chosen for clients.
+    published: Vec<String>,
     /// Highest number of voters that any manager has reported for the cluster.
     voters: u32,
     token: Option<Secret>,
@@ -133,6 +136,7 @@ impl ManagerClient {
             tls,
             endpoints: Vec::new(),
             cluster: None,
+            published: Vec::new(),
             voters: 0,
             token: None,
             owner: None,
@@ -149,6 +153,7 @@ impl ManagerClient {
                 state,
                 resuming: Default::default(),
                 pulses,
+                key_news: Default::default(),
                 timeout,
             }),
         })

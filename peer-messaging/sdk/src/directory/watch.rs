@@ -7,7 +7,9 @@ use std::time::Duration;
 use peer_messaging::{Messenger, MessengerError, PinnedKey};
 use telegraph_proto::account::{AccountId, Username};
 use telegraph_proto::key_log::{Checkpoint, Entry, Tag, key_tag, name_tag, tags};
+use telegraph_proto::rest::KeyNews;
 use telegraph_proto::roster::Roster;
+use tokio::sync::watch::Receiver;
 use tokio::time::{sleep, timeout};
 
 use crate::directory::ManagerDirectory;
@@ -38,6 +40,8 @@ pub(crate) struct KeyWatch {
     /// Present and former accounts of our user.
     own: Vec<AccountId>,
     turn: usize,
+    /// Number of entries that were read, or are known to concern no pinned name.
+    seen: u64,
 }
 
 /// Pins by the tags of their names.
@@ -50,36 +54,63 @@ impl KeyWatch {
         username: Username,
         own: Vec<AccountId>,
     ) -> Self {
-        Self { directory, messenger, username, own, turn: 0 }
+        Self { directory, messenger, username, own, turn: 0, seen: 0 }
     }
 
-    /// Reads at intervals and when a stranger calls, and soon again after a failure. Never ends.
+    /// Reads at intervals and when a stranger calls or a heartbeat hints at a pinned name, and
+    /// soon again after a failure. Never ends.
     pub(crate) async fn run(mut self, mut is_read: bool) {
-        let mut pause = PAUSE;
+        let (mut pause, mut news) = (PAUSE, self.directory.managers.key_news());
+        let strangers = self.directory.strangers.clone();
         loop {
             pause = if is_read { PAUSE } else { INTERVAL.min(pause * 2) };
             sleep(PAUSE).await;
             let rest = if is_read { INTERVAL } else { pause } - PAUSE;
-            let _ = timeout(rest, self.directory.strangers.notified()).await;
-            is_read = Box::pin(self.read(false)).await;
+            is_read = tokio::select! {
+                _ = timeout(rest, strangers.notified()) => Box::pin(self.read(false)).await,
+                Some(()) = self.wait_for_hint(&mut news) => Box::pin(self.read_at(0, false)).await,
+            };
+        }
+    }
+
+    /// Waits until a heartbeat's reply shows an entry that may be of a pinned name.
+    async fn wait_for_hint(&mut self, replies: &mut Receiver<KeyNews>) -> Option<()> {
+        loop {
+            replies.changed().await.ok()?;
+            let news = replies.borrow_and_update().clone();
+            let Some(hints) = news.since(self.seen) else {
+                // If the log cannot be read, as after a restore, this must not repeat at once.
+                self.seen = news.size;
+                return Some(());
+            };
+            if !hints.is_empty()
+                && self.pins().await.keys().any(|it| hints.contains(&[it[0], it[1]]))
+            {
+                return Some(());
+            }
+            self.seen = news.size;
         }
     }
 
     /// Reads the new entries, and acts on them. Returns `false` if that should be repeated soon.
     pub(crate) async fn read(&mut self, asks_majority: bool) -> bool {
         self.turn += 1;
+        self.read_at(self.turn - 1, asks_majority).await
+    }
+
+    async fn read_at(&mut self, turn: usize, asks_majority: bool) -> bool {
         let (managers, keys) = (&self.directory.managers, &self.directory.keys);
-        let answer = managers.checkpoint(self.turn - 1).await;
+        let answer = managers.checkpoint(turn).await;
         if let Some((source, answer)) = &answer {
             keys.read_up_to(source, answer).await;
+            self.seen = Checkpoint::verify(&answer.checkpoint.0).map_or(0, |it| it.head.size);
         }
-        let mut pins = Pins::from([(self.tag(&self.username), Vec::new())]);
-        for pin in self.messenger.pinned_keys().await.unwrap_or_default() {
-            pins.entry(self.tag(&pin.username)).or_default().push(pin);
-        }
+        let pins = self.pins().await;
         if managers.roster().is_some() {
+            // A standby's own checkpoint brings no entries, and the voters' may lag behind it.
             return Box::pin(self.review(&pins, asks_majority)).await == Some(true)
-                && answer.is_some();
+                && answer.is_some()
+                && keys.with(|chain, _| chain.size()) >= Some(self.seen);
         }
         let Some((source, answer)) = answer else { return false };
         let Some(end) = Checkpoint::verify(&answer.checkpoint.0) else { return false };
@@ -167,6 +198,14 @@ impl KeyWatch {
             Ok(_) => self.messenger.pinned_key(&pin.account_id).is_some_and(|it| it.is_retired),
             Err(error) => matches!(error, MessengerError::UnknownContact(_)),
         }
+    }
+
+    async fn pins(&self) -> Pins {
+        let mut pins = Pins::from([(self.tag(&self.username), Vec::new())]);
+        for pin in self.messenger.pinned_keys().await.unwrap_or_default() {
+            pins.entry(self.tag(&pin.username)).or_default().push(pin);
+        }
+        pins
     }
 
     fn is_own(&self, key: &Tag) -> bool {

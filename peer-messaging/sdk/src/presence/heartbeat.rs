@@ -285,6 +285,8 @@ impl HeartbeatTask {
     async fn check_session(&mut self) -> Result<Heartbeat, LeaseError> {
         self.publish().await?;
         self.restores.check().await?;
+        // No reply to a heartbeat will hint at a changed key.
+        self.context.directory.read_keys_soon();
         self.managers_found();
         Ok(Heartbeat {
             text: String::new(),

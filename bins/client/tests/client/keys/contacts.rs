@@ -186,10 +186,14 @@ async fn a_verified_contact_is_held_and_the_old_key_is_refused_meanwhile() {
     let secret = send(&bob, "alice", "secret").await;
     assert_shut_out(&thief).await;
     assert!(matches!(his.stage(secret).await.unwrap(), DeliveryStage::Held(_)));
+    deliver(&alice, "bob", "it is me").await;
+    let all = his.conversations().await.unwrap();
+    assert!(matches!(&all[..], [it] if his.messages_of_new_key(it) == Some(1)), "{all:?}");
     Box::pin(verify(&alice)).await;
     arrives(&bob, secret).await;
     assert!(follows(&bob, &alice).await.is_verified);
-    assert_eq!(texts(&alice, "bob").await, ["secret"]);
+    assert_eq!(texts(&alice, "bob").await, ["it is me", "secret"]);
+    assert_eq!(texts(&bob, "alice").await, ["posing", "secret", "it is me"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -136,6 +136,7 @@ async fn a_stolen_laptop_that_runs_through_a_restore_is_shut_out_again_by_the_fo
     // The thief's password works again, but the contact remembers the change.
     enter(&laptop, "alice", PASSWORD).await;
     assert_shut_out(&laptop).await;
+    enter(&laptop, "alice", PASSWORD).await;
     assert_eq!(alice.register_again(&password(SECOND), None).await.unwrap_err().exit_code(), 5);
     assert!(matches!(new_key(&alice, &next, SECOND).await, Err(ClientError::WrongRecoveryCode)));
     change(&alice, &code, SECOND).await;

@@ -1,9 +1,13 @@
-//! The gRPC service for the key log and the roster.
+//! The gRPC services for the key log and the roster.
 
 use prost::Message as _;
+use telegraph_proto::admin::checkpoint_service_server::{
+    CheckpointService, CheckpointServiceServer,
+};
 use telegraph_proto::admin::trust_service_server::{TrustService, TrustServiceServer};
 use telegraph_proto::admin::{
-    Done, DraftRosterRequest, FinishUpgradeRequest, RosterDraft, SetRosterRequest,
+    CheckpointReply, CheckpointRequest, Done, DraftRosterRequest, FinishUpgradeRequest,
+    RosterDraft, SetRosterRequest,
 };
 use telegraph_proto::roster::Roster;
 use tonic::{Request, Response};
@@ -15,6 +19,24 @@ impl AdminHandle {
     /// Returns the service, for the owner of the manager's files.
     pub(crate) fn for_trust(&self) -> TrustServiceServer<impl TrustService> {
         TrustServiceServer::new(Administration { handle: self.clone(), caller: CallerKind::Owner })
+    }
+
+    /// Returns the service that gives other managers our checkpoint.
+    pub(crate) fn for_checkpoints(&self) -> CheckpointServiceServer<impl CheckpointService> {
+        CheckpointServiceServer::new(Administration {
+            handle: self.clone(),
+            caller: CallerKind::Manager,
+        })
+    }
+}
+
+#[tonic::async_trait]
+impl CheckpointService for Administration {
+    async fn get_checkpoint(&self, request: Request<CheckpointRequest>) -> Answer<CheckpointReply> {
+        let CheckpointRequest { caller, size } = request.into_inner();
+        let standing = self.admit(caller.as_ref())?.edge.api.notary.standing_at(size).await;
+        let checkpoint = standing.checkpoint.map(|it| it.encode()).unwrap_or_default();
+        Ok(Response::new(CheckpointReply { checkpoint }))
     }
 }
 

@@ -1,27 +1,18 @@
-//! The text of an invitation link.
-//!
-//! After `telegraph:invite/` come, in base32: the length of [`Fields`] in two bytes, big-endian,
-//! their protobuf, and the first four bytes of the SHA-256 of both. Only letters and digits count,
-//! and the length marks the end. So a link needs no quotes in a shell, and survives mail and chat.
+//! Links to a cluster, with or without a person who invites.
 
 use std::fmt;
 use std::str::FromStr;
 
-use data_encoding::BASE32_NOPAD;
 use peer_messaging::link::ContactLink;
 use prost::Message as _;
-use sha2::{Digest, Sha256};
 use telegraph_input::Host;
 use telegraph_input::pasted::Pasted;
 use telegraph_proto::account::{PublicKey, Username};
+use telegraph_proto::invitation::{Fields, MAX_ENTRIES, frame};
 use telegraph_proto::rest::Secret;
 
-const PREFIX: &str = "telegraph:invite/";
 /// The letters of the prefix.
 const MARK: &str = "TELEGRAPHINVITE";
-const CHECKSUM_BYTES: usize = 4;
-/// Maximum number of addresses, and of fingerprints. Each can cost the reader a connection.
-pub(super) const MAX_ENTRIES: usize = 8;
 /// Maximum length of an address or a code in bytes: a DNS name with a port.
 pub(super) const MAX_ENTRY_BYTES: usize = 259;
 /// Number of places in a text at which a link is looked for.
@@ -32,8 +23,14 @@ const MAX_PLACES: usize = 8;
 /// `Display` gives its text, which includes the operator's code. `FromStr` finds it in a pasted
 /// text: in any case, broken into lines, quoted, or between other words.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Invitation {
-    pub(super) inviter: ContactLink,
+pub struct Invitation(pub(super) ClusterLink);
+
+/// Any link that leads to the managers: an [`Invitation`], or an operator's link, which names no
+/// person. It is written and read in the same way.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterLink {
+    pub(super) cluster_id: [u8; 16],
+    pub(super) inviter: Option<ContactLink>,
     pub(super) managers: Vec<String>,
     /// Fingerprints of the authorities. There are two while the authority is changed.
     pub(super) fingerprints: Vec<[u8; 32]>,
@@ -50,31 +47,32 @@ pub struct Invitation {
 #[non_exhaustive]
 pub struct NotAnInvitation;
 
-/// Content of a link. It grows by protobuf's rules: readers skip the fields that they do not know.
-#[derive(Clone, prost::Message)]
-struct Fields {
-    #[prost(string, tag = "1")]
-    username: String,
-    #[prost(bytes = "vec", tag = "2")]
-    public_key: Vec<u8>,
-    #[prost(bytes = "vec", tag = "3")]
-    cluster_id: Vec<u8>,
-    #[prost(string, repeated, tag = "4")]
-    managers: Vec<String>,
-    #[prost(bytes = "vec", repeated, tag = "5")]
-    fingerprints: Vec<Vec<u8>>,
-    #[prost(uint32, tag = "6")]
-    voters: u32,
-    #[prost(string, optional, tag = "7")]
-    code: Option<String>,
-    #[prost(uint64, tag = "8")]
-    roster_version: u64,
-}
-
 impl Invitation {
     /// Returns name and key of the person who invites, as far as the link's source is trusted.
     pub fn inviter(&self) -> &ContactLink {
-        &self.inviter
+        self.0.inviter().expect("an invitation is made only of a link with an inviter")
+    }
+
+    /// See [`ClusterLink::managers`].
+    pub fn managers(&self) -> &[String] {
+        self.0.managers()
+    }
+
+    /// See [`ClusterLink::code`].
+    pub fn code(&self) -> Option<&Secret> {
+        self.0.code()
+    }
+}
+
+impl ClusterLink {
+    /// Returns the person who invites, or `None` for an operator's link.
+    pub fn inviter(&self) -> Option<&ContactLink> {
+        self.inviter.as_ref()
+    }
+
+    /// Returns the link as a person's invitation, or `None` for an operator's link.
+    pub fn invitation(&self) -> Option<Invitation> {
+        self.inviter.is_some().then(|| Invitation(self.clone()))
     }
 
     /// Returns one to eight addresses of managers, `host:port`.
@@ -89,15 +87,7 @@ impl Invitation {
 
     /// Reads the link at the start of `symbols`.
     fn read(symbols: &str) -> Option<Self> {
-        let decode = |bytes| {
-            BASE32_NOPAD.decode(symbols.as_bytes().get(..BASE32_NOPAD.encode_len(bytes))?).ok()
-        };
-        // Five bytes are the shortest whole group of base32.
-        let length = 2 + usize::from(u16::from_be_bytes(*decode(5)?.first_chunk()?));
-        let bytes = decode(length + CHECKSUM_BYTES)?;
-        let (content, checksum) = bytes.split_at_checked(length)?;
-        Sha256::digest(content).starts_with(checksum).then_some(())?;
-        Self::check(Fields::decode(&content[2..]).ok()?)
+        Self::check(Fields::read(symbols)?)
     }
 
     fn check(fields: Fields) -> Option<Self> {
@@ -115,14 +105,19 @@ impl Invitation {
         let is_sound = counts.iter().all(|it| (1..=MAX_ENTRIES).contains(it))
             && managers.iter().all(|it| is_address(it))
             && code.as_ref().is_none_or(|it| it.len() <= MAX_ENTRY_BYTES);
-        let inviter = ContactLink {
-            username: Username::parse(&username).ok()?,
-            public_key: PublicKey::from_slice(&public_key).ok()?,
-            cluster_id: cluster_id.try_into().ok()?,
+        let cluster_id = cluster_id.try_into().ok()?;
+        let inviter = match username.is_empty() && public_key.is_empty() {
+            true => None,
+            false => Some(ContactLink {
+                username: Username::parse(&username).ok()?,
+                public_key: PublicKey::from_slice(&public_key).ok()?,
+                cluster_id,
+            }),
         };
         let fingerprints =
             fingerprints.into_iter().map(|it| it.try_into().ok()).collect::<Option<_>>()?;
         is_sound.then_some(Self {
+            cluster_id,
             inviter,
             managers,
             fingerprints,
@@ -134,9 +129,9 @@ impl Invitation {
 
     fn fields(&self) -> Fields {
         Fields {
-            username: self.inviter.username.to_string(),
-            public_key: self.inviter.public_key.as_bytes().to_vec(),
-            cluster_id: self.inviter.cluster_id.to_vec(),
+            username: self.inviter().map(|it| it.username.to_string()).unwrap_or_default(),
+            public_key: self.inviter().map_or(Vec::new(), |it| it.public_key.as_bytes().into()),
+            cluster_id: self.cluster_id.to_vec(),
             managers: self.managers.clone(),
             fingerprints: self.fingerprints.iter().map(Vec::from).collect(),
             voters: self.voters,
@@ -146,13 +141,33 @@ impl Invitation {
     }
 }
 
+impl From<Invitation> for ClusterLink {
+    fn from(invitation: Invitation) -> Self {
+        invitation.0
+    }
+}
+
 impl fmt::Display for Invitation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl FromStr for Invitation {
+    type Err = NotAnInvitation;
+
+    fn from_str(text: &str) -> Result<Self, NotAnInvitation> {
+        text.parse::<ClusterLink>()?.invitation().ok_or(NotAnInvitation)
+    }
+}
+
+impl fmt::Display for ClusterLink {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&frame(&self.fields().encode_to_vec()))
     }
 }
 
-impl FromStr for Invitation {
+impl FromStr for ClusterLink {
     type Err = NotAnInvitation;
 
     fn from_str(text: &str) -> Result<Self, NotAnInvitation> {
@@ -166,14 +181,6 @@ impl FromStr for Invitation {
     }
 }
 
-/// Returns the link with these encoded fields, which the limits keep far below 64 KiB.
-pub(crate) fn frame(fields: &[u8]) -> String {
-    let mut bytes = [&(fields.len() as u16).to_be_bytes(), fields].concat();
-    let checksum = Sha256::digest(&bytes);
-    bytes.extend(&checksum[..CHECKSUM_BYTES]);
-    format!("{PREFIX}{}", BASE32_NOPAD.encode(&bytes).to_ascii_lowercase())
-}
-
 /// Returns `true` for exactly `host:port`, which is harmless to show.
 pub(super) fn is_address(text: &str) -> bool {
     let is_exact = |host: Host| host.port.is_some_and(|it| it > 0 && host.address(it) == text);
@@ -182,20 +189,23 @@ pub(super) fn is_address(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use telegraph_proto::invitation::PREFIX;
+
     use super::*;
 
     /// Links are kept in mails: this text must always be read.
     const GOLDEN: &str = include_str!("../../../../golden/invitation.txt").trim_ascii();
 
-    fn invitation() -> Invitation {
+    fn invitation() -> ClusterLink {
         let key = ed25519_dalek::SigningKey::from_bytes(&[0; 32]).verifying_key();
-        Invitation {
+        ClusterLink {
             roster_version: 0,
-            inviter: ContactLink {
+            cluster_id: [0xc1; 16],
+            inviter: Some(ContactLink {
                 username: "alice".parse().unwrap(),
                 public_key: PublicKey::from_slice(key.as_bytes()).unwrap(),
                 cluster_id: [0xc1; 16],
-            },
+            }),
             managers: vec!["chat.example.org:8000".into(), "[2001:db8::1]:443".into()],
             fingerprints: vec![[0xf1; 32]],
             voters: 3,
@@ -245,7 +255,7 @@ mod tests {
 
     #[test]
     fn two_different_links_are_refused() {
-        let other = Invitation { voters: 5, ..invitation() };
+        let other = ClusterLink { voters: 5, ..invitation() };
         assert_eq!(format!("> {GOLDEN}\n{other}").parse::<Invitation>(), Err(NotAnInvitation));
     }
 

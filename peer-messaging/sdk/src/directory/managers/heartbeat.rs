@@ -17,6 +17,7 @@ struct Renewed {
     heartbeat: rest::Heartbeat,
     /// Absent from older managers.
     revision: Option<u64>,
+    keys: Option<rest::KeyNews>,
 }
 
 impl ManagerClient {
@@ -31,7 +32,10 @@ impl ManagerClient {
         body.watch.extend_from_slice(&added);
         let mut call = self.authorized(Self::write_call("heartbeat", &body)?);
         call.timeout = READ_TIMEOUT;
-        let Renewed { mut heartbeat, revision } = self.call(call).await?;
+        let Renewed { mut heartbeat, revision, keys } = self.call(call).await?;
+        if let Some(news) = keys {
+            self.inner.key_news.send_replace(news);
+        }
         let pulse = revision.map(|revision| Pulse {
             revision,
             interval: Duration::from_millis(heartbeat.interval_ms).min(MAX_INTERVAL),
@@ -42,6 +46,11 @@ impl ManagerClient {
         }
         heartbeat.watched.retain(|peer| !added.contains(&peer.username));
         Ok(heartbeat)
+    }
+
+    /// Returns the end of the key log, as each heartbeat's reply describes it.
+    pub(crate) fn key_news(&self) -> watch::Receiver<rest::KeyNews> {
+        self.inner.key_news.subscribe()
     }
 
     /// Returns the pulses. `None` follows once, when a reply has no revision.

@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use telegraph_proto::key_log::{Entry, PAGE};
 use telegraph_proto::rest;
 use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
 
 use crate::directory::managers::endpoint::{Call, Endpoint};
 use crate::directory::managers::error::{AttemptError, ManagerError};
@@ -28,6 +29,14 @@ impl<T: 'static> Answers<T> {
             if let Ok(Some(answer)) = self.0.join_next().await? {
                 return Some(answer);
             }
+        }
+    }
+
+    /// Returns the next answer, unless it comes after `end`.
+    pub(crate) async fn next_before(&mut self, end: Option<Instant>) -> Option<(Source, T)> {
+        match end {
+            Some(end) => timeout_at(end, self.next()).await.ok()?,
+            None => self.next().await,
         }
     }
 
@@ -61,11 +70,16 @@ impl ManagerClient {
         Answers(self.endpoints().into_iter().map(ask).collect())
     }
 
-    /// `GET /keys/checkpoint` from the manager whose turn it is.
+    /// `GET /keys/checkpoint` from the manager whose turn it is, or else from any. Turn 0 is that
+    /// of the last one that has answered.
     pub(crate) async fn checkpoint(&self, turn: usize) -> Option<(Source, rest::KeyCheckpoint)> {
         let (mut all, call) = (self.endpoints(), self.key_call(&["keys", "checkpoint"]));
         let endpoint = all.swap_remove(turn.checked_rem(all.len())?);
-        Box::pin(endpoint.attempt(&call)).await.ok().map(|it| (Source(endpoint), it))
+        match Box::pin(endpoint.attempt(&call)).await {
+            Ok(answer) => Some((Source(endpoint), answer)),
+            Err(_) if all.is_empty() => None,
+            Err(_) => self.ask_each(call).next().await,
+        }
     }
 
     /// `GET /keys`. Waits some seconds if the manager limits the rate.

@@ -22,6 +22,8 @@ pub(crate) struct Described {
     #[serde(default)]
     pub(crate) key_log: bool,
     #[serde(default)]
+    published: bool,
+    #[serde(default)]
     roster: rest::Base64,
 }
 
@@ -36,9 +38,16 @@ impl ManagerClient {
         );
         self.adopt_authorities(&cluster.authorities);
         self.state().cluster = Some(cluster.clone());
+        self.state().published =
+            if described.published { cluster.managers.clone() } else { Vec::new() };
         self.expect_voters(cluster.voters);
         self.add_endpoints(&cluster.managers);
         Ok(described)
+    }
+
+    /// Returns the addresses that the operator has chosen for clients, as last described.
+    pub(crate) fn published(&self) -> Vec<String> {
+        self.state().published.clone()
     }
 
     /// Returns the newest roster that a trusted authority has signed.

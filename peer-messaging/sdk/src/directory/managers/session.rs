@@ -12,8 +12,8 @@ use crate::directory::managers::endpoint::Call;
 use crate::directory::managers::error::{AttemptError, LOST_BY_RESTORE, ManagerError};
 use crate::directory::managers::owner::{Refusal, SessionOwner};
 
-const OTHER_PASSWORD: &str = "the session is over, and its account has another password by now or \
-    was deleted: log in again";
+const OTHER_PASSWORD: &str = "the session is over, and its account has another password or key by \
+    now, or was deleted: log in again";
 
 impl ManagerClient {
     /// Returns the reason for the last [`ManagerError::SessionEnded`] with the present token.
@@ -79,7 +79,8 @@ impl ManagerClient {
                 let cluster = self.refresh_cluster().await?;
                 let is_restored = owner().is_some_and(|it| it.is_restored(&cluster));
                 refusal.why = if is_restored { LOST_BY_RESTORE } else { OTHER_PASSWORD }.into();
-                refusal.reason = EndReason::Other;
+                // After a change of key, this device may be the lost one, and must go offline.
+                refusal.reason = if is_restored { EndReason::Other } else { EndReason::Superseded };
             }
             Err(AttemptError::Final(ManagerError::Refused { kind, detail }))
                 if kind == "account-disabled" =>

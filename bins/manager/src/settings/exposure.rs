@@ -1,0 +1,23 @@
+//! The settings by which a manager faces people outside.
+
+use telegraph_service::ConfigError;
+use telegraph_service::exposure::Exposure;
+
+use crate::settings::Settings;
+
+impl Settings {
+    pub(crate) fn exposure(&self) -> Result<Exposure, ConfigError> {
+        let mut exposure = Exposure::default();
+        exposure.client_addresses.clone_from(&self.client_addresses);
+        exposure.never_votes = self.never_votes.unwrap_or(false);
+        exposure.needs_discovery = self.discovery_listen.is_some();
+        exposure
+            .checked_addresses()
+            .map_err(|why| ConfigError { field: "client-addresses", why })?;
+        if exposure.never_votes && !self.members.is_empty() && self.join_cluster.is_none() {
+            let why = "needs --join-cluster, because all first members of a list vote".into();
+            return Err(ConfigError { field: "never-votes", why });
+        }
+        Ok(exposure)
+    }
+}

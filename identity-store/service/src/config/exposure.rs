@@ -1,0 +1,43 @@
+//! How a manager faces people outside of the managers' network.
+
+use std::net::IpAddr;
+
+use raft_core_ops::cli::assembly::REST_PORT;
+use telegraph_input::Host;
+use telegraph_proto::invitation::MAX_ENTRIES;
+
+/// Length of the longest DNS name, in bytes.
+const MAX_NAME_BYTES: usize = 253;
+
+/// Further settings for [`Manager::bind_with`](crate::Manager::bind_with).
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Exposure {
+    /// Up to eight addresses that clients and links get in place of those of the voters. The port
+    /// is 8000 unless given, and empty ones are ignored.
+    pub client_addresses: Vec<String>,
+    /// Whether the manager stays a standby. One that has a vote already keeps it.
+    pub never_votes: bool,
+    /// Whether the start fails if the address for discovery is taken. Otherwise it only warns.
+    pub needs_discovery: bool,
+}
+
+impl Exposure {
+    /// Returns the addresses as `host:port`, or the reason why they cannot be used.
+    pub fn checked_addresses(&self) -> Result<Vec<String>, String> {
+        let is_usable = |host: &Host| {
+            host.port != Some(0)
+                && host.name.len() <= MAX_NAME_BYTES
+                && host.name.parse::<u32>().is_err()
+                && !host.name.parse::<IpAddr>().is_ok_and(|it| it.is_unspecified())
+        };
+        let complete = |text: &String| match Host::parse(text).filter(is_usable) {
+            Some(host) => Ok(host.address(REST_PORT).to_lowercase()),
+            None => Err(format!("{text:?} is no address that people can dial, as HOST[:PORT]")),
+        };
+        if self.client_addresses.len() > MAX_ENTRIES {
+            return Err(format!("a link holds at most {MAX_ENTRIES} addresses"));
+        }
+        self.client_addresses.iter().filter(|it| !it.trim().is_empty()).map(complete).collect()
+    }
+}
