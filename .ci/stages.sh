@@ -193,6 +193,29 @@ stage_containers() {
   timeout --kill-after 60 900 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
 }
 
+# One journey of people on each layout that docs/deploy.md describes.
+stage_journey() {
+  need_compiler
+  need_namespaces
+  docker info >/dev/null 2>&1 || missing "a Docker engine"
+  docker compose version >/dev/null 2>&1 || need docker-compose docker-compose
+  need ip iproute2
+  need jq jq
+  need pgrep procps
+  need systemd-nspawn systemd-container
+  need debootstrap debootstrap debian-archive-keyring
+  if [[ ! -d $tools/debian ]]; then
+    rm -rf "$tools/debian.new"
+    mkdir -p "$tools"
+    # shellcheck disable=SC2016 # The variable is apt's.
+    apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p |
+      xargs debootstrap --variant=minbase --include=systemd,dbus,iproute2 bookworm "$tools/debian.new" >/dev/null
+    mv "$tools/debian.new" "$tools/debian"
+  fi
+  cargo test --locked --no-run --test client --test manager --test relay
+  TELEGRAPH_DEBIAN=$tools/debian timeout --kill-after 60 1500 deploy/test-journey.sh "${CARGO_TARGET_DIR:-target}/debug"
+}
+
 # The releases beside the present code.
 stage_releases() {
   need_compiler
@@ -221,6 +244,16 @@ stage_packages() {
     --root "$tools/cargo-deb" cargo-deb@3.8.0
   bins/release/test.sh
   peer-messaging/sdk/test-outside.sh
+}
+
+# A service on raft-core-host, built and deployed outside of this workspace.
+stage_host() {
+  need_compiler
+  docker info >/dev/null 2>&1 || missing "a Docker engine"
+  git rev-parse || missing "a git clone"
+  need curl curl
+  python3 -c 'import ensurepip' || install_packages python3-venv || missing "Python with venv"
+  raft-core/host/test-outside.sh
 }
 
 # macOS and Windows, as far as Linux can check them.

@@ -13,8 +13,9 @@ STOPSIGNAL SIGTERM
 # Only whether it lives. Whether it serves clients depends on the others, which find it by a name
 # that Docker makes known when it is healthy. The start period ends with the first success; until then
 # a rolling update waits. It is far longer than the minutes in which a million accounts are rebuilt.
-# The check is local, so distance does not count.
-HEALTHCHECK --interval=2s --timeout=3s --start-period=60m --retries=5 \
+# A busy host fails the checks of all its managers at once, so they must fail for well over a minute
+# before a restart. Raft replaces a leader that hangs much sooner.
+HEALTHCHECK --interval=2s --timeout=10s --start-period=60m --retries=45 \
   CMD ["/telegraph-manager", "health", "--live"]
 ENTRYPOINT ["/telegraph-manager"]
 CMD ["serve"]
@@ -39,7 +40,7 @@ USER 65532:65532
 ENV TELEGRAPH_RELAY_KEY=/run/secrets/relay.key TELEGRAPH_LOG_FORMAT=json
 EXPOSE 7443
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=5s --timeout=6s --retries=5 CMD ["/telegraph-relay", "health"]
+HEALTHCHECK --interval=5s --timeout=10s --retries=18 CMD ["/telegraph-relay", "health"]
 ENTRYPOINT ["/telegraph-relay"]
 CMD ["serve"]
 LABEL org.opencontainers.image.title="telegraph-relay" \

@@ -34,24 +34,13 @@ install -d -m 700 "$context"/owned-by-manager/{data,certs,backups,relay,socket} 
 if [[ -z $programs && -z $profile ]]; then
   docker build --quiet --file deploy/Dockerfile.source --tag telegraph-source \
     --build-arg "TELEGRAPH_COMMIT=$(git describe --always --abbrev=7 --exclude='*' --dirty=.dirty 2>/dev/null)" .
-  programs=$context/compiled
   container=$(docker create telegraph-source)
-  docker cp --follow-link "$container:/programs" "$programs"
+  docker cp "$container:/files/." "$context"
   docker rm "$container" >/dev/null
-elif [[ -z $programs ]]; then
-  programs=$(deploy/compile.sh "$profile")
+else
+  [[ -n $programs ]] || programs=$(deploy/compile.sh "$profile")
+  deploy/image-files.sh "$programs" "$context"
 fi
-
-# Copies a program into an image's files, with the libraries that it loads if it is not static.
-pack() {
-  strip -o "$context/$1/$2" "$programs/$2"
-  local library
-  for library in $(ldd "$programs/$2" | grep -o '/[^ ]*'); do
-    install -D "$library" "$context/$1$library"
-  done
-}
-pack manager telegraph-manager
-pack client telegraph
 
 # Lists what a program is made of, in the format CycloneDX, which scanners find in the image.
 list_components() {
@@ -77,19 +66,21 @@ list_components client telegraph-client
 
 images=(manager:telegraph-manager client:telegraph)
 # The programs of earlier releases have no relay.
-if [[ -e $programs/telegraph-relay ]]; then
-  pack relay telegraph-relay
+if [[ -e $context/relay/telegraph-relay ]]; then
   list_components relay telegraph-relay-program
   images+=(relay:telegraph-relay)
 fi
 
+# Telegraph's own, and those of glibc, libgcc and the crates in /licences/THIRD-PARTY.gz.
+licences='(MIT OR Apache-2.0) AND LGPL-2.1-or-later AND GPL-3.0-or-later WITH GCC-exception-3.1'
+licences+=' AND LicenseRef-THIRD-PARTY'
 revision=$(git rev-parse HEAD 2>/dev/null || echo unknown)
 for image in "${images[@]}"; do
   tags=()
   for name in ${tag:-$version latest}; do tags+=(--tag "${image#*:}:$name"); done
   quietly docker build --file deploy/Dockerfile --target "${image%:*}" "${tags[@]}" \
     --label "org.opencontainers.image.version=$version" --label "org.opencontainers.image.revision=$revision" \
-    --label "org.opencontainers.image.licenses=MIT OR Apache-2.0" "$context"
+    --label "org.opencontainers.image.licenses=$licences" "$context"
 done
 name=${tag:-latest}
 docker image ls --format '{{.Repository}}:{{.Tag}}  {{.Size}}' |

@@ -79,7 +79,7 @@ current_image() {
 recall_settings() {
   local name
   mkdir -p "$created/settings"
-  for name in TELEGRAPH_{MAX_ROUND_TRIP,DEAD_AFTER,MEMORY,BACKUPS,BACKUP_EVERY,PUBLIC_PORT,RELAY_ADDRESS}; do
+  for name in TELEGRAPH_{MAX_ROUND_TRIP,DEAD_AFTER,MEMORY,BACKUPS,BACKUP_EVERY,PUBLIC_PORT,RELAY_ADDRESS,VOTERS,CLIENT_ADDRESSES}; do
     [[ ! -v $name ]] || echo "${!name}" >"$created/settings/$name"
     [[ ! -e $created/settings/$name ]] || export "$name=$(<"$created/settings/$name")"
   done
@@ -87,9 +87,13 @@ recall_settings() {
 
 # Creates the managers of a stack file, or applies changed settings to one manager after the other:
 # `deploy FILE [IMAGE]`. They keep their image unless TELEGRAPH_TAG names another, and their number if
-# the service was scaled. The zones get a new image in turn, and only as long as it starts.
+# the service was scaled, unless `up.sh --managers` has set it. The zones get a new image in turn,
+# and only as long as it starts.
 deploy() {
-  local files service running rest new=${2:-}
+  local files service running rest new=${2:-} voters
+  # This number holds for a service that does not exist, or was scaled to 0.
+  voters=$(recall_settings && echo "${TELEGRAPH_VOTERS:-}")
+  [[ -z $voters ]] || spread "$1" "$voters"
   if [[ -n $new ]]; then new=$(docker image inspect --format '{{.Id}}' "$new"); else new=$(current_image); fi
   while read -r service running rest; do
     service=${service#"${stack}_"} running=${running#*/}
@@ -101,6 +105,7 @@ deploy() {
   files=$(cat "$TELEGRAPH_CERTS"/{ca.pem,manager.pem,manager.key} | sha256sum)
   (
     recall_settings || exit
+    [[ -z ${wanted_managers:-} ]] || spread "$1" "$wanted_managers"
     local parts=(--compose-file "$1")
     if [[ -n ${TELEGRAPH_RELAY_ADDRESS:-} ]]; then
       naming_relay "$1" >"$created/naming-relay.yml"
@@ -112,7 +117,16 @@ deploy() {
   )
 }
 
-# Starts a manager for people outside on each host. The cluster must exist, so that they get no vote.
+# Divides a number of managers among the zones of a stack file: `spread FILE NUMBER`.
+spread() {
+  local services index
+  mapfile -t services < <(grep -o 'TELEGRAPH_REPLICAS_manager[a-z_]*' "$1")
+  for index in "${!services[@]}"; do
+    export "${services[index]}=$((($2 + ${#services[@]} - 1 - index) / ${#services[@]}))"
+  done
+}
+
+# Starts a manager for people outside on each host. These never get a vote.
 publish() {
   local hosts
   hosts=$(docker node ls --format '{{.Status}} {{.Availability}}' | grep --count '^Ready Active')
@@ -132,7 +146,28 @@ container_of() { docker ps --quiet --filter "name=^${stack}_${1%-*}\.${1##*-}\."
 oldest_container() { containers | tail -n 1; }
 
 # Runs a command of telegraph-manager beside a manager that runs on this host.
-manager() { docker exec "$(oldest_container)" /telegraph-manager "$@"; }
+manager() {
+  local container
+  container=$(oldest_container)
+  if [[ "${1:-} ${2:-}" == 'roster renew' ]]; then
+    renew_roster "${@:3}"
+  elif [[ ${1:-} == backups ]]; then
+    backups "${@:2}"
+  elif [[ -n $container ]]; then
+    docker exec "$container" /telegraph-manager "$@"
+  else
+    echo "no manager runs on this host: \`docker stack ps $stack\` shows why, and \`backups\` lists the backups" >&2
+    return 69
+  fi
+}
+
+# Verifies and lists the backups of this host, also while nothing runs: `backups [FILE] [--json]`.
+backups() (
+  recall_settings
+  [[ -n ${TELEGRAPH_BACKUPS:-} ]] || docker volume inspect "${stack}_backups" >/dev/null || exit
+  docker run --rm --user 0 --network none --volume "${TELEGRAPH_BACKUPS:-${stack}_backups}:/backups:ro" \
+    --volume "$PWD:/files:ro" --workdir /files --env TELEGRAPH_BACKUP_DIR=/backups "$(current_image)" backups "$@"
+)
 
 # Deletes the data of managers that have ended on this host: `delete_data manager-4 manager-5`. Docker
 # keeps ended containers, which hold their volumes.

@@ -26,6 +26,11 @@ services:
     image: telegraph-relay:${TELEGRAPH_TAG:-latest}
     command: [serve, --key, /relay/relay.key]
     volumes: ["relay-key:/relay:ro"]
+    # For Prometheus. This port is not published.
+    environment: {TELEGRAPH_RELAY_OPERATIONS_LISTEN: "0.0.0.0:7444"}
+    networks:
+      default:
+        aliases: [telegraph-relay]
     ports: ["${TELEGRAPH_RELAY_PORT:-7443}:7443"]
     depends_on:
       certificates: {condition: service_completed_successfully}

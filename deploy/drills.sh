@@ -238,21 +238,6 @@ drill_killed_leader() {
   echo "$killed, the leader, and $other were killed among six registrations, and all six are known"
 }
 
-drill_backup() {
-  up
-  register_witness
-  local saved=$created/saved
-  manager backup /data/saved >/dev/null
-  docker cp "$(oldest_container):/data/saved" "$saved" >/dev/null
-  stop_and_wipe 1 2 3 4 5
-  (cd "$created" && stopped_manager manager-1 restore saved)
-  scale 5
-  wait_until "five voters" has_voters 5
-  mend_roster 5
-  find_witness
-  echo "all volumes were lost, and the accounts are back"
-}
-
 drill_no_names() {
   up
   bring_online alice

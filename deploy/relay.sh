@@ -9,12 +9,13 @@ of_relay=$of_stack-relay
 relay() { docker exec "$(docker ps --quiet --filter "$of_relay")" /telegraph-relay "$@"; }
 
 # Prints HOST[:PORT] with its port. Refuses it here rather than in managers that then do not start.
+# For another option than --relay: `relay_address TEXT OPTION DEFAULT_PORT`.
 relay_address() {
-  local host=$1 port=7443 byte='(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])'
+  local host=$1 port=${3:-7443} byte='(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])'
   [[ ! $1 =~ ^(.*):([1-9][0-9]{0,4})$ ]] || host=${BASH_REMATCH[1]} port=${BASH_REMATCH[2]}
   if ((port > 65535)) || [[ $host == -* || $host == 0.0.0.0 || $host == '[::]' ]] ||
     [[ ! $host =~ ^([0-9._-]*[A-Za-z][A-Za-z0-9._-]*|($byte\.){3}$byte|\[[0-9A-Fa-f:]+\])$ ]]; then
-    echo "--relay needs the name by which people reach this host, such as relay.example:7443, or off" >&2
+    echo "${2:---relay} needs the name by which people reach this host, such as chat.example:${3:-7443}, or off" >&2
     return 1
   fi
   echo "$host:$port"
@@ -62,5 +63,8 @@ END
 # Fails while something of the relay is left.
 remove_relay() {
   docker stack rm "$stack-relay" || true
+  # A container such as Prometheus would keep the network.
+  docker ps --quiet --filter "network=$stack-relay" --filter is-task=false |
+    xargs --no-run-if-empty --max-args 1 docker network disconnect "$stack-relay"
   is_empty container "$of_relay" --all && is_empty network "$of_relay"
 }

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # The variables are those of common.sh.
-# Drills of test-swarm.sh for what the stack files promise: volumes, starts, backups and ports.
+# Drills of test-swarm.sh for what the stack files promise: volumes, starts, backups and relays.
 
 # Prints the directory of one of the stack's volumes on this host.
 volume_of() { docker volume inspect --format '{{.Mountpoint}}' "${stack}_$1"; }
@@ -70,9 +70,10 @@ drill_long_start() {
   scale 5
   wait_until "the start" says "is starting" beside "$slow" status
   container=$(container_of "$slow")
-  # Three times as long as the checks that end a manager after its start.
+  # None of the checks that fail meanwhile may count.
   sleep 30
   [[ $(docker inspect --format '{{.State.Health.Status}}' "$container") == starting ]]
+  if has_failed_checks "$container" 1; then return 1; fi
   docker stop "$container" >/dev/null
   [[ $(docker inspect --format '{{.State.ExitCode}}' "$container") == 0 ]]
   wait_until "the next start" says "is starting" beside "$slow" status
@@ -93,9 +94,9 @@ drill_scheduled_backup() {
   # Without a backup, the next one is due at once.
   while_down manager-1 rm -r "${volume:?}/$own"
   wait_until "the next backup" compgen -G "$volume/$own/*.backup"
-  saved=$(compgen -G "$volume/$own/*.backup")
   stop_and_wipe 1 2 3 4 5
-  stopped_manager manager-1 restore "/backups/$own/${saved##*/}"
+  saved=$(backups "/backups/$own")
+  stopped_manager manager-1 restore "${saved##* }"
   scale 5
   wait_until "five voters" has_voters 5
   mend_roster 5
@@ -103,33 +104,19 @@ drill_scheduled_backup() {
   echo "all data volumes were lost, and a scheduled backup brought the accounts back"
 }
 
-drill_published() {
-  local port=18443 printed name
+drill_busy_host() {
   up
-  printed=$("$deploy/up.sh" --no-people --publish "$port")
-  [[ $printed == *"is in force"* ]]
-  # A later call keeps the port open.
-  "$deploy/up.sh" --no-people
-  local outside=(
-    --network host --label "${people#label=}" --volume "$created/password:/password:ro"
-    --env TELEGRAPH_PASSWORD_FILE=/password
-  )
-  for name in erin frank; do
-    docker volume create --label "${people#label=}" "$stack-$name"
-    docker run --rm "${outside[@]}" --volume "$stack-$name:/profile" "$client_image" \
-      --manager "127.0.0.1:$port" --ca-fingerprint "$(grep -oE '[0-9a-f]{64}' <<<"$printed" | tail -n 1)" register "$name"
-    docker run --detach --name "$stack-$name" "${outside[@]}" --volume "$stack-$name:/profile" "$client_image" run
-  done
-  wait_until "frank to accept erin" telegraph frank accept erin
-  telegraph erin send --wait pending frank "from outside"
-  wait_until "the message" has_received frank "from outside"
-  docker rm --force "$stack-erin" "$stack-frank"
-  quietly docker service scale --detach "${stack}_public=0"
-  wait_until "the port to close" has_containers 5
-  manager member remove public-1
-  delete_data public-1
-  echo "two people outside of the overlay registered at port $port, and talked"
+  local before
+  mapfile -t before < <(containers)
+  docker kill --signal STOP "${before[@]}" >/dev/null
+  wait_until "six failed health checks" has_failed_checks "${before[0]}" 6
+  docker kill --signal CONT "${before[@]}" >/dev/null
+  wait_until "five voters" has_voters 5
+  [[ $(containers | xargs) == "${before[*]}" ]]
+  echo "all managers stood still for six health checks, and none was restarted"
 }
+
+has_failed_checks() { (($(docker inspect --format '{{.State.Health.FailingStreak}}' "$1") >= $2)); }
 
 # Prints this host's address in one of Docker's networks.
 gateway_of() { docker network inspect --format '{{(index .IPAM.Config 0).Gateway}}' "$1"; }

@@ -8,6 +8,11 @@ services:
     image: ${TELEGRAPH_RELAY_IMAGE:-telegraph-relay:latest}
     # Swarm's ingress would hide the callers' addresses, which the limits need.
     ports: [{mode: host, target: 7443, published: "${TELEGRAPH_RELAY_PORT:-7443}"}]
+    # For Prometheus, on the relay's own network. This port is not published.
+    environment: {TELEGRAPH_RELAY_OPERATIONS_LISTEN: "0.0.0.0:7444"}
+    networks:
+      monitoring:
+        aliases: [telegraph-relay]
     read_only: true
     cap_drop: [ALL]
     secrets: [{source: relay, target: relay.key, uid: "65532", mode: 0400}]
@@ -21,6 +26,12 @@ services:
       placement: {constraints: ["node.id == ${TELEGRAPH_RELAY_NODE:?the id of its host}"]}
       resources:
         limits: {memory: 1G}
+
+networks:
+  monitoring:
+    name: ${TELEGRAPH_STACK:-telegraph}-relay
+    driver: overlay
+    attachable: true
 
 secrets:
   relay:

@@ -8,7 +8,8 @@ x-manager: &manager
   # Without a registry, the image's id: Docker then does not look for it elsewhere first.
   image: ${TELEGRAPH_MANAGER_IMAGE:-telegraph-manager:latest}
   environment: &environment
-    TELEGRAPH_BOOTSTRAP_EXPECT: "5"
+    TELEGRAPH_BOOTSTRAP_EXPECT: "${TELEGRAPH_VOTERS:-5}"
+    TELEGRAPH_CLIENT_ADDRESSES: "${TELEGRAPH_CLIENT_ADDRESSES:-}"
     TELEGRAPH_DISCOVERY_DNS: identity-manager
     TELEGRAPH_DISCOVERY_SCAN: ${TELEGRAPH_SUBNET:-10.99.0.0/24}
     # Every container counts as a caller of its own.
@@ -63,6 +64,7 @@ services:
     hostname: public-{{.Task.Slot}}
     environment:
       <<: *environment
+      TELEGRAPH_NEVER_VOTES: "true"
       # Takes /metrics off the published port.
       TELEGRAPH_OPERATIONS_LISTEN: 0.0.0.0:9000
     networks:

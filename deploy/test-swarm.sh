@@ -27,7 +27,7 @@ source "$deploy/hosts.sh"
 
 kind=drill chosen=() is_json=''
 quick='forms rolling_update restart wiped_volume killed_leader no_names moved_client'
-quick+=' former_volume long_start published scheduled_backup'
+quick+=' former_volume long_start busy_host scheduled_backup'
 while (($#)); do
   case $1 in
     --all) chosen=($(compgen -A function drill_ | sed 's/^drill_//')) ;;

@@ -2,7 +2,7 @@
 # Makes a release of the last commit in a new directory: the packages of the public crates, an archive
 # and a .deb of each program for this machine's architecture, and SHA256SUMS. It publishes nothing.
 #
-#   bins/release/make.sh DIRECTORY                   compiles static programs with the profile `dist`
+#   bins/release/make.sh DIRECTORY                   compiles the programs with the profile `dist`
 #   bins/release/make.sh DIRECTORY --programs BUILT  takes them from the directory BUILT
 #
 # It needs cargo-deb and Debian's dpkg-dev. MAINTAINER='Name <address>' replaces the last committer as
@@ -16,22 +16,6 @@ out=$(realpath -m "$1") built=${3:+$(realpath -m "$3")}
 cd "$(dirname "$0")/../.."
 source bins/release/programs.sh
 umask 022
-
-# Prints the licences of the crates that a program links, with the notices that they bring.
-notices() {
-  local crate number licence
-  cargo tree --locked --package "$(field "${programs[$1]}" name)" --edges normal,no-proc-macro \
-    --prefix none --format '{p} {l}' | grep -v ' ([/*]' | LC_ALL=C sort -u |
-    while read -r crate number licence; do
-      printf '\n==== %s %s: %s\n\n' "$crate" "$number" "$licence"
-      find "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*/"$crate-${number#v}" -type f -regextype egrep \
-        -iregex '.*/(licen[cs]e|copying|notice)[^/]*' ! -name '*.rs' -print0 | LC_ALL=C sort -z | xargs -0r cat
-    done
-  if [[ $1 == telegraph ]]; then
-    printf '\n==== Names of emoji, from Unicode CLDR\n\n'
-    cat peer-messaging/page/emoji/LICENSE.txt
-  fi
-}
 
 # Lays a program out in a directory, as it would lie below /usr/local.
 lay_out() {
@@ -50,7 +34,8 @@ lay_out() {
   "${program[@]}" completions zsh >"$tree/share/zsh/site-functions/_$name"
   "${program[@]}" completions fish >"$tree/share/fish/vendor_completions.d/$name.fish"
   install -D -m 644 -t "$tree/share/doc/$name" LICENSE-{APACHE,MIT} {README,CHANGELOG}.md
-  notices "$name" | gzip --best --no-name >"$tree/share/doc/$name/THIRD-PARTY.gz"
+  [[ $name != telegraph-manager ]] || install deploy/setup.sh "$tree/bin/telegraph-setup"
+  bins/release/notices.sh "$name" | gzip --best --no-name >"$tree/share/doc/$name/THIRD-PARTY.gz"
   while read -r file place; do
     [[ ! -f deploy/systemd/$file ]] || install -D -m 644 "deploy/systemd/$file" "$tree/$place"
   done <<FILES
@@ -119,10 +104,13 @@ mkdir -p "$(dirname "$out")"
 compression=(--fast)
 if [[ -z $built ]]; then
   git diff --quiet HEAD -- . ':!.ci/passed' || fail "the programs would differ from the packages: commit your changes"
+  getconf GNU_LIBC_VERSION | awk -F '[ .]' '{ exit $3 > 36 }' ||
+    fail "programs that are linked here would not run on Debian 12: build with glibc 2.36 or older"
   built=$(env -u RUSTC_WORKSPACE_WRAPPER deploy/compile.sh) compression=()
 fi
 for name in "${!programs[@]}"; do
   [[ -x $built/$name ]] || fail "$built lacks $name: build $(field "${programs[$name]}" name)"
+  [[ $(ldd "$built/$name") == *libc.so* ]] || fail "$name is linked statically, and would crash at name lookups"
 done
 
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)

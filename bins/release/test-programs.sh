@@ -49,12 +49,15 @@ check_files() {
     "$prefix/bin/$name" --version
     zgrep -qi '^\.TH' "$prefix/share/man/man1/$name.1.gz"
     zgrep -c 'Tokio Contributors' "$prefix/share/doc/$name/THIRD-PARTY.gz" >/dev/null
+    zgrep -c "Rust's standard library" "$prefix/share/doc/$name/THIRD-PARTY.gz" >/dev/null
     bash -ec "source $prefix/share/bash-completion/completions/$name; complete -p $name" >/dev/null
     for file in "$prefix"/share/{zsh/*/"_$name",fish/*/"$name.fish","doc/$name"/LICENSE-{APACHE,MIT}}; do
       [[ -s $file ]] || fail "$file is missing"
     done
     [[ ! -f deploy/systemd/$name.service ]] || systemd-analyze verify --man=no "$name.service"
   done
+  "$prefix/bin/telegraph-setup" --help >/dev/null
+  zgrep -c 'Copyright (c) 2019 gRPC authors' "$prefix/share/doc/telegraph/THIRD-PARTY.gz" >/dev/null
   zgrep -c 'Unicode CLDR' "$prefix/share/doc/telegraph/THIRD-PARTY.gz" >/dev/null
 }
 

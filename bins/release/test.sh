@@ -30,4 +30,5 @@ done
 
 bins/release/make.sh "$scratch/release" --programs "$scratch/cargo/bin"
 bins/release/test-programs.sh "$scratch/release" "$scratch/cargo/bin"
+bins/release/test-lookups.sh "$scratch/release"
 raft-core/test-outside.sh "$scratch/release"

@@ -1,0 +1,132 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2034,SC2154 # The variables are shared with test-journey.sh and common.sh.
+# The layouts of test-journey.sh, operated as docs/deploy.md says. Each has four functions:
+#
+#   NAME_up       starts it with a strict roster. It sets `link` to the first invitation, and either
+#                 `network` to the Docker network of its people or `address` to the one that they dial
+#   NAME_manager  runs a command of telegraph-manager
+#   NAME_restore  makes a backup, deletes the data of all managers, and restores it
+#   NAME_down     removes it
+
+network=''
+
+link_in() { grep -o 'telegraph:invite/.*'; }
+
+# Prints the file of the newest backup in the output of `backups`.
+newest_in() { awk 'END { print $NF }'; }
+
+# The server is a container that boots systemd, with a cable to this machine.
+server_up() {
+  local before
+  address=10.94.0.2:8000
+  cp --archive "${TELEGRAPH_DEBIAN:?name a tree of Debian}" "$created/server"
+  systemd-nspawn --quiet --boot --register=no --keep-unit --console=passive --directory "$created/server" \
+    --network-veth-extra=tg-journey:eth0 --bind-ro "$deploy:/deploy" --bind-ro "$programs:/programs" &
+  server=$!
+  wait_until "the server to boot" in_server systemctl is-active multi-user.target
+  ip address add 10.94.0.1/30 dev tg-journey
+  ip link set tg-journey up
+  in_server sh -ec 'ip address add 10.94.0.2/30 dev eth0; ip link set eth0 up; ip route add default via 10.94.0.1'
+  link=$(set_up_server | link_in)
+  server_manager roster renew --dir /etc/telegraph --ca-key /etc/telegraph/authority/ca.key --strict on
+  before=$(server_state)
+  set_up_server
+  [[ $(server_state) == "$before" ]]
+  [[ $(in_server ss -Hlntu | awk '$5 !~ /^127\./ { sub(/.*:/, "", $5); print $5 }' | sort | xargs) == '7443 8000' ]]
+  says "invitation" in_server /programs/telegraph --profile /root/uninvited --manager "$address" \
+    --ca /etc/telegraph/ca.pem --password-file /etc/machine-id register uninvited
+  wait_until "the first scheduled backup" in_server telegraph-manager backups /var/lib/telegraph-backups
+}
+
+in_server() { nsenter --all --target "$(pgrep --parent "$server" --exact systemd)" env -i PATH=/usr/local/bin:/usr/bin "$@"; }
+
+set_up_server() { in_server /deploy/setup.sh "${address%:*}" --programs /programs; }
+
+server_state() {
+  in_server find /etc/telegraph -type f -exec sha256sum {} + | sort
+  in_server systemctl show --property MainPID telegraph-manager telegraph-relay
+}
+
+server_manager() { in_server telegraph-manager "$@" --config /etc/telegraph/manager.toml; }
+
+server_restore() {
+  server_manager backup /var/lib/telegraph-backups/now.backup
+  in_server systemctl stop telegraph-manager
+  in_server find /var/lib/telegraph -mindepth 1 -delete
+  server_manager restore "$(in_server telegraph-manager backups /var/lib/telegraph-backups | newest_in)"
+  set_up_server
+}
+
+server_down() { [[ -z ${server:-} ]] || { kill "$server"; wait "$server"; }; }
+
+compose_up() {
+  network=$stack-compose
+  compose up --detach
+  compose_has_roster
+  compose run --rm --no-deps -T roster --wait 1m --strict on
+  link=$(compose_manager account invite --link)
+}
+
+compose_manager() { compose exec -T manager-1 /telegraph-manager "$@"; }
+
+compose_restore() {
+  local saved
+  compose_manager backup /backups/now.backup
+  compose rm --stop --force manager-{1..5}
+  docker volume rm "${stack}_data-"{1..5}
+  saved=$(compose run --rm --no-deps -T manager-1 backups | newest_in)
+  compose run --rm --no-deps -T manager-1 restore "$saved"
+  compose up --detach manager-1
+  wait_until "the restored manager" compose_manager health
+  compose up --detach
+  compose_has_roster
+}
+
+compose_down() { compose down --volumes --timeout 0; }
+
+swarm_up() {
+  network=$stack
+  deploy/up.sh --no-people --managers 3
+  has_voters 3
+  manager roster renew --strict on
+  link=$(manager account invite --link)
+}
+
+swarm_manager() { manager "$@"; }
+
+swarm_restore() {
+  manager backup /backups/now.backup
+  docker service scale --detach "${stack}_public=0"
+  stop_and_wipe 1 2 3
+  [[ -n $network ]] || delete_data public-1
+  says "no manager runs on this host" manager status
+  stopped_manager manager-1 restore "$(backups | newest_in)"
+  scale 3
+  wait_until "three voters" has_voters 3
+  mend_roster 3
+}
+
+swarm_down() { take_down; }
+
+published_up() {
+  local host
+  prepare
+  wait_until "Swarm's gateway" gateway_of docker_gwbridge
+  host=$(gateway_of docker_gwbridge)
+  address=$host:18443
+  link=$(deploy/up.sh --no-people --managers 3 --publish 18443 --relay "$host:17443" | link_in)
+  # A later call keeps all of that.
+  deploy/up.sh --no-people
+  has_voters 3
+  says "is set never to vote" manager member promote public-1
+  renew_roster --strict on
+}
+
+published_manager() { manager "$@"; }
+
+published_restore() {
+  swarm_restore
+  deploy/up.sh --no-people --publish 18443
+}
+
+published_down() { take_down; }
