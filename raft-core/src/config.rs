@@ -292,12 +292,12 @@ impl Config {
         require(
             self.tls.is_some() || self.allow_plaintext,
             "tls",
-            "is missing, and plaintext is not allowed",
+            "is missing, and plaintext is not allowed; set TLS credentials or allow_plaintext",
         )?;
         let Some(assembly) = &self.assembly else { return self.validate_list() };
-        require(self.node_id == 0, "node_id", "is made by a node that finds its cluster itself")?;
-        require(self.members.is_empty(), "members", "are found by the node, and must be empty")?;
-        require(self.cluster_id.is_none(), "cluster_id", "is found by the node")?;
+        require(self.node_id == 0, "node_id", "must be 0 with automatic assembly")?;
+        require(self.members.is_empty(), "members", "must be empty with automatic assembly")?;
+        require(self.cluster_id.is_none(), "cluster_id", "must be unset with automatic assembly")?;
         assembly.check(MEMBERS_MAX).map_err(|(field, why)| ConfigError { field, why })
     }
 

@@ -32,7 +32,10 @@ pub enum StartError {
     #[error("configuration: {0}")]
     Config(#[from] ConfigError),
     /// The data directory is in use by another process, or by another node in this process.
-    #[error("{} is in use by another node", path.display())]
+    #[error(
+        "{} is in use by another node; stop that node or use another data directory",
+        path.display()
+    )]
     Locked {
         /// Path of the data directory.
         path: PathBuf,
@@ -125,11 +128,11 @@ pub enum BootstrapError {
 #[non_exhaustive]
 pub enum ReadError {
     /// No leader was found before the deadline.
-    #[error("no leader was found in time")]
+    #[error("no leader was found in time; check that a quorum of voters is reachable")]
     NoLeader,
     /// The leader could not confirm its leadership, or this node could not catch up, before the
     /// deadline.
-    #[error("the read was not confirmed in time")]
+    #[error("timeout: the read was not confirmed in time; it is safe to retry")]
     Timeout,
     /// The local state may be older than the read allows and could not be updated before the
     /// deadline. Read from another member, or allow a greater age.
@@ -186,7 +189,7 @@ pub enum OperatorError {
         leader: Option<Member>,
     },
     /// A snapshot would be empty, because nothing was applied yet.
-    #[error("nothing was applied yet")]
+    #[error("cannot take a snapshot: nothing was applied yet")]
     NothingApplied,
     /// The snapshot was discarded; see [`Event::SnapshotUnreadable`](crate::Event).
     #[error("the snapshot cannot be read back: {why}")]
@@ -195,19 +198,19 @@ pub enum OperatorError {
         why: String,
     },
     /// The requested successor is this node or no voter, or there is no other voter.
-    #[error("there is no such other voter")]
+    #[error("cannot transfer leadership: the target must be another voter")]
     NoOtherVoter,
     /// The requested successor, or every other voter, has not answered this leader recently.
-    #[error("no such voter has answered lately")]
+    #[error("cannot transfer leadership: no eligible voter has answered recently")]
     NoSuccessor,
     /// The members of this node are configured, so it has promised nothing.
-    #[error("the members of this node are configured")]
+    #[error("not available with a static member list")]
     NotAssembled,
     /// A file of the data directory cannot be changed. The log line names the error.
-    #[error("the data directory cannot be changed")]
+    #[error("failed to write to the data directory; see the node's log for the cause")]
     Storage,
     /// The request did not complete in time.
-    #[error("the request did not complete in time")]
+    #[error("the request timed out")]
     Timeout,
     /// The node has stopped.
     #[error(transparent)]
@@ -243,7 +246,7 @@ pub(crate) enum CallerRejected {
         here: NodeId,
     },
     /// The caller uses the id of this node.
-    #[error("the caller claims to be this node")]
+    #[error("the caller uses this node's id; each node needs its own")]
     Myself,
     /// The id belongs to a member that was removed.
     #[error("node {0} was removed from the cluster, and is refused for ever")]
@@ -257,7 +260,7 @@ pub(crate) enum CallerRejected {
     /// The member does not remember a start of its data directory that this node has recorded.
     #[error(
         "node {id} runs from a copy of its data directory, or from one that was put back: its \
-         start {start} does not follow start {last}, which was met"
+         start number {start} does not follow {last}, the last one seen"
     )]
     Copy {
         /// Id of the member.
@@ -300,10 +303,10 @@ pub(crate) enum CallerRejected {
     #[error("the types of the two members differ: {0}")]
     Types(#[from] SchemaChange),
     /// The caller's incarnation could not be stored durably.
-    #[error("this node cannot remember the caller")]
+    #[error("failed to persist the peer's incarnation")]
     Unremembered,
     /// The caller's identity is incomplete or malformed.
-    #[error("the caller does not say who it is: {0}")]
+    #[error("the caller's identity is missing or invalid: {0}")]
     Anonymous(&'static str),
 }
 

@@ -181,7 +181,10 @@ impl DataDir {
     pub(crate) fn check_log(&self, exists: bool) -> Result<(), StartError> {
         if self.log_begun && !exists {
             let path = self.log_path();
-            let why = format!("{} is gone, and the node's votes with it", path.display());
+            let why = format!(
+                "{} is gone, so the node's log and votes are lost; replace the node",
+                path.display()
+            );
             return Err(StartError::Damaged(why.into()));
         }
         Ok(())
@@ -191,7 +194,9 @@ impl DataDir {
     /// although it existed before.
     pub(crate) fn record_log_opened(&mut self, created: bool) -> Result<(), StartError> {
         if self.log_begun && created {
-            return Err(StartError::Damaged("the log is empty, and was not before".into()));
+            return Err(StartError::Damaged(
+                "the log is empty, but had entries before; replace the node".into(),
+            ));
         }
         if !self.log_begun {
             self.log_begun = true;
@@ -271,7 +276,7 @@ fn take(files: &DataFiles) -> Result<DiskLock, StartError> {
     disk.create_dir(path).map_err(failed(path.to_owned()))?;
     if disk.is_open_to_others(path) {
         let path = path.display();
-        tracing::warn!(%path, "others may look into the data directory (chmod 700)");
+        tracing::warn!(%path, "other users can access the data directory; run chmod 700 on it");
     }
     let lock_path = path.join("lock");
     let lock = disk.lock(&lock_path).map_err(failed(lock_path))?;

@@ -81,6 +81,9 @@ use crate::types::status::Status;
 
 /// A running member of a cluster. The handle is cheap to clone; dropping the last clone halts the
 /// node.
+///
+#[doc = include_str!("node/methods.md")]
+#[doc(alias("Raft", "RawNode", "NodeHost"))]
 #[derive(Clone, Debug)]
 pub struct Node {
     running: Arc<Running>,
@@ -146,6 +149,7 @@ impl Node {
     ///
     /// Fails if the cluster was formed by members other than `config.members` and has not changed
     /// since, and when this node stops.
+    #[doc(alias("bootstrap_cluster", "initialize"))]
     pub async fn bootstrap(&self) -> Result<(), BootstrapError> {
         if self.running.formation_state.is_some() {
             return self.assembled().await;
@@ -187,6 +191,7 @@ impl Node {
     }
 
     /// Position of the last entry that the state machine contains.
+    #[doc(alias("applied_index", "last_applied"))]
     #[must_use]
     pub fn applied(&self) -> Position {
         self.running.engine.applied().borrow().unwrap_or_default()
@@ -194,6 +199,7 @@ impl Node {
 
     /// Current status of the node. It may lag behind: the reply to a command can arrive before the
     /// status contains its position.
+    #[doc(alias("current_leader", "is_leader", "stats"))]
     #[must_use]
     pub fn status(&self) -> Status {
         self.running.status.borrow().clone()
@@ -208,6 +214,7 @@ impl Node {
     /// Subscribes to the events of this node and its cluster. The first call also delivers the
     /// events since the node started, later calls only new ones. A receiver that falls behind by
     /// more than 1,024 events is notified how many it missed.
+    #[doc(alias("register_observer"))]
     #[must_use]
     pub fn events(&self) -> broadcast::Receiver<Event> {
         self.running.observer.events.listen()

@@ -6,9 +6,9 @@ use clap::{Args, Parser, Subcommand};
 use raft_core::Position;
 use raft_core::membership::Member;
 
-/// Look into, back up and restore the files of a raft-core node that does not run.
+/// Inspect, back up and restore the files of a stopped raft-core node.
 ///
-/// Exit codes: 0 all is sound, 1 an error, 2 wrong arguments, 3 a file is damaged.
+/// Exit codes: 0 success, 1 an error, 2 wrong arguments, 3 a file is damaged.
 #[derive(Debug, Parser)]
 #[command(name = "raft-core", version, arg_required_else_help = true)]
 pub(crate) struct Arguments {
@@ -21,10 +21,10 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// The write-ahead log of a node.
+    /// Inspect or verify the write-ahead log of a node.
     #[command(subcommand)]
     Log(Log),
-    /// The snapshots of a node, or a backup file.
+    /// Inspect or verify the snapshots of a node, or a backup file.
     #[command(subcommand)]
     Snapshot(Snapshot),
     /// Show the identity of a data directory; also while its node runs.
@@ -32,14 +32,14 @@ pub(crate) enum Command {
         /// The data directory.
         dir: PathBuf,
     },
-    /// Back up a stopped node: its newest sound snapshot and the entries behind it, in one file.
+    /// Back up a stopped node: its newest intact snapshot and the entries after it, in one file.
     Backup {
         /// The data directory.
         dir: PathBuf,
-        /// The file to be made; it must not exist.
+        /// The backup file to create; it must not exist.
         file: PathBuf,
-        /// Take the whole log, also entries this node does not know to be committed. What was
-        /// acknowledged right before a crash may be among them, and what never was, too.
+        /// Include entries that this node does not know to be committed. They may contain writes
+        /// acknowledged just before a crash, but also writes that were never acknowledged.
         #[arg(long)]
         whole_log: bool,
         /// Leave out the entry at this position, such as T2-I434, and all later ones.
@@ -53,12 +53,12 @@ pub(crate) enum Command {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Log {
-    /// Show everything in it, as far as it can be read.
+    /// Print all readable records of the log.
     Dump {
         /// The data directory, or the directory of the log in it.
         dir: PathBuf,
     },
-    /// Check every byte of it that counts.
+    /// Verify the checksums and the structure of the log.
     Verify {
         /// The data directory, or the directory of the log in it.
         dir: PathBuf,
@@ -67,12 +67,12 @@ pub(crate) enum Log {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Snapshot {
-    /// Show what each says of itself.
+    /// Print the metadata of each snapshot or backup.
     Dump {
         /// A snapshot, a backup, a data directory, or a directory of snapshots.
         path: PathBuf,
     },
-    /// Check every byte of each.
+    /// Verify the checksums of each snapshot or backup.
     Verify {
         /// A snapshot, a backup, a data directory, or a directory of snapshots.
         path: PathBuf,
@@ -83,16 +83,16 @@ pub(crate) enum Snapshot {
 pub(crate) struct RestoreArguments {
     /// The backup.
     pub(crate) file: PathBuf,
-    /// The directory to be made; empty, if it exists.
+    /// The data directory to create; it must be empty if it exists.
     #[arg(long)]
     pub(crate) data_dir: PathBuf,
-    /// The number of the node it is for.
+    /// The id of the node that will use the directory.
     #[arg(long)]
     pub(crate) node_id: u64,
     /// A member of the new cluster, as ID=HOST:PORT, or ID=HOST:PORT,service=ADDRESS,name=NAME.
     #[arg(long = "member", value_name = "ID=ADDRESS", required = true, value_parser = member)]
     pub(crate) members: Vec<Member>,
-    /// To be counted up when this backup is restored once more after a cluster made from it has
+    /// Increase this when you restore the same backup again after a cluster made from it has
     /// run, so that the two have different ids.
     #[arg(long, default_value_t = 0)]
     pub(crate) attempt: u64,
@@ -100,14 +100,14 @@ pub(crate) struct RestoreArguments {
 
 fn member(text: &str) -> Result<Member, String> {
     let (id, rest) = text.split_once('=').ok_or("expected ID=HOST:PORT")?;
-    let id = id.parse().ok().filter(|id| *id != 0).ok_or("an id is a number from 1")?;
+    let id = id.parse().ok().filter(|id| *id != 0).ok_or("a node id must be a positive integer")?;
     let mut parts = rest.split(',');
     let address = parts.next().unwrap_or_default();
     let has_port = address.rsplit_once(':').is_some_and(|(host, port)| {
         !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0)
     });
     if !has_port {
-        return Err("an address is HOST:PORT".into());
+        return Err("an address must be HOST:PORT".into());
     }
     let mut member = Member { id, address: address.into(), ..Member::default() };
     for part in parts {

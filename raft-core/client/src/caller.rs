@@ -268,6 +268,6 @@ impl Caller {
 /// succeeded.
 async fn remember(discovery: &Discovery, addresses: &[String]) {
     if let Err(error) = discovery.remember(addresses).await {
-        warn!(%error, "the addresses of the members were not kept");
+        warn!(%error, "failed to save the members' addresses to the cache");
     }
 }

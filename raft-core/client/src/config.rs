@@ -54,10 +54,13 @@ impl ClientConfig {
             return wrong(&format!("discovery: {error}"));
         }
         if self.discovery == Discovery::default() {
-            return wrong("discovery: looks nowhere");
+            return wrong("discovery: no source of addresses is configured");
         }
         if self.tls.is_none() && !self.allow_plaintext {
-            return wrong("tls: is missing, and plaintext is not allowed");
+            return wrong(
+                "tls: is missing, and plaintext is not allowed; set TLS credentials or \
+                 allow_plaintext",
+            );
         }
         if self.connect_timeout.is_zero() {
             return wrong("connect_timeout: must not be 0");

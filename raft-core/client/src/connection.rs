@@ -187,16 +187,16 @@ async fn send_hello(
     let asked = Instant::now();
     let reply = service.hello(request).await.map_err(|status| explain(&status))?.into_inner();
     let Some(there) = reply.caller else {
-        return Err("it does not say who it is".to_owned());
+        return Err("the node sent no identity in its handshake".to_owned());
     };
     let Ok(cluster_id) = <ClusterId>::try_from(there.cluster_id.as_ref()) else {
-        return Err("it does not say which cluster it belongs to".to_owned());
+        return Err("the node sent no cluster id in its handshake".to_owned());
     };
     if expected.is_some_and(|expected| expected != cluster_id) {
         return Err("it belongs to another cluster".to_owned());
     }
     if there.from_node_id == 0 {
-        return Err("it does not say which node it is".to_owned());
+        return Err("the node's handshake does not say which node it is".to_owned());
     }
     let caller = caller(Some(cluster_id), there.from_node_id);
     let target = (service.clone(), caller.clone());

@@ -101,7 +101,8 @@ impl Search {
 
     /// Records that `address` leads but cannot process the call yet, so that it is asked again.
     pub(crate) fn met_new_leader(&mut self, address: &str) {
-        self.last = Some(format!("{address}: it leads, but a majority has not confirmed it yet"));
+        self.last =
+            Some(format!("{address}: it is the leader, but a quorum has not confirmed it yet"));
         self.hint = Some(address.to_owned());
     }
 

@@ -64,7 +64,10 @@ impl Dialer {
             Ok(parsed) => (current.tls, current.parsed) = (found, parsed),
             Err(error) if current.refused.as_ref() != Some(&found) => {
                 current.refused = Some(found);
-                tracing::warn!(%error, "newer credentials cannot be used, the old ones are");
+                tracing::warn!(
+                    %error,
+                    "failed to reload the TLS files; still using the old credentials"
+                );
             }
             Err(_) => {}
         }

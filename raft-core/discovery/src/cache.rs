@@ -37,7 +37,11 @@ pub(crate) fn read(path: &Path) -> Vec<String> {
     match serde_json::from_slice::<Contents>(&bytes) {
         Ok(Contents { version: VERSION, addresses }) => sound(path, addresses),
         Ok(Contents { version, .. }) => {
-            warn!(path = %path.display(), version, "the address cache is of another version");
+            warn!(
+                path = %path.display(),
+                version,
+                "ignoring an address cache of another format version"
+            );
             Vec::new()
         }
         Err(error) => {
@@ -70,7 +74,11 @@ fn sound(path: &Path, addresses: Vec<String>) -> Vec<String> {
         .take(ENTRIES_MAX)
         .collect();
     if kept.len() < given {
-        warn!(path = %path.display(), dropped = given - kept.len(), "the address cache held junk");
+        warn!(
+            path = %path.display(),
+            dropped = given - kept.len(),
+            "ignoring invalid entries in the address cache"
+        );
     }
     kept
 }

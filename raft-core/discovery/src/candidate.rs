@@ -81,7 +81,7 @@ pub(crate) fn check_address(address: &str) -> Result<(), DiscoveryError> {
     if host.bytes().all(named) {
         Ok(())
     } else {
-        wrong("the host has characters that no name has (an IPv6 address goes in brackets)")
+        wrong("the host name has invalid characters (an IPv6 address goes in brackets)")
     }
 }
 

@@ -196,7 +196,7 @@ impl Stages {
             return Vec::new();
         }
         sweep.run().await.unwrap_or_else(|error| {
-            warn!(%error, "the sweep has no socket");
+            warn!(%error, "failed to open a UDP socket for the discovery sweep");
             Vec::new()
         })
     }

@@ -41,9 +41,9 @@ impl DnsAlias {
         let found = timeout(patience, raft_core_net::resolve(&self.address())).await.ok()?;
         let found = found.inspect_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => {
-                warn!(%error, "the name service holds on to earlier lookups, not asking again");
+                warn!(%error, "skipped a DNS lookup: earlier ones are still pending");
             }
-            _ => debug!(name = %self.name, %error, "the name service has no answer"),
+            _ => debug!(name = %self.name, %error, "DNS lookup failed"),
         });
         let addresses = found.unwrap_or_default().into_iter().take(ADDRESSES_MAX);
         Some(addresses.map(|address| Candidate::new(address.to_string(), Source::Dns)).collect())

@@ -95,7 +95,7 @@ impl Responder {
     pub async fn shutdown(self) {
         drop(self.stop);
         if let Err(error) = self.task.await {
-            warn!(%error, "the discovery responder did not end by itself");
+            warn!(%error, "the discovery responder did not shut down cleanly");
         }
     }
 }
@@ -133,7 +133,7 @@ impl Actor {
                 Err(error) if concerns_one_datagram(&error) => {}
                 Err(error) => {
                     if !std::mem::replace(&mut is_reported, true) {
-                        warn!(%error, "cannot receive discovery requests: tried again");
+                        warn!(%error, "failed to receive discovery requests; will retry");
                     }
                     tokio::time::sleep(ERROR_PAUSE).await;
                 }

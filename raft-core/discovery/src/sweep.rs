@@ -156,7 +156,7 @@ impl Hunt<'_> {
         for address in addresses.iter().filter(|address| !self.answered.contains(address)) {
             let to = SocketAddrV4::new(*address, self.sweep.port);
             if let Err(error) = socket.send_to(request, to).await {
-                debug!(%error, %to, "an address of the sweep cannot be asked");
+                debug!(%error, %to, "failed to send a discovery request");
             }
         }
     }
@@ -177,7 +177,7 @@ impl Hunt<'_> {
             return;
         }
         let Some(Received { port, cluster }) = datagram::decode_reply(reply) else {
-            debug!(%from, "an answer to the sweep that is none");
+            debug!(%from, "ignoring an invalid discovery reply");
             return;
         };
         if self.answered.insert(address) {

@@ -54,7 +54,11 @@ pub(crate) fn restrict(path: &Path) {
         && let Err(error) = system::close_to_others(path)
     {
         let path = path.display();
-        tracing::warn!(%path, %error, "others may look into a directory, which cannot be closed");
+        tracing::warn!(
+            %path,
+            %error,
+            "failed to restrict a directory that other users can read; run chmod 700 on it"
+        );
     }
 }
 

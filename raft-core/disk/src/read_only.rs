@@ -99,7 +99,7 @@ impl DiskFile for ReadOnlyFile {
 }
 
 fn refuse<T>() -> io::Result<T> {
-    Err(io::Error::new(io::ErrorKind::PermissionDenied, "this disk is only looked at"))
+    Err(io::Error::new(io::ErrorKind::PermissionDenied, "this disk is read-only"))
 }
 
 #[cfg(test)]

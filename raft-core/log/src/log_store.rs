@@ -227,7 +227,7 @@ pub(crate) fn check_append(
         }
         // The range [index, index + 1) must be representable, so the maximum index is not used.
         if record.index == u64::MAX {
-            return refuse("entry index is out of numbers".into());
+            return refuse("the entry index overflows".into());
         }
         previous = Some(record.index);
     }

@@ -165,7 +165,7 @@ pub fn dump(disk: &dyn Disk, dir: &Path, visit: &mut Visit<'_>) -> Result<(), Wa
         let bytes = read_whole(disk, &path, Vec::new())?;
         visit(&path, 0, RawLogItem::Segment { number, bytes: bytes.len() as u64 });
         let Ok(head) = Head::decode(&bytes) else {
-            let why = "the segment's head is unreadable".into();
+            let why = "the segment header is unreadable".into();
             visit(&path, 0, RawLogItem::Unreadable(why));
             continue;
         };

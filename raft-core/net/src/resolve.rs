@@ -115,7 +115,7 @@ impl Resolver {
         }
         let started = match running < LOOKUPS_MAX {
             true => self.start(host, &name),
-            false => Err(io::Error::other(format!("{running} others have not ended"))),
+            false => Err(io::Error::other(format!("{running} other lookups are still pending"))),
         };
         if is_new {
             let refused = |why| format!("the lookup of {host} cannot start: {why}");

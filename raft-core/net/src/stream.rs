@@ -54,9 +54,10 @@ impl<S> Admitted<S> {
 
     fn check(&mut self, context: &mut Context<'_>) -> io::Result<()> {
         match self.displaced.as_mut().poll(context) {
-            Poll::Ready(()) => {
-                Err(io::Error::new(io::ErrorKind::ConnectionAborted, "others need its place"))
-            }
+            Poll::Ready(()) => Err(io::Error::new(
+                io::ErrorKind::ConnectionAborted,
+                "evicted at the connection limit",
+            )),
             Poll::Pending => Ok(()),
         }
     }
@@ -73,7 +74,10 @@ impl<S> Admitted<S> {
         }
         let stalled = self.stalled.get_or_insert_with(|| Box::pin(sleep(STALL_TIMEOUT)));
         ready!(stalled.as_mut().poll(context));
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the other side takes nothing")))
+        Poll::Ready(Err(io::Error::new(
+            io::ErrorKind::TimedOut,
+            "write timeout: the peer is not reading",
+        )))
     }
 }
 

@@ -73,7 +73,13 @@ fn apply_one<M: RedbMachine>(
     let reply = match entry.decode(M::decode_command)? {
         Ok(command) => tables.apply(command, &Context::new(position, time_unix_ms, version)),
         Err(error) => {
-            tracing::warn!(target: TARGET, %position, version, %error, "no command: refused");
+            tracing::warn!(
+                target: TARGET,
+                %position,
+                version,
+                %error,
+                "refused a command that cannot be decoded"
+            );
             return Ok(Some(refused()));
         }
     };

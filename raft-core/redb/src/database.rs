@@ -38,7 +38,8 @@ pub(crate) fn open_database(
         }
         tracing::error!(
             target: "raft_core_redb::file",
-            path = %path.display(), %error, "the tables are set aside"
+            path = %path.display(), %error,
+            "the database file is unreadable; renaming it to *.damaged and rebuilding the tables"
         );
         disk.rename(path, &path.with_extension("damaged"))?;
         open()

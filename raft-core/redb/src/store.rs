@@ -230,7 +230,12 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
         let Some((time_unix_ms, command)) = next else { return Ok(None) };
         // An error would stop every member, and again at each start.
         let command = self.support().encode_wake_up::<Self>(&command).inspect_err(|why| {
-            self.bad_wake_up.call_once(|| tracing::error!(%why, "a wake-up is left out"));
+            self.bad_wake_up.call_once(|| {
+                tracing::error!(
+                    %why,
+                    "failed to encode a wake-up command; its timer will not fire"
+                );
+            });
         });
         Ok(command.ok().map(|command| WakeUp::new(time_unix_ms, command)))
     }

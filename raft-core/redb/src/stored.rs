@@ -70,7 +70,9 @@ impl<'a> Stored<'a> {
             let key = key_of(slot, row)?;
             match transaction.as_ref().map_or(Ok(true), |it| it.insert(slot, key, row))? {
                 true => Ok(()),
-                false => Err(MachineError::new("two stored keys are now one; undo their edit")),
+                false => Err(MachineError::new(
+                    "two stored keys now collide; undo the change to the key type",
+                )),
             }
         })?;
         self.is_whole = Some(true);

@@ -25,7 +25,7 @@ impl Validity {
         called: &dyn ServerCertVerifier,
         callers: &dyn ClientCertVerifier,
     ) -> Result<Validity, String> {
-        let (own, between) = chain.split_first().ok_or("there is none")?;
+        let (own, between) = chain.split_first().ok_or("no certificate was found")?;
         let at = |time| called.verify_server_cert(own, between, name, &[], time);
         let now = UnixTime::now();
         at(now).map_err(explain)?;
@@ -58,7 +58,7 @@ pub(crate) fn check_caller(
     chain: &[CertificateDer<'_>],
     members: &dyn ClientCertVerifier,
 ) -> Result<(), String> {
-    let (own, between) = chain.split_first().ok_or("there is none")?;
+    let (own, between) = chain.split_first().ok_or("no certificate was found")?;
     members.verify_client_cert(own, between, UnixTime::now()).map_err(explain)?;
     Ok(())
 }

@@ -83,7 +83,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Watched<S> {
         loop {
             ready!(self.check.as_mut().poll(context));
             if self.is_pinged {
-                let why = "the connection has fallen silent";
+                let why = "keepalive timeout on the connection";
                 return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, why)));
             }
             let (now, ping_at) = (Instant::now(), self.last_read + self.keepalive.interval);

@@ -100,7 +100,7 @@ impl ProposeStream {
         };
         let detail = match timeout_at(deadline, carried).await {
             Ok(Some(answer)) => return answer,
-            Ok(None) => "the connection was given up",
+            Ok(None) => "the connection was abandoned",
             Err(_) => "there was no reply before the deadline",
         };
         // From here on the command cannot be sent.

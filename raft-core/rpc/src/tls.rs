@@ -148,7 +148,7 @@ impl Parsed {
 
 fn check_protocol(alpn: Option<&[u8]>) -> io::Result<()> {
     let right = alpn == Some(ALPN);
-    let wrong = || io::Error::new(io::ErrorKind::InvalidData, "it does not speak HTTP/2");
+    let wrong = || io::Error::new(io::ErrorKind::InvalidData, "the peer does not support HTTP/2");
     right.then_some(()).ok_or_else(wrong)
 }
 
@@ -159,7 +159,7 @@ fn authority(tls: &Tls) -> Result<RootCertStore, TlsError> {
         roots.add(certificate).map_err(unusable("the authority"))?;
     }
     if roots.is_empty() {
-        return Err(TlsError("the authority holds no certificate".to_owned()));
+        return Err(TlsError("the CA file holds no certificate".to_owned()));
     }
     Ok(roots)
 }

@@ -42,7 +42,10 @@ impl Engine {
             if !leads || !self.has_ended(&channels, vote, turn).await {
                 continue;
             }
-            tracing::info!(leader = from, "the leader refuses connections, so its lease ends");
+            tracing::info!(
+                leader = from,
+                "the leader refuses connections; ending its lease for an early election"
+            );
             if self.log_scope.wrap(self.replace_leader(vote, broken, turn)).await.is_err() {
                 return;
             }

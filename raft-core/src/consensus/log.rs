@@ -175,7 +175,7 @@ impl Log {
     pub(crate) fn unwatched(&self) -> Durable {
         self.durable(|result| {
             if let Err(error) = result {
-                tracing::error!(%error, "a change of the log did not become durable");
+                tracing::error!(%error, "failed to persist a change to the log");
             }
         })
     }

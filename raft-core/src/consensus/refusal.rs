@@ -20,8 +20,8 @@ pub(crate) enum NotLeading {
 impl fmt::Display for NotLeading {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            NotLeading::NotLeader(_) => "it does not lead",
-            NotLeading::NotNow => "it leads, but a majority has not confirmed it recently",
+            NotLeading::NotLeader(_) => "it is not the leader",
+            NotLeading::NotNow => "it is the leader, but a quorum has not confirmed it recently",
             NotLeading::Stopped => "it has stopped",
         })
     }

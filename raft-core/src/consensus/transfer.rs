@@ -83,7 +83,7 @@ impl Engine {
                     checks += 1;
                     continue;
                 };
-                tracing::warn!(?tried, to, "no successor has come: another one is asked");
+                tracing::warn!(?tried, to, "leadership transfer timed out; trying another voter");
                 if !self.ask_successor(to).await {
                     return;
                 }

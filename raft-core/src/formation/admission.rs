@@ -58,19 +58,21 @@ pub(crate) fn judge(
         return match listed.incarnation {
             Some(other) if other != peer.incarnation => refuse(
                 Reason::IdTaken,
-                format!("node {} has another data directory", peer.member.id),
+                format!("node {} is already a member with another data directory", peer.member.id),
             ),
             _ if is_committed(peer.member.id) => AdmissionDecision::Listed,
             _ => refuse(
                 Reason::NotNow,
-                format!("node {} is not yet a member for good", peer.member.id),
+                format!("the membership of node {} is not committed yet", peer.member.id),
             ),
         };
     }
     if let Some((who, must)) =
         newest_read_by_all(members).filter(|(_, v)| *v > peer.readable_version)
     {
-        let detail = format!("every voter reads version {must}, as node {who} does");
+        let detail = format!(
+            "upgrade the joining node: every voter reads version {must}, as node {who} does"
+        );
         return refuse(Reason::Version, detail);
     }
     let mut former: Vec<&MemberRecord> = namesakes(members, &peer.member.name).collect();
@@ -80,7 +82,8 @@ pub(crate) fn judge(
         let id = namesake.member.id;
         if silence(id) < replace_after {
             let detail = format!(
-                "node {id} is called {}, too, and was heard of in the last {replace_after:?}",
+                "node {id} is called {}, too, and was active in the last {replace_after:?}; names \
+                 must be unique",
                 peer.member.name
             );
             return refuse(Reason::NameTaken, detail);
@@ -88,9 +91,10 @@ pub(crate) fn judge(
     }
     match former.first().map(|record| record.member.id) {
         Some(id) if !members.is_voter(id) => AdmissionDecision::Clear(id),
-        None if members.iter().count() >= MEMBERS_MAX => {
-            refuse(Reason::NotNow, format!("the cluster has {MEMBERS_MAX} members, the most"))
-        }
+        None if members.iter().count() >= MEMBERS_MAX => refuse(
+            Reason::NotNow,
+            format!("the cluster has reached its limit of {MEMBERS_MAX} members"),
+        ),
         former => AdmissionDecision::Admit { former },
     }
 }

@@ -32,7 +32,7 @@ impl InitialMembers {
         let names: BTreeSet<_> = members.iter().map(|peer| &peer.member.name).collect();
         let incarnations: BTreeSet<_> = members.iter().map(|peer| peer.incarnation).collect();
         if [ids.len(), names.len(), incarnations.len()] != [members.len(); 3] {
-            return Err(InvalidPeer("two nodes have one number, one name or one incarnation"));
+            return Err(InvalidPeer("two nodes have the same id, name or incarnation"));
         }
         Ok(InitialMembers { members })
     }

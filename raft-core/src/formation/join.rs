@@ -44,7 +44,7 @@ pub(crate) async fn join(
             Err(why) => last = why,
         }
     }
-    JoinResult::NotNow(format!("no leader takes this node in now; {last}"))
+    JoinResult::NotNow(format!("no leader has accepted the join request yet; {last}"))
 }
 
 /// Asks one member, and follows its redirects to the leader. Returns the reason if no node could
@@ -59,17 +59,17 @@ async fn ask(
     for _ in 0..=HINTS_MAX {
         match hello_client.ask_join(id, &at).await?.result {
             Some(Reply::Joined(joined)) => {
-                return read(cluster, joined).ok_or_else(|| format!("{at} gives no sense"));
+                return read(cluster, joined).ok_or_else(|| format!("{at} sent an invalid reply"));
             }
             Some(Reply::NotLeader(hint)) if hint.leader_node_id != 0 => {
                 (id, at) = (hint.leader_node_id, hint.leader_address);
             }
             Some(Reply::NotLeader(_)) => return Err(format!("{at} knows no leader")),
             Some(Reply::Refused(refused)) => return Ok(refusal(&refused)),
-            None => return Err(format!("{at} gives no sense")),
+            None => return Err(format!("{at} sent an invalid reply")),
         }
     }
-    Err("the members point at each other".into())
+    Err("too many redirects while looking for the leader".into())
 }
 
 fn refusal(refused: &proto::JoinRefused) -> JoinResult {

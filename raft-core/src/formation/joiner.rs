@@ -173,7 +173,11 @@ impl ClusterJoiner {
         });
         for (peer, answer) in futures_util::future::join_all(asked).await {
             if let Err(why) = answer {
-                tracing::info!(peer = peer.member.name, why, "a promise was not given");
+                tracing::info!(
+                    peer = peer.member.name,
+                    why,
+                    "a peer did not promise to form the cluster"
+                );
             }
         }
     }
@@ -253,7 +257,7 @@ impl ClusterJoiner {
     /// again.
     fn is_kept<E: fmt::Display>(&self, outcome: Result<(), E>) -> bool {
         if let Err(error) = &outcome {
-            let why = format!("its cluster cannot be stored: {error}");
+            let why = format!("failed to persist the cluster id: {error}");
             self.events.emit_lasting(Event::Blocked { why: BlockReason::Storage(why) });
         }
         outcome.is_ok()
@@ -330,7 +334,7 @@ impl ClusterJoiner {
         let (stored, found) = blocking(move || (discovery.remember_blocking(&found), found)).await;
         match &stored {
             Ok(()) => *kept = found,
-            Err(error) => tracing::warn!(%error, "the members' addresses cannot be kept"),
+            Err(error) => tracing::warn!(%error, "failed to save the members' addresses"),
         }
         stored.is_ok()
     }

@@ -126,7 +126,7 @@ impl MembershipController {
         match self.engine.change(change, Instant::now() + self.change_timeout).await {
             Ok(_) => self.events.emit(event),
             // The next check, here or on the next leader, sees the outcome.
-            Err(error) => tracing::info!(?step, %error, "the members did not change"),
+            Err(error) => tracing::info!(?step, %error, "automatic membership change failed"),
         }
     }
 
@@ -173,7 +173,8 @@ impl MembershipController {
             AdmissionDecision::Listed => Ok(()),
             AdmissionDecision::Clear(former) => {
                 self.engine.change(MembershipChange::Remove(former), deadline).await?;
-                let detail = format!("node {former}, its former self, was removed first");
+                let detail =
+                    format!("node {former}, which had the same name, was removed first; retry");
                 Err(AdmissionError::Refused(Reason::NotNow, detail))
             }
             AdmissionDecision::Admit { former } => {

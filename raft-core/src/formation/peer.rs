@@ -25,7 +25,7 @@ impl Peer {
     /// Parses the description that a node sends. Fails if a field is missing or out of bounds.
     pub(crate) fn read(wire: proto::Member) -> Result<Peer, InvalidPeer> {
         let MemberRecord { member, incarnation, readable_version, .. } = wire.into();
-        let incarnation = incarnation.ok_or(InvalidPeer("an incarnation has 16 bytes"))?;
+        let incarnation = incarnation.ok_or(InvalidPeer("an incarnation must have 16 bytes"))?;
         let peer = Peer { member, incarnation, readable_version };
         peer.check().map(|()| peer)
     }
@@ -54,7 +54,7 @@ impl Peer {
     pub(crate) fn check(&self) -> Result<(), InvalidPeer> {
         let Member { id, address, service_address, name } = &self.member;
         if *id == 0 {
-            return Err(InvalidPeer("no node has the number 0"));
+            return Err(InvalidPeer("a node id must not be 0"));
         }
         check_name(name)?;
         if address.is_empty() {

@@ -48,7 +48,7 @@ pub(crate) enum PromiseRefused {
     #[error("this node belongs to a cluster, or has seen one")]
     Bound,
     /// The promise could not be stored durably.
-    #[error("the promise cannot be kept on disk: {0}")]
+    #[error("failed to persist the promise to form a cluster: {0}")]
     Io(#[from] io::Error),
 }
 

@@ -74,7 +74,7 @@ impl FormationState {
     ) -> Result<(InitialMembers, bool), String> {
         let formation = read_formation(&request).map_err(|why| why.to_string())?;
         if !formation.has(from) {
-            return Err("the node that asks is not in its own list".into());
+            return Err("the caller is not in the member list that it proposes".into());
         }
         self.give(formation)
     }
@@ -82,7 +82,7 @@ impl FormationState {
     /// Promises a formation that includes this node and has the expected size. Blocks.
     pub(crate) fn give(&self, formation: InitialMembers) -> Result<(InitialMembers, bool), String> {
         if !formation.has(&self.own) {
-            return Err("this node is not in the list".into());
+            return Err("this node is not in the proposed member list".into());
         }
         let size = formation.members().len();
         let expect = self.settings.bootstrap_expect;
@@ -93,7 +93,7 @@ impl FormationState {
             Ok(new) => Ok((formation, new)),
             Err(why) => {
                 if let PromiseRefused::Io(error) = &why {
-                    tracing::error!(%error, "a promise cannot be kept on disk");
+                    tracing::error!(%error, "failed to persist the promise to form a cluster");
                 }
                 Err(why.to_string())
             }
@@ -111,7 +111,7 @@ fn read_formation(request: &proto::PromiseRequest) -> Result<InitialMembers, Inv
     let formation = InitialMembers::new(members?)?;
     match *request.cluster_id == formation.cluster_id() {
         true => Ok(formation),
-        false => Err(InvalidPeer("the cluster id is not the hash of the list")),
+        false => Err(InvalidPeer("the cluster id does not match the member list")),
     }
 }
 

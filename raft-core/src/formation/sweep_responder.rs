@@ -28,7 +28,11 @@ impl SweepResponder {
             Err(error) => Err(error.to_string()),
         };
         if let Err(error) = &started {
-            tracing::warn!(error, %listen, "sweeps are not answered");
+            tracing::warn!(
+                error,
+                %listen,
+                "failed to start the discovery responder; sweeps will not find this node"
+            );
         }
         SweepResponder(started.ok())
     }

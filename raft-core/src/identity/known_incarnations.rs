@@ -91,7 +91,7 @@ impl KnownIncarnations {
         grown.insert(id, stated);
         let lines: Vec<String> = grown.iter().map(|(id, stated)| line(*id, stated)).collect();
         self.file.write(&lines).map_err(|error| {
-            tracing::error!(%error, "cannot remember a member");
+            tracing::error!(%error, "failed to persist a member's incarnation");
             CallerRejected::Unremembered
         })?;
         *known = grown;

@@ -68,7 +68,7 @@ impl Lineage {
             None => {}
         }
         self.keep(said).map_err(|error| {
-            tracing::error!(%error, "cannot remember whose history this is");
+            tracing::error!(%error, "failed to persist the lineage id");
             CallerRejected::Unremembered
         })?;
         *known = Some(said);

@@ -49,7 +49,10 @@ impl Retirement {
         match self.file.write(&[why.to_owned()]) {
             Ok(()) => *written = true,
             Err(error) => {
-                tracing::error!(%error, "cannot write down that this node must not start again");
+                tracing::error!(
+                    %error,
+                    "failed to persist this node's retirement; do not start it again"
+                );
             }
         }
         self.tasks.fail(Arc::new(Retired(why.to_owned())));

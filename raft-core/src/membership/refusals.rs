@@ -43,7 +43,10 @@ impl Refusals {
         // This may have to record on disk that the node must never start again.
         self.registry.spawn_blocking(move || match Caller::decode(details.as_slice()) {
             Ok(caller) => registry.hear_refusal(&caller),
-            Err(error) => tracing::debug!(%error, "a refusal with details that are no caller"),
+            Err(error) => tracing::debug!(
+                %error,
+                "ignoring a refusal with an invalid peer identity"
+            ),
         });
     }
 

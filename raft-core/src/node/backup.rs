@@ -17,6 +17,17 @@ impl Node {
     ///
     /// Fails if the file exists, if nothing was applied yet, and on errors of the disk or the state
     /// machine.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// # let timeout = std::time::Duration::from_secs(5);
+    /// node.wait_for_read(raft_core::ReadLevel::Linearizable, timeout).await?;
+    /// node.backup("/var/backups/cluster.backup").await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("snapshot_save", "export_snapshot"))]
     pub async fn backup(&self, to: impl Into<PathBuf>) -> Result<BackupSummary, BackupError> {
         self.take_snapshot().await?;
         let (files, identity) =

@@ -60,7 +60,7 @@ pub(crate) async fn may_form(members: &MemberClient, engine: &Engine, timeout: D
             return true;
         }
         if round.is_multiple_of(ROUNDS_PER_NOTICE) {
-            tracing::info!(?away, "the cluster is formed when all members answer");
+            tracing::info!(?away, "waiting for all members to answer before forming the cluster");
         }
         round = round.wrapping_add(1);
         tokio::time::sleep(ROUND_PAUSE).await;

@@ -28,7 +28,10 @@ pub(crate) fn make_room(
     let full = reserve::release_if_full(disk, dir, reserve)
         .map_err(|source| StartError::Io { path: dir.clone(), source })?;
     if full {
-        tracing::warn!(dir = %dir.display(), "the disk is full: the reserve is given up");
+        tracing::warn!(
+            dir = %dir.display(),
+            "the disk is full: deleted the reserve file in order to start; free disk space"
+        );
     }
     observer.record_space(space, marks);
     Ok(())
@@ -42,7 +45,7 @@ pub(crate) fn check(config: &Config, disk: &dyn Disk, observer: &Observer) {
     let check = match DiskCheck::run(disk, &config.data_dir) {
         Ok(check) => check,
         Err(error) => {
-            tracing::warn!(%error, "the disk could not be checked");
+            tracing::warn!(%error, "failed to measure disk latency at startup");
             return;
         }
     };
@@ -57,7 +60,7 @@ pub(crate) fn check(config: &Config, disk: &dyn Disk, observer: &Observer) {
             election_timeout_min = ?election,
             advised_heartbeat_interval = ?advice.heartbeat,
             advised_election_timeout_min = ?advice.election_min,
-            "the disk is too slow for the timeouts"
+            "the disk is too slow for the timeouts; use a faster disk or raise the election timeout"
         );
         let (append, election_timeout_min) = (check.slow, election);
         observer.events.emit(Event::DiskSlow { append, election_timeout_min });

@@ -15,6 +15,7 @@ impl Node {
     /// - It runs on the node's runtime, and must not block. A panic stops the node.
     /// - The task keeps the node alive only if `run` captures a handle of it.
     /// - To shut the node down from a run, spawn that call: its first step ends the run.
+    #[doc(alias("leader_ch"))]
     pub fn while_leading<F: Future<Output = ()> + Send + 'static>(
         &self,
         mut run: impl FnMut(Lead) -> F + Send + 'static,

@@ -38,7 +38,7 @@ pub(crate) fn compare(
 /// Saves a lost vote again: a node must not vote twice in a term because the end of a file is
 /// missing.
 pub(crate) async fn save_again(log: &dyn LogStore, vote: Bytes) -> io::Result<()> {
-    tracing::warn!("the log has lost this node's last vote, which is given again");
+    tracing::warn!("the log has lost this node's last vote; restoring it");
     let (done, saved) = oneshot::channel();
     log.save_vote(vote, Box::new(move |result| drop(done.send(result))));
     saved.await.map_err(io::Error::other)?

@@ -23,6 +23,7 @@ const ANSWER_TIMEOUT_MAX: Duration = Duration::from_secs(5);
 
 impl Node {
     /// Current members of the cluster, as known to this node.
+    #[doc(alias("get_configuration", "conf_state"))]
     #[must_use]
     pub fn members(&self) -> Members {
         self.running.engine.members()
@@ -78,6 +79,18 @@ impl Node {
     /// be new: the id of a removed node is refused forever. Must be called on the leader.
     ///
     /// Until the node has answered, another call with its id corrects its addresses and name.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// # let timeout = std::time::Duration::from_secs(5);
+    /// use raft_core::membership::Member;
+    ///
+    /// node.add_learner(Member::new(4, "10.0.0.4:7000"), timeout).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("add_nonvoter", "add_member", "add_node", "conf_change"))]
     pub async fn add_learner(
         &self,
         member: Member,
@@ -93,6 +106,16 @@ impl Node {
     ///
     /// Must be called on the leader. Fails with [`ChangeError::Behind`] if the learner did not keep
     /// up in time.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// // Node 4 was added with `add_learner` and is running.
+    /// node.promote(4, std::time::Duration::from_secs(60)).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("add_voter", "change_membership"))]
     pub async fn promote(&self, id: NodeId, timeout: Duration) -> Result<Position, ChangeError> {
         let deadline = deadline(timeout);
         self.kept_up(id, deadline).await?;
@@ -106,6 +129,7 @@ impl Node {
     ///
     /// Must be called on the leader. A leader does not replace itself: it transfers leadership
     /// first and then fails with [`ChangeError::NotLeader`], which names the new leader to call.
+    #[doc(alias("joint_consensus"))]
     pub async fn replace(
         &self,
         old: NodeId,
@@ -126,6 +150,17 @@ impl Node {
     ///
     /// Must be called on the leader. A leader does not remove itself: it transfers leadership first
     /// and then fails with [`ChangeError::NotLeader`], which names the new leader to call.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// # let timeout = std::time::Duration::from_secs(5);
+    /// let position = node.remove(2, timeout).await?;
+    /// println!("node 2 was removed at {position}");
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("remove_server", "remove_node", "remove_member"))]
     pub async fn remove(&self, id: NodeId, timeout: Duration) -> Result<Position, ChangeError> {
         self.step_aside(id, None).await?;
         self.check_quorum(Some(id), None).await?;
@@ -261,7 +296,7 @@ impl Node {
         }
         self.check_quorum(Some(leaving), joining).await?;
         let successor = self.transfer_leadership(None).await.map_err(|error| {
-            tracing::warn!(%error, "a leader that is to leave cannot hand over");
+            tracing::warn!(%error, "failed to transfer leadership before removing the leader");
             ChangeError::NotNow
         })?;
         Err(ChangeError::NotLeader { leader: self.member(successor) })

@@ -47,6 +47,7 @@ impl Node {
     /// commands according to
     /// [`Config::snapshot_share_percent`](crate::Config::snapshot_share_percent). Fails if nothing
     /// was applied yet, if the snapshot cannot be read back, and after half an hour.
+    #[doc(alias("trigger_snapshot", "compact"))]
     pub async fn take_snapshot(&self) -> Result<Position, OperatorError> {
         let wanted = *self.running.engine.applied().borrow();
         let Some(wanted) = wanted else {
@@ -87,6 +88,16 @@ impl Node {
     /// # Errors
     /// [`OperatorError::NoSuccessor`] if the given voter, or every other voter, has not answered
     /// this leader recently.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// let leader = node.transfer_leadership(Some(2)).await?;
+    /// println!("node {leader} is now the leader");
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("leadership_transfer", "transfer_leader", "move_leader", "step_down"))]
     pub async fn transfer_leadership(&self, to: Option<NodeId>) -> Result<NodeId, OperatorError> {
         let mut status = self.watch_status();
         let (us, leader, role) = {

@@ -30,7 +30,8 @@ pub(crate) async fn try_own_address(
             address,
             %listening_at,
             why,
-            "this node does not reach itself where the list says it is, nor may the others"
+            "this node cannot reach itself at its advertised address; check the member list and \
+             the firewall"
         );
     };
     try_until_reached(&*transport, &address, warn).await;

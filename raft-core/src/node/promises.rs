@@ -32,7 +32,7 @@ impl Node {
         match released {
             Ok(Ok(released)) => Ok(released),
             Ok(Err(error)) => {
-                tracing::error!(%error, "the promise cannot be removed");
+                tracing::error!(%error, "failed to delete the promise to form a cluster");
                 Err(OperatorError::Storage)
             }
             Err(_) => Err(StopReason::Halted.into()),

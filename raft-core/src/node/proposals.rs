@@ -23,6 +23,17 @@ impl Node {
     /// After an error, the command may still have been applied; see
     /// [`ProposeError::may_have_happened`]. A [`Session`](crate::command::Session) retries by
     /// itself in that case, and the command is applied once.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// # let timeout = std::time::Duration::from_secs(5);
+    /// let applied = node.propose("set colour blue", timeout).await?;
+    /// println!("applied at {} with the reply {:?}", applied.position, applied.reply);
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("apply", "client_write"))]
     pub async fn propose(
         &self,
         command: impl Into<Command>,

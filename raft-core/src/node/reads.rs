@@ -24,6 +24,17 @@ impl Node {
     ///
     /// Fails if this takes longer than `timeout`. If the leader is lost or does not answer
     /// meanwhile, the request is retried.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// # let timeout = std::time::Duration::from_secs(5);
+    /// node.wait_for_read(raft_core::ReadLevel::Linearizable, timeout).await?;
+    /// // The local state machine now contains every write acknowledged before the call.
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("read_index", "ensure_linearizable", "barrier"))]
     pub async fn wait_for_read(
         &self,
         level: ReadLevel,
@@ -44,6 +55,18 @@ impl Node {
     /// which may come from any member. `Position::default()` is the beginning of the log. If the
     /// log no longer has the next entry, the first [`Subscription::next`] fails. If this node has
     /// not reached `from` yet, the subscription waits for it.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// let mut commands = node.subscribe(None);
+    /// while let Some(command) = commands.next().await? {
+    ///     println!("{}: {:?}", command.position, command.payload);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("watch", "change_feed"))]
     #[must_use]
     pub fn subscribe(&self, from: Option<Position>) -> Subscription {
         Subscription::begin(self.running.engine.changes(), from, self.running.ended.clone())

@@ -86,13 +86,21 @@ fn report_unchecked(own: &Schema, observer: &Observer) {
     for Unchecked { subject, version, path, is_self_describing, .. } in own.unchecked() {
         let why = format!("{path} needs a self-describing format; {REMEDY}");
         if version < own.version() {
-            tracing::info!(%path, version, "a type of an earlier version is unchecked");
+            tracing::info!(
+                %path,
+                version,
+                "the schema check cannot inspect a type of an earlier version"
+            );
         } else if !is_self_describing {
-            tracing::warn!(%path, "a type is unchecked: an edit of it would go unnoticed");
+            tracing::warn!(
+                %path,
+                "the schema check cannot inspect a type, so incompatible changes to it go \
+                 undetected"
+            );
         } else if subject == Subject::State {
             observer.events.emit(Event::SnapshotUnreadable { why });
         } else {
-            tracing::warn!(%why, "a type is unchecked, and cannot be decoded");
+            tracing::warn!(%why, "the schema check cannot inspect a type, which cannot be decoded");
         }
     }
 }

@@ -37,7 +37,7 @@ pub(crate) fn start(
 ) -> (CancellationToken, JoinHandle<()>) {
     let (serving, span) = (CancellationToken::new(), tasks.span());
     let serve = serve(service, services, sockets, serving.clone(), span.clone());
-    let server = tasks.clone().last("the service between members", serve, serving.clone());
+    let server = tasks.clone().last("the Raft RPC server", serve, serving.clone());
     (serving, tokio::spawn(server.instrument(span.clone())))
 }
 
@@ -73,6 +73,6 @@ async fn serve(
         .serve_with_incoming_shutdown(ReceiverStream::new(sockets), serving.cancelled_owned())
         .await;
     if let Err(error) = served {
-        tracing::error!(%error, "the service between members ended");
+        tracing::error!(%error, "the Raft RPC server stopped");
     }
 }

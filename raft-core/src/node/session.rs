@@ -16,6 +16,7 @@ pub type Session = raft_core_rpc::session::Session<Node>;
 impl Node {
     /// Opens a new session. Fails like [`Node::propose`]. After an error, a session may still have
     /// been opened, but it will never be used.
+    #[doc(alias("register_client"))]
     pub async fn open_session(&self, timeout: Duration) -> Result<Session, ProposeError> {
         Session::open(self, timeout).await
     }
@@ -54,6 +55,19 @@ impl Node {
     ///
     /// By default, a cluster sustains 423 new keys a second, and refuses more with
     /// [`ProposeError::Overloaded`]. [`Node::set_key_limits`] raises that.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// # let timeout = std::time::Duration::from_secs(5);
+    /// let first = node.propose_once("client-7/order-42", "buy 3", timeout).await?;
+    /// // A retry with the same key is not applied again.
+    /// let retry = node.propose_once("client-7/order-42", "buy 3", timeout).await?;
+    /// assert_eq!(retry.reply, first.reply);
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("idempotent", "exactly_once"))]
     pub async fn propose_once(
         &self,
         key: impl Into<IdempotencyKey>,

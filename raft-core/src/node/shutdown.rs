@@ -132,7 +132,7 @@ impl Shutdown {
             io::Error::new(error.kind(), format!("the log could not be closed: {error}"))
         });
         if in_order && log.is_err() {
-            tracing::error!("the log could not be closed in order");
+            tracing::error!("the log could not be closed cleanly");
         }
         if !served {
             server.abort();
@@ -145,7 +145,7 @@ impl Shutdown {
         let directory = self.directory;
         let closed = spawn_blocking(move || directory.files.close()).await;
         if closed.is_err() {
-            tracing::error!("the data directory could not be released in order");
+            tracing::error!("failed to release the data directory at shutdown");
         }
         log.and(machine).and(consensus).and(ended("the data directory", closed.is_ok()))
     }

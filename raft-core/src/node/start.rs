@@ -107,7 +107,9 @@ pub(crate) async fn start(
     let (machine, wake_ups) = Attached::new(machine, move || owner.identity().lineage_id());
     let machine =
         Machine::start(machine, storage.observer.fatal_error.clone()).map_err(|error| {
-            StartError::Engine(format!("no thread for the machine: {error}").into())
+            StartError::Engine(
+                format!("failed to start the state machine's thread: {error}").into(),
+            )
         })?;
     let saved_gap_ms = clock_gap::read(&storage.directory.files);
     let parts = EngineParts {
@@ -190,7 +192,10 @@ async fn start_engine(
 fn with_effective_heartbeat(config: Config) -> Config {
     let heartbeat_interval = config.effective_heartbeat_interval();
     if heartbeat_interval < config.heartbeat_interval {
-        tracing::info!(?heartbeat_interval, "shortened to a third of election_timeout_max");
+        tracing::info!(
+            ?heartbeat_interval,
+            "reduced heartbeat_interval to a third of election_timeout_max"
+        );
     }
     Config { heartbeat_interval, ..config }
 }

@@ -19,6 +19,17 @@ impl Node {
     ///
     /// Stop services that depend on the node first: have them take no new requests, wait for those
     /// in progress, which cannot complete without the node, and then shut the node down.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn run(node: raft_core::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// if let Err(reason) = node.shutdown().await {
+    ///     eprintln!("the node did not shut down cleanly: {reason}");
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias("stop", "close"))]
     pub async fn shutdown(&self) -> Result<(), StopReason> {
         self.leave_leadership().await;
         self.close().await
@@ -51,7 +62,11 @@ impl Node {
             && let Err(error) = self.transfer_leadership(None).await
         {
             let _in_node = self.running.span.enter();
-            tracing::info!(target: "raft_core::node", %error, "leadership is left to an election");
+            tracing::info!(
+                target: "raft_core::node",
+                %error,
+                "failed to transfer leadership at shutdown; an election will follow"
+            );
         }
     }
 

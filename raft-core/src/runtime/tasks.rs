@@ -46,7 +46,7 @@ pub(crate) struct TaskSet {
 enum TaskFailed {
     #[error("a task of the node panicked: {0}")]
     Panicked(String),
-    #[error("{0} ended by itself")]
+    #[error("{0} ended unexpectedly")]
     Ended(&'static str),
 }
 
@@ -201,7 +201,7 @@ pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
 pub(crate) fn panic_text(panic: &(dyn Any + Send)) -> String {
     let fixed = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
     let made = || panic.downcast_ref::<String>().cloned();
-    fixed.or_else(made).unwrap_or_else(|| "without a word".to_owned())
+    fixed.or_else(made).unwrap_or_else(|| "no panic message".to_owned())
 }
 
 #[cfg(test)]
@@ -310,7 +310,7 @@ mod tests {
         assert!(!tasks.failed().is_cancelled());
         tasks.clone().last("the service", async {}, CancellationToken::new()).await;
         assert!(tasks.failed().is_cancelled());
-        assert_eq!(tasks.fatal_error.cause().unwrap().to_string(), "the service ended by itself");
+        assert_eq!(tasks.fatal_error.cause().unwrap().to_string(), "the service ended unexpectedly");
     }
 
     #[tokio::test]

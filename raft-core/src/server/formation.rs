@@ -87,7 +87,9 @@ impl Service {
     ) -> Result<proto::PromiseReply, Status> {
         let admitted = self.admit(Rpc::Promise, at, request.caller.as_ref()).await?;
         let Some(assembly) = &self.assembly else {
-            return Err(Status::failed_precondition("this node forms no cluster by itself"));
+            return Err(Status::failed_precondition(
+                "this node does not use automatic cluster assembly",
+            ));
         };
         let listed = request.members.iter().find(|member| member.node_id == admitted.id).cloned();
         let promise = match applicant(listed, &admitted) {
@@ -125,7 +127,9 @@ impl Service {
                 // refusal.
                 return Err(Status::unavailable("this node belongs to no cluster yet"));
             }
-            return Err(Status::failed_precondition("this cluster's members are its operator's"));
+            return Err(Status::failed_precondition(
+                "automatic joining is disabled: an operator must add members to this cluster",
+            ));
         };
         let invalid = |why: InvalidPeer| Status::invalid_argument(why.to_string());
         let peer = applicant(said, &admitted).map_err(invalid)?;
@@ -143,6 +147,6 @@ fn applicant(said: Option<proto::Member>, admitted: &AdmittedCaller) -> Result<P
     let peer = Peer::read(said.unwrap_or_default())?;
     match peer.member.id == admitted.id && peer.incarnation == admitted.incarnation {
         true => Ok(peer),
-        false => Err(InvalidPeer("the caller speaks for another node")),
+        false => Err(InvalidPeer("the request names another node than its caller")),
     }
 }

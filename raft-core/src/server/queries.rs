@@ -51,11 +51,17 @@ impl QueryService for Service {
         let first = first_message(&mut requests, DEADLINE_MAX).await?;
         // The same callers may read by either call.
         self.admit(Rpc::ReadIndex, at, first.caller.as_ref()).await?;
-        let unsupported = || Status::unimplemented("this member was started without queries");
+        let unsupported = || {
+            Status::unimplemented(
+                "this member was started without queries; use `start_with_queries`",
+            )
+        };
         let runner = self.queries.clone().ok_or_else(unsupported)?;
         let (share, admitted) = runner.streams.admit(at).ok_or_else(|| {
             let limit = STREAMS_PER_CONNECTION;
-            Status::resource_exhausted(format!("a connection may have {limit} streams of queries"))
+            Status::resource_exhausted(format!(
+                "a connection may have at most {limit} streams of queries"
+            ))
         })?;
         let mut answering = Answering {
             service: self.clone(),
@@ -107,7 +113,7 @@ impl Answering {
                 Some(waited) = self.waiting.next() => self.sort(waited),
                 room = timeout(DEADLINE_MAX, replies.reserve()), if self.has_answers() => {
                     let Ok(Ok(room)) = room else {
-                        return Err(Status::deadline_exceeded("the answers are not read"));
+                        return Err(Status::deadline_exceeded("the client reads no answers"));
                     };
                     let (reply, taken) = self.next_reply().await?;
                     room.send((Ok(reply), taken));

@@ -103,15 +103,15 @@ impl Events {
                 info!(term, leader = self.who(*leader), "the leader is known");
             }
             Event::LeaderLost { term, leader } => {
-                warn!(term, leader = self.who(*leader), "the leader is lost");
+                warn!(term, leader = self.who(*leader), "lost the leader; waiting for an election");
             }
             Event::TermChanged { term } => debug!(term, "a later term has begun"),
             Event::RoleChanged { term, role } => info!(term, ?role, "the node's role has changed"),
             Event::LowDiskEntered { free_bytes, mark_bytes } => {
-                warn!(free_bytes, mark_bytes, "there is too little room on the disk");
+                warn!(free_bytes, mark_bytes, "disk space is low; free some or enlarge the disk");
             }
             Event::LowDiskLeft { free_bytes } => {
-                info!(free_bytes, "there is room on the disk again");
+                info!(free_bytes, "disk space is no longer low");
             }
             Event::DiskSlow { append, election_timeout_min } => {
                 warn!(?append, ?election_timeout_min, "the disk is too slow for the timeouts");
@@ -122,23 +122,28 @@ impl Events {
             | Event::ListDiffers { .. } => log_settings(event),
             Event::LogTailCut { bytes } => info!(bytes, "an interrupted write was cut off the log"),
             Event::EntriesLost { had, has } => {
-                error!(%had, %has, "the log has lost entries: the node does not lead without them");
+                error!(
+                    %had,
+                    %has,
+                    "the log has lost entries: this node cannot become leader until they are \
+                     replicated to it again"
+                );
             }
-            Event::EntriesRegained { has } => info!(%has, "the entries that were lost are back"),
+            Event::EntriesRegained { has } => info!(%has, "recovered the lost log entries"),
             Event::MemberLostEntries { member, had } => {
-                warn!(member = self.who(*member), %had, "a member has lost entries");
+                warn!(member = self.who(*member), %had, "a member has lost log entries");
             }
             Event::ReplicaDiffers => error!("this replica differs from the leader's"),
-            Event::MachineRebuilt => warn!("the state machine did not fit the log, and is rebuilt"),
+            Event::MachineRebuilt => warn!("rebuilding the state machine to match the log"),
             Event::MemberConnected { member } => {
-                info!(member = self.who(*member), "a member answers");
+                info!(member = self.who(*member), "a member is reachable");
             }
             Event::MemberUnreachable { member, why } => {
                 warn!(member = self.who(*member), why, "a member cannot be reached");
             }
             Event::CallerRejected { caller, from, why, .. } => {
                 let from = from.map(tracing::field::display);
-                warn!(caller = self.who(*caller), from, why, "calls are refused");
+                warn!(caller = self.who(*caller), from, why, "calls from a peer are refused");
             }
             Event::Refused { by, why } => {
                 warn!(by = self.who(*by), why, "another node refuses this one");
@@ -146,9 +151,9 @@ impl Events {
             Event::Stopping { failure: None } => info!("the node stops"),
             Event::Stopping { failure: Some(why) } => error!(why, "the node stops"),
             Event::Removed => warn!("this node was removed from the cluster"),
-            Event::SnapshotDelayed => warn!("there is no room for a snapshot"),
+            Event::SnapshotDelayed => warn!("snapshot postponed: not enough disk space"),
             Event::SnapshotUnreadable { why } => {
-                error!(why, "snapshots cannot be read back: the log is kept, and grows");
+                error!(why, "snapshots cannot be read back, so the log cannot be compacted");
             }
             others => self.log_further(others),
         }
@@ -164,7 +169,7 @@ impl Events {
                 info!(to = self.who(*to), %upto, bytes, ?took, "a snapshot was sent");
             }
             Event::SnapshotResumed { member, offset_bytes } => {
-                info!(member = self.who(*member), offset_bytes, "a snapshot's transfer goes on");
+                info!(member = self.who(*member), offset_bytes, "resumed a snapshot transfer");
             }
             Event::SnapshotInstalled { upto, bytes, took } => {
                 info!(%upto, bytes, ?took, "a snapshot was installed");
@@ -173,30 +178,32 @@ impl Events {
                 info!(voters = list(voters), learners = list(learners), "the members have changed");
             }
             Event::Waiting { why } => info!(why = why.to_string(), "the node waits for a cluster"),
-            Event::Blocked { why } => warn!(why = why.to_string(), "the node can join no cluster"),
+            Event::Blocked { why } => warn!(why = why.to_string(), "cannot join a cluster"),
             Event::Promised { cluster_id, members } => {
-                info!(cluster = cluster_id.to_string(), members = list(members), "promised");
+                let cluster = cluster_id.to_string();
+                info!(cluster, members = list(members), "promised to form a cluster");
             }
             Event::Formed { cluster_id, members } => {
-                info!(cluster = cluster_id.to_string(), members = list(members), "formed");
+                let cluster = cluster_id.to_string();
+                info!(cluster, members = list(members), "formed a cluster");
             }
             Event::Joining { cluster_id, by } => {
-                info!(cluster = cluster_id.to_string(), by, "the node asks to be taken in");
+                info!(cluster = cluster_id.to_string(), by, "asking to join a cluster");
             }
             Event::Joined { cluster_id } => info!(cluster = cluster_id.to_string(), "joined"),
             Event::JoinRefused { member, detail, .. } => {
-                warn!(member = shown(member), why = detail, "a node was not taken in");
+                warn!(member = shown(member), why = detail, "refused a join request");
             }
-            Event::Admitted { member } => info!(member = shown(member), "a node was taken in"),
-            Event::Promoted { member } => info!(member = shown(member), "a member has a vote now"),
+            Event::Admitted { member } => info!(member = shown(member), "added a learner"),
+            Event::Promoted { member } => info!(member = shown(member), "promoted to voter"),
             Event::ReplacementStarted { name, old, new } => {
-                info!(name, old, new, "a member is to take the place of its former self");
+                info!(name, old, new, "replacing a member with a new node of the same name");
             }
             Event::VotePassed { from, to } => {
-                warn!(from = self.who(*from), to = shown(to), "a silent member's vote has moved");
+                warn!(from = self.who(*from), to = shown(to), "replaced an unreachable voter");
             }
             Event::Replaced { name, old, new } => {
-                info!(name, old, new, "a member has taken the place of its former self");
+                info!(name, old, new, "replaced a member with a new node of the same name");
             }
             Event::LeaderElected { .. }
             | Event::LeaderLost { .. }
@@ -230,10 +237,10 @@ impl Events {
 /// Logs events about settings given at start that no longer hold. Expiry of a certificate is logged
 /// as an error in its last week, the last chance to renew it.
 fn log_settings(event: &Event) {
-    const RENEW: &str = "put a newer one, with its key, in the place of its files";
+    const RENEW: &str = "replace the certificate and key files with renewed ones";
     match event {
         Event::CertificateEnds { left } if left.is_zero() => {
-            error!("the certificate has expired, no connection is made with it any more: {RENEW}");
+            error!("the certificate has expired, so new TLS connections fail: {RENEW}");
         }
         Event::CertificateEnds { left } if *left <= LAST_WEEK => {
             error!("the certificate expires in {}: {RENEW}", in_words(*left));
@@ -242,15 +249,20 @@ fn log_settings(event: &Event) {
             warn!("the certificate expires in {}: {RENEW}", in_words(*left));
         }
         Event::CertificateRenewed { until_unix_s } => {
-            info!(until_unix_s, "the newer credentials of the files are in use");
+            info!(until_unix_s, "reloaded the TLS credentials");
         }
         Event::CertificateRefused { why } => {
-            error!(why, "what the credentials' files hold now cannot be used: the old ones are");
+            error!(why, "failed to reload the TLS files; still using the old credentials");
         }
         Event::ListDiffers { why, members } => {
             let in_force = members.iter().map(|it| format!("{} at {}", it.id, it.address));
             let in_force = in_force.collect::<Vec<_>>().join(", ");
-            warn!(why, in_force, "the list given at start is not that of the cluster");
+            warn!(
+                why,
+                in_force,
+                "the configured member list differs from the cluster's membership, which takes \
+                 precedence"
+            );
         }
         _ => {}
     }

@@ -115,41 +115,40 @@ macro_rules! metrics {
 metrics! {
     append: Histogram = Histogram::new(&STEP);
         "append_seconds"
-        "Time from when entries were to be appended until the log had accepted them."
+        "Latency of an append until the local log accepts it."
     append_durable: Histogram = Histogram::new(&STEP);
         "append_durable_seconds"
-        "Time from when entries were to be appended until they were durable here."
+        "Latency of an append until it is durable on this node."
     commit: Histogram = Histogram::new(&STEP);
         "commit_seconds"
-        "Time from when a command was given to consensus on the leader until a quorum had it and \
-         it was handed on to be applied."
+        "Latency on the leader from proposal until a quorum has committed the command."
     apply: Histogram = Histogram::new(&STEP);
         "apply_seconds"
         "Time of one call of the state machine's apply, waiting for its thread included."
     apply_entries: Histogram = Histogram::new(&ENTRIES);
         "apply_batch_entries"
-        "Log entries of such a call."
+        "Log entries per call of the state machine's apply."
     propose_applied: Histogram = Histogram::new(&STEP);
         "propose_seconds" [outcome = "applied"]
-        "Time from when a command was proposed through this node until its outcome was known."
+        "Latency of proposals made through this node, by outcome."
     propose_refused: Histogram = Histogram::new(&STEP);
         "propose_seconds" [outcome = "refused"]
-        "Time from when a command was proposed through this node until its outcome was known."
+        "Latency of proposals made through this node, by outcome."
     propose_unknown: Histogram = Histogram::new(&STEP);
         "propose_seconds" [outcome = "unknown"]
-        "Time from when a command was proposed through this node until its outcome was known."
+        "Latency of proposals made through this node, by outcome."
     forwarded_proposals: Counter = Counter::default();
         "forwarded_proposals_total"
-        "Commands passed on to the leader."
+        "Proposals forwarded to the leader."
     read_confirmed: Histogram = Histogram::new(&STEP);
         "read_barrier_seconds" [outcome = "confirmed"]
-        "Time from when a linearizable read was asked for until this node had caught up."
+        "Latency of a linearizable read until this node has caught up, by outcome."
     read_failed: Histogram = Histogram::new(&STEP);
         "read_barrier_seconds" [outcome = "failed"]
-        "Time from when a linearizable read was asked for until this node had caught up."
+        "Latency of a linearizable read until this node has caught up, by outcome."
     read_rounds: Counter = Counter::default();
         "read_rounds_total"
-        "Confirmations that reads shared."
+        "Read-index rounds; concurrent linearizable reads share one."
     queries: CounterFamily = CounterFamily::new("outcome", &["answered", "refused", "failed"]);
         "queries_total"
         "Queries of remote clients. A refused one is asked again; a failed one is not."
@@ -158,13 +157,13 @@ metrics! {
         "Time for which queries of one client kept the state machine from applying."
     election: Histogram = Histogram::new(&STEP);
         "election_seconds"
-        "Time from when this node knew of no leader, its start included, until it knew of one."
+        "Duration of periods without a known leader, including at startup."
     leader_changes: Counter = Counter::default();
         "leader_changes_total"
-        "Leaders this node has come to follow."
+        "Leader changes seen by this node."
     candidacies: Counter = Counter::default();
         "candidacies_total"
-        "Elections this node stood for, beyond asking whether it would be elected."
+        "Elections in which this node was a candidate, excluding pre-votes."
     terms: Counter = Counter::default();
         "terms_total"
         "Terms this node has entered since its start."
@@ -176,7 +175,7 @@ metrics! {
         "Time to send a snapshot, or the rest of one, until the member had installed it."
     snapshot_install: Histogram = Histogram::new(&LONG);
         "snapshot_install_seconds"
-        "Time to put a received snapshot in place of the state machine's state."
+        "Time to install a received snapshot in the state machine."
     snapshot_unreadable: Gauge = Gauge::default();
         "snapshot_unreadable"
         "1 while snapshots are discarded because they cannot be read back; the log grows."
@@ -188,40 +187,40 @@ metrics! {
         "Bytes of snapshots written."
     snapshot_sent_bytes: Counter = Counter::default();
         "snapshot_sent_bytes_total"
-        "Bytes of snapshots given to connections."
+        "Bytes of snapshots sent."
     snapshot_received_bytes: Counter = Counter::default();
         "snapshot_received_bytes_total"
         "Bytes of snapshots received."
     snapshots_without_space: Counter = Counter::default();
         "snapshots_without_room_total"
-        "Times a leader's snapshot was refused because there was no room for it."
+        "Snapshots from the leader refused for lack of disk space."
     resumed_in: Counter = Counter::default();
         "snapshot_transfers_resumed_total" [direction = "in"]
-        "Snapshot transfers that went on where an earlier one ended."
+        "Snapshot transfers resumed after an interruption."
     resumed_out: Counter = Counter::default();
         "snapshot_transfers_resumed_total" [direction = "out"]
-        "Snapshot transfers that went on where an earlier one ended."
+        "Snapshot transfers resumed after an interruption."
     certificate_until: SecondsGauge = SecondsGauge::default();
         "certificate_expiry_timestamp_seconds"
-        "When this node's certificate ends, in seconds since 1970."
+        "Expiry of this node's certificate, in seconds since 1970."
     disk_check: SecondsGauge = SecondsGauge::default();
         "disk_check_seconds"
-        "What nine of ten small synced writes took at most at start."
+        "p90 latency of a small synced write, measured at startup."
     keys: Gauge = Gauge::default();
         "idempotency_keys"
         "Keys in the table of idempotency keys."
     keys_keep: Gauge = Gauge::default();
         "idempotency_keys_keep_seconds"
-        "Log time for which that table keeps a key."
+        "Retention period of idempotency keys, in log time."
     keys_limit: Gauge = Gauge::default();
         "idempotency_keys_limit"
-        "Keys that the table can hold; 0 while keys are kept as sessions."
+        "Capacity of the table of idempotency keys; 0 while keys are kept as sessions."
     sessions: Gauge = Gauge::default();
         "sessions"
         "Open sessions, including keys that are kept as sessions."
     sessions_room: Gauge = Gauge::default();
         "sessions_room"
-        "Sessions that could be opened at the last command. Keys leave the last 4,096."
+        "Session slots available at the last command. Idempotency keys cannot use the last 4,096."
     leader_priority: Gauge = Gauge::default();
         "leader_priority"
         "Priority of this member as leader. The highest among the voters is preferred."
@@ -239,16 +238,16 @@ metrics! {
         "Bytes of a torn write cut off the log at start."
     bootstrap_rounds: Counter = Counter::default();
         "bootstrap_rounds_total"
-        "Times all others were asked whether to form the cluster."
+        "Rounds of asking all other members whether to bootstrap the cluster."
     refused_callers: CounterFamily = CounterFamily::new("reason", &RejectionReason::LABELS);
         "refused_callers_total"
         "Calls whose caller was refused, by reason."
     decisions: CounterFamily = CounterFamily::new("kind", &decisions::KINDS);
         "assembly_decisions_total"
-        "Decisions about who belongs, by kind."
+        "Decisions of automatic cluster formation and membership, by kind."
     deadlines: CounterFamily = CounterFamily::new("rpc", &Rpc::ALL.map(Rpc::name));
         "rpc_deadlines_total"
-        "Calls to members given up at their deadline."
+        "RPCs to members that timed out."
 }
 
 impl Metrics {

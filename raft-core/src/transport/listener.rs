@@ -51,7 +51,12 @@ impl ConnectionLimits {
         let total = descriptors::affordable(with_bulk(served), CONNECTIONS_PERCENT);
         if total < served {
             let limit = descriptors::limit();
-            tracing::warn!(limit, total, configured = served, "few files may be open (ulimit -n)");
+            tracing::warn!(
+                limit,
+                total,
+                configured = served,
+                "reduced the connection limit to fit the open file limit; raise ulimit -n"
+            );
         }
         // Authenticated peers are trusted, so a single one may use all connections.
         let served = Limits { total, per_network: total, per_address: total, own_networks: vec![] };
@@ -105,7 +110,12 @@ pub(crate) fn accept(
                     // worth a warning.
                     Err(error) if !is_farewell(&error) && throttle.passes(()) => {
                         let why = explain(&error);
-                        tracing::warn!(%remote, %error, why, "connections are refused");
+                        tracing::warn!(
+                            %remote,
+                            %error,
+                            why,
+                            "connections are refused: the handshake failed"
+                        );
                     }
                     Err(error) => tracing::debug!(%remote, %error, "a connection was refused"),
                 }
@@ -149,14 +159,16 @@ fn explain(error: &io::Error) -> &'static str {
         Some(TlsError::InvalidCertificate(CertificateError::NotValidYetContext { .. })) => {
             "its certificate is not valid yet: the clock here or there is wrong"
         }
-        Some(TlsError::InvalidCertificate(_)) => "its certificate is not one of our authority's",
+        Some(TlsError::InvalidCertificate(_)) => {
+            "its certificate is not signed by this cluster's CA"
+        }
         Some(TlsError::AlertReceived(AlertDescription::CertificateExpired)) => {
             "it finds that our certificate has expired, or is not valid yet"
         }
         Some(TlsError::AlertReceived(AlertDescription::UnknownCA)) => {
-            "it does not know the authority of our certificate"
+            "it does not trust the CA that signed our certificate"
         }
-        _ => "a member would have said who it is",
+        _ => "it did not authenticate as a member",
     }
 }
 

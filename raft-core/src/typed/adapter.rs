@@ -86,7 +86,12 @@ impl<M: StateMachine> Adapter<M> {
                 TypedReply::Reply(writer.change(position, |state| state.apply(command, &context))?)
             }
             Err(error) => {
-                tracing::warn!(%position, version = entry.version, %error, "no command: refused");
+                tracing::warn!(
+                    %position,
+                    version = entry.version,
+                    %error,
+                    "refused a command that cannot be decoded"
+                );
                 TypedReply::Undecodable
             }
         };

@@ -63,7 +63,7 @@ pub(super) fn read<M: StateMachine>(from: &mut dyn Read) -> Result<M, MachineErr
     from.read_exact(&mut head)?;
     let [format, version @ ..] = head;
     if format != FORMAT {
-        return Err(MachineError::new(format!("a snapshot of format {format}")));
+        return Err(MachineError::new(format!("unsupported snapshot format {format}")));
     }
     let version = readable::<M>(u32::from_be_bytes(version), "snapshot")?;
     let mut body = Vec::new();

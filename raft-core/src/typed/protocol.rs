@@ -79,7 +79,9 @@ impl TypedSupport {
         let Command { payload, version } = &encoded;
         let read_back = || codec::encode(&P::read_command(*version, payload).ok()?).ok();
         if *version != self.version && read_back().as_deref() != Some(payload) {
-            return Err(format!("`version_of` says {version}, whose decoder reads it otherwise"));
+            return Err(format!(
+                "`version_of` says {version}, but that version's decoder reads a different command"
+            ));
         }
         Ok(encoded)
     }

@@ -12,10 +12,12 @@ pub enum KeyLimitsError {
     #[error("keys must be from 1 to 33,554,432, and keep_for from a second to a year")]
     OutOfBounds,
     /// This member runs a release without the table of keys. Nothing was proposed.
-    #[error("member {0} has no table of keys: upgrade it first")]
+    #[error("cannot set key limits: member {0} has no table of idempotency keys; upgrade it first")]
     Outdated(NodeId),
     /// This member did not answer, so its release is unknown. Nothing was proposed.
-    #[error("member {0} does not answer, and all members must for the first limits")]
+    #[error(
+        "cannot set key limits: member {0} does not answer, and the first call needs all members"
+    )]
     Unreachable(NodeId),
     /// The limits were not proposed, or the outcome is unknown.
     #[error(transparent)]

@@ -181,7 +181,7 @@ impl fmt::Display for UniqueField {
 #[non_exhaustive]
 pub enum Unsuitable {
     /// The id is 0, which no node has.
-    #[error("is no node: 0 is nobody's id")]
+    #[error("is invalid: a node id must not be 0")]
     ZeroId,
     /// The node has no address at which the members could reach it.
     #[error("has no address")]
@@ -218,11 +218,11 @@ pub enum ChangeError {
     },
     /// This node is the leader, but could not reach a majority before the deadline, or was
     /// transferring leadership. Nothing was changed; try again later.
-    #[error("the leader cannot change anything now")]
+    #[error("membership unchanged: no quorum, or leadership transfer in progress; retry")]
     NotNow,
     /// Another change is in progress, and this one was not started. Check the membership again
     /// before retrying.
-    #[error("another change of the members is under way")]
+    #[error("another membership change is under way; retry when it has finished")]
     Busy,
     /// The id belongs to a removed member and can never be used again. Nothing was changed.
     #[error("node {0} was removed from the cluster; its id is never used again")]
@@ -246,7 +246,7 @@ pub enum ChangeError {
     /// The cluster already has the maximum number of members, including learners. Nothing was
     /// changed. Remove a member first. A node that replaces another one may exceed the maximum
     /// temporarily.
-    #[error("the cluster has {most} members, the most there can be")]
+    #[error("the cluster has reached its limit of {most} members")]
     Full {
         /// Maximum number of members.
         most: usize,
@@ -257,8 +257,11 @@ pub enum ChangeError {
     /// After the change, fewer than a majority of the voters would answer, and the cluster could
     /// accept no command and no further change. Nothing was changed. First bring back a voter that
     /// is away, or remove it.
-    #[error("only {} of the {} voters would answer then, and {} are needed",
-        after.answering, after.voters, after.majority())]
+    #[error(
+        "the change would lose the quorum: only {} of the {} voters would answer then, and {} are \
+         needed",
+        after.answering, after.voters, after.majority()
+    )]
     QuorumLost {
         /// Voters after the change, and how many of them answer.
         after: QuorumHealth,
@@ -282,7 +285,10 @@ pub enum ChangeError {
     },
     /// The node cannot read a command version that is in use. Nothing was changed. Start it with a
     /// newer build and try again once it has reported the version that it can read.
-    #[error("node {id} reads commands up to version {}, and {needed} is in use", (*reads).max(1))]
+    #[error(
+        "node {id} reads commands up to version {}, and {needed} is in use; upgrade that node",
+        (*reads).max(1)
+    )]
     Outdated {
         /// Id of the node.
         id: NodeId,
@@ -293,7 +299,7 @@ pub enum ChangeError {
     },
     /// The deadline passed, leadership was lost or the node stopped while the change was in
     /// progress. The change may still take effect; check the membership.
-    #[error("the outcome of the change is unknown")]
+    #[error("the outcome of the change is unknown; check the membership before retrying")]
     Unknown,
     /// The node stopped before the change was started.
     #[error(transparent)]

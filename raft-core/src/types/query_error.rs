@@ -7,7 +7,7 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum QueryError {
     /// The node was started without queries.
-    #[error("this member was started without queries")]
+    #[error("this member was started without queries; use `start_with_queries`")]
     Unsupported,
     /// The query is larger than 64 KiB.
     #[error("the query is larger than 64 KiB when encoded; split it")]

@@ -119,10 +119,16 @@ impl fmt::Display for WaitReason {
                 by.join(", ")
             ),
             WaitReason::Agreement(with) => {
-                write!(f, "these do not see the same nodes yet: {}", with.join(", "))
+                write!(f, "these nodes have not discovered the same peers yet: {}", with.join(", "))
             }
-            WaitReason::Initiator(name) => write!(f, "{name} is to ask for promises"),
-            WaitReason::Promises(of) => write!(f, "promises are missing, of: {}", of.join(", ")),
+            WaitReason::Initiator(name) => {
+                write!(f, "waiting for {name} to start forming the cluster")
+            }
+            WaitReason::Promises(of) => write!(
+                f,
+                "these nodes have not promised to form the cluster yet: {}",
+                of.join(", ")
+            ),
             WaitReason::Others(names) => {
                 write!(f, "a cluster is being formed by others: {}", names.join(", "))
             }
@@ -140,27 +146,29 @@ impl fmt::Display for BlockReason {
             }
             BlockReason::Foreign { cluster, promised } => write!(
                 f,
-                "cluster {cluster} was seen, and this node has promised to form {promised}: an \
-                 operator must release that"
+                "cluster {cluster} was seen, but this node has promised to form {promised}: an \
+                 operator must release that promise"
             ),
             BlockReason::Other { cluster, seen } => write!(
                 f,
-                "cluster {cluster} answers, and this node has seen {seen} before: an operator must \
-                 release that, if it is no more"
+                "cluster {cluster} answers, but this node has seen {seen} before: if that cluster \
+                 no longer exists, an operator must release this node's promise"
             ),
             BlockReason::Clone(Member { id, name, address, .. }) => write!(
                 f,
                 "another node runs from a copy of this node's data directory, or has its number: \
                  {name} (node {id} at {address}); start one of them from an empty directory"
             ),
-            BlockReason::Namesakes(name) => write!(f, "two nodes are called {name}"),
+            BlockReason::Namesakes(name) => {
+                write!(f, "two nodes are called {name}; rename one of them")
+            }
             BlockReason::Expect { who, theirs, ours } => {
                 write!(f, "{who} expects {theirs} nodes, this node expects {ours}")
             }
             BlockReason::Lost(names) => write!(
                 f,
-                "what was promised can never be formed, an operator must release it: {} came \
-                 back as another node or has promised something else",
+                "the promised cluster can never be formed, so an operator must release the \
+                 promise: {} came back as another node or has promised another formation",
                 names.join(", ")
             ),
             BlockReason::Refused { detail: why, .. } | BlockReason::Storage(why) => {

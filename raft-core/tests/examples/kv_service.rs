@@ -257,7 +257,7 @@ fn a_member_that_was_away_for_long_is_sent_a_snapshot() {
         let code = service.insist(leader, "PUT", &path, &number.to_string()).0;
         assert_eq!(code, if number < 10 { 201 } else { 204 });
     }
-    service.wait_for_line("a snapshot did not get through");
+    service.wait_for_line("failed to send a snapshot");
     service.run(away);
     for key in 0..10 {
         let value = service.insist(away, "GET", &format!("/kv/key-{key}"), "");

@@ -23,7 +23,7 @@ pub enum ProposeError {
         leader: Option<Member>,
     },
     /// The command exceeds the maximum entry size. Nothing was proposed.
-    #[error("a command of {bytes} bytes; at most {limit} are accepted")]
+    #[error("the command is too large: {bytes} bytes; at most {limit} are accepted")]
     TooLarge {
         /// Size of the command, in bytes.
         bytes: usize,
@@ -33,11 +33,11 @@ pub enum ProposeError {
     /// Too many commands, or too many bytes of them, are in flight, in the cluster or in the
     /// session, or too many sessions are open. The command was not applied and will not be; try
     /// again later.
-    #[error("too many commands under way")]
+    #[error("overloaded: too many commands under way; retry later")]
     Overloaded,
     /// Some voters cannot read this version of the command yet. Nothing was proposed. The command
     /// is accepted once all voters run a build that can read it.
-    #[error("commands of version {version} are held back by the members {by:?}")]
+    #[error("the members {by:?} cannot read commands of version {version} yet; upgrade them first")]
     VersionNotReadable {
         /// Version of the command.
         version: u32,
@@ -46,7 +46,7 @@ pub enum ProposeError {
     },
     /// The session is not open: it was never opened, has expired, or was closed to make room for
     /// others.
-    #[error("the session is not open")]
+    #[error("the session has expired or was never opened; open a new one")]
     SessionExpired {
         /// Whether this attempt or an earlier one had proposed the command, which may then have
         /// been applied before the session ended.
@@ -54,12 +54,12 @@ pub enum ProposeError {
     },
     /// The session has already processed the command but no longer has its reply. Either the client
     /// has moved on to later commands, or the reply was longer than 2,048 bytes.
-    #[error("the session has no reply to this command any more")]
+    #[error("the command was already processed, but the session no longer stores its reply")]
     ReplyForgotten,
     /// Free disk space is below the threshold (`Config::low_disk_bytes`) on the leader or on too
     /// many voters. Nothing was proposed. Commands are accepted again automatically once there is
     /// enough space.
-    #[error("too little room on the leader's disk, or on those of too many voters")]
+    #[error("command refused: low disk space on the leader or on too many voters; free some space")]
     LowDisk,
     /// No leader was found or could be reached before the deadline. Nothing was proposed.
     #[error("no leader was found in time: {detail}")]

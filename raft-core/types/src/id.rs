@@ -11,7 +11,7 @@ const BYTES: usize = 16;
 
 /// Error of bytes or text that are no id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("an id has 16 bytes, written as 32 hexadecimal digits")]
+#[error("invalid id: expected 16 bytes, written as 32 hexadecimal digits")]
 pub struct InvalidId;
 
 macro_rules! ids {

@@ -32,7 +32,7 @@ impl fmt::Display for Position {
 
 /// Error of text that is not a [`Position`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("no position: one looks like T2-I434")]
+#[error("invalid log position: expected a term and an index, such as T2-I434")]
 pub struct NoPosition;
 
 impl FromStr for Position {

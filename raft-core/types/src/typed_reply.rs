@@ -69,7 +69,7 @@ impl<R: DeserializeOwned> TypedReply<R> {
             Some((&REPLY, body)) => Ok(TypedReply::Reply(codec::decode(body)?)),
             Some((&UNDECODABLE, [])) => Ok(TypedReply::Undecodable),
             Some((&UNENCODABLE, [])) => Ok(TypedReply::Unencodable),
-            Some((kind, _)) => Err(Undecodable::new(format!("an answer of kind {kind}"))),
+            Some((kind, _)) => Err(Undecodable::new(format!("unknown reply kind {kind}"))),
             None => Err(Undecodable::new("an empty answer")),
         }
     }

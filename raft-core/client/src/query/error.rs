@@ -23,7 +23,7 @@ pub enum QueryError {
     #[error("the query: {0}")]
     Unencodable(#[from] Unencodable),
     /// The query is too large, and was not sent.
-    #[error("a query of {bytes} bytes; at most {limit} are accepted. Split it")]
+    #[error("the query is too large: {bytes} bytes, and the limit is {limit}. Split it")]
     TooLarge {
         /// Size of the query, in bytes.
         bytes: usize,
@@ -31,7 +31,9 @@ pub enum QueryError {
         limit: usize,
     },
     /// The answer is too large.
-    #[error("an answer of {bytes} bytes; at most {limit} are sent. Ask for it in pages")]
+    #[error(
+        "the answer is too large: {bytes} bytes, and the limit is {limit}. Ask for it in pages"
+    )]
     AnswerTooLarge {
         /// Size of the answer, in bytes.
         bytes: usize,

@@ -79,7 +79,9 @@ pub(crate) fn check_link(link: &Metadata, path: &Path) -> io::Result<()> {
     let is_trusted = [0, geteuid().as_raw()].contains(&link.uid());
     if !is_trusted && !path.metadata().is_ok_and(|target| target.uid() == link.uid()) {
         let (user, path) = (link.uid(), path.display());
-        let why = format!("a link of user {user} leads to {path}, which is not that user's");
+        let why = format!(
+            "refusing to follow a symbolic link of user {user} to {path}, which is not that user's"
+        );
         return Err(io::Error::new(ErrorKind::PermissionDenied, why));
     }
     Ok(())
@@ -88,7 +90,7 @@ pub(crate) fn check_link(link: &Metadata, path: &Path) -> io::Result<()> {
 pub(crate) fn copy_attributes(model: &Path, old: &Metadata, file: &File) -> io::Result<()> {
     let (new, path) = (file.metadata()?, model.display());
     let keep = |what: &str, done: io::Result<()>| {
-        let warn = |error| tracing::warn!(%path, %error, "the new file cannot keep the {what}");
+        let warn = |error| tracing::warn!(%path, %error, "failed to preserve the file's {what}");
         done.map_err(warn).is_ok()
     };
     let mut mode = old.mode() & 0o777;

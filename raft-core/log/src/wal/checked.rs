@@ -145,7 +145,7 @@ fn read_head(path: &Path, bytes: &[u8], number: u64) -> Result<Head, WalError> {
     match Head::decode(bytes) {
         Ok(head) if head.number == number => Ok(head),
         Ok(head) => Err(corrupt(format!("this is segment {}, not {number}", head.number))),
-        Err(BadHead::Unreadable) => Err(corrupt("the segment's head is unreadable".into())),
+        Err(BadHead::Unreadable) => Err(corrupt("the segment header is unreadable".into())),
         Err(BadHead::Version(found)) => {
             Err(WalError::UnsupportedVersion { file: path.to_owned(), found })
         }
@@ -205,7 +205,7 @@ fn check_successor_of_unsealed(before: &Loaded, head: &Head) -> Result<(), WalEr
     if head.previous_nonce != found.head.nonce || head.previous_bytes != found.end as u64 {
         let (offset, why) = found.stop.unwrap_or((
             found.end,
-            "the segment was shortened or replaced: its successor knows another one",
+            "the segment was shortened or replaced: it does not match the next segment's header",
         ));
         return Err(found.corrupt(offset, why));
     }
@@ -213,7 +213,7 @@ fn check_successor_of_unsealed(before: &Loaded, head: &Head) -> Result<(), WalEr
         return Ok(());
     }
     if found.bytes - found.end > GROUP_HEADER_BYTES {
-        return Err(found.corrupt(found.end, "more than a seal stands at the end"));
+        return Err(found.corrupt(found.end, "unexpected data at the end of a sealed segment"));
     }
     match judge(&before.bytes, found.end, &found.expected(), &found.head) {
         TailVerdict::Damaged(why) => Err(found.corrupt(found.end, why)),
@@ -233,7 +233,8 @@ fn check_link(before: &Scanned, head: &Head) -> Result<(), WalError> {
         && head.previous_bytes == before.end as u64
         && head.first_group == before.next_group;
     if !linked {
-        let why = "the segment was shortened or replaced: its successor knows another one";
+        let why =
+            "the segment was shortened or replaced: it does not match the next segment's header";
         return Err(before.corrupt(before.end, why));
     }
     Ok(())

@@ -38,7 +38,7 @@ pub enum WalError {
         found: u32,
     },
     /// Another process, or another part of this process, has the log open.
-    #[error("{}: the log is in use by another owner", path.display())]
+    #[error("{}: the log is in use by another owner; stop that process first", path.display())]
     Locked {
         /// The lock file.
         path: PathBuf,

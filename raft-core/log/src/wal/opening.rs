@@ -38,11 +38,22 @@ pub(super) fn prepare(
     if let Some(torn) = &report.torn_tail {
         let TornTail { file, offset, bytes } = torn;
         let file = file.display();
-        tracing::warn!(target: LOG, %file, offset, bytes, "cut a torn tail off the log");
+        tracing::warn!(
+            target: LOG,
+            %file,
+            offset,
+            bytes,
+            "truncated an incomplete write at the end of the log"
+        );
     }
     if report.zeros > 0 {
         let (dir, bytes) = (dir.display(), report.zeros);
-        tracing::info!(target: LOG, %dir, bytes, "cut zeros off a log that was not closed");
+        tracing::info!(
+            target: LOG,
+            %dir,
+            bytes,
+            "truncated zero padding of the log after an unclean shutdown"
+        );
     }
     let carried = rebuilt.carried.clone();
     let reader = Reader::new(Arc::clone(&disk), dir.to_owned());

@@ -123,7 +123,7 @@ impl Window<'_> {
         let length = record::claimed_bytes(header).map_err(damaged)?;
         let frame = record::decode(self.bytes_at(offset, length)?).map_err(damaged)?;
         if (frame.kind, frame.index, frame.term) != (Kind::Entry, index, term) {
-            return Err(damaged("another record stands in the place of an entry"));
+            return Err(damaged("expected a log entry, but found another record"));
         }
         Ok(Bytes::copy_from_slice(frame.payload))
     }
@@ -132,7 +132,7 @@ impl Window<'_> {
     fn bytes_at(&mut self, offset: u64, length: usize) -> io::Result<&[u8]> {
         let end = offset.saturating_add(length as u64);
         if end > self.end {
-            return Err(damaged("an entry reaches beyond its place"));
+            return Err(damaged("a log entry extends beyond its recorded length"));
         }
         let held = self.start..self.start + self.bytes.len() as u64;
         if offset < held.start || end > held.end {
@@ -144,7 +144,7 @@ impl Window<'_> {
         }
         let from = usize::try_from(offset - self.start).map_err(io::Error::other)?;
         let bytes = self.bytes.get(from..).and_then(|rest| rest.get(..length));
-        bytes.ok_or_else(|| damaged("the file is shorter than it was"))
+        bytes.ok_or_else(|| damaged("the log file was truncated"))
     }
 }
 

@@ -95,7 +95,7 @@ pub(crate) fn claimed_bytes(bytes: &[u8]) -> Result<usize, &'static str> {
         return Err("a record header is cut short");
     };
     if length != !complement {
-        return Err("a record's length contradicts its complement");
+        return Err("a record's length field is corrupt");
     }
     usize::try_from(length)
         .ok()

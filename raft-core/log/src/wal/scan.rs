@@ -101,7 +101,7 @@ pub(crate) fn scan_with(
     let mut at = HEAD_BYTES;
     while at < bytes.len() {
         if found.sealed {
-            found.stop = Some((at, "bytes stand behind the seal"));
+            found.stop = Some((at, "unexpected bytes follow the segment's seal"));
             break;
         }
         frames.clear();
@@ -174,10 +174,10 @@ fn read_group<'a>(
 ) -> Result<GroupHeader, &'static str> {
     let rest = bytes.get(at..).unwrap_or(&[]);
     let header =
-        GroupHeader::decode(rest, found.head.nonce).ok_or("no valid group header stands here")?;
+        GroupHeader::decode(rest, found.head.nonce).ok_or("the write group's header is invalid")?;
     let expected = GroupHeader { offset: at as u64, ..found.expected() };
     if !is_expected(&header, &expected) {
-        return Err("a group of another place stands here");
+        return Err("a write group belongs at another position");
     }
     if (header.kind == GroupKind::Opening) == found.opened {
         return Err("a segment has one opening group, and that comes first");
@@ -193,11 +193,11 @@ fn read_group<'a>(
         inside += length;
     }
     if frames.len() as u64 != u64::from(header.records) {
-        return Err("a group has another number of records than it says");
+        return Err("a write group's record count does not match its header");
     }
     let body = group.get(GROUP_HEADER_BYTES..).unwrap_or(&[]);
     if header.body_check != body_check(body, found.head.is_recycled) {
-        return Err("a group has other records than it says");
+        return Err("a write group's records do not match its header");
     }
     Ok(header)
 }

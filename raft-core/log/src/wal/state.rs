@@ -250,7 +250,7 @@ impl WalState {
             return Ok(());
         }
         if upto.index == u64::MAX {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "purge beyond all numbers"));
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, "the purge index overflows"));
         }
         self.index.purge_to(upto);
         self.cache.purge_to(upto.index);

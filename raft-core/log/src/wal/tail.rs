@@ -60,7 +60,7 @@ pub(crate) fn judge(
     if has_unwritten_part(bytes, offset, offset + GROUP_HEADER_BYTES) {
         return TailVerdict::Torn;
     }
-    TailVerdict::Damaged("a group header is unreadable, and not as a torn write leaves it")
+    TailVerdict::Damaged("a group header is corrupt, and a torn write cannot explain it")
 }
 
 /// Returns the header at `offset` if it is valid, and that of the group `expected`.
@@ -87,7 +87,7 @@ fn judge_body(bytes: &[u8], offset: usize, total_bytes: u64) -> TailVerdict {
             TailVerdict::Torn
         }
         std::cmp::Ordering::Equal => TailVerdict::Damaged(
-            "a group's records are unreadable, and not as a torn write leaves it",
+            "a group's records are corrupt, and a torn write cannot explain it",
         ),
     }
 }

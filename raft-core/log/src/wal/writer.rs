@@ -96,7 +96,11 @@ impl Writer {
         }));
         let result = result.unwrap_or_else(|_| Err(io::Error::other("the log writer panicked")));
         if let Err(error) = result {
-            tracing::error!(dir = %self.dir.display(), %error, "the log has failed");
+            tracing::error!(
+                dir = %self.dir.display(),
+                %error,
+                "the log has failed and accepts no more writes; check the disk"
+            );
             self.shared.fail(error);
         }
     }
@@ -231,5 +235,7 @@ impl std::fmt::Debug for Writer {
 }
 
 fn next_number(number: u64) -> io::Result<u64> {
-    number.checked_add(1).ok_or_else(|| io::Error::other("the log is out of numbers"))
+    number
+        .checked_add(1)
+        .ok_or_else(|| io::Error::other("the log's sequence numbers are exhausted"))
 }

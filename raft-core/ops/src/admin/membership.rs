@@ -220,7 +220,9 @@ impl Planned {
                 if old.is_voter && member.is_voter {
                     // Both vote between the steps of an earlier attempt at this very change.
                     if members.changing {
-                        return Err(Status::aborted("a change of the members is under way"));
+                        return Err(Status::aborted(
+                            "a membership change is under way; retry later",
+                        ));
                     }
                     let why =
                         "has a vote of its own, and cannot have a second one: remove the other";

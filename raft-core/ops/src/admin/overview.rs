@@ -82,7 +82,7 @@ pub fn in_words(quorum: Quorum) -> String {
     };
     match spare(quorum) {
         _ if voters == 0 => "none yet: no cluster was formed".to_owned(),
-        None => format!("{voters}, {answers}, too few to decide anything"),
+        None => format!("{voters}, {answers}, too few: no quorum"),
         Some(0) => format!("{voters}, {answers}, none of them may fail"),
         Some(spare) => format!("{voters}, {answers}, {spare} of them may fail"),
     }
@@ -112,7 +112,7 @@ mod tests {
         for (voters, answering, words) in [
             (3, 3, "3, all answer, 1 of them may fail"),
             (3, 2, "3, 2 answer, none of them may fail"),
-            (2, 1, "2, 1 answer, too few to decide anything"),
+            (2, 1, "2, 1 answer, too few: no quorum"),
             (5, 5, "5, all answer, 2 of them may fail"),
         ] {
             assert_eq!(in_words(Quorum { voters, answering }), words);

@@ -215,7 +215,12 @@ impl History {
         let state = is_same_program && received.state.zip(ours.state).is_some_and(|(a, b)| a != b);
         kept.differs = ever || state || since || (before.is_some() && differed);
         if kept.differs && !differed {
-            tracing::warn!(leader = ?received, ?ours, ?before, "checksums do not match");
+            tracing::warn!(
+                leader = ?received,
+                ?ours,
+                ?before,
+                "checksums do not match the leader's: this replica has diverged"
+            );
         }
         kept.compared = Some((received, ours));
         Some((differed, kept.differs))

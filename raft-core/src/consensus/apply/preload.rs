@@ -61,7 +61,7 @@ impl Preload {
             let work = move || -> Option<LoadedSnapshot> {
                 let loaded = load(loader, body, sessions, checksum);
                 let loaded =
-                    loaded.inspect_err(|error| tracing::debug!(%error, "nothing was loaded"));
+                    loaded.inspect_err(|error| tracing::debug!(%error, "snapshot preload failed"));
                 // One value, so that its parts are dropped in this order.
                 let held = Box::new((loaded.ok()?, turn));
                 Some(Box::new(move |records| {
@@ -130,7 +130,7 @@ fn load(
     let body = body.into_inner();
     match body.limit() == 0 && body.get_ref().checksum == checksum {
         true => Ok(loaded),
-        false => Err(damaged("its checksum is not what its head says").into()),
+        false => Err(damaged("its checksum does not match its header").into()),
     }
 }
 

@@ -129,16 +129,16 @@ pub(crate) async fn recover(
             }
             Some(why) => why,
         },
-        Err(_) => "its records are garbled",
+        Err(_) => "its records are corrupt",
     };
     if is_volatile {
-        tracing::info!("the state machine is filled from snapshot and log");
+        tracing::info!("restoring the state machine from the snapshot and the log");
     } else {
         tracing::warn!(why = misfit, "the state machine is rebuilt from snapshot and log");
     }
     let purged = log.state().purged.map(id_of);
     if purged.is_some_and(|purged| snapshot.applied < Some(purged)) {
-        let why = format!("{misfit}; and no sound snapshot reaches up to the log");
+        let why = format!("{misfit}; and no intact snapshot covers the purged part of the log");
         return Err(StartError::Damaged(why.into()));
     }
     NewerVersion::check_state(&snapshot, readable).map_err(too_new)?;

@@ -49,7 +49,10 @@ impl Engine {
                         continue;
                     }
                     Err(error) if failures.passes(()) => {
-                        tracing::warn!(%error, "cannot note that the log is whole: tried again");
+                        tracing::warn!(
+                            %error,
+                            "failed to persist the recovery of lost entries; will retry"
+                        );
                     }
                     Err(_) => {}
                 }

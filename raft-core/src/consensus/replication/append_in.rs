@@ -75,7 +75,7 @@ impl InboundCalls {
     ) -> Result<proto::VoteReply, Status> {
         let vote = read_vote(request.vote)?;
         if vote.committed || vote.leader_id.voted_for != from {
-            return Err(Status::invalid_argument("a candidate asks for votes for itself"));
+            return Err(Status::invalid_argument("a candidate may request votes only for itself"));
         }
         let last_log = read_log_id_option(request.last_log)?;
         let is_bound = self.heard.has_restored_lease()

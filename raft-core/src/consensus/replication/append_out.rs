@@ -44,7 +44,9 @@ where
     let is_single = input.size_hint() == (1, Some(1));
     let Some(first) = input.next().await else { return Ok(Box::pin(stream::empty())) };
     if peer.outbound.quiet_term.load(Ordering::Relaxed) == first.vote.leader_id.term {
-        return Err(Unreachable::from_string("a leader without a quorum keeps quiet").into());
+        return Err(
+            Unreachable::from_string("replication is paused: the leader has no quorum").into()
+        );
     }
     if is_single {
         let reply = heartbeat(peer, heartbeats, &first).await?;

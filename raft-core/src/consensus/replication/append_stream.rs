@@ -66,7 +66,7 @@ impl Span {
             Err(AppendError::Conflict { log_id: lacks, .. }) => Some(*lacks) == self.previous,
             Err(AppendError::HigherVote(_)) => true,
         };
-        fits.then_some(()).ok_or_else(|| Malformed("it answers another request".into()))
+        fits.then_some(()).ok_or_else(|| Malformed("the reply does not match the request".into()))
     }
 }
 
@@ -131,7 +131,7 @@ impl AppendStream {
             return Err(NetworkError::from_string("the member closed the stream").into());
         };
         let Some(asked) = self.unanswered.pop_front() else {
-            return Err(NetworkError::from_string("the member answered without being asked").into());
+            return Err(NetworkError::from_string("the member sent an unexpected reply").into());
         };
         let result = read_reply(reply).map_err(malformed)?;
         asked.check(&result).map_err(malformed)?;

@@ -120,7 +120,9 @@ impl PeerClient {
     /// and verifies that the member is the node first seen with this id.
     pub(crate) async fn client(&self) -> Result<RaftClient, CallError> {
         let Some(channels) = self.outbound.members.channels.get(self.id) else {
-            return Err(Unreachable::from_string(format!("node {} is no member", self.id)).into());
+            return Err(
+                Unreachable::from_string(format!("node {} is not a member", self.id)).into()
+            );
         };
         let mut client =
             raft_client(if self.bulk.is_some() { channels.bulk } else { channels.consensus });

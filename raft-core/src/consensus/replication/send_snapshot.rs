@@ -38,7 +38,7 @@ pub(crate) async fn send(
         return Err(CallError::from(Unreachable::from_string(why)).into());
     };
     let sent = transfer(peer, vote, file).await.inspect_err(|error| {
-        tracing::warn!(member = peer.id, %error, "a snapshot did not get through");
+        tracing::warn!(member = peer.id, %error, "failed to send a snapshot");
     })?;
     if sent.vote <= vote {
         sending.finish();

@@ -177,13 +177,13 @@ impl Receiver {
         tokio::time::sleep(self.stall).await;
         let longest = self.stall.saturating_mul(CHUNK_STALLS);
         let _ = tokio::time::timeout(longest, self.wanted.notified()).await;
-        Status::deadline_exceeded("the snapshot came to a halt")
+        Status::deadline_exceeded("the snapshot transfer timed out")
     }
 
     /// Refuses a second transfer, and ends the first if its chunk is overdue.
     fn another(&self) -> Status {
         self.wanted.notify_waiters();
-        Status::aborted("another snapshot is on its way")
+        Status::aborted("another snapshot transfer is in progress")
     }
 
     /// Runs blocking work on the files. If the disk is full, the sender receives
@@ -201,7 +201,9 @@ impl Receiver {
                     if !self.delayed.swap(true, Ordering::Relaxed) {
                         self.observer.events.emit(Event::SnapshotDelayed);
                     }
-                    Status::resource_exhausted(format!("no room for the snapshot: {error}"))
+                    Status::resource_exhausted(format!(
+                        "not enough disk space for the snapshot: {error}"
+                    ))
                 }
                 io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {
                     Status::data_loss(error.to_string())
@@ -231,14 +233,16 @@ fn refuses(
         return Err(Malformed("the snapshot's sessions are too long".into()).into());
     }
     if term > vote.leader_id.term || index >= u64::MAX - 1 || *membership.log_id() > Some(last) {
-        return Err(Malformed("the snapshot contradicts itself".into()).into());
+        return Err(Malformed("the snapshot's metadata is inconsistent".into()).into());
     }
     let seen = here.seen();
     if let Some(committed) = seen.committed
         && last > committed
         && last.index <= committed.index
     {
-        return Err(Malformed("the snapshot contradicts what is committed here".into()).into());
+        return Err(
+            Malformed("the snapshot conflicts with this node's committed entries".into()).into()
+        );
     }
     Ok((seen.vote > vote).then(|| wire_vote(&seen.vote)))
 }

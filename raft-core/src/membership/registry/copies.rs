@@ -33,9 +33,9 @@ impl MemberRegistry {
                  {id} says. Nothing is lost by removing this copy"
             ),
             false => format!(
-                "its data directory is a copy, or was put back from one: start {ours} of it does \
-                 not follow start {theirs}, which node {id} has met. What was acknowledged since \
-                 may be missing here. Give a new node with an empty directory its place"
+                "its data directory is a copy, or was put back from one: its start number {ours} \
+                 does not follow {theirs}, which node {id} has seen. Acknowledged writes may be \
+                 missing here. Replace it with a new node that has an empty directory"
             ),
         };
         self.retirement.retire(&why);
@@ -72,7 +72,7 @@ impl MemberRegistry {
     /// Blocks.
     pub(crate) fn hear_refusal(&self, caller: &Caller) {
         if let Err(rejection) = self.admit_member(caller, true) {
-            tracing::debug!(stranger = %rejection, "a refusal of somebody who is no member");
+            tracing::debug!(stranger = %rejection, "ignoring a refusal from a non-member");
         }
     }
 }

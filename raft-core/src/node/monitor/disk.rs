@@ -47,7 +47,7 @@ const PACE_SHARE: u32 = 2;
 
 /// Error of a data directory that was removed while the node ran.
 #[derive(Debug, Error)]
-#[error("{} is gone: what is acknowledged from now on could not be found again", .0.display())]
+#[error("{} is gone: the data directory was removed while the node was running", .0.display())]
 struct DirectoryGone(PathBuf);
 
 /// Monitors the disk of one node.
@@ -95,7 +95,7 @@ impl DiskWatch {
                 && last_transfer.is_none_or(|at| at.elapsed() >= HAND_OVER_PAUSE)
             {
                 last_transfer = Some(Instant::now());
-                tracing::info!(to, "the disk is low: leadership goes to a member with room");
+                tracing::info!(to, "low disk space: transferring leadership to another member");
                 self.engine.transfer_leadership(to).await;
             }
             if let Some(append) = pace.judge(
@@ -137,7 +137,10 @@ impl DiskWatch {
                 if let Err(error) = kept
                     && self.failures.passes("reserve")
                 {
-                    tracing::warn!(%error, "there is no reserve for a start on a full disk");
+                    tracing::warn!(
+                        %error,
+                        "failed to create the reserve file that allows a start on a full disk"
+                    );
                 }
                 self.observer.record_space(space, marks);
             }
@@ -146,7 +149,7 @@ impl DiskWatch {
                 self.tasks.fail(Arc::new(DirectoryGone(self.files.directory().to_owned())));
             }
             Err(error) if self.failures.passes("room") => {
-                tracing::warn!(%error, "the room of the disk is unknown")
+                tracing::warn!(%error, "failed to read the free disk space")
             }
             Err(_) => {}
         }
@@ -165,7 +168,7 @@ impl DiskWatch {
         match blocking(move || mark.record(&files)).await {
             Ok(()) => *last = reached,
             Err(error) if self.failures.passes("reached") => {
-                tracing::warn!(%error, "how far the log is cannot be written down: tried again");
+                tracing::warn!(%error, "failed to persist the log's high-water mark; will retry");
             }
             Err(_) => {}
         }

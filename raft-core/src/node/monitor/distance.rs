@@ -59,7 +59,8 @@ pub(crate) async fn watch(members: MemberClient, config: Config, events: Events)
                 member,
                 ?round_trip,
                 limit = ?config.max_round_trip(),
-                "a member is too far away for the timing: set max-round-trip to {}ms on all",
+                "the round trip to a member is too long for the timeouts: set max-round-trip to \
+                 {}ms on all members",
                 advised.as_millis()
             );
         }

@@ -35,7 +35,7 @@ pub(super) async fn run(engine: Engine, config: Config) {
         let leads = summary.borrow().role == Role::Leader && engine.term() == term;
         let fit = if leads { favourites(&engine, applied) } else { Vec::new() };
         if let Some(to) = waits.look(&fit, Instant::now()) {
-            tracing::info!(to, "leadership goes to a member with a higher priority");
+            tracing::info!(to, "transferring leadership to a member with a higher priority");
             engine.transfer_to_favourite(to).await;
         }
     }

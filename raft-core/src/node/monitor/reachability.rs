@@ -92,7 +92,11 @@ impl Reachability {
             if status.role == Role::Leader
                 && let Some(to) = self.successor(&status)
             {
-                tracing::warn!(to, "the others cannot call this node: it hands leadership over");
+                tracing::warn!(
+                    to,
+                    "other members cannot connect to this node: transferring leadership; check its \
+                     address and firewall"
+                );
                 self.engine.transfer_leadership(to).await;
             }
         }

@@ -45,7 +45,7 @@ impl MembershipReconciler {
             members.mark_unchanged();
             registry.mark_unchanged();
             if self.engine.finish_change().await {
-                tracing::info!("a change of the members that was left half done is done");
+                tracing::info!("completed a membership change that was left half done");
             }
             self.correct().await;
             if let Some(controller) = &self.controller {
@@ -73,8 +73,12 @@ impl MembershipReconciler {
         let ids: Vec<_> = corrections.iter().map(|record| record.member.id).collect();
         let deadline = Instant::now() + CORRECTION_TIMEOUT;
         match self.engine.change(MembershipChange::Update(corrections), deadline).await {
-            Ok(position) => tracing::info!(?ids, %position, "what the members say of themselves"),
-            Err(error) => tracing::debug!(?ids, %error, "the membership is corrected later"),
+            Ok(position) => tracing::info!(?ids, %position, "updated member records"),
+            Err(error) => tracing::debug!(
+                ?ids,
+                %error,
+                "failed to update member records; will retry"
+            ),
         }
     }
 

@@ -53,7 +53,7 @@ impl StallWatch {
             let Some(since) = stall.look(Instant::now(), durable, waits) else { continue };
             let quick = self.engine.successor_beyond(durable);
             if let (true, Some(to)) = (since >= stall_max, quick) {
-                tracing::warn!(to, ?since, "the disk hangs: leadership goes to another member");
+                tracing::warn!(to, ?since, "the disk hangs: transferring leadership");
                 if !self.engine.transfer_leadership(to).await {
                     return;
                 }

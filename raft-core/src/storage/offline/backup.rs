@@ -241,7 +241,7 @@ impl<'a> BackupContent<'a> {
         if let Some(purged) =
             state.purged.filter(|purged| base.is_none_or(|base| base.index < purged.index))
         {
-            let why = format!("no sound snapshot reaches up to entry {}", purged.index);
+            let why = format!("no intact snapshot covers the log up to entry {}", purged.index);
             return Err(OfflineError::damaged(path, 0, why));
         }
         let end = match (before, tail) {

@@ -24,7 +24,7 @@ pub enum OfflineError {
         why: String,
     },
     /// A running node uses the files.
-    #[error("{} is in use by a running node", path.display())]
+    #[error("{} is in use by a running node; stop the node first", path.display())]
     InUse {
         /// The directory or its lock.
         path: PathBuf,

@@ -50,7 +50,7 @@ pub(crate) fn is_data_dir(path: &Path) -> bool {
 pub(crate) fn check_directory(path: &Path) -> Result<(), OfflineError> {
     match std::fs::metadata(path) {
         Ok(found) if found.is_dir() => Ok(()),
-        Ok(_) => Err(OfflineError::refused(path, "is no directory")),
+        Ok(_) => Err(OfflineError::refused(path, "is not a directory")),
         Err(source) => Err(OfflineError::io(path, source)),
     }
 }

@@ -231,7 +231,7 @@ fn summarise(log: &ReadOnlyLog, path: &Path) -> Result<LogSummary, OfflineError>
 }
 
 fn item_of(stored: RawLogItem<'_>) -> LogItem {
-    let unreadable = |what: &str| LogItem::Unreadable(format!("{what} is garbled"));
+    let unreadable = |what: &str| LogItem::Unreadable(format!("{what} is corrupt"));
     match stored {
         RawLogItem::Segment { number, bytes } => LogItem::Segment { number, bytes },
         RawLogItem::Group { number, kind, bytes, records } => {
@@ -282,5 +282,5 @@ fn place(at: LogPosition) -> Position {
 }
 
 fn garbled(path: &Path, what: &str) -> OfflineError {
-    OfflineError::damaged(path, 0, format!("{what} passes its checksum, and is garbled"))
+    OfflineError::damaged(path, 0, format!("{what} passes its checksum, but cannot be decoded"))
 }

@@ -231,7 +231,7 @@ fn restore_log(
     }
     durably(|done| log.append(batch, done)).map_err(wrong)?;
     if !rewriter.formed {
-        return Err(OfflineError::refused(path, "the backup names no members to be replaced"));
+        return Err(OfflineError::refused(path, "the backup contains no membership"));
     }
     // Everything in a backup counts as committed, and the new cluster has given no vote yet. Its
     // terms begin above every term that the old cluster can have reached, since an election takes

@@ -99,7 +99,11 @@ impl SnapshotDir {
                 Ok(file) => return Ok(Some(file)),
                 Err(error) if is_damage(&error) => {
                     let aside = path.with_extension("damaged");
-                    tracing::error!(path = %path.display(), %error, "a snapshot is set aside");
+                    tracing::error!(
+                        path = %path.display(),
+                        %error,
+                        "a snapshot is corrupt; renaming it to *.damaged"
+                    );
                     self.disk.rename(&path, &aside)?;
                     self.disk.sync_dir(&self.path)?;
                 }

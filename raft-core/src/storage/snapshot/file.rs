@@ -55,7 +55,7 @@ impl SnapshotFile {
         let (meta, body) = read_head(&mut FileReader::new(Arc::clone(&file), 0))?;
         let expected = body.checked_add(meta.length);
         if expected != Some(file.length()?) {
-            return Err(damaged("its length is not what its head says"));
+            return Err(damaged("its length does not match its header"));
         }
         Ok(SnapshotFile { disk: Arc::clone(disk), path: path.to_owned(), meta, body })
     }
@@ -66,7 +66,7 @@ impl SnapshotFile {
         if checksum_of(&mut body)? != (self.meta.length, self.meta.checksum)
             && !PlantedBug::UncheckedSnapshots.is_planted()
         {
-            return Err(damaged("its checksum is not what its head says"));
+            return Err(damaged("its checksum does not match its header"));
         }
         Ok(())
     }
@@ -112,7 +112,10 @@ pub(crate) fn encode_head(meta: &SnapshotMeta, room: u32) -> io::Result<Vec<u8>>
     let mut head = meta.encode_to_vec();
     let length = u32::try_from(head.len()).unwrap_or(u32::MAX);
     if length > room || room > HEAD_MAX_BYTES {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "the snapshot's head is too long"));
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidInput,
+            "the snapshot's header is too long",
+        ));
     }
     let mut numbers = Vec::with_capacity(12);
     for number in [SNAPSHOT_VERSION, room, length] {
@@ -139,22 +142,23 @@ pub(crate) fn read_head(file: &mut dyn Read) -> io::Result<(SnapshotMeta, u64)> 
     file.read_exact(&mut checksum)?;
     let [version, room, length] = split(&numbers);
     if &magic != MAGIC {
-        return Err(damaged("it is no snapshot"));
+        return Err(damaged("it is not a snapshot file"));
     }
     if version != SNAPSHOT_VERSION {
         return Err(damaged("its version is unknown"));
     }
     if length > room || room > HEAD_MAX_BYTES {
-        return Err(damaged("its head is impossible"));
+        return Err(damaged("its header is invalid"));
     }
     let mut head = vec![0; room as usize];
     file.read_exact(&mut head)?;
     let expected = crc32c::crc32c_append(crc32c::crc32c(&numbers), &head);
     if u32::from_le_bytes(checksum) != expected {
-        return Err(damaged("its head's checksum differs"));
+        return Err(damaged("its header fails its checksum"));
     }
     head.truncate(length as usize);
-    let meta = SnapshotMeta::decode(head.as_slice()).map_err(|_| damaged("its head is garbled"))?;
+    let meta =
+        SnapshotMeta::decode(head.as_slice()).map_err(|_| damaged("its header is corrupt"))?;
     Ok((meta, FRONT_BYTES as u64 + u64::from(room)))
 }
 

@@ -128,14 +128,14 @@ impl PartialSnapshot {
     /// if there is no room for the rest.
     pub(crate) fn append(&mut self, offset: u64, data: &[u8], checksum: u32) -> io::Result<()> {
         if offset != self.received {
-            return Err(damaged("a chunk of the snapshot does not continue the last one"));
+            return Err(damaged("a snapshot chunk arrived out of order"));
         }
         if crc32c::crc32c(data) != checksum {
-            return Err(damaged("a chunk of the snapshot was damaged on its way"));
+            return Err(damaged("a snapshot chunk was damaged in transit"));
         }
         let after = self.received.checked_add(data.len() as u64);
         let Some(after) = after.filter(|after| *after <= self.meta.length) else {
-            return Err(damaged("more of the snapshot came than was announced"));
+            return Err(damaged("the snapshot exceeds its announced size"));
         };
         let _held = self.ownership.hold()?;
         let at = self.body.saturating_add(self.received);
@@ -158,7 +158,8 @@ impl PartialSnapshot {
         let Ok(space) = self.disk.space(parent) else { return Ok(()) };
         let free = space.free_bytes;
         if rest > 0 && free < rest.saturating_add(LEFT_FREE_BYTES) {
-            let why = format!("{rest} bytes of a snapshot are to come, and {free} are free");
+            let why =
+                format!("the snapshot needs {rest} more bytes of disk space, and {free} are free");
             return Err(io::Error::new(io::ErrorKind::StorageFull, why));
         }
         Ok(())
@@ -168,12 +169,15 @@ impl PartialSnapshot {
     /// announced one is removed, so that the next transfer starts from the beginning.
     pub(crate) fn finish(self) -> io::Result<SnapshotFile> {
         if self.received < self.meta.length {
-            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the snapshot broke off"));
+            return Err(io::Error::new(
+                io::ErrorKind::UnexpectedEof,
+                "the snapshot transfer was interrupted",
+            ));
         }
         let _held = self.ownership.hold()?;
         if self.checksum != self.meta.checksum {
             self.disk.remove(&self.path)?;
-            return Err(damaged("the snapshot is not what was announced"));
+            return Err(damaged("the received snapshot does not match its announced checksum"));
         }
         // Data from an earlier, longer attempt must not follow the body.
         let end = self.body.saturating_add(self.received);

@@ -60,13 +60,13 @@ fn expose_status(page: &mut Page, input: &PageInput<'_>) {
     let (status, index) = (input.status, |at: Option<Position>| at.map_or(0, |at| at.index));
     for (name, help, value) in [
         ("term", "Current term.", status.term),
-        ("is_leader", "1 while this node leads.", u64::from(status.role == Role::Leader)),
+        ("is_leader", "1 while this node is the leader.", u64::from(status.role == Role::Leader)),
         ("has_leader", "1 while a leader is known.", u64::from(status.leader.is_some())),
-        ("commit_index", "Last entry known to be committed.", status.committed.index),
-        ("applied_index", "Last entry the state machine contains.", status.applied.index),
-        ("last_log_index", "Last entry of the log.", status.last_log.index),
-        ("purged_index", "Last entry the log has let go of.", input.purged_index),
-        ("snapshot_index", "Last entry the newest snapshot contains.", index(status.snapshot)),
+        ("commit_index", "Index of the last committed entry.", status.committed.index),
+        ("applied_index", "Index of the last applied entry.", status.applied.index),
+        ("last_log_index", "Index of the last log entry.", status.last_log.index),
+        ("purged_index", "Index of the last compacted entry.", input.purged_index),
+        ("snapshot_index", "Last index in the newest snapshot.", index(status.snapshot)),
         ("voters", "Members with a vote.", status.voters.len() as u64),
     ] {
         page.gauge(name, "", help, value);
@@ -100,9 +100,9 @@ fn expose_log(page: &mut Page, log: &LogStats) {
         page.counter(name, "", help, value);
     }
     for (name, help, value) in [
-        ("wal_segments", "Files of the log.", log.segments),
+        ("wal_segments", "Segment files of the log.", log.segments),
         ("wal_disk_bytes", "Bytes of all files of the log.", log.disk_bytes),
-        ("wal_spare_bytes", "Bytes of purged files kept to be written again.", log.spare_bytes),
+        ("wal_spare_bytes", "Bytes of purged log segments kept for reuse.", log.spare_bytes),
         ("wal_cache_bytes", "Bytes of entries cached.", log.cache_bytes),
         ("wal_backlog_bytes", "Bytes not yet durable.", log.backlog_bytes),
     ] {
@@ -118,10 +118,10 @@ fn expose_disk(page: &mut Page, input: &PageInput<'_>) {
     for (name, help, value) in [
         ("disk_free_bytes", "Free bytes of the data directory's file system.", space.free_bytes),
         ("disk_size_bytes", "Bytes of the data directory's file system.", space.total_bytes),
-        ("low_disk", "1 while free bytes are below the water mark.", low_disk.is_low().into()),
+        ("low_disk", "1 while free disk space is below the threshold.", low_disk.is_low().into()),
         (
             "refuses_proposals",
-            "1 while commands are refused here for want of room on disks.",
+            "1 while this node refuses commands for lack of disk space.",
             low_disk.refuses().into(),
         ),
     ] {
@@ -130,7 +130,7 @@ fn expose_disk(page: &mut Page, input: &PageInput<'_>) {
 }
 
 fn expose_lag(page: &mut Page, input: &PageInput<'_>) {
-    let help = "Entries of the leader's log a member is not known to have; on the leader only.";
+    let help = "Replication lag of a member, in log entries; on the leader only.";
     let last = input.status.last_log.index;
     let others = input.replicated.iter().filter(|(peer, _)| *peer != input.status.node_id);
     for (peer, has) in others {
@@ -142,24 +142,24 @@ fn expose_lag(page: &mut Page, input: &PageInput<'_>) {
 fn expose_queues(page: &mut Page, input: &PageInput<'_>) {
     for (queue, depth, _) in &input.queues {
         let label = format!("queue=\"{queue}\"");
-        page.gauge("queue_depth", &label, "How much of a bounded queue is taken.", depth);
+        page.gauge("queue_depth", &label, "Current usage of a bounded queue.", depth);
     }
     for (queue, _, capacity) in &input.queues {
         let label = format!("queue=\"{queue}\"");
-        page.gauge("queue_capacity", &label, "How much a bounded queue takes.", capacity);
+        page.gauge("queue_capacity", &label, "Capacity of a bounded queue.", capacity);
     }
     let states = || input.connections.iter().map(|(state, at)| (format!("state=\"{state}\""), at));
     for (state, at) in states() {
-        page.gauge("connections", &state, "Connections of others to this node.", at.taken);
+        page.gauge("connections", &state, "Open inbound connections.", at.taken);
     }
     for (state, at) in states() {
-        page.gauge("connections_max", &state, "Connections there may be.", at.total);
+        page.gauge("connections_max", &state, "Inbound connection limit.", at.total);
     }
-    let help = "Connections that gave way to others, the longest silent first.";
+    let help = "Connections evicted at the limit, the longest idle first.";
     for (state, at) in states() {
         page.counter("connections_displaced_total", &state, help, at.displaced);
     }
-    let help = "Connections that found no place.";
+    let help = "Connections refused at the limit.";
     for (state, at) in states() {
         page.counter("connections_refused_total", &state, help, at.refused);
     }

@@ -77,8 +77,7 @@ pub(crate) fn expose<'a>(
     page: &mut Page,
     peers: impl Iterator<Item = (String, &'a PeerMetrics)> + Clone,
 ) {
-    let help =
-        "Time from when an append was given to a member's connection until it had it on disk.";
+    let help = "Latency from sending an append to a member until it is durable there.";
     for (label, peer) in peers.clone() {
         page.metric("replicate_seconds", &label, help, &peer.replicate);
     }

@@ -82,7 +82,7 @@ impl Budget {
 #[cold]
 fn exceeded<E: Error>() -> E {
     EXCEEDED.set(Some(true));
-    E::custom("a limit is exceeded")
+    E::custom("the limit on nesting or on empty elements is exceeded")
 }
 
 /// Wraps each of serde's roles, so that every nested value passes the budget.

@@ -63,18 +63,18 @@ impl BackupReader {
         let front = reader.take(FRONT_BYTES)?;
         let [magic, version, length, check] = split(&front);
         if magic != MAGIC {
-            return Err(reader.damaged(0, "it is no backup"));
+            return Err(reader.damaged(0, "it is not a backup file"));
         }
         let number = |bytes: &[u8]| bytes.try_into().map_or(0, u32::from_le_bytes);
         let length = number(length) as usize;
         if length > HEAD_MAX_BYTES {
-            return Err(reader.damaged(12, "its head is impossible"));
+            return Err(reader.damaged(12, "its header is invalid"));
         }
         let version = number(version);
         let head = reader.take(length)?;
         let covered = front.get(8..16).unwrap_or_default();
         if crc32c::crc32c_append(crc32c::crc32c(covered), &head) != number(check) {
-            return Err(reader.damaged(8, "its head's checksum differs"));
+            return Err(reader.damaged(8, "its header fails its checksum"));
         }
         if version != BACKUP_VERSION {
             let why = format!("backup format version {version} is not supported");
@@ -85,10 +85,10 @@ impl BackupReader {
         let BackupHead { backup_id, cluster_id, lineage_id, .. } = &reader.head;
         let known = lineage_id.is_empty() || lineage_id.len() == 16;
         if backup_id.len() != 16 || cluster_id.len() != 16 || !known {
-            return Err(reader.damaged(FRONT_BYTES as u64, "an id has not 16 bytes"));
+            return Err(reader.damaged(FRONT_BYTES as u64, "an id is not 16 bytes long"));
         }
         if reader.head.last.is_none_or(|last| last.index >= u64::MAX - 1) {
-            return Err(reader.damaged(FRONT_BYTES as u64, "it ends at no possible position"));
+            return Err(reader.damaged(FRONT_BYTES as u64, "its last log position is invalid"));
         }
         reader.last = reader.snapshot().and_then(|snapshot| snapshot.last_applied);
         Ok(reader)
@@ -108,7 +108,7 @@ impl BackupReader {
         let (check, kind) = (u32::from_le_bytes([a, b, c, d]), u32::from_le_bytes([e, f, g, h]));
         let length = u32::from_le_bytes([i, j, k, l]) as usize;
         if length > FRAME_MAX_BYTES {
-            return Err(self.damaged(start, "a part is impossibly long"));
+            return Err(self.damaged(start, "a part exceeds the maximum length"));
         }
         let payload = self.take(length)?;
         if checksum(header, start, &payload) != check {
@@ -127,7 +127,7 @@ impl BackupReader {
         self.body_bytes = self.body_bytes.saturating_add(chunk.len() as u64);
         self.body_checksum = crc32c::crc32c_append(self.body_checksum, &chunk);
         if self.entries > 0 || self.body_bytes > promised || chunk.is_empty() {
-            return Err(self.damaged(start, "a chunk of the snapshot too many"));
+            return Err(self.damaged(start, "the snapshot has an extra chunk"));
         }
         Ok(BackupItem::Body(chunk))
     }
@@ -135,7 +135,7 @@ impl BackupReader {
     fn entry(&mut self, start: u64, encoded: Bytes) -> Result<BackupItem, OfflineError> {
         self.check_body(start)?;
         let Ok(entry) = Entry::decode(encoded.clone()) else {
-            return Err(self.damaged(start, "an entry is garbled"));
+            return Err(self.damaged(start, "a log entry is corrupt"));
         };
         let (Some(at), true) = (entry.position, entry.payload.is_some()) else {
             return Err(self.damaged(start, "an entry lacks its position or payload"));
@@ -157,12 +157,12 @@ impl BackupReader {
             return Err(self.damaged(start, "entries are missing"));
         }
         if before.finalize().as_slice() != sum {
-            return Err(self.damaged(start, "the checksum of the whole differs"));
+            return Err(self.damaged(start, "the file fails its checksum"));
         }
         let mut more = [0];
         let read = self.from.read(&mut more);
         if read.map_err(|source| OfflineError::io(&self.path, source))? > 0 {
-            return Err(self.damaged(self.offset, "something stands behind the end"));
+            return Err(self.damaged(self.offset, "unexpected data follows the end of the backup"));
         }
         self.ended = true;
         Ok(())
@@ -172,7 +172,7 @@ impl BackupReader {
         let (length, checksum) =
             self.snapshot().map_or((0, 0), |snapshot| (snapshot.length, snapshot.checksum));
         if (self.body_bytes, self.body_checksum) != (length, checksum) {
-            return Err(self.damaged(start, "the snapshot is not what the head says"));
+            return Err(self.damaged(start, "the snapshot does not match the backup's header"));
         }
         Ok(())
     }

@@ -22,7 +22,10 @@ impl<W: Write> BackupWriter<W> {
     pub(crate) fn begin(to: W, head: &BackupHead) -> io::Result<BackupWriter<W>> {
         let head = head.encode_to_vec();
         if head.len() > HEAD_MAX_BYTES {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "the head is too long"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "the backup's header is too long",
+            ));
         }
         let mut numbers = BACKUP_VERSION.to_le_bytes().to_vec();
         numbers.extend_from_slice(&(head.len() as u32).to_le_bytes());
