@@ -310,7 +310,10 @@ mod tests {
         assert!(!tasks.failed().is_cancelled());
         tasks.clone().last("the service", async {}, CancellationToken::new()).await;
         assert!(tasks.failed().is_cancelled());
-        assert_eq!(tasks.fatal_error.cause().unwrap().to_string(), "the service ended unexpectedly");
+        assert_eq!(
+            tasks.fatal_error.cause().unwrap().to_string(),
+            "the service ended unexpectedly"
+        );
     }
 
     #[tokio::test]
