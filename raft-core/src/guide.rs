@@ -2,36 +2,107 @@
 //!
 //! | page | content |
 //! |---|---|
+//! | [`cluster`] | forming a cluster with TLS, and adding members |
 //! | [`guarantees`] | guarantees of the library, and their limits |
 //! | [`recipes`] | following the log, leader tasks, timers, and exporting metrics |
 //! | [`queries`] | reads by remote clients |
 //! | [`types`] | which Rust types and serde attributes can be stored |
 //! | [`evolution`] | changing commands, replies and state |
 //! | [`operations`] | running a cluster, monitoring and recovery |
-//! | [`features`] | available and missing features, each with its tests |
+//! | [`features`] | what is supported and what is not |
 //! | [`paper`] | differences from the Raft paper, with reasons |
+//! | [`internals`] | a tour of the source |
+//!
+//! # Other documents
+//!
+//! The repository has the upgrade notes in `docs/upgrading.md`, and the index of tests in
+//! `raft-core/tests/README.md`.
 
+// The pages are also read as Markdown, so each ends with link definitions that lead to files. The
+// first definition of a label wins, so in rustdoc the definitions below replace them.
+
+/// [Node::add_learner]: crate::Node::add_learner
+/// [certificates]: crate::guide::operations#certificates
+/// [membership::Assembly]: crate::membership::Assembly
+///
+#[doc = include_str!("../docs/cluster.md")]
+pub mod cluster {}
+
+/// [older-releases]: crate::guide::operations#older-releases
+///
 #[doc = include_str!("../docs/evolution.md")]
 pub mod evolution {}
 
+/// [a-panic-in-apply]: crate::guide::operations#a-panic-in-apply
+/// [a-task-on-the-leader]: crate::guide::recipes#a-task-on-the-leader
+/// [backup-restore-and-loss-of-quorum]: crate::guide::operations#backup-restore-and-loss-of-quorum
+/// [certificates]: crate::guide::operations#certificates
+/// [evolution]: crate::guide::evolution
+/// [following-the-log]: crate::guide::recipes#following-the-log
+/// [index of tests]: crate::guide#other-documents
+/// [log-time]: crate::guide::guarantees#log-time
+/// [many-operations-in-one-entry]: crate::guide::recipes#many-operations-in-one-entry
+/// [monitoring]: crate::guide::operations#monitoring
+/// [node-identity]: crate::guide::guarantees#node-identity
+/// [preferred-leader]: crate::guide::operations#preferred-leader
+/// [queries]: crate::guide::queries
+/// [reads]: crate::guide::guarantees#reads
+/// [types]: crate::guide::types
+/// [writes]: crate::guide::guarantees#writes
+///
 #[doc = include_str!("../docs/features.md")]
 pub mod features {}
 
+/// [a-panic-in-apply]: crate::guide::operations#a-panic-in-apply
+/// [evolution]: crate::guide::evolution
+/// [following-the-log]: crate::guide::recipes#following-the-log
+/// [older-releases]: crate::guide::operations#older-releases
+/// [timeouts]: crate::guide::operations#timeouts
+/// [types]: crate::guide::types
+///
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
+#[doc = include_str!("../docs/internals.md")]
+pub mod internals {}
+
+/// [Node::set_leader_priority]: crate::Node::set_leader_priority
+/// [NodeBuilder::leader_priority]: crate::NodeBuilder::leader_priority
+/// [adding-a-field-such-as-created_at]: crate::guide::evolution#adding-a-field-such-as-created_at
+/// [evolution]: crate::guide::evolution
+/// [slow-and-large-states]: crate::guide::guarantees#slow-and-large-states
+/// [storing-json]: crate::guide::recipes#storing-json
+/// [upgrade notes]: crate::guide#other-documents
+///
 #[doc = include_str!("../docs/operations.md")]
 pub mod operations {}
 
 #[doc = include_str!("../docs/paper.md")]
 pub mod paper {}
 
+/// [limits]: crate::guide::evolution#limits
+///
 #[doc = include_str!("../docs/queries.md")]
 pub mod queries {}
 
+/// [Context]: crate::Context
+/// [Node::metric_families]: crate::Node::metric_families
+/// [Node::metrics]: crate::Node::metrics
+/// [Node::while_leading]: crate::Node::while_leading
+/// [Position]: crate::Position
+/// [StateMachine::next_wake_up]: crate::StateMachine::next_wake_up
+/// [TypedNode::read_long]: crate::TypedNode::read_long
+/// [TypedNode::subscribe]: crate::TypedNode::subscribe
+/// [evolution]: crate::guide::evolution
+/// [leader::Timers]: crate::leader::Timers
+/// [log-time]: crate::guide::guarantees#log-time
+/// [subscriptions]: crate::guide::guarantees#subscriptions
+///
 #[doc = include_str!("../docs/recipes.md")]
 pub mod recipes {}
 
+/// [unreadable-snapshots]: crate::guide::operations#unreadable-snapshots
+///
 #[doc = include_str!("../docs/types.md")]
 pub mod types {}
 
@@ -44,36 +115,6 @@ struct Readme;
 mod tests {
     use std::fs;
     use std::path::Path;
-
-    #[test]
-    fn every_test_that_the_table_of_features_names_exists() {
-        let page = include_str!("../docs/features.md");
-        let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-        let quoted = page.split('`').skip(1).step_by(2);
-        let named: Vec<(&str, &str)> = quoted.filter_map(|name| name.split_once(".rs::")).collect();
-        assert!(named.len() > 80, "{} tests are named", named.len());
-        for (file, name) in named {
-            let source = fs::read_to_string(here.join(format!("{file}.rs"))).unwrap_or_default();
-            let mut lines = source.lines().rev();
-            let declared = format!("fn {name}() ");
-            let found = lines.any(|line| line.contains(&declared));
-            let is_test = lines.take(4).any(|line| line.contains("test"));
-            assert!(found && is_test, "there is no test {name} in {file}.rs");
-        }
-    }
-
-    #[test]
-    fn every_row_of_the_table_of_features_has_a_test_or_a_reason() {
-        let page = include_str!("../docs/features.md");
-        let rows = page.lines().filter(|line| line.starts_with("| "));
-        for row in rows {
-            let heading = row.contains("| here |") || row.contains("what becomes of it |");
-            let heading = heading || row.starts_with("| report |");
-            let reasoned = row.contains("| no: ") || row.contains("no test: ");
-            let tested = row.contains(".rs::") || row.contains("`raft-core-sim`");
-            assert!(heading || reasoned || tested, "neither in {row}");
-        }
-    }
 
     #[test]
     fn every_metric_that_the_operators_page_names_is_there() {

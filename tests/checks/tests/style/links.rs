@@ -14,17 +14,27 @@ pub(crate) fn check(root: &Path, source: &Source) -> Vec<Violation> {
     }
     let page = root.join(&source.path);
     let mut violations = Vec::new();
-    for (event, range) in Parser::new_ext(&source.text, Options::ENABLE_TABLES).into_offset_iter() {
-        // A colon marks a URL, or a Rust path, which rustdoc checks.
-        if let Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) = event
-            && !dest_url.contains(':')
-            && !resolves(&page, &dest_url)
-        {
-            let line = line_of(&source.text, range.start);
-            violations.push(source.violation(line, format!("`{dest_url}` leads nowhere")));
+    for (offset, target) in local_targets(&source.text) {
+        if !resolves(&page, &target) {
+            let line = line_of(&source.text, offset);
+            violations.push(source.violation(line, format!("`{target}` leads nowhere")));
         }
     }
     violations
+}
+
+/// Returns the offset and target of each link and image that does not lead to a URL.
+pub(crate) fn local_targets(text: &str) -> Vec<(usize, String)> {
+    let mut targets = Vec::new();
+    for (event, range) in Parser::new_ext(text, Options::ENABLE_TABLES).into_offset_iter() {
+        if let Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) = event
+            && !dest_url.contains("://")
+            && !dest_url.starts_with("mailto:")
+        {
+            targets.push((range.start, dest_url.into_string()));
+        }
+    }
+    targets
 }
 
 fn resolves(page: &Path, link: &str) -> bool {
@@ -58,7 +68,7 @@ fn missing_files_and_anchors_are_found() {
     let text = "# Top\n\
                 [a](#top) [b](../b.md#límites-of-a_b) [c](../docs) [d](https://x/y) `[e](e.md)`\n\
                 [f](b.md) ![g](g.png)\n\
-                [h](#bottom) [i](../b.md#comment)\n";
+                [h](#bottom) [i](../b.md#comment) [j](crate::Node)\n";
     let folder = tempfile::tempdir().unwrap();
     let root = folder.path();
     fs::create_dir(root.join("docs")).unwrap();
@@ -72,6 +82,7 @@ fn missing_files_and_anchors_are_found() {
             "docs/a.md:3 `g.png` leads nowhere",
             "docs/a.md:4 `#bottom` leads nowhere",
             "docs/a.md:4 `../b.md#comment` leads nowhere",
+            "docs/a.md:4 `crate::Node` leads nowhere",
         ]
     );
 }

@@ -9,6 +9,7 @@ mod crates;
 mod documents;
 #[cfg(target_os = "linux")]
 mod gate;
+mod guide;
 mod imports;
 mod links;
 mod rooms;
@@ -84,6 +85,16 @@ fn documents_name_files_that_exist() {
 #[test]
 fn links_lead_to_files_and_headings() {
     none(maintained().iter().flat_map(|source| links::check(&root(), source)).collect());
+}
+
+#[test]
+fn the_guide_reads_well_as_markdown_and_in_rustdoc() {
+    none(guide::check_pages(&maintained()));
+}
+
+#[test]
+fn raft_cores_index_of_tests_names_tests_that_exist() {
+    none(guide::check_index(&maintained()));
 }
 
 #[test]

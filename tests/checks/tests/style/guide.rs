@@ -1,0 +1,88 @@
+//! raft-core's guide, which is read both as Markdown and in rustdoc, and its index of tests.
+
+use crate::links::local_targets;
+use crate::source::{Source, Violation, line_of};
+
+fn find<'a>(sources: &'a [Source], path: &str) -> Option<&'a Source> {
+    sources.iter().find(|source| source.path.strip_prefix("raft-core/") == Some(path))
+}
+
+/// Reports links and examples of the guide that work in only one of its two forms.
+pub(crate) fn check_pages(sources: &[Source]) -> Vec<Violation> {
+    let module = &find(sources, "src/guide.rs").unwrap().text;
+    let mut violations = Vec::new();
+    for page in sources {
+        let Some(name) = page.path.strip_prefix("raft-core/docs/") else { continue };
+        let include = format!("../docs/{name}");
+        let item = module.split("\n\n").find(|item| item.contains(&include)).expect(name);
+        let definitions: Vec<&str> =
+            item.lines().filter_map(|it| it.strip_prefix("/// ")).collect();
+        violations.extend(check_page(&definitions.join("\n"), page));
+    }
+    violations
+}
+
+/// Checks a page before which rustdoc reads the link `definitions` of its module.
+fn check_page(definitions: &str, page: &Source) -> Vec<Violation> {
+    let mut violations = Vec::new();
+    let markdown = local_targets(&page.text);
+    for (offset, target) in local_targets(&format!("{definitions}\n\n{}", page.text)) {
+        let offset = offset - definitions.len() - 2;
+        if !markdown.iter().any(|(at, file)| *at == offset && agree(file, &target)) {
+            let what = format!("`{target}` needs matching definitions here and in guide.rs");
+            violations.push(page.violation(line_of(&page.text, offset), what));
+        }
+    }
+    let mut in_rust = false;
+    for (index, line) in page.text.lines().enumerate() {
+        if let Some(language) = line.strip_prefix("```") {
+            in_rust = language.starts_with("rust");
+        } else if in_rust && line.split_whitespace().next() == Some("#") {
+            violations.push(page.violation(index + 1, "only rustdoc hides this line".to_owned()));
+        }
+    }
+    violations
+}
+
+/// Returns `true` if a link's target in rustdoc fits its target in Markdown.
+fn agree(markdown: &str, rustdoc: &str) -> bool {
+    match rustdoc.strip_prefix("crate::guide::") {
+        Some(page) => page == markdown.replace(".md", ""),
+        None => rustdoc.starts_with("crate::") || rustdoc.starts_with('#'),
+    }
+}
+
+/// Reports rows of the index that name no test, or a test that does not exist.
+pub(crate) fn check_index(sources: &[Source]) -> Vec<Violation> {
+    let page = find(sources, "tests/README.md").unwrap();
+    assert!(page.text.matches(".rs::").count() > 80, "the index has lost its tests");
+    let mut violations = Vec::new();
+    for (index, row) in page.text.lines().enumerate().filter(|(_, it)| it.starts_with("| ")) {
+        let is_heading =
+            ["| feature |", "| scenario |", "| report |"].iter().any(|it| row.starts_with(it));
+        if !is_heading && !row.contains(".rs::") && !row.contains("`raft-core-sim`") {
+            violations.push(page.violation(index + 1, "this row names no test".to_owned()));
+        }
+        for (file, name) in row.split('`').filter_map(|code| code.split_once(".rs::")) {
+            if !find(sources, &format!("{file}.rs")).is_some_and(|it| has_test(&it.text, name)) {
+                violations.push(page.violation(index + 1, format!("{file}.rs has no test {name}")));
+            }
+        }
+    }
+    violations
+}
+
+fn has_test(code: &str, name: &str) -> bool {
+    let declared = format!("fn {name}() ");
+    let mut lines = code.lines().rev();
+    lines.any(|line| line.contains(&declared)) && lines.take(4).any(|line| line.contains("test"))
+}
+
+#[test]
+fn what_works_in_only_one_form_is_found() {
+    let count = |text| check_page("[a]: crate::guide::a#b", &Source::new("page.md", text)).len();
+    assert_eq!(count("# Top\n[a] and [top](#top)\n\n[a]: a.md#b\n"), 0);
+    for text in ["[a]", "[a](a.md#b)", "[a]\n\n[a]: a.md#c\n", "```rust\n# hidden\n```\n"] {
+        assert_eq!(count(text), 1, "{text}");
+    }
+}
