@@ -11,6 +11,11 @@ if ! command -v chromedriver >/dev/null && ! { apt-get update -qq &&
   exit
 fi
 
+# The remote web UI is tested behind both proxies.
+PATH=$PATH:/usr/sbin
+type caddy nginx openssl >/dev/null 2>&1 || { apt-get update -qq &&
+  apt-get install -y -qq --no-install-recommends caddy nginx openssl >/dev/null; }
+
 # Debian has no axe-core. This package carries version 4.12.1; only that script is used.
 python3 -m pip --version >/dev/null || apt-get install -y -qq python3-pip || true
 rules=$PWD/target/tmp/axe

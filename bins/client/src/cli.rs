@@ -1,5 +1,6 @@
 //! Command line: commands and flags, each setting with its `TELEGRAPH_*` variable.
 
+pub(crate) mod remote;
 pub(crate) mod safekeeping;
 pub(crate) mod staying;
 
@@ -20,6 +21,7 @@ use telegraph_interface::text::time::parse_date;
 use telegraph_sdk::error::EXIT_CODES;
 use telegraph_sdk::options::Options;
 
+use crate::cli::remote::BrowsersAction;
 use crate::cli::safekeeping::{Deletion, Safekeeping};
 use crate::cli::staying::{OnlineSettings, PageSettings, RunSettings, ScreenSettings};
 
@@ -233,6 +235,11 @@ pub(crate) enum Command {
     Sessions {
         #[command(subcommand)]
         action: Option<SessionsAction>,
+    },
+    /// Pairs, lists and revokes the browsers that may use `web --remote-url`.
+    Browsers {
+        #[command(subcommand)]
+        action: Option<BrowsersAction>,
     },
     /// Prints the events of a running `telegraph run` as lines of JSON. Marks nothing as read.
     Events {

@@ -1,6 +1,7 @@
 //! The `telegraph` program, from its arguments to its exit code.
 
 mod access;
+mod browsers;
 mod faces;
 mod history_printer;
 mod secrets;
@@ -119,6 +120,7 @@ async fn dispatch(version: &'static str) -> Result<u8, CommandError> {
             };
             return faces::screen(global, &profile, client, screen, run).await;
         }
+        Command::Browsers { action } => browsers::run(&options.profile, action, global.json)?,
         Command::Events { after } => return print_events(&options.profile, after).await,
         other => return execute(global, options, other).await,
     };

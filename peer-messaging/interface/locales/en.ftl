@@ -643,6 +643,52 @@ ui-other-link = Use another link
 ui-link = Invitation link
 ui-use-link = Continue
 
+## The remote web UI, quitting, and media
+
+not-a-remote-url = expected https://HOST or https://HOST:PORT, without a path; write an international name in its xn-- form
+error-remote-exposed = { $address } would accept unencrypted HTTP from other machines: listen on 127.0.0.1, or add --behind-proxy if only your HTTPS proxy can reach it
+error-remote-port = cannot listen at { $address }: choose another --remote-listen ({ $why })
+error-remote-attached = --remote-url needs the profile for itself: first end the `telegraph web`, `chat` or `run` that uses it
+error-no-remote-url = the address of the remote web UI is not known: start `telegraph web --remote-url URL` first, or give --remote-url here
+error-browser-name = the name of a browser has 1 to 40 printable characters
+error-browser-taken = a browser called { $name } is paired already: choose another name, or revoke it first
+error-browsers-full = this profile has { $count } browsers and links, which is the limit: revoke one first
+error-unknown-browser = there is no browser called { $name }
+error-browser-wait = Too many attempts. Try again in { $seconds } s.
+error-not-paired = This link or pairing is not valid. A link works once, for ten minutes. Get a new one with “telegraph browsers pair NAME”.
+error-host-only = This can be done only on the machine that runs Telegraph.
+pair-advice = Scan the code or open the link, and type your password. The link works once, for ten minutes.
+no-browsers = no browser is paired: use `telegraph browsers pair NAME`
+browser-unpaired = link not used yet
+browser-failures = failed attempts to unlock: { $count }
+browser-revoked = { $name } is revoked
+browsers-revoked = all browsers and links are revoked
+ui-remote-serving = Serving { $url } for your proxy at { $address }. To add a browser, run `telegraph browsers pair NAME`.
+ui-remote-disconnected = Your Telegraph cannot be reached. This browser keeps trying, and keeps the messages that you type until then.
+ui-remote-locked = This browser is locked. Messages still arrive.
+ui-remote-offline = You are offline until you unlock. If you have moved your account to another device, unlocking logs that one out.
+ui-remote-limit = This browser can send files of up to { $count } MiB.
+ui-pair = Pair this browser
+ui-pair-link = Pairing link
+ui-pair-note = Run “telegraph browsers pair NAME” on the machine that runs Telegraph. Then scan its code, or paste its link here.
+ui-host-reads = Whoever controls the machine at this address can read your messages and write in your name.
+ui-no-ringing = A phone does not ring while this page is in the background or the screen is off.
+ui-on-host = Password, sessions, export, import and the other settings are managed on the machine that runs Telegraph.
+ui-browsers = Paired browsers
+ui-browsers-note = A revoked browser is shut out at once. A new or revoked one needs a link from “telegraph browsers pair NAME”.
+ui-this-browser = this browser
+ui-revoke-browser = Revoke
+ui-undelivered-to = { $count ->
+        [one] 1 message to { $who } is not delivered yet.
+       *[other] { $count } messages to { $who } are not delivered yet.
+    }
+ui-quit-note = Nothing is delivered until you start Telegraph again.
+ui-stay = Stay online
+ui-quit-anyway = Quit anyway
+ui-play = Play
+ui-unplayable = This browser cannot play this file. Download it instead.
+ui-video-location = A video is sent unchanged. If it has the location at which it was recorded, the recipient can see that.
+
 ## Ways between people
 
 path =

@@ -952,6 +952,63 @@ ui-other-link = Usar otro enlace
 ui-link = Enlace de invitación
 ui-use-link = Continuar
 
+## The remote web UI, quitting, and media
+
+not-a-remote-url = se espera https://HOST o https://HOST:PUERTO, sin ruta; escribe un nombre internacional en su forma xn--
+error-remote-exposed = { $address } aceptaría HTTP sin cifrar de otras máquinas: escucha en 127.0.0.1, o añade --behind-proxy si solo tu proxy HTTPS puede alcanzarla
+error-remote-port = no se puede escuchar en { $address }: elige otro --remote-listen ({ $why })
+error-remote-attached = --remote-url necesita el perfil en exclusiva: termina antes el `telegraph web`, `chat` o `run` que lo usa
+error-no-remote-url = no se conoce la dirección de la interfaz web remota: inicia antes `telegraph web --remote-url URL`, o indica aquí --remote-url
+error-browser-name = el nombre de un navegador tiene de 1 a 40 caracteres imprimibles
+error-browser-taken = ya hay un navegador vinculado que se llama { $name }: elige otro nombre, o revócalo antes
+error-browsers-full = este perfil tiene { $count } navegadores y enlaces, que es el límite: revoca uno antes
+error-unknown-browser = no hay ningún navegador llamado { $name }
+error-browser-wait = Demasiados intentos. Vuelve a intentarlo en { $seconds } s.
+error-not-paired = Este enlace o vínculo no es válido. Un enlace sirve una vez, durante diez minutos. Obtén otro con «telegraph browsers pair NOMBRE».
+error-host-only = Esto solo se puede hacer en la máquina que ejecuta Telegraph.
+pair-advice = Escanea el código o abre el enlace, y escribe tu contraseña. El enlace sirve una vez, durante diez minutos.
+no-browsers = no hay navegadores vinculados: usa `telegraph browsers pair NOMBRE`
+browser-unpaired = enlace aún sin usar
+browser-failures = intentos fallidos de desbloqueo: { $count }
+browser-revoked = se ha revocado { $name }
+browsers-revoked = se han revocado todos los navegadores y enlaces
+ui-remote-serving = Se sirve { $url } para tu proxy en { $address }. Para añadir un navegador, ejecuta `telegraph browsers pair NOMBRE`.
+ui-remote-disconnected = No se puede conectar con tu Telegraph. Este navegador sigue intentándolo y, hasta entonces, guarda los mensajes que escribas.
+ui-remote-locked = Este navegador está bloqueado. Los mensajes siguen llegando.
+ui-remote-offline = Estás sin conexión hasta que desbloquees. Si has llevado tu cuenta a otro dispositivo, al desbloquear se cierra su sesión.
+ui-remote-limit = Este navegador puede enviar archivos de hasta { $count } MiB.
+ui-pair = Vincular este navegador
+ui-pair-link = Enlace de vinculación
+ui-pair-note = Ejecuta «telegraph browsers pair NOMBRE» en la máquina que ejecuta Telegraph. Luego escanea su código o pega aquí su enlace.
+ui-host-reads = Quien controle la máquina de esta dirección puede leer tus mensajes y escribir en tu nombre.
+ui-no-ringing = Un teléfono no suena mientras esta página está en segundo plano o la pantalla está apagada.
+ui-on-host = La contraseña, las sesiones, la exportación, la importación y los demás ajustes se gestionan en la máquina que ejecuta Telegraph.
+ui-browsers = Navegadores vinculados
+ui-browsers-note = Un navegador revocado pierde el acceso al instante. Uno nuevo o revocado necesita un enlace de «telegraph browsers pair NOMBRE».
+ui-this-browser = este navegador
+ui-revoke-browser = Revocar
+ui-undelivered-to = { $count ->
+        [one] 1 mensaje para { $who } aún no se ha entregado.
+       *[other] { $count } mensajes para { $who } aún no se han entregado.
+    }
+ui-quit-note = No se entrega nada hasta que vuelvas a iniciar Telegraph.
+ui-stay = Seguir en línea
+ui-quit-anyway = Salir de todos modos
+ui-play = Reproducir
+ui-unplayable = Este navegador no puede reproducir este archivo. Descárgalo.
+ui-video-location = Un vídeo se envía sin cambios. Si contiene la ubicación en la que se grabó, quien lo reciba podrá verla.
+help--remote-url = Sirve también a navegadores vinculados de otras máquinas, a través de tu proxy HTTPS en esta dirección
+help--remote-listen = Dirección en la que escuchar a ese proxy. Solo se abre con --remote-url
+help--behind-proxy = Permite un --remote-listen fuera de loopback. No tiene TLS, así que solo el proxy debe alcanzarlo
+help-browsers = Vincula, lista y revoca los navegadores que pueden usar `web --remote-url`
+help-browsers-pair = Muestra un enlace, y su código QR, que vincula un navegador en un plazo de diez minutos
+help-browsers-pair--name = Nombre para la lista, como teléfono
+help-browsers-pair--remote-url = Dirección de la interfaz web remota; por defecto, la última que sirvió `web`
+help-browsers-list = Lista los navegadores vinculados y los enlaces sin usar
+help-browsers-revoke = Quita el acceso a un navegador al instante, o anula su enlace
+help-browsers-revoke--name = Nombre del navegador, como aparece en la lista
+help-browsers-revoke--all = Revoca todos los navegadores y enlaces
+
 ## Ways between people
 
 help--relay = Usa el repetidor de los gestores cuando no hay camino directo. Ve quién habla, no lo que se dice

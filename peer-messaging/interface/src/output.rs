@@ -28,7 +28,7 @@ pub(crate) fn list<T>(rows: &[T], line: fn(&T) -> String, none: String) -> Strin
 }
 
 /// Returns a QR code of block characters. On a terminal it is black on white in every theme.
-pub(crate) fn qr_code(text: &str) -> String {
+pub fn qr_code(text: &str) -> String {
     let Ok(code) = QrCode::with_error_correction_level(text, EcLevel::L) else {
         return String::new();
     };

@@ -4,13 +4,15 @@
 import * as attachments from './attachments.js';
 import { comeBack } from './bookmark.js';
 import * as composer from './composer.js';
-import { bodyOf, showDialog } from './dialog.js';
+import { bodyOf, openDialog, showDialog } from './dialog.js';
 import { closeDialog, coalesce, fetchPart, report, say, signal, unmarkField } from './display.js';
 import * as emoji from './emoji.js';
 import * as timeline from './history.js';
+import { pair, unlock } from './pairing.js';
 import { patchById } from './patch.js';
+import { play } from './player.js';
 import { answerOffer } from './preferences.js';
-import { $, $$, Disconnected, call } from './session.js';
+import { $, $$, Disconnected, call, isRemote, isTouched } from './session.js';
 
 /** Number of the message below which the search shows its hits. */
 let hitsBefore;
@@ -71,7 +73,11 @@ async function find(at) {
 const actions = {
   way: (button) => showRoot(button.dataset.way),
   close: closeDialog,
-  lock: () => call('lock', {}).catch(() => signal('unattended')),
+  lock() {
+    // On a bad connection, a remote browser must not stay open while it waits for the answer.
+    if (isRemote) return signal('unattended');
+    return call('lock', {}).catch(() => signal('unattended'));
+  },
   open: (button) => go({ whom: button.dataset.whom }),
   jump: ({ dataset: { at, query } }) => go({ at, query }),
   reveal: () => go({ whom: timeline.open.whom, reveal: true }),
@@ -91,7 +97,10 @@ const actions = {
   allow: () => answerOffer(true),
   refuse: () => answerOffer(false),
   comeBack,
-  quit: () => call('quit', {}).catch(() => {}).then(() => signal('unattended')),
+  pair,
+  unlock,
+  play,
+  quitNow: () => call('quit', {}).catch(() => {}).then(() => signal('unattended')),
   reply: (it) => messageOf(it) && composer.begin('reply', messageOf(it)),
   edit: (it) => messageOf(it) && composer.begin('edit', messageOf(it)),
   send: composer.send,
@@ -101,7 +110,13 @@ const actions = {
   discard: (button) => composer.discard(button.closest('li').id),
   attach: () => Object.assign($('#files'), { value: '' }).click(),
   save: async (it) => download(await call(`file/${messageOf(it).dataset.at}`), it.dataset.name),
+  async quit() {
+    if ($('#app')) await composer.flush();
+    const question = $('#app') && await fetchPart('dialog/quit').catch(() => null);
+    return question?.firstChild ? openDialog('quit', question) : actions.quitNow();
+  },
   back() {
+    if (history.state?.isChatting) history.back();
     $('#app').classList.remove('chatting');
     ($('[aria-current]') ?? $('nav button')).focus();
   },
@@ -154,7 +169,8 @@ async function post(control) {
   const place = () => `${timeline.open.whom} ${$('#text')?.value}`;
   const before = place();
   const response = await call(control.dataset.post, bodyOf(control));
-  const { message = control.dataset.done, open } = JSON.parse(await response.text() || '{}');
+  const { message = control.dataset.done, open, reload } = JSON.parse(await response.text() || '{}');
+  if (reload) return signal('outdated');
   if (control.closest('dialog')) closeDialog();
   // A slow lookup must not change the recipient in the middle of a sentence.
   if (open && place() === before) return go({ whom: open });
@@ -176,7 +192,7 @@ export async function perform(name, control) {
     await (name ? actions[name] ?? (() => showHere(name)) : post)(control);
   } catch (error) {
     const isAway = error instanceof Disconnected;
-    if (isAway && $('#disconnected').hidden) return;
+    if (isAway && !isRemote && $('#disconnected').hidden) return;
     const text = isAway ? $('#disconnected').textContent : error.message;
     say(text, { form: control?.closest('form'), field: error.field, isError: true });
   }
@@ -216,6 +232,13 @@ export function installActions() {
   addEventListener('rendered', updateDialog);
   addEventListener('contextmenu', onContextMenu);
   attachments.install();
+  // A phone's own Back leads from a conversation to the list.
+  addEventListener('opened', () => {
+    if (isTouched() && !history.state?.isChatting) history.pushState({ isChatting: true }, '');
+  });
+  addEventListener('popstate', ({ state }) => {
+    if (isTouched() && !state && !location.hash) $('#app')?.classList.remove('chatting');
+  });
   addEventListener('notified', (event) => go({ whom: event.detail }).catch(report));
   addEventListener('cancel', (event) => event.target.open && closeDialog(), true);
 }

@@ -4,10 +4,11 @@ import { bodyOf, showDialog } from './dialog.js';
 import { report } from './display.js';
 import * as timeline from './history.js';
 import { newId } from './journal.js';
-import { $, upload } from './session.js';
+import { $, isRemote, upload } from './session.js';
 
 /** Types that get a preview. SVG is a document, and gets none. */
 const PICTURE = /^image\/(avif|gif|jpeg|png|webp)$/;
+const VIDEO = /\.(3gp|avi|m4v|mkv|mov|mp4|mts|webm)$/i;
 
 /** Files in the dialog that asks whether to send them: `{id, file, item}`. */
 let chosen = [];
@@ -34,16 +35,22 @@ async function choose(files) {
   chosen = [...files].map((file) => ({ id: newId(), file, item: preview(file) }));
   await showDialog('attach', { whom: timeline.open.whom });
   $('#chosen').append(...chosen.map((it) => it.item));
+  const isVideo = ({ file }) => file.type.startsWith('video/') || VIDEO.test(file.name);
+  $('#video-warning').hidden = !chosen.some(isVideo);
 }
 
 /**
  * Sends the files, the first with the caption. Returns whether the dialog is still open. Only the
- * photos that cannot be cleaned stay in it, so that a decision about them exposes no others.
+ * files that are refused stay in it, so that a decision about them exposes no others.
  */
 export async function send(form) {
   let refusal;
   for (const { id, file, item } of chosen) {
     if (!item.checkVisibility()) continue;
+    if (isRemote && file.size > $('#chosen').dataset.remoteLimit) {
+      refusal ??= new Error(`${file.name}: ${$('#remote-limit').textContent}`);
+      continue;
+    }
     const caption = item.previousSibling ? '' : form.caption.value;
     const details = { ...bodyOf(form), caption, id, name: file.name, size_bytes: file.size };
     try {

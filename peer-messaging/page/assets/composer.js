@@ -5,7 +5,7 @@ import { closeDialog, coalesce, report, template } from './display.js';
 import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { patchChildren } from './patch.js';
-import { $, Disconnected, call } from './session.js';
+import { $, Disconnected, call, isRemote } from './session.js';
 
 const SAVE_DELAY_MS = 250;
 const TYPING_INTERVAL_MS = 3000;
@@ -187,13 +187,19 @@ export function install(records) {
     $('#text').value = '';
     store(whom, { reply: undefined, edit: undefined });
   });
-  addEventListener('opened', () => {
-    // The screen may have changed the stored draft.
-    const [own, { whom, draft: stored, askedAt }] = [draft(), timeline.open];
-    const isNewer = own?.isUnsaved || own?.changedAt >= askedAt;
-    if (!isNewer) drafts.set(whom, { ...own, text: stored ?? '' });
-    render();
+  addEventListener('opened', showStoredDraft);
+  addEventListener('rendered', () => {
+    const differs = draft() && draft().text?.trim() !== (timeline.open.draft ?? '').trim();
+    if (isRemote && differs) showStoredDraft();
   });
+}
+
+/** Takes over what the screen or another browser has made of the draft, unless this one is newer. */
+function showStoredDraft() {
+  const [own, { whom, draft: stored, askedAt }] = [draft(), timeline.open];
+  const isNewer = own?.isUnsaved || own?.changedAt >= askedAt;
+  if (!isNewer) drafts.set(whom, { ...own, text: stored ?? '' });
+  render();
 }
 
 /** Drops what was typed for a conversation that is deleted. */

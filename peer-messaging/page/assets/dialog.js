@@ -10,7 +10,11 @@ const GAP = 6;
 let anchor;
 
 export async function showDialog(name, parameters, at = anchor) {
-  const [dialog, content] = [$('dialog'), await fetchPart(`dialog/${name}`, parameters)];
+  openDialog(name, await fetchPart(`dialog/${name}`, parameters), at);
+}
+
+export function openDialog(name, content, at) {
+  const dialog = $('dialog');
   dialog.close();
   dialog.replaceChildren(content);
   dialog.dataset.name = name;

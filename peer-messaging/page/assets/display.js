@@ -118,5 +118,6 @@ export function unmarkField() {
 
 /** Shows the error of work in the background, unless the banner explains it already. */
 export function report(error) {
-  if (!(error instanceof Disconnected)) say(error.message, { isError: true });
+  if (error instanceof Disconnected || error.name === 'AbortError') return;
+  say(error.message, { isError: true });
 }

@@ -6,7 +6,7 @@ import {
   coalesce, fetchPart, formats, markTabStop, report, signal, template, timeOf,
 } from './display.js';
 import { patchById } from './patch.js';
-import { $, $$, call } from './session.js';
+import { $, $$, call, isTouched } from './session.js';
 
 /** Number of messages from an end of those held at which more are fetched. */
 const MARGIN = 25;
@@ -147,7 +147,7 @@ export const refresh = coalesce(async () => {
   await showing?.catch(() => {});
   if (!open.whom) return;
   readPosition();
-  const [own, { whom, query, reveal }] = [turn, open];
+  const [own, { whom, query, reveal }, askedAt] = [turn, open, Date.now()];
   const at = isAtEnd ? undefined : middleRow()?.dataset.at;
   const parts = await fetchPart('conversation', { whom, query, reveal, at });
   if (own !== turn) return;
@@ -157,7 +157,7 @@ export const refresh = coalesce(async () => {
   // The bubble stays, since the space above it depends on the message before.
   const anchors = visibleRows().map((row) => $('.bubble', row)).map((it) => [it, box(it).top]);
   const hadUnread = open.firstUnread;
-  Object.assign(open, stateOf(parts));
+  Object.assign(open, stateOf(parts), { askedAt });
   if (!hadUnread && open.firstUnread && !isAttended()) open.divider = open.firstUnread;
   if (!isAtEnd) open.divider ??= open.firstUnread;
   isAtEnd &&= !open.hasNewer;
@@ -189,7 +189,9 @@ export function show({ whom, at, query, reveal }) {
     if (target) target.scrollIntoView({ block: at ? 'center' : 'start' });
     scrollTo(target ? $('#scroller').scrollTop : $('#scroller').scrollHeight);
     readPosition(true);
-    ((at && target) || $(open.canWrite ? '#text' : '#heading h2')).focus({ preventScroll: true });
+    // A phone's keyboard would cover the messages.
+    const start = $(open.canWrite && !isTouched() ? '#text' : '#heading h2');
+    ((at && target) || start).focus({ preventScroll: true });
     settle();
     // The rest can wait until this is on the screen.
     requestAnimationFrame(() => setTimeout(() => {
@@ -235,6 +237,7 @@ function onScroll() {
 
 export function install() {
   $('#scroller').addEventListener('scroll', onScroll);
+  $('#scroller').addEventListener('load', settle, true);
   new ResizeObserver(settle).observe($('#scroller'));
   for (const type of ['focus', 'visibilitychange']) addEventListener(type, settle);
   $('dialog').addEventListener('close', settle);

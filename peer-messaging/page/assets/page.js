@@ -9,9 +9,10 @@ import {
 import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { installKeys } from './keys.js';
+import { forgetCredential, hasLink, showPairing } from './pairing.js';
 import { patchById } from './patch.js';
 import { notify, showOffer } from './preferences.js';
-import { $, $$, call, connect, pause } from './session.js';
+import { $, $$, Disconnected, call, connect, isRemote, pause } from './session.js';
 
 const ANNOUNCEMENTS = 10;
 const ANNOUNCEMENT_MS = 5000;
@@ -25,6 +26,8 @@ let isWiped = false;
 
 /** Loads the page anew, which also drops all that it has shown. */
 async function reload() {
+  // Over a network, the old page would stay in sight until the new one has come.
+  if (isRemote) $('#root').hidden = true;
   await journal.settled();
   location.reload();
 }
@@ -79,6 +82,9 @@ function wipe() {
   $('#root').replaceChildren();
   journal.settled().then(journal.close);
   composer.close();
+  if (!isRemote) return;
+  forgetCredential();
+  call('lock', {}).then(reload, () => {});
 }
 
 /** Keeps the program from locking during input, and locks by itself while that does not run. */
@@ -86,9 +92,11 @@ function watchInput() {
   let [last, reported] = [Date.now(), 0];
   const lockIfDue = () => {
     const limit = Number($('[data-lock-after]')?.dataset.lockAfter);
-    if (limit && Date.now() - last >= limit && document.body.matches('.stale')) wipe();
+    const isAlone = isRemote || document.body.matches('.stale');
+    if (limit && Date.now() - last >= limit && isAlone) wipe();
   };
   addEventListener('unattended', wipe);
+  document.addEventListener('visibilitychange', lockIfDue);
   const record = () => {
     lockIfDue();
     last = Date.now();
@@ -96,7 +104,9 @@ function watchInput() {
     reported = last;
     call('input', {}).catch(() => {});
   };
-  for (const type of ['keydown', 'click', 'input', 'wheel']) addEventListener(type, record);
+  for (const type of ['keydown', 'click', 'input', 'wheel', 'touchstart']) {
+    addEventListener(type, record);
+  }
   setInterval(() => ($('form[aria-busy]') ? record() : lockIfDue()), 1000);
 }
 
@@ -108,11 +118,17 @@ async function followLink() {
   return timeline.show({ at }).then(() => true, report);
 }
 
+/** Repeats the first request, which a phone's network may lose. */
+const insistOnRoot = () => showRoot().catch((error) => {
+  if (!isRemote || !(error instanceof Disconnected)) throw error;
+  return pause(1000).then(insistOnRoot);
+});
+
 async function start() {
-  await showRoot();
+  await insistOnRoot();
   if (!$('#app')) return;
   showOffer();
-  remember().catch(report);
+  if (!isRemote) remember().catch(report);
   const records = await journal.open($('#app').dataset.key);
   $('#app').removeAttribute('data-key');
   composer.install(records);
@@ -133,9 +149,7 @@ async function start() {
   refresh();
 }
 
-installActions();
-watchInput();
-connect((event) => {
+function onEvent(event) {
   if (event.arrival) announce(event.arrival);
   else if ('unread' in event) starting.then(() => showUnread(event));
   else if (!('epoch' in event)) refresh();
@@ -143,4 +157,16 @@ connect((event) => {
   else if (epoch !== event.epoch) reload();
   else if (isWiped) call('lock', {}).catch(reload);
   epoch ??= event.epoch;
-}, reload).then(askForPassword);
+}
+
+async function connectRemotely() {
+  addEventListener('hashchange', () => hasLink() && reload());
+  if (!hasLink()) await connect(onEvent, reload);
+  if (hasLink() || $('#needs-link')?.checkVisibility()) await showPairing();
+}
+
+installActions();
+watchInput();
+addEventListener('outdated', reload);
+if (isRemote) connectRemotely().catch(report);
+else connect(onEvent, reload).then(askForPassword);

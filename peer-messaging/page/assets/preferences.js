@@ -1,7 +1,7 @@
 // Preferences that belong to this browser: appearance, sound and notifications.
 
 import { say, signal } from './display.js';
-import { $, $$ } from './session.js';
+import { $, $$, isTouched } from './session.js';
 
 const SOUND_INTERVAL_MS = 2000;
 
@@ -25,9 +25,12 @@ function save(changes) {
   showOffer();
 }
 
+/** Phones show notifications only through a service worker, and this page has none. */
+const canNotify = () => 'Notification' in window && !isTouched();
+
 /** Offers notifications until the user has decided, here or in the settings. */
 export function showOffer() {
-  $('#offer').hidden = preferences.hasDecided || preferences.notify !== 'off';
+  $('#offer').hidden = !canNotify() || preferences.hasDecided || preferences.notify !== 'off';
 }
 
 const isPermitted = async () => await window.Notification?.requestPermission() === 'granted';
@@ -41,6 +44,7 @@ export async function answerOffer(isWanted) {
 
 export function showPreferences() {
   for (const list of $$('[data-preference]')) list.value = preferences[list.dataset.preference];
+  if (!canNotify()) $('label:has([data-preference=notify])')?.remove();
 }
 
 function ring() {
@@ -59,12 +63,16 @@ function ring() {
 export function notify(arrival, isInSight) {
   const { sound, notify: content } = preferences;
   if (sound === 'all' || (sound === 'others' && !isInSight)) ring();
-  if (isInSight || content === 'off' || window.Notification?.permission !== 'granted') return;
+  if (isInSight || content === 'off' || !canNotify() || Notification.permission !== 'granted') return;
   const options = { body: arrival[content] ?? arrival.nothing, tag: 'message', renotify: true };
-  new Notification('Telegraph', options).onclick = () => {
-    focus();
-    if (arrival.whom) signal('notified', arrival.whom);
-  };
+  try {
+    new Notification('Telegraph', options).onclick = () => {
+      focus();
+      if (arrival.whom) signal('notified', arrival.whom);
+    };
+  } catch {
+    // A tablet with a mouse has the class, but refuses to construct it.
+  }
 }
 
 addEventListener('change', async ({ target: { value, dataset: { preference } } }) => {

@@ -1,6 +1,6 @@
 //! State behind the page: closed, open, or locked. A locked page stays online, and shows nothing.
 
-use std::net::{Ipv6Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -18,8 +18,11 @@ use telegraph_sdk::client::invitation::{ClusterLink, Invitation};
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::unix_ms;
+use telegraph_web::remote::RemoteUrl;
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
+
+use crate::visitor::Visitor;
 
 /// Interval at which the time of the lock and the end of the session are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -52,6 +55,27 @@ pub struct Settings {
     /// Whether nobody watches the program. [`run`](crate::run) then fails if the managers end the
     /// session, instead of waiting for the password.
     pub is_unattended: bool,
+    /// Second listener, for paired browsers on other machines. There is none by default.
+    pub remote: Option<Remote>,
+}
+
+/// Settings of the remote web UI (`docs/remote.md`).
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Remote {
+    /// Address that browsers open, and at which a proxy provides TLS.
+    pub url: RemoteUrl,
+    /// Address at which to listen for the proxy's plain HTTP.
+    pub listen: SocketAddr,
+    /// Whether `listen` may be beyond loopback, because only the proxy can reach it.
+    pub is_behind_proxy: bool,
+}
+
+impl Remote {
+    /// Returns the settings for a proxy on this machine, which forwards to 127.0.0.1:8200.
+    pub fn new(url: RemoteUrl) -> Self {
+        Self { url, listen: (Ipv4Addr::LOCALHOST, 8200).into(), is_behind_proxy: false }
+    }
 }
 
 /// Settings that the user can change in the page without a new client.
@@ -85,6 +109,7 @@ impl Default for Settings {
             uses_relay: true,
             fetches_pictures: true,
             is_unattended: false,
+            remote: None,
         }
     }
 }
@@ -115,7 +140,10 @@ pub(super) struct App {
 pub(super) struct Stage {
     /// Number that changes whenever the page has to be loaded anew.
     pub(super) epoch: u64,
+    /// Number that changes whenever remote pages have to be loaded anew, too.
+    pub(super) remote_epoch: u64,
     pub(super) online: Option<Arc<Online>>,
+    /// Whether the local page is locked. Each remote browser has a lock of its own.
     pub(super) is_locked: bool,
     /// Whether a session has ended while this program ran.
     pub(super) has_ended: bool,
@@ -129,8 +157,12 @@ pub(super) struct Open(pub(super) Arc<Online>);
 impl FromRequestParts<Arc<App>> for Open {
     type Rejection = StatusCode;
 
-    async fn from_request_parts(_: &mut Parts, app: &Arc<App>) -> Result<Self, StatusCode> {
-        app.current().open().map(Self).ok_or(StatusCode::LOCKED)
+    async fn from_request_parts(head: &mut Parts, app: &Arc<App>) -> Result<Self, StatusCode> {
+        let visitor = head.extensions.get::<Visitor>();
+        visitor
+            .map_or_else(|| app.current().open(), Visitor::open)
+            .map(Self)
+            .ok_or(StatusCode::LOCKED)
     }
 }
 
@@ -203,20 +235,30 @@ impl App {
     }
 
     pub(super) fn reload(&self) {
-        self.advance(|_| {});
+        self.advance(|stage| stage.remote_epoch += 1);
     }
 
     pub(super) fn open(&self, online: Arc<Online>) {
+        self.show(online, false);
+    }
+
+    fn show(&self, online: Arc<Online>, is_locked: bool) {
         self.record_input();
         self.advance(|stage| {
-            *stage = Stage { epoch: stage.epoch, online: Some(online), ..Stage::default() }
+            (stage.online, stage.is_locked) = (Some(online), is_locked);
+            (stage.has_ended, stage.ending) = (false, None);
         });
     }
 
     pub(super) async fn go_online(&self, client: Client) -> Result<(), ClientError> {
+        self.start(client, false).await
+    }
+
+    /// Goes online, with the local page locked or open.
+    pub(super) async fn start(&self, client: Client, is_locked: bool) -> Result<(), ClientError> {
         let Settings { listen, advertise, .. } = self.settings;
         client.set_relay(self.uses_relay.load(Ordering::SeqCst));
-        self.open(Box::pin(Online::start(client, listen, advertise)).await?);
+        self.show(Box::pin(Online::start(client, listen, advertise)).await?, is_locked);
         if self.is_closing.load(Ordering::SeqCst) { self.leave().await } else { Ok(()) }
     }
 

@@ -142,8 +142,18 @@ pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientE
     if let Some(online) = app.current().online {
         return online.client.check_password(password).await.map(|()| app.open(online));
     }
+    start(app, &options, password, false).await
+}
+
+/// Takes the profile and goes online, with the local page locked or open.
+pub(super) async fn start(
+    app: &App,
+    options: &Options,
+    password: &Password,
+    is_locked: bool,
+) -> Result<(), ClientError> {
     let client = open_profile(options.clone()).await?;
-    match resume(app, &client, password).await {
+    match resume(app, &client, password, is_locked).await {
         Err(ClientError::Unconfirmed(name)) => {
             client.keep_recovery_code(&client.register(&name.parse()?, password).await?).await?
         }
@@ -153,7 +163,7 @@ pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientE
         outcome => return outcome,
     }
     client.login(None, password).await?;
-    app.go_online(client).await
+    app.start(client, is_locked).await
 }
 
 /// Goes on with the session of a host that has ended. Never logs in: the host may have ended
@@ -162,13 +172,18 @@ pub(super) async fn succeed_host(app: &App, password: &Password) -> Result<(), C
     let options = app.options.lock().await;
     let client = open_profile(options.clone()).await?;
     client.unlock(password).await?;
-    app.go_online(client).await.map(|()| app.lock())
+    app.start(client, true).await
 }
 
-async fn resume(app: &App, client: &Client, password: &Password) -> Result<(), ClientError> {
+async fn resume(
+    app: &App,
+    client: &Client,
+    password: &Password,
+    is_locked: bool,
+) -> Result<(), ClientError> {
     client.unlock(password).await?;
     let notice = client.take_back(password).await?.map(|why| phrase!("ui-taken-back", why));
-    app.go_online(client.clone()).await.map(|()| app.notify(notice))
+    app.start(client.clone(), is_locked).await.map(|()| app.notify(notice))
 }
 
 pub(super) async fn confirm_code(

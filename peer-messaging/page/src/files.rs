@@ -33,6 +33,8 @@ use crate::failure::{Failure, Outcome};
 const CHUNK: usize = 256 << 10;
 /// Maximum size of a picture that is shown in the history.
 pub(super) const MAX_PICTURE_BYTES: u64 = 16 << 20;
+/// Maximum size of a file from a remote browser.
+pub(super) const MAX_REMOTE_BYTES: usize = 256 << 20;
 /// Folder in the profile for encrypted exports on their way.
 const SCRATCH: &str = "page-transfers";
 

@@ -13,17 +13,21 @@
 //! `assets/` keep the scroll position, the focus, and all typed text that is not stored yet.
 //!
 //! If `run` or `chat` holds the profile, that program serves the page on request (`hosting.rs`).
+//! With [`Settings::remote`], paired [`browsers`] on other machines can use it, too (`remote.rs`).
 
 mod app;
 mod bookmark;
+pub mod browsers;
 mod entry;
 mod failure;
 mod files;
 mod hosting;
 mod invitation;
+mod remote;
 mod routes;
 mod server;
 mod view;
+mod visitor;
 
 use std::path::Path;
 use std::pin::pin;
@@ -39,9 +43,10 @@ use telegraph_sdk::error::{AUTHENTICATION, CONFLICT};
 use telegraph_sdk::local_file::failed;
 use telegraph_sdk::options::Options;
 use telegraph_sdk::profile::Profile;
+pub use telegraph_web::remote::RemoteUrl;
 
 use crate::app::App;
-pub use crate::app::Settings;
+pub use crate::app::{Remote, Settings};
 use crate::hosting::End;
 pub use crate::hosting::host;
 pub use crate::server::Event;
@@ -66,6 +71,12 @@ pub async fn run(
     // The profile itself is taken only with the password.
     let lock =
         RealDisk.create_dir(&profile).and_then(|()| RealDisk.lock(&profile.join("page.lock")));
+    // A free port shows that the running program does not serve what this one is asked to.
+    if let (Ok(None), Some(remote)) = (&lock, &settings.remote)
+        && remote::bind(remote).await.is_ok()
+    {
+        return Err(CommandError::new(CONFLICT, phrase!("error-remote-attached")));
+    }
     let link_file = profile.join("page-link");
     let Some(_lock) = lock.map_err(failed(&profile))? else {
         settings.cluster_link.iter().try_for_each(|it| invitation::hand_over(&profile, it))?;
@@ -97,6 +108,9 @@ async fn follow_profile(
     let file = settings.password_file.as_deref().filter(|_| Profile::has_account(&profile));
     let mut password = file.map(|it| opening::password(Some(it))).transpose()?;
     loop {
+        if settings.remote.is_some() && hosting::connect(&profile).await.is_some() {
+            return Err(CommandError::new(CONFLICT, phrase!("error-remote-attached")));
+        }
         if let Some(host) = hosting::connect(&profile).await {
             settings.cluster_link.iter().try_for_each(|it| invitation::hand_over(&profile, it))?;
             let page = hosting::attach(host, &options, &mut settings, &mut password, &report);
@@ -110,6 +124,7 @@ async fn follow_profile(
         } else {
             let server = server::bind(&profile, settings.port, &report).await?;
             let app = Arc::new(App::new(options, settings.clone()));
+            let remote = remote::listen(&app, &report).await?;
             match password.take() {
                 Some(password) if is_first => Box::pin(entry::unlock(&app, &password)).await?,
                 Some(password) => match Box::pin(entry::succeed_host(&app, &password)).await {
@@ -125,8 +140,15 @@ async fn follow_profile(
             let end = tokio::select! {
                 () = server::serve(server, &app, &report) => End::Quit,
                 () = &mut until => End::Quit,
-                () = hosting::appears(&app) => End::Moved,
+                () = Box::pin(remote::serve(remote, &app)) => End::Quit,
+                () = hosting::appears(&app), if settings.remote.is_none() => End::Moved,
             };
+            if let Some(online) = app.current().online
+                && let Ok(all) = online.conversations().await
+                && let count @ 1.. = all.iter().map(|it| it.pending).sum::<u64>()
+            {
+                report(Event::Undelivered(count));
+            }
             app.close().await?;
             if let Some(why) = app.current().ending.filter(|_| settings.is_unattended) {
                 return Err(CommandError::new(AUTHENTICATION, phrase!("error-offline", why)));

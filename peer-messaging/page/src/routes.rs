@@ -21,7 +21,8 @@ use telegraph_interface::view::timeline::attributed;
 use telegraph_sdk::client::invitation::ClusterLink;
 use tokio::sync::mpsc;
 
-use crate::app::{App, Open};
+use crate::app::{App, Open, Stage};
+use crate::browsers::Browsers;
 use crate::failure::{Failure, Outcome, wording};
 use crate::{bookmark, entry, files, invitation, view};
 
@@ -31,8 +32,8 @@ const CHANGE_INTERVAL: Duration = Duration::from_millis(60);
 const COUNT_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Deserialize)]
-struct Focus {
-    whom: Option<String>,
+pub(super) struct Focus {
+    pub(super) whom: Option<String>,
 }
 
 pub(super) fn router(app: Arc<App>) -> Router {
@@ -53,6 +54,7 @@ pub(super) fn router(app: Arc<App>) -> Router {
         .route("/language", post(settings::choose_language))
         .route("/request", post(request))
         .route("/begin", post(begin))
+        .route("/revoke-browser", post(revoke_browser))
         .route("/settings", post(settings::save))
         .route("/file", post(files::send))
         .route("/export", post(files::export))
@@ -66,7 +68,7 @@ pub(super) fn router(app: Arc<App>) -> Router {
 }
 
 /// Performs a request of the local interface, except one that names a file of this machine.
-async fn request(
+pub(super) async fn request(
     State(app): State<Arc<App>>,
     Open(online): Open,
     Json(request): Json<Request>,
@@ -86,12 +88,12 @@ async fn request(
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Whom {
+pub(super) struct Whom {
     whom: String,
 }
 
 /// Looks up a name, or adds the person of a link.
-async fn begin(
+pub(super) async fn begin(
     State(app): State<Arc<App>>,
     Open(online): Open,
     Json(Whom { whom }): Json<Whom>,
@@ -118,7 +120,16 @@ async fn quit(State(app): State<Arc<App>>) -> StatusCode {
     StatusCode::OK
 }
 
-async fn decline(State(app): State<Arc<App>>, Open(_): Open) {
+pub(super) async fn revoke_browser(
+    State(app): State<Arc<App>>,
+    Open(_): Open,
+    Json(Whom { whom: name }): Json<Whom>,
+) -> Outcome<Json<Value>> {
+    Browsers::of(&app.profile).run(&name, Browsers::revoke).await.map_err(Failure)?;
+    Ok(Json(json!({ "message": t!("browser-revoked", name) })))
+}
+
+pub(super) async fn decline(State(app): State<Arc<App>>, Open(_): Open) {
     app.set_invitation(None);
 }
 
@@ -128,24 +139,34 @@ async fn events(State(app): State<Arc<App>>) -> axum::response::Response {
     let (page, mut queue) = mpsc::channel(1);
     let mut stages = app.stage.subscribe();
     tokio::spawn(async move {
-        while !page.is_closed() {
-            let stage = stages.borrow_and_update().clone();
-            let reporting = async {
-                let _ = page.send(json!({ "epoch": stage.epoch })).await;
-                match &stage.online {
-                    Some(online) => report(online, stage.is_locked, &page).await,
-                    None => std::future::pending().await,
-                }
-            };
-            tokio::select! {
-                biased;
-                _ = stages.changed() => {}
-                () = page.closed() => {}
-                () = reporting => {}
-            }
-        }
+        follow(&mut stages, &page, |it| (it.epoch.into(), it.is_locked)).await;
     });
     telegraph_web::events(stream::poll_fn(move |context| queue.poll_recv(context)))
+}
+
+/// Reports until the page has gone. `view` returns its epoch, and whether it is locked.
+pub(super) async fn follow(
+    stages: &mut tokio::sync::watch::Receiver<Stage>,
+    page: &mpsc::Sender<Value>,
+    view: impl Fn(&Stage) -> (Value, bool),
+) {
+    while !page.is_closed() {
+        let stage = stages.borrow_and_update().clone();
+        let (epoch, is_locked) = view(&stage);
+        let reporting = async {
+            let _ = page.send(json!({ "epoch": epoch })).await;
+            match &stage.online {
+                Some(online) => report(online, is_locked, page).await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            changed = stages.changed() => if changed.is_err() { return },
+            () = page.closed() => {}
+            () = reporting => {}
+        }
+    }
 }
 
 /// Reports for ever. A locked page learns only that a message has come, and how many are unread.

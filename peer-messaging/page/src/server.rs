@@ -1,5 +1,6 @@
 //! The page on its port, in whichever process holds the profile.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -8,6 +9,7 @@ use telegraph_interface::CommandError;
 use telegraph_interface::text::language::{phrase, t};
 use telegraph_sdk::error::ClientError;
 use telegraph_sdk::local_file::failed;
+use telegraph_web::remote::RemoteUrl;
 use telegraph_web::{Document, Server, Site};
 
 use crate::app::App;
@@ -19,7 +21,7 @@ macro_rules! assets {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("../assets/", $name)))),*] };
 }
 
-const ASSETS: &[(&str, &str)] = assets!(
+pub(super) const ASSETS: &[(&str, &str)] = assets!(
     "page.css",
     "page.js",
     "actions.js",
@@ -32,6 +34,8 @@ const ASSETS: &[(&str, &str)] = assets!(
     "history.js",
     "journal.js",
     "keys.js",
+    "pairing.js",
+    "player.js",
     "preferences.js"
 );
 
@@ -51,6 +55,10 @@ pub enum Event {
     Attached,
     /// The managers have ended the session, with this explanation. The page asks for the password.
     SessionEnded(String),
+    /// The remote web UI for this URL listens at this address. This comes before any link.
+    Remote(RemoteUrl, SocketAddr),
+    /// The client goes offline with this number of messages that are not delivered yet.
+    Undelivered(u64),
 }
 
 /// Serves until the user quits in the page, or the session of an unattended program is ended.
@@ -115,7 +123,7 @@ pub(super) async fn bind(
     saved.map(|()| server).map_err(failed(&file)).map_err(ClientError::into)
 }
 
-fn document() -> Document {
+pub(super) fn document() -> Document {
     Document {
         language: t!("language-tag"),
         title: "Telegraph",

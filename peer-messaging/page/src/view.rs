@@ -5,13 +5,14 @@ mod account;
 mod contact;
 mod conversation;
 mod emoji;
-mod frame;
+pub(super) mod frame;
 mod gate;
 mod help;
 mod invitation;
 mod list;
 mod menu;
 mod message;
+pub(super) mod remote;
 mod widgets;
 
 use std::collections::HashSet;
@@ -136,6 +137,8 @@ pub(super) async fn dialog(
         "settings" => account::settings(&app, &online).await?,
         "account" => account::account(&app, &online).await?,
         "sessions" => account::sessions(&online).await?,
+        "browsers" => remote::browsers(&app, None)?,
+        "quit" => account::quit(&app, &online.conversations().await?),
         "help" => help::render(),
         _ => return Err(Failure::of(phrase!("error-usage"))),
     })

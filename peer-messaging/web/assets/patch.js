@@ -25,7 +25,8 @@ export function patchChildren(old, fresh) {
 }
 
 function patch(old, fresh) {
-  if (old.isEqualNode(fresh)) return old;
+  // A script has taken over the content of an element with `data-kept`.
+  if (old.isEqualNode(fresh) || old.dataset?.kept) return old;
   if (!old.attributes) return Object.assign(old, { nodeValue: fresh.nodeValue });
   for (const name of old.getAttributeNames()) {
     if (!fresh.hasAttribute(name) && name !== 'aria-busy') old.removeAttribute(name);

@@ -2,12 +2,24 @@
 
 const SILENCE_MS = 20000;
 const RETRY_MS = 1000;
+/** Silence that shows a waking page that it has missed one of the program's signs of life. */
+const MISSED_MS = 7000;
+
+export const isRemote = 'remote' in document.body.dataset;
+export const isTouched = () => matchMedia('(pointer: coarse)').matches;
 
 /** Error of a request that the program may not have received. */
 export class Disconnected extends Error {}
 
+/** Error of a remote browser that is not paired. */
+class Unpaired extends Disconnected {}
+
 let isConnected = false;
 let secrets;
+/** Aborts the stream and the requests of a connection that is given up. */
+let connection = new AbortController();
+let lastHeard = 0;
+let retryNow;
 
 export const $ = (selector, root = document) => root.querySelector(selector);
 export const $$ = (selector, root = document) => [...root.querySelectorAll(selector)];
@@ -22,20 +34,24 @@ async function exchange(path, options) {
   if (!secrets || response?.headers.get('telegraph-proof') !== secrets.proof) {
     throw new Disconnected();
   }
+  if (response.status === 401) throw new Unpaired();
   return response;
 }
 
 export async function check(response) {
   if (response.ok) return response;
-  // The page is about to be locked. The request can be repeated after that.
-  if (response.status === 423) throw new Disconnected();
+  // The page is about to be locked, or the program cannot answer now. Either passes.
+  if (response.status === 423 || response.status === 503) throw new Disconnected();
   throw Object.assign(new Error(response.statusText), await response.json().catch(() => ({})));
 }
 
 /** Gets `path`, or posts `body` to it. Throws an error with the program's `message` and `code`. */
 export async function call(path, body) {
   if (!isConnected) throw new Disconnected();
-  return check(await exchange(path, body && { method: 'POST', body: JSON.stringify(body) }));
+  // A request on a dead connection would hold up later ones. A download holds up nothing.
+  const signal = isRemote && !path.startsWith('file/') ? connection.signal : undefined;
+  const post = body && { method: 'POST', body: JSON.stringify(body) };
+  return check(await exchange(path, { ...post, signal }));
 }
 
 /** Posts a line of JSON followed by a file. Unlike `fetch`, this can report its progress. */
@@ -66,15 +82,37 @@ function setConnected(now) {
   document.body.classList.toggle('stale', !isConnected);
 }
 
+function reconnect() {
+  connection.abort(new Disconnected());
+  connection = new AbortController();
+  retryNow?.();
+}
+
+/** Replaces the connection after a sleep or a change of network, which may have ended it silently. */
+function reconnectOnWaking() {
+  addEventListener('online', reconnect);
+  document.addEventListener('resume', reconnect);
+  document.addEventListener('visibilitychange', () => {
+    if (!document.hidden && (isTouched() || Date.now() - lastHeard > MISSED_MS)) reconnect();
+  });
+}
+
+function unlessSilent(answer) {
+  const watchdog = setTimeout(() => {
+    setConnected(false);
+    reconnect();
+  }, SILENCE_MS);
+  return answer.finally(() => clearTimeout(watchdog));
+}
+
 /** Reads server-sent events until they end. `EventSource` could not send the credential. */
-async function listen(onEvent) {
-  const abort = new AbortController();
-  const response = await exchange('events', { signal: abort.signal });
+async function listen(signal, onEvent) {
+  const response = await check(await unlessSilent(exchange('events', { signal })));
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   setConnected(true);
   for (let rest = ''; ;) {
-    const watchdog = setTimeout(() => abort.abort(), SILENCE_MS);
-    const { done, value } = await reader.read().finally(() => clearTimeout(watchdog));
+    const { done, value } = await unlessSilent(reader.read());
+    lastHeard = Date.now();
     if (done) return;
     const lines = (rest + value).split('\n');
     rest = lines.pop();
@@ -98,7 +136,7 @@ export async function connect(onEvent, reload = () => location.reload()) {
   const way = performance.getEntriesByType('navigation')[0]?.type;
   const isReplaced = Boolean(sessionStorage.replaced);
   const isByUser = way === 'reload' || (way === 'navigate' && 'byUser' in document.body.dataset);
-  const isWanted = (token() && await redeemToken()) || (isByUser && !isReplaced);
+  const isWanted = (!isRemote && token() && await redeemToken()) || (isByUser && !isReplaced);
   delete sessionStorage.replaced;
   if (!isWanted && localStorage.secrets) {
     $('#elsewhere p').hidden = !isReplaced;
@@ -110,14 +148,20 @@ export async function connect(onEvent, reload = () => location.reload()) {
   const tabs = new BroadcastChannel('tabs');
   // Only a tab that has reached the program says so: a reload does not load another's page.
   tabs.onmessage = stepAside;
-  for (let wasConnected = false; ; await pause(RETRY_MS)) {
-    await listen((event) => {
+  if (isRemote) reconnectOnWaking();
+  for (let wasConnected = false; secrets;) {
+    const { signal } = connection;
+    const error = await listen(signal, (event) => {
       if (!wasConnected) tabs.postMessage('opened');
       wasConnected = true;
       onEvent(event);
-    }).catch(() => {});
-    if (!wasConnected) break;
+    }).catch((it) => it);
+    if (signal.aborted) continue;
+    if (error instanceof Unpaired && wasConnected) return reload();
+    if (error instanceof Unpaired || !(wasConnected || isRemote)) break;
     setConnected(false);
+    await new Promise((resolve) => setTimeout(retryNow = resolve, RETRY_MS));
   }
+  $('#disconnected').hidden = true;
   $('#needs-link').hidden = false;
 }

@@ -12,10 +12,10 @@ use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
-    img-src 'self' blob:; connect-src 'self'; worker-src 'none'; base-uri 'none'; \
-    form-action 'none'; frame-ancestors 'none'";
+    img-src 'self' blob:; media-src blob:; manifest-src 'self'; connect-src 'self'; \
+    worker-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-const HEADERS: [(&str, &str); 7] = [
+pub(crate) const HEADERS: [(&str, &str); 7] = [
     ("content-security-policy", POLICY),
     ("cache-control", "no-store"),
     ("cross-origin-opener-policy", "same-origin"),
@@ -59,19 +59,10 @@ impl Access {
 
     /// Returns whether an acceptable request has the credential, or the status that refuses it.
     pub(crate) fn admit<B>(&self, request: &Request<B>) -> Result<bool, StatusCode> {
-        let headers = request.headers();
-        if headers.get(HOST).is_none_or(|host| *host != self.address.to_string()) {
-            return Err(StatusCode::MISDIRECTED_REQUEST);
-        }
-        // Browsers leave out their own origin only where nothing is changed.
-        let is_own = match headers.get(ORIGIN) {
-            Some(origin) => *origin == format!("http://{}", self.address),
-            None => request.method() == Method::GET,
-        };
-        match (is_own, bears(headers, &self.credential)) {
-            (false, _) => Err(StatusCode::FORBIDDEN),
-            (_, false) if request.uri().path().starts_with("/api") => Err(StatusCode::UNAUTHORIZED),
-            (_, is_owner) => Ok(is_owner),
+        check_origin(request, "http", &self.address.to_string())?;
+        match bears(request.headers(), &self.credential) {
+            false if request.uri().path().starts_with("/api") => Err(StatusCode::UNAUTHORIZED),
+            is_owner => Ok(is_owner),
         }
     }
 
@@ -93,6 +84,24 @@ impl Access {
         }
         response
     }
+}
+
+/// Refuses a request that names another host, or that comes from a page of another origin.
+pub(crate) fn check_origin<B>(
+    request: &Request<B>,
+    scheme: &str,
+    host: &str,
+) -> Result<(), StatusCode> {
+    let headers = request.headers();
+    if !headers.get_all(HOST).iter().eq([host]) {
+        return Err(StatusCode::MISDIRECTED_REQUEST);
+    }
+    // Browsers leave out their own origin only where nothing is changed.
+    let is_own = match headers.get(ORIGIN) {
+        Some(origin) => *origin == format!("{scheme}://{host}"),
+        None => request.method() == Method::GET,
+    };
+    if is_own { Ok(()) } else { Err(StatusCode::FORBIDDEN) }
 }
 
 /// Compares hashes, so that the time of the comparison reveals nothing of the secret.

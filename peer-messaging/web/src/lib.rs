@@ -11,13 +11,17 @@
 //! 4. Each answer to such a request carries a second secret. By it, an open page distinguishes this
 //!    process from another that has taken over the port. Both secrets end with the process.
 //!
+//! [`remote`] serves a page to other machines, behind an HTTPS proxy.
+//!
 //! # What this crate does not do
 //!
-//! It has no TLS, listens nowhere else, and is no defence against programs of the same user or
+//! It has no TLS of its own, and is no defence against programs of the same user or
 //! extensions of the browser. Routes for `GET` must change nothing: that is up to the caller.
 
 mod access;
 pub mod browser;
+pub mod remote;
+mod site;
 
 use std::convert::Infallible;
 use std::io;
@@ -26,62 +30,25 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
-use axum::http::header::CONTENT_TYPE;
-use axum::http::{HeaderMap, Request, StatusCode};
+use axum::http::{Request, StatusCode};
 use axum::response::sse::{Event, KeepAlive};
 use axum::response::{IntoResponse, Response, Sse};
-use axum::routing::{get, post};
+use axum::routing::post;
 use futures_util::{Stream, StreamExt};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper_util::rt::TokioIo;
-use maud::{DOCTYPE, Markup, html};
 use raft_core_net::{Admission, Limits, Slot, accept_with};
 use tokio::net::{TcpListener, TcpStream};
 use tower::ServiceExt;
 
 use crate::access::Access;
+pub use crate::site::{Document, Site};
 
 /// Maximum number of connections. Those that have shown no credential make room for new ones.
 const MAX_CONNECTIONS: usize = 64;
 /// Longest silence of a stream of events. The page gives up after four times as long.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
-
-/// Files of every page.
-const ASSETS: [(&str, &str); 4] = [
-    ("base.css", include_str!("../assets/base.css")),
-    ("icon.svg", include_str!("../assets/icon.svg")),
-    ("patch.js", include_str!("../assets/patch.js")),
-    ("session.js", include_str!("../assets/session.js")),
-];
-
-/// Content of a page.
-#[derive(Debug)]
-pub struct Site {
-    /// Returns the first document, which is public.
-    pub document: fn() -> Document,
-    /// Names and contents of public scripts and styles, among them `page.js` and `page.css`.
-    pub assets: &'static [(&'static str, &'static str)],
-    /// Routes below `/api`, among them `/events`. Handlers finish even if the page has gone.
-    pub api: Router,
-}
-
-/// Texts of the first document.
-#[derive(Debug)]
-pub struct Document {
-    /// Language tag (BCP 47).
-    pub language: String,
-    /// Name of the page.
-    pub title: &'static str,
-    /// Advice for a browser without the credential.
-    pub needs_link: String,
-    /// Explanation in a tab that a newer one has replaced.
-    pub elsewhere: String,
-    /// Label of the button that opens the page there, or in a window that another site has opened.
-    pub use_here: String,
-    /// Warning while the program does not answer.
-    pub disconnected: String,
-}
 
 /// Listener on 127.0.0.1, with its secrets.
 #[derive(Debug)]
@@ -118,7 +85,9 @@ impl Server {
         announce: impl Fn(&str),
     ) {
         let Self { listener, access } = self;
-        let router = router(site, access.clone()).merge(public);
+        let secrets = access.clone();
+        let exchange = move |headers| std::future::ready(secrets.exchange(&headers));
+        let router = site::router(site, false).route("/credential", post(exchange)).merge(public);
         let (all, mut token) = (MAX_CONNECTIONS, access.token.subscribe());
         let admission =
             Admission::new(Limits { per_network: all, per_address: all, ..Limits::of(all) });
@@ -149,23 +118,6 @@ pub fn events(values: impl Stream<Item = serde_json::Value> + Send + 'static) ->
     Sse::new(events).keep_alive(KeepAlive::new().interval(KEEP_ALIVE)).into_response()
 }
 
-fn router(Site { document, assets, api }: Site, access: Arc<Access>) -> Router {
-    let exchange = move |headers| std::future::ready(access.exchange(&headers));
-    let mut router = Router::new()
-        .route("/", get(async move |headers| render(&document(), is_by_user(&headers))))
-        .route("/credential", post(exchange))
-        .nest("/api", api);
-    for &(name, content) in ASSETS.iter().chain(assets) {
-        let media_type = match name.rsplit('.').next() {
-            Some("js") => "text/javascript; charset=utf-8",
-            Some("css") => "text/css; charset=utf-8",
-            _ => "image/svg+xml",
-        };
-        router = router.route(&format!("/{name}"), get(([(CONTENT_TYPE, media_type)], content)));
-    }
-    router
-}
-
 async fn converse(stream: TcpStream, slot: Slot, router: Router, access: Arc<Access>) {
     let _ = stream.set_nodelay(true);
     let protection = OnceLock::new();
@@ -184,41 +136,4 @@ async fn converse(stream: TcpStream, slot: Slot, router: Router, access: Arc<Acc
     });
     let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
     slot.displaced().run_until_cancelled(connection).await;
-}
-
-/// Returns `true` for a bookmark or a typed address, and not for a site's link or a preload (W3C,
-/// Fetch Metadata Request Headers).
-fn is_by_user(headers: &HeaderMap) -> bool {
-    headers.get("sec-fetch-site").is_some_and(|it| it == "none")
-        && !headers.contains_key("sec-purpose")
-}
-
-fn render(document: &Document, is_by_user: bool) -> Markup {
-    html! {
-        (DOCTYPE)
-        html lang=(document.language) translate="no" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                title { (document.title) }
-                link rel="icon" href="/icon.svg";
-                link rel="stylesheet" href="/base.css";
-                link rel="stylesheet" href="/page.css";
-                script type="module" src="/page.js" {}
-            }
-            body data-by-user[is_by_user] {
-                div role="alert" { p #disconnected .banner.bad hidden { (document.disconnected) } }
-                div #root {
-                    main .card {
-                        h1 { (document.title) }
-                        p #needs-link hidden { (document.needs_link) }
-                        div #elsewhere .stack hidden {
-                            p { (document.elsewhere) }
-                            button .primary { (document.use_here) }
-                        }
-                    }
-                }
-            }
-        }
-    }
 }

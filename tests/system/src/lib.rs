@@ -11,6 +11,7 @@ pub mod managers;
 pub mod network;
 pub mod registrar;
 pub mod registration;
+pub mod remote;
 pub mod site;
 pub mod terminal;
 pub mod views;

@@ -8,6 +8,8 @@ use telegraph_interface::text::language::t;
 use telegraph_interface::text::time::parse_duration;
 use telegraph_screen::{Notify, Theme};
 
+use crate::cli::remote::RemoteSettings;
+
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct OnlineSettings {
     /// Address at which to listen for other clients. Port 0 selects a free port; the default is
@@ -45,7 +47,7 @@ pub(crate) struct RunSettings {
     pub(crate) peek: bool,
 }
 
-#[derive(Debug, Clone, Copy, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct PageSettings {
     /// Port of the page on 127.0.0.1; 0 for a new one each time [default: that of the last time]
     #[arg(long, value_name = "PORT", env = "TELEGRAPH_PAGE_PORT")]
@@ -62,6 +64,8 @@ pub(crate) struct PageSettings {
     #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     #[arg(action = ArgAction::Set, default_value = "on")]
     pub(crate) pictures: bool,
+    #[command(flatten)]
+    pub(crate) remote: RemoteSettings,
 }
 
 #[derive(Debug, Clone, Copy, Args)]

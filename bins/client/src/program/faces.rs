@@ -1,5 +1,6 @@
 //! `web` and `chat`: gives the page and the screen their flags, and ends them at a signal.
 
+use std::cell::Cell;
 use std::io::IsTerminal;
 use std::path::Path;
 use std::time::Duration;
@@ -26,15 +27,29 @@ pub(super) async fn page(
     online: OnlineSettings,
 ) -> Result<u8, CommandError> {
     let (mut settings, mut ended) = (telegraph_page::Settings::default(), Ok(()));
+    let hides_links = Cell::new(false);
     (settings.listen, settings.advertise) = (online.listen, online.advertise);
     (settings.port, settings.opens_browser) = (page.page_port, !page.no_open);
     settings.lock_after = Duration::from_secs(page.lock_after.into());
     settings.password_file = global.password_file.clone();
-    settings.is_unattended =
-        page.no_open && global.password_file.is_some() && !std::io::stdin().is_terminal();
+    settings.remote = page.remote.wanted();
+    // A remote web UI outlives its session: a restart would take the account from a newer device.
+    settings.is_unattended = settings.remote.is_none()
+        && page.no_open
+        && global.password_file.is_some()
+        && !std::io::stdin().is_terminal();
     (settings.uses_relay, settings.fetches_pictures) = (global.relay, page.pictures);
     settings.cluster_link = (!link.is_empty()).then(|| parse(&link.join(" "))).transpose()?;
     let report = |event| match event {
+        Event::Remote(url, address) => {
+            // The output of a server goes to a log, where the local page's secret does not belong.
+            hides_links.set(!std::io::stdout().is_terminal());
+            output::note(&t!("ui-remote-serving", url, address));
+        }
+        Event::Link(_) | Event::Serving if hides_links.get() => {}
+        Event::Undelivered(count) => {
+            output::note(&format!("{} {}", t!("ui-waiting", count), t!("ui-quit-note")));
+        }
         Event::Link(link) => {
             let event = serde_json::json!({ "event": "link", "link": link }).to_string();
             let _ = output::print_text(if global.json { &event } else { &link });

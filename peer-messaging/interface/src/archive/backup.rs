@@ -24,7 +24,16 @@ use crate::text::time::in_utc;
 const FILES: [&str; 6] =
     ["profile.toml", "vault.json", "config.toml", AUTHORITY, "managers.json", "handovers"];
 /// Settings that name something of the old machine.
-const LOCAL_SETTINGS: [&str; 5] = ["ca", "proxy", "password-file", "listen", "advertise"];
+const LOCAL_SETTINGS: [&str; 8] = [
+    "ca",
+    "proxy",
+    "password-file",
+    "listen",
+    "advertise",
+    "remote-url",
+    "remote-listen",
+    "behind-proxy",
+];
 
 pub(crate) fn write(
     profile: &Profile,

@@ -28,10 +28,14 @@ pub struct Thumbnail {
     rows: Vec<Vec<[u8; 3]>>,
 }
 
-/// Returns media type, width and height, if the file is a picture.
+/// Returns media type, width and height as it is shown, if the file is a picture.
 pub(crate) fn describe(file: impl BufRead + Seek) -> Option<(&'static str, (u32, u32))> {
     let reader = reader(file)?;
-    Some((reader.format()?.to_mime_type(), reader.into_dimensions().ok()?))
+    let (media_type, mut decoder) = (reader.format()?.to_mime_type(), reader.into_decoder().ok()?);
+    let (width, height) = decoder.dimensions();
+    // These four orientations of Exif turn a picture by a quarter.
+    let is_turned = decoder.orientation().is_ok_and(|it| (5..=8).contains(&it.to_exif()));
+    Some((media_type, if is_turned { (height, width) } else { (width, height) }))
 }
 
 /// Returns `true` if a file is a PNG, JPEG, GIF or WebP whose own header, unlike its offer, shows

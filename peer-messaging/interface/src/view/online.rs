@@ -6,7 +6,7 @@
 pub mod availability;
 pub mod snapshot;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -79,8 +79,8 @@ struct State {
     /// Reason that the managers gave for the end of the session.
     end_reason: Option<String>,
     last_request: Option<Instant>,
-    /// User whose conversation is open.
-    focus: Option<String>,
+    /// User whose conversation is open, for each viewer.
+    focus: BTreeMap<String, String>,
     typing_until: HashMap<String, Instant>,
     /// Newest warning of each kind.
     warnings: BTreeMap<&'static str, Phrase>,
@@ -213,7 +213,13 @@ impl Online {
 
     /// Asks the managers now, and from now on also when this user was last seen.
     pub fn focus(&self, who: Option<String>) {
-        self.state().focus = who;
+        self.focus_for("", who);
+    }
+
+    /// Sets the focus of one of several viewers.
+    pub fn focus_for(&self, viewer: &str, who: Option<String>) {
+        self.state().focus.remove(viewer);
+        self.state().focus.extend(who.map(|it| (viewer.to_owned(), it)));
         self.survey_wanted.notify_one();
     }
 
@@ -235,10 +241,8 @@ impl Online {
     }
 
     async fn names_of_interest(&self) -> Vec<Username> {
-        let (focus, is_partial) = {
-            let state = self.state();
-            (state.focus.clone(), state.survey.is_partial())
-        };
+        let focus = BTreeSet::from_iter(self.state().focus.values().cloned());
+        let is_partial = self.state().survey.is_partial();
         let recent =
             if is_partial { self.conversations().await.unwrap_or_default() } else { Vec::new() };
         let recent =

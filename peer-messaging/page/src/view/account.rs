@@ -3,9 +3,11 @@
 use maud::{Markup, html};
 use serde_json::json;
 use telegraph_interface::response::reach::Reach;
+use telegraph_interface::response::row::ConversationRow;
 use telegraph_interface::text::language::{Language, t};
 use telegraph_interface::text::time::duration;
 use telegraph_interface::view::online::Online;
+use telegraph_interface::view::timeline::title;
 
 use crate::app::App;
 use crate::failure::{Outcome, wording};
@@ -48,7 +50,7 @@ pub(super) async fn settings(app: &App, online: &Online) -> Outcome<Markup> {
 }
 
 /// Returns the settings that the browser keeps.
-fn preferences() -> Markup {
+pub(super) fn preferences() -> Markup {
     let (system, normal) = (("system", t!("ui-system")), ("normal", t!("ui-normal")));
     let preferences = [
         (
@@ -92,7 +94,7 @@ fn preferences() -> Markup {
     }
 }
 
-fn lock_time(chosen: u32) -> Markup {
+pub(super) fn lock_time(chosen: u32) -> Markup {
     let times = std::collections::BTreeSet::from_iter(LOCK_TIMES.into_iter().chain([chosen]));
     html! { label { (t!("ui-lock-after")) select name="lock_after" {
         @for seconds in times { @if let Some(typed) = duration(seconds) {
@@ -127,6 +129,9 @@ pub(super) async fn account(app: &App, online: &Online) -> Outcome<Markup> {
         html! {
             div .row {
                 button data-do="sessions" { (t!("ui-sessions")) }
+                @if app.settings.remote.is_some() {
+                    button data-do="browsers" { (t!("ui-browsers")) }
+                }
                 (button(&t!("ui-logout"), &logout))
                 button data-do="quit" {
                     @if app.is_hosted { (t!("ui-detach")) } @else { (t!("ui-quit-page")) }
@@ -175,6 +180,22 @@ pub(super) async fn account(app: &App, online: &Online) -> Outcome<Markup> {
             }
         },
     ))
+}
+
+/// Returns the question before quitting, or nothing if no message would be held up.
+pub(super) fn quit(app: &App, all: &[ConversationRow]) -> Markup {
+    let waiting = Vec::from_iter(all.iter().filter(|it| it.pending > 0 && !app.is_hosted));
+    let content = html! {
+        ul .panel { @for it in &waiting {
+            li { (t!("ui-undelivered-to", count = it.pending, who = title(it))) }
+        } }
+        p { (t!("ui-quit-note")) }
+        div .row {
+            button .primary data-do="close" autofocus { (t!("ui-stay")) }
+            button data-do="quitNow" { (t!("ui-quit-anyway")) }
+        }
+    };
+    html! { @if !waiting.is_empty() { (dialog(&t!("ui-quit-page"), content)) } }
 }
 
 pub(super) async fn sessions(online: &Online) -> Outcome<Markup> {

@@ -16,14 +16,20 @@ const HITS: usize = 120;
 const GROUPS: [&str; 9] = ["😀", "👋", "🐻", "🍎", "🚗", "⚽", "💡", "🔣", "🏁"];
 const TONES: [&str; 6] = ["✋", "✋🏻", "✋🏼", "✋🏽", "✋🏾", "✋🏿"];
 
-/// Spanish name and keywords of each emoji that is offered. Many fonts lack newer ones.
-static SPANISH: LazyLock<HashMap<&str, (&str, &str)>> = LazyLock::new(|| {
+/// Name and keywords of each emoji.
+type Words = HashMap<&'static str, (&'static str, &'static str)>;
+
+/// The Spanish table also decides which emoji are offered. Many fonts lack newer ones.
+static SPANISH: LazyLock<Words> = LazyLock::new(|| table(include_str!("../../emoji/es.tsv")));
+static ENGLISH: LazyLock<Words> = LazyLock::new(|| table(include_str!("../../emoji/en.tsv")));
+
+fn table(text: &'static str) -> Words {
     let parse = |line: &'static str| {
         let (emoji, words) = line.split_once('\t')?;
         Some((emojis::get(emoji)?.as_str(), words.split_once('\t').unwrap_or((words, ""))))
     };
-    include_str!("../../emoji/es.tsv").lines().filter_map(parse).collect()
-});
+    text.lines().filter_map(parse).collect()
+}
 
 /// Returns the picker of a reaction to the message `at`, or else that of the composer.
 pub(super) fn picker(at: Option<u64>, tone: usize) -> Markup {
@@ -72,19 +78,25 @@ fn name(emoji: &'static Emoji) -> &'static str {
     spanish.map_or(emoji.name(), |it| it.0)
 }
 
-/// Finds by the beginnings of words. An exact match comes first.
+/// Finds by the beginnings of words. An exact match comes first, then those of whole words.
 fn search(query: &str) -> Vec<&'static Emoji> {
     let (wanted, is_spanish) = (words(query), Language::current() == Language::Spanish);
     let exact = emojis::get(query).or(emojis::get_by_shortcode(&fold(query.trim_matches(':'))));
+    let table = if is_spanish { &SPANISH } else { &ENGLISH };
+    let words_of = |emoji: &'static Emoji| {
+        let keywords = table.get(emoji.as_str()).map_or("", |it| it.1);
+        Vec::from_iter(emoji.shortcodes().chain([name(emoji), keywords]).flat_map(words))
+    };
     let matches = |emoji: &&'static Emoji| {
-        let spanish = SPANISH.get(emoji.as_str()).filter(|_| is_spanish).map_or("", |it| it.1);
-        let all = emoji.shortcodes().chain([name(emoji), spanish]).flat_map(words);
-        let all = Vec::from_iter(all);
+        let all = words_of(emoji);
         wanted.iter().all(|start| all.iter().any(|it| it.starts_with(start)))
     };
     let mut found: Vec<_> =
         offered().filter(|it| !wanted.is_empty() && Some(*it) != exact).filter(matches).collect();
-    found.sort_by_cached_key(|it| words(name(it)) != wanted);
+    found.sort_by_cached_key(|it| {
+        let all = words_of(it);
+        (words(name(it)) != wanted, !wanted.iter().all(|word| all.contains(word)))
+    });
     exact.into_iter().chain(found).take(HITS).collect()
 }
 

@@ -7,9 +7,10 @@ use telegraph_interface::text::language::t;
 use telegraph_sdk::client::Client;
 use telegraph_sdk::error::ClientError;
 
+use crate::files::MAX_REMOTE_BYTES;
 use crate::view::widgets::{avatar, dialog, display_name, stage, submit, switch, tool};
 
-pub(super) async fn render(client: &Client, lock_after_ms: u128) -> Result<Markup, ClientError> {
+pub(crate) async fn render(client: &Client, lock_after_ms: u128) -> Result<Markup, ClientError> {
     let (own, key) =
         (client.link().await?.username, hex::encode(*client.key_for("page-journal").await?));
     let name = client.messenger().await?.display_name()?;
@@ -77,7 +78,7 @@ fn conversation() -> Markup {
             (tool("attach", &t!("ui-attach")))
             input #files type="file" multiple hidden;
             textarea #text rows="1" dir="auto" autocomplete="off" aria-label=(t!("ui-message"))
-                aria-describedby="context-text" placeholder=(t!("ui-message"))
+                aria-describedby="context-text" placeholder=(t!("ui-message")) enterkeyhint="send"
                 data-limit=(MAX_TEXT_BYTES) data-too-long=(t!("ui-too-long")) {}
             (tool("emoji", &t!("ui-emoji")))
             button .primary { (t!("ui-send")) }
@@ -110,13 +111,15 @@ pub(super) fn attach(who: &str) -> Markup {
         &t!("ui-attach-to", who),
         html! {
             form .stack data-do="sendFiles" data-body=(json!({ "to": who })) {
-                ul #chosen .panel {}
+                ul #chosen .panel data-remote-limit=(MAX_REMOTE_BYTES) {}
+                p #video-warning .banner role="alert" hidden { (t!("ui-video-location")) }
                 label {
                     (t!("ui-caption"))
                     input name="caption" dir="auto" autocomplete="off" autofocus;
                 }
                 (switch(&t!("ui-keep-location"), "keeps_location", false))
                 small { (t!("ui-attach-note")) }
+                small #remote-limit { (t!("ui-remote-limit", count = MAX_REMOTE_BYTES >> 20)) }
                 progress hidden aria-label=(t!("ui-attach")) {}
                 (submit(&t!("ui-send")))
             }

@@ -11,10 +11,14 @@ use unicode_segmentation::UnicodeSegmentation;
 
 use crate::failure::wording;
 use crate::files::MAX_PICTURE_BYTES;
-use crate::view::widgets::{button, stage, time, tool};
+use crate::view::widgets::{button, icon, stage, time, tool};
 
 /// Number of characters that a snippet shows before the first hit.
 const LEAD: usize = 20;
+/// Maximum width and height of a picture in the history, in CSS pixels.
+const PICTURE_BOX: (f64, f64) = (288.0, 320.0);
+/// Maximum size of a file that is played in place. The browser fetches all of it first.
+const MAX_PLAYED_BYTES: u64 = 256 << 20;
 
 /// Returns an item whose accessible name is sender, text, time and stage.
 pub(super) fn render(row: &MessageRow, timeline: &Timeline, query: &str) -> Markup {
@@ -35,9 +39,9 @@ pub(super) fn render(row: &MessageRow, timeline: &Timeline, query: &str) -> Mark
                 (file(row))
                 p .text dir="auto" { (text(row, query)) }
                 small .meta {
-                    @for (who, emoji) in reactions { @if let Some(emoji) = emoji {
-                        bdi .reaction title=(who) { span .unseen { (who) " " } (shorten(emoji)) }
-                    } }
+                    span .reactions { @for (who, emoji) in reactions { @if let Some(it) = emoji {
+                        bdi .reaction title=(who) { span .unseen { (who) " " } (shorten(it)) }
+                    } } }
                     @if let Some(at) = row.expires_unix_ms {
                         span { (t!("label-expires")) " " (time(at, "short")) " ·" }
                     }
@@ -90,7 +94,7 @@ pub(super) fn snippet(row: &MessageRow, query: &str) -> Markup {
 }
 
 fn file(row: &MessageRow) -> Markup {
-    let (ContentRow::File { name, size_bytes, width, .. }, Some(transfer)) =
+    let (ContentRow::File { name, size_bytes, width, height, .. }, Some(transfer)) =
         (&row.content, &row.transfer)
     else {
         return html! {};
@@ -104,8 +108,11 @@ fn file(row: &MessageRow) -> Markup {
     html! { div .file.complete[state == "complete"] {
         @if transfer.stored && *width > 0 && *size_bytes <= MAX_PICTURE_BYTES {
             button .picture data-do="enlarge" title=(t!("ui-enlarge")) {
-                img data-picture=(row.number) alt=(t!("ui-picture"));
+                @let (width, height) = fit(*width, *height);
+                img data-picture=(row.number) width=(width) height=(height) alt=(t!("ui-picture"));
             }
+        } @else if transfer.stored && *size_bytes <= MAX_PLAYED_BYTES {
+            (player(row.number, name))
         }
         b { bdi { (name) } }
         small { (size(*size_bytes)) " · " (progress(row).unwrap_or_default()) }
@@ -120,6 +127,32 @@ fn file(row: &MessageRow) -> Markup {
             @if state == "paused" { (act(t!("ui-resume"), "accept")) }
             @if transfer.stored { button data-do="save" data-name=(name) { (t!("ui-download")) } }
         }
+    } }
+}
+
+/// Returns the room for a picture, so that nothing moves when it has loaded.
+fn fit(width: u32, height: u32) -> (f64, f64) {
+    let (width, height) = (f64::from(width), f64::from(height));
+    let scale = (PICTURE_BOX.0 / width).min(PICTURE_BOX.1 / height).min(1.0);
+    ((width * scale).round(), (height * scale).round())
+}
+
+/// Offers to play audio or video. The media type is never the sender's, which could be a document.
+fn player(number: u64, name: &str) -> Markup {
+    let media_type = match &*name.rsplit_once('.').unwrap_or_default().1.to_ascii_lowercase() {
+        "mp4" | "m4v" | "mov" => "video/mp4",
+        "webm" | "mkv" => "video/webm",
+        "mp3" => "audio/mpeg",
+        "m4a" => "audio/mp4",
+        "aac" => "audio/aac",
+        "ogg" | "oga" | "opus" => "audio/ogg",
+        "flac" => "audio/flac",
+        "wav" => "audio/wav",
+        _ => return html! {},
+    };
+    html! { div #{ "player" (number) } .player {
+        button data-do="play" data-type=(media_type) data-name=(name)
+            data-unplayable=(t!("ui-unplayable")) { (icon("play")) " " (t!("ui-play")) }
     } }
 }
 

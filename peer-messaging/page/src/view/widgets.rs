@@ -25,6 +25,7 @@ pub(super) fn icon(name: &str) -> Markup {
         "attach" => "M17 7v9a5 5 0 0 1-10 0V6a3 3 0 0 1 6 0v10",
         "reply" => "M9 6l-5 5 5 5M4 11h10q6 0 6 7",
         "emoji" => "M12 3a9 9 0 1 0 .01 0M9 10v0m6 0v0M8.5 14.5q3.5 3.5 7 0",
+        "play" => "M8 5v14l11-7z",
         "back" => "M15 5l-7 7 7 7",
         _ => "M6 6l12 12M18 6L6 18",
     };

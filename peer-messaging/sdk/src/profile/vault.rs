@@ -114,6 +114,12 @@ impl Vault {
             && own.sealed_by_recovery_code == self.sealed_by_recovery_code
     }
 
+    /// Returns `true` unless the password or the key was changed between the two.
+    #[doc(hidden)]
+    pub fn has_password_of(&self, other: &Self) -> bool {
+        self.sealed_by_password == other.sealed_by_password
+    }
+
     /// Replaces the old password with a new one.
     pub(crate) fn reseal(
         &mut self,

@@ -29,6 +29,8 @@ const KEYS: [(&str, &str); 11] = [
     ("\n", "\u{e006}"),
 ];
 
+const MOUSE: &str = "--blink-settings=primaryHoverType=2,availableHoverTypes=2";
+
 const HELPERS: &str = "const $ = (it) => document.querySelector(it);
     const $$ = (it) => [...document.querySelectorAll(it)];
     const find = (css, text) => $$(css).findLast((it) =>
@@ -63,6 +65,29 @@ impl WebDriverCompatibleCommand for Extension {
 impl Browser {
     /// Starts a browser with the link of a program.
     pub(crate) fn open(program: &mut Process) -> Self {
+        let browser = Self::start(&[MOUSE]);
+        browser.go(&link(program));
+        browser
+    }
+
+    /// Starts a laptop's or a phone's browser with a lasting profile. It takes any certificate.
+    pub(crate) fn with_profile(profile: &Path, is_phone: bool) -> Self {
+        let flags = [
+            MOUSE,
+            "--ignore-certificate-errors",
+            &format!("--user-data-dir={}", profile.display()),
+        ];
+        let browser = Self::start(&flags[usize::from(is_phone)..]);
+        if is_phone {
+            let size =
+                json!({ "width": 375, "height": 667, "deviceScaleFactor": 1, "mobile": true });
+            browser.devtools("Emulation.setDeviceMetricsOverride", size);
+            browser.devtools("Emulation.setTouchEmulationEnabled", json!({ "enabled": true }));
+        }
+        browser
+    }
+
+    fn start(further_flags: &[&str]) -> Self {
         let (folder, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
         let mut command = Command::new("chromedriver");
         command.arg("--port=0").env("TMPDIR", folder.path());
@@ -84,8 +109,8 @@ impl Browser {
             "--disable-dev-shm-usage",
             "--no-proxy-server",
             "--host-resolver-rules=MAP *.test 127.0.0.1",
-            "--blink-settings=primaryHoverType=2,availableHoverTypes=2",
         ];
+        let flags = [&flags, further_flags].concat();
         let wanted = json!({
             "goog:chromeOptions": {
                 "args": flags,
@@ -99,7 +124,6 @@ impl Browser {
             .unwrap();
         let browser = Self { client, runtime, driver, folder };
         browser.resize(1000, 680);
-        browser.go(&link(program));
         browser
     }
 
@@ -236,6 +260,11 @@ impl Browser {
         }] });
         self.runtime.block_on(self.client.issue_cmd(Extension("actions", actions))).unwrap();
         self
+    }
+
+    #[track_caller]
+    pub(crate) fn tap(&self, css: &str) -> &Self {
+        self.point("touch", 0, css)
     }
 
     /// Opens a dialog by its button.

@@ -10,11 +10,13 @@
 mod account;
 mod browser;
 mod chatting;
+mod daily;
 mod faults;
 mod invitation;
 mod menu;
 mod navigation;
 mod pictures;
+mod remote;
 mod safety;
 mod speed;
 mod staying;

@@ -1,0 +1,186 @@
+//! The page for paired browsers on other machines (`docs/remote.md`).
+//!
+//! `policy.rs` lists what they may do, and admits each request. The handlers here take the place of
+//! local ones that would act on the host's page, or show its secrets.
+
+mod policy;
+mod unlocking;
+
+use std::sync::Arc;
+
+use axum::extract::{Path, Query, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Extension, Json, Router};
+use futures_util::{StreamExt, stream};
+use maud::Markup;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use telegraph_interface::CommandError;
+use telegraph_interface::commands::Request;
+use telegraph_interface::text::language::{phrase, t};
+use telegraph_interface::text::time::parse_duration;
+use telegraph_web::Site;
+use telegraph_web::remote::RemoteServer;
+use tokio::sync::mpsc;
+
+use crate::app::{App, Open, Remote, Settings};
+use crate::browsers::Browsers;
+use crate::failure::{Failure, Outcome};
+use crate::server::{self, Event};
+use crate::visitor::{Visitor, Visitors};
+use crate::{files, routes, view};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct OwnSettings {
+    display_name: String,
+    lock_after: String,
+}
+
+pub(super) async fn bind(remote: &Remote) -> Result<RemoteServer, CommandError> {
+    let address = remote.listen;
+    if !address.ip().to_canonical().is_loopback() && !remote.is_behind_proxy {
+        return Err(CommandError::usage(phrase!("error-remote-exposed", address)));
+    }
+    let bound = RemoteServer::bind(address, remote.url.clone()).await;
+    bound.map_err(|why| CommandError::usage(phrase!("error-remote-port", address, why)))
+}
+
+/// Opens the listener, if the settings ask for one.
+pub(super) async fn listen(
+    app: &App,
+    report: impl Fn(Event),
+) -> Result<Option<RemoteServer>, CommandError> {
+    let Some(remote) = &app.settings.remote else { return Ok(None) };
+    let server = bind(remote).await?;
+    Browsers::of(&app.profile).remember_url(&remote.url)?;
+    report(Event::Remote(remote.url.clone(), server.address().unwrap_or(remote.listen)));
+    Ok(Some(server))
+}
+
+/// Never returns.
+pub(super) async fn serve(server: Option<RemoteServer>, app: &Arc<App>) {
+    let Some(server) = server else { return std::future::pending().await };
+    // A host whose own page never locks has not decided that for a phone.
+    let lock_after = Some(app.settings.lock_after).filter(|it| !it.is_zero());
+    let lock_after = lock_after.unwrap_or(Settings::default().lock_after);
+    let visitors = Visitors::new(Browsers::of(&app.profile), lock_after);
+    let document = || telegraph_web::Document {
+        needs_link: t!("ui-pair-note"),
+        disconnected: t!("ui-remote-disconnected"),
+        ..server::document()
+    };
+    let site = Site { document, assets: server::ASSETS, api: router(app.clone()) };
+    let public = Router::new().route("/pairing", get(async || view::remote::pairing()));
+    let known = visitors.clone();
+    let serving = server.serve(site, public, move |head| policy::admit(&known, head));
+    tokio::join!(serving, visitors.supervise());
+}
+
+/// Returns all routes that exist for remote browsers. A new local route is not among them.
+fn router(app: Arc<App>) -> Router {
+    Router::new()
+        .route("/unlock", post(unlocking::unlock))
+        .route("/events", get(events))
+        .route("/root", get(root))
+        .route("/list", get(view::list))
+        .route("/conversation", get(view::conversation))
+        .route("/dialog/{name}", get(dialog))
+        .route("/file/{number}", get(files::download))
+        .route("/picture/{number}", get(files::picture))
+        .route("/file", post(files::send))
+        .route("/request", post(request))
+        .route("/begin", post(routes::begin))
+        .route("/decline", post(routes::decline))
+        .route("/revoke-browser", post(routes::revoke_browser))
+        .route("/settings", post(save_settings))
+        .route("/focus", post(focus))
+        .route("/survey", post(async |Open(it)| it.survey().await))
+        .route("/dismiss", post(async |Open(it)| it.dismiss_warnings()))
+        .route("/input", post(async |it: Extension<Visitor>| it.record_input()))
+        .route("/lock", post(async |it: Extension<Visitor>| it.lock()))
+        .with_state(app)
+}
+
+async fn root(State(app): State<Arc<App>>, visitor: Extension<Visitor>) -> Outcome<Markup> {
+    Ok(match visitor.open() {
+        Some(it) => view::frame::render(&it.client, visitor.lock_after().as_millis()).await?,
+        None => view::remote::locked(app.current().online.is_some()),
+    })
+}
+
+async fn dialog(
+    app: State<Arc<App>>,
+    visitor: Extension<Visitor>,
+    open: Open,
+    name: Path<String>,
+    parameters: Query<view::Parameters>,
+) -> Response {
+    match name.as_str() {
+        "settings" => view::remote::settings(&open.0, visitor.lock_after()).into_response(),
+        "account" => view::remote::browsers(&app, Some(&visitor.browser)).into_response(),
+        it if policy::DIALOGS.contains(&it) => {
+            Box::pin(view::dialog(app, open, name, parameters)).await.into_response()
+        }
+        _ => refusal(),
+    }
+}
+
+async fn request(app: State<Arc<App>>, open: Open, request: Json<Request>) -> Response {
+    match policy::allows(&request) {
+        true => routes::request(app, open, request).await.into_response(),
+        false => refusal(),
+    }
+}
+
+fn refusal() -> Response {
+    (StatusCode::FORBIDDEN, Failure::of(phrase!("error-host-only"))).into_response()
+}
+
+async fn focus(visitor: Extension<Visitor>, Open(online): Open, Json(it): Json<routes::Focus>) {
+    online.focus_for(&visitor.id, it.whom);
+}
+
+async fn save_settings(
+    State(app): State<Arc<App>>,
+    visitor: Extension<Visitor>,
+    Open(online): Open,
+    Json(new): Json<OwnSettings>,
+) -> Outcome<Json<Value>> {
+    let seconds =
+        parse_duration(&new.lock_after).map_err(|_| Failure::of(phrase!("not-a-duration")))?;
+    visitor.record_input();
+    let saving = visitor.all.browsers.run(&visitor.id, move |browsers, id| {
+        browsers.update(id, |it| it.lock_after_seconds = Some(seconds))
+    });
+    saving.await.map_err(Failure)?;
+    if online.messenger.display_name()? != new.display_name {
+        online.messenger.set_display_name(new.display_name).await?;
+        app.reload();
+    }
+    Ok(Json(json!({ "reload": true })))
+}
+
+/// Streams the events of the local page, for as long as the secrets of the request hold. The epoch
+/// of a locked browser is always `"locked"`, so that no reload interrupts its unlocking.
+async fn events(State(app): State<Arc<App>>, visitor: Extension<Visitor>) -> Response {
+    let (page, mut queue) = mpsc::channel(1);
+    let (replaced, is_locked) = (visitor.begin_stream(), visitor.open().is_none());
+    let mut stages = app.stage.subscribe();
+    tokio::spawn(async move {
+        let epoch = |it: u64| if is_locked { json!("locked") } else { json!(it) };
+        let reporting =
+            routes::follow(&mut stages, &page, |it| (epoch(it.remote_epoch), is_locked));
+        replaced.run_until_cancelled(reporting).await;
+        replaced.cancel();
+    });
+    let (ended, events) =
+        (visitor.ended(), stream::poll_fn(move |context| queue.poll_recv(context)));
+    let events = events.take_until(ended.clone().cancelled_owned());
+    let last = stream::iter([json!({ "epoch": "locked" })]);
+    telegraph_web::events(
+        events.chain(last.filter(move |_| std::future::ready(ended.is_cancelled()))),
+    )
+}

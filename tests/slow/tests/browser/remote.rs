@@ -1,0 +1,181 @@
+//! The remote web UI on a laptop and an emulated phone, behind real proxies.
+
+use std::fs;
+use std::net::{Ipv4Addr, TcpStream};
+use std::process::Command;
+
+use serde_json::json;
+use telegraph_service::testing::{Process, free_port, text};
+use telegraph_system_tests::remote::Host;
+use telegraph_system_tests::site::{Site, eventually, password};
+
+use super::browser::Browser;
+
+fn site(language: &'static str) -> Site {
+    let site = Site { language, ..Site::at(Ipv4Addr::LOCALHOST, 1, &["alice", "bob"]) };
+    site.ok("alice", &["accept", "bob"]);
+    site.ok("bob", &["accept", "alice"]);
+    site
+}
+
+fn launch(host: &Host, port: u16, command: &[&str]) -> Process {
+    let mut proxy = Process::unattended("env", command, host.site.system.log("proxy"));
+    proxy.start();
+    assert!(eventually(|| {
+        proxy.assert_running();
+        TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
+    }));
+    proxy
+}
+
+/// Makes `tls.pem` and `tls.key`, and returns their folder.
+fn certificate(site: &Site) -> &str {
+    let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost \
+        -addext subjectAltName=DNS:localhost -keyout tls.key -out tls.pem";
+    let made = Command::new("openssl").args(request.split(' ')).current_dir(&site.root).output();
+    assert!(made.unwrap().status.success());
+    text(site.root.path())
+}
+
+fn caddy(host: &Host, port: u16) -> Process {
+    let (root, address) = (certificate(host.site), host.address);
+    let settings = format!(
+        "{{\n admin off\n auto_https off\n}}\nhttps://localhost:{port} {{\n bind 127.0.0.1
+        tls {root}/tls.pem {root}/tls.key\n reverse_proxy {address}\n}}"
+    );
+    let file = host.site.file("Caddyfile", settings.as_bytes());
+    launch(
+        host,
+        port,
+        &[&format!("HOME={root}"), "caddy", "run", "--adapter=caddyfile", "--config", text(&file)],
+    )
+}
+
+/// Starts nginx with the settings of the manual.
+fn nginx(host: &Host, port: u16) -> Process {
+    let (root, manual) = (certificate(host.site), include_str!("../../../../docs/remote.md"));
+    let location = manual.split("```").find_map(|it| it.strip_prefix("nginx")).unwrap();
+    let location = location.replace("127.0.0.1:8200", &host.address.to_string());
+    let folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+    let folders = folders.map(|it| format!("{it}_temp_path {root}/{it};")).concat();
+    let settings = format!(
+        "daemon off; master_process off; pid {root}/pid; error_log stderr; events {{}}
+        http {{ access_log off; {folders} server {{ listen 127.0.0.1:{port} ssl;
+        ssl_certificate tls.pem; ssl_certificate_key tls.key; {location} }} }}"
+    );
+    launch(host, port, &["nginx", "-c", text(&host.site.file("nginx.conf", settings.as_bytes()))])
+}
+
+fn open(site: &Site, name: &str, address: &str) -> Browser {
+    let browser = Browser::with_profile(&site.root.path().join(name), name == "phone");
+    browser.go(address);
+    browser
+}
+
+fn unlock(page: &Browser) -> &Browser {
+    page.see("[name=password]:focus", "").fill(&[&password("alice")]).see("#text", "")
+}
+
+fn write<'a>(phone: &'a Browser, text: &str) -> &'a Browser {
+    phone.tap("#text").see("#text:focus", "").keys(text).tap("#composer .primary")
+}
+
+#[test]
+#[ignore = "needs Chromium and Caddy: faces.sh"]
+fn a_phone_and_a_laptop_pair_and_stay_in_step_behind_caddy() {
+    let (site, port) = (site("en"), free_port());
+    let url = format!("https://localhost:{port}");
+    let (_bob, host) = (site.online("bob"), Host::start(&site, &url));
+    let (_proxy, link) = (caddy(&host, port), host.link("phone"));
+    let phone = open(&site, "phone", &link);
+    phone.see("[name=password]:focus", "").until("!location.hash").check("remote-pair");
+    unlock(phone.fill(&["a wrong one"]).see(".outcome.bad", "Wrong password")).gone("#offer");
+    let installability = phone.devtools("Page.getInstallabilityErrors", json!({}));
+    assert_eq!(installability["installabilityErrors"], json!([]));
+
+    let laptop = open(&site, "laptop", &url);
+    laptop.see("[name=link]:focus", "").fill(&[&link, &password("alice")]);
+    laptop.see(".outcome.bad", "works once").check("remote-paste").click("[name=link]", "");
+    laptop.fill(&[&host.link("laptop"), &password("alice")]).see("#text:focus", "").keys("Dinner?");
+    phone.until("$('#text').value == 'Dinner?'").tap("#composer .primary");
+    laptop.see(".message:has(.delivered)", "Dinner?").until("!$('#text').value");
+    site.ok("bob", &["send", "alice", "Yes, on Sunday at 7"]);
+    phone.see("#m2", "Sunday").tap("#m2 [data-do=message]").see("#menu", "").check("remote-menu");
+    phone
+        .tap("#menu .emoji :nth-child(2)")
+        .gone("dialog")
+        .see(".reaction", "")
+        .check("remote-phone");
+    phone.until("innerWidth == 375 && $$('button').every((it) => !it.offsetHeight || it.offsetHeight >= 44)");
+    laptop.see("#m2 .reaction", "❤️").check("remote-laptop");
+
+    phone.eval("history.back()");
+    phone.see("nav", "").check("remote-list").tap("nav [data-do=lock]").see("#unlock", "");
+    laptop.say("Still open").see(".message:has(.delivered)", "Still open");
+    drop((phone, laptop));
+    assert_eq!(site.ok("bob", &["send", "alice", "While closed"])["stage"], "delivered");
+    let phone = open(&site, "phone", &url);
+    unlock(phone.see("#unread", "1 unread").check("remote-locked")).see(".message", "While closed");
+
+    let laptop = open(&site, "laptop", &url);
+    laptop.see(".message", "While closed").dialog("account").check("remote-browsers");
+    laptop.press("Revoke phone").see("#toast", "phone is revoked");
+    phone.see("#pair", "").until("!document.body.innerHTML.includes('bob')");
+    assert_eq!(site.history("bob", "alice", "text").len(), 4);
+}
+
+#[test]
+#[ignore = "needs Chromium and nginx: faces.sh"]
+fn sleep_outages_and_restarts_lose_and_repeat_nothing_behind_nginx() {
+    let (site, port) = (site("es"), free_port());
+    let (_bob, mut host) =
+        (site.online("bob"), Host::start(&site, &format!("https://localhost:{port}")));
+    let (mut proxy, phone) = (nginx(&host, port), open(&site, "phone", &host.link("phone")));
+    // The program gets this message, but its answer never comes. Then the phone sleeps.
+    unlock(&phone).eval(
+        r#"{ const real = fetch; window.fetch = async (path, options) => {
+        const answer = await real(path, options);
+        if (window.isLost || !options.body?.includes('"send"')) return answer;
+        window.isLost = true;
+        return new Promise((_, fail) => options.signal.addEventListener('abort', fail)); } }"#,
+    );
+    write(write(&phone, "one").until("isLost"), "three").see("#outbox", "three");
+    assert!(eventually(|| site.history("bob", "alice", "text") == ["one"]));
+    phone.devtools("Emulation.setFocusEmulationEnabled", json!({ "enabled": false }));
+    phone.devtools("Page.setWebLifecycleState", json!({ "state": "frozen" }));
+    site.ok("bob", &["send", "alice", "two"]);
+    let start = std::time::Instant::now();
+    phone.devtools("Page.setWebLifecycleState", json!({ "state": "active" }));
+    phone.devtools("Emulation.setFocusEmulationEnabled", json!({ "enabled": true }));
+    phone.see("#messages", "two").see(".message:has(.delivered)", "three");
+    println!("in step {:?} after waking", start.elapsed());
+
+    proxy.kill();
+    write(phone.see("#disconnected", ""), "four").see("#outbox", "four").check("remote-away");
+    proxy.start();
+    phone.see(".message:has(.delivered)", "four");
+    host.program.kill();
+    write(phone.see("#disconnected", ""), "five").see("#outbox", "five");
+    host.restart();
+    unlock(phone.see("main.card", "sin conexión")).see(".message:has(.delivered)", "five");
+    assert_eq!(site.history("bob", "alice", "text"), ["one", "two", "three", "four", "five"]);
+
+    // This is more than nginx takes by default.
+    let content = vec![7; 3 << 20];
+    phone.choose("#files", text(&site.file("large.bin", &content))).tap("dialog .primary");
+    phone.gone("dialog").tap("[data-do=save]");
+    assert!(fs::read(phone.downloaded("large.bin")).unwrap() == content);
+    phone.tap("[data-do=back]").tap("nav [data-do=settings]").see("dialog", "no suena");
+    phone
+        .gone("[data-preference=notify]")
+        .check("remote-settings")
+        .choose("[name=lock_after]", "1h");
+    phone.click("dialog .primary", "").see("[data-lock-after='3600000'] #text", "");
+
+    // A lock needs no connection.
+    proxy.kill();
+    phone.see("#disconnected", "").tap("[data-do=back]").tap("nav [data-do=lock]").gone("#app");
+    phone.until("JSON.parse(localStorage.secrets).credential.endsWith('.')");
+    proxy.start();
+    phone.see("#unlock", "");
+}
