@@ -111,11 +111,41 @@ deploy() {
       naming_relay "$1" >"$created/naming-relay.yml"
       parts+=(--compose-file "$created/naming-relay.yml")
     fi
+    # In the stack file, even an empty variable would restart the managers of all zones at once.
+    if [[ -n ${TELEGRAPH_CLIENT_ADDRESSES:-} ]]; then
+      for_each_service "$1" "environment: {TELEGRAPH_CLIENT_ADDRESSES: '$TELEGRAPH_CLIENT_ADDRESSES'}" >"$created/addresses.yml"
+      parts+=(--compose-file "$created/addresses.yml")
+    fi
     # Secrets cannot be changed, so that their names follow their contents.
     TELEGRAPH_TLS_VERSION=${files:0:12} TELEGRAPH_MANAGER_IMAGE=$new \
       quietly docker stack deploy --resolve-image never "${parts[@]}" "$stack"
   )
 }
+
+# Prints an addition to a stack file that gives lines to all its services: `for_each_service FILE LINE...`.
+for_each_service() {
+  local service
+  grep '^version:' "$1" || true
+  echo "services:"
+  sed -n '/^services:/,/^[a-z]/s/^  \([[:alnum:]_-]*\):.*/\1/p' "$1" | while read -r service; do
+    echo "  $service:"
+    printf '    %s\n' "${@:2}"
+  done
+}
+
+# Fails unless a number of managers keeps all that exist: `check_growth FILE NUMBER`.
+check_growth() (
+  spread "$@"
+  docker service ls --filter "$of_stack" --format '{{.Name}} {{.Replicas}}' | while read -r service present _; do
+    service=${service#"${stack}_"}
+    wanted=TELEGRAPH_REPLICAS_${service//-/_}
+    if [[ $service != public ]] && ((${!wanted:-0} < ${present#*/})); then
+      echo "with $1, --managers $2 leaves ${!wanted:-0} of the ${present#*/} tasks of '$service', which risks the quorum." \
+        "Give the whole stack file, and shrink the cluster first (docs/deploy.md)" >&2
+      exit 1
+    fi
+  done
+)
 
 # Divides a number of managers among the zones of a stack file: `spread FILE NUMBER`.
 spread() {

@@ -53,6 +53,7 @@ server_restore() {
   server_manager backup /var/lib/telegraph-backups/now.backup
   in_server systemctl stop telegraph-manager
   in_server find /var/lib/telegraph -mindepth 1 -delete
+  in_server chown -R root:root /etc/telegraph
   server_manager restore "$(in_server telegraph-manager backups /var/lib/telegraph-backups | newest_in)"
   set_up_server
 }
@@ -87,6 +88,7 @@ compose_down() { compose down --volumes --timeout 0; }
 swarm_up() {
   network=$stack
   deploy/up.sh --no-people --managers 3
+  says "risks the quorum" deploy/up.sh --no-people --managers 1
   has_voters 3
   manager roster renew --strict on
   link=$(manager account invite --link)

@@ -47,16 +47,8 @@ deploy_relay() (
 
 # Prints an addition to a stack file, with which all its managers name the relay.
 naming_relay() {
-  local service
-  grep '^version:' "$1" || true
-  echo "services:"
-  sed -n '/^services:/,/^[a-z]/s/^  \([[:alnum:]_-]*\):.*/\1/p' "$1" | while read -r service; do
-    cat <<END
-  $service:
-    environment: {TELEGRAPH_RELAYS: "$TELEGRAPH_RELAY_ADDRESS"}
-    secrets: [{source: relay, target: relay.key, uid: "65532", mode: 0400}]
-END
-  done
+  for_each_service "$1" "environment: {TELEGRAPH_RELAYS: '$TELEGRAPH_RELAY_ADDRESS'}" \
+    'secrets: [{source: relay, target: relay.key, uid: "65532", mode: 0400}]'
   echo "secrets: {relay: {name: $stack-passes-$(relay_key_version), file: \"\${TELEGRAPH_CERTS}/relay.key\"}}"
 }
 

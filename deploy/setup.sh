@@ -67,10 +67,7 @@ install_services() {
     if [[ -n $programs ]]; then
       [[ -x $programs/$name ]] || fail "$programs has no $name"
       [[ ! -e /usr/bin/$name ]] || fail "$name is installed as a package: leave out --programs"
-      if ! cmp --silent "$programs/$name" "/usr/local/bin/$name"; then
-        install "$programs/$name" /usr/local/bin/
-        updated+=("$name")
-      fi
+      cmp --silent "$programs/$name" "/usr/local/bin/$name" || install "$programs/$name" /usr/local/bin/
     fi
     [[ -x /usr/bin/$name || -x /usr/local/bin/$name ]] || fail "$name is missing: install it, or give --programs DIR"
     systemctl cat "$name" >/dev/null 2>&1 || install -m 644 "$units/$name.service" /etc/systemd/system/
@@ -83,8 +80,13 @@ create_keys() {
   mkdir -p "$etc"
   install -d -m 700 "$etc/authority"
   telegraph-manager certs init --if-missing "${authority[@]}" >/dev/null
-  chgrp telegraph "$etc"/{ca.pem,manager.pem,manager.key,relay.key}
-  chmod g+r "$etc"/{ca.pem,manager.pem,manager.key,relay.key}
+}
+
+# Files that were copied back from another machine have lost their group.
+grant_access() {
+  local files=("$etc" "$config" "$etc"/{ca.pem,manager.pem,manager.key,relay.key})
+  chgrp telegraph "${files[@]}"
+  chmod g+rX "${files[@]}"
 }
 
 create_settings() {
@@ -116,7 +118,11 @@ END
 start_services() {
   local name end=$((SECONDS + 120))
   systemctl enable --quiet "${services[@]}"
-  ((${#updated[@]} == 0)) || systemctl stop "${updated[@]}"
+  for name in "${services[@]}"; do
+    # A service whose program was replaced still runs the old one.
+    [[ $(readlink "/proc/$(systemctl show --property MainPID --value "$name")/exe") != *' (deleted)' ]] ||
+      systemctl stop "$name"
+  done
   systemctl reset-failed "${services[@]}" 2>/dev/null || true
   systemctl start --no-block "${services[@]}"
   for name in "${services[@]}"; do
@@ -130,7 +136,7 @@ start_services() {
   done
 }
 
-host='' port='' relay_port='' programs='' updated=()
+host='' port='' relay_port='' programs=''
 while (($#)); do
   case $1 in
     --port) port=${2:?--port needs a number}; shift ;;
@@ -148,6 +154,7 @@ if [[ -e $config ]]; then check_earlier_run; else check_first_run; fi
 
 install_services
 [[ -e $config ]] || { create_keys; create_settings; }
+grant_access
 start_services
 telegraph-manager roster renew --config "$config" "${authority[@]}" --unattended --wait 1m >/dev/null ||
   echo "The roster was not renewed. 'telegraph-manager status --config $config' says if it needs to be." >&2

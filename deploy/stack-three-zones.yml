@@ -10,7 +10,6 @@ x-manager: &manager
   image: ${TELEGRAPH_MANAGER_IMAGE:-telegraph-manager:latest}
   environment: &environment
     TELEGRAPH_BOOTSTRAP_EXPECT: "${TELEGRAPH_VOTERS:-5}"
-    TELEGRAPH_CLIENT_ADDRESSES: "${TELEGRAPH_CLIENT_ADDRESSES:-}"
     TELEGRAPH_DISCOVERY_DNS: identity-manager
     TELEGRAPH_DISCOVERY_SCAN: ${TELEGRAPH_SUBNET:-10.99.0.0/24}
     # Every container counts as a caller of its own.

@@ -67,12 +67,17 @@ fi
 
 prepare
 if [[ -n $wanted_managers ]]; then
+  check_growth "$stack_file" "$wanted_managers" || exit 2
   voters=$(manager status 2>/dev/null | awk '$1 == "voters" { print $2 + 0 }') || true
   if ((${voters:-0} > wanted_managers)); then
     echo "the cluster has $voters voters, and could lose its quorum: shrink it first (docs/deploy.md)" >&2
     exit 2
   fi
   export TELEGRAPH_VOTERS=$wanted_managers
+fi
+# Older managers give any standby the vote of a lost zone, unless they wait very long.
+if [[ -n $port && $(docker run --rm --network none "$(current_image)" serve --help) != *--never-votes* ]]; then
+  export TELEGRAPH_DEAD_AFTER=${TELEGRAPH_DEAD_AFTER:-365d}
 fi
 deploy_relay
 signing=--unattended

@@ -62,7 +62,9 @@ impl MembershipController {
         let mut term = last.filter(|last| last.number == number).unwrap_or_else(|| {
             TermObservations { number, since, kept_up: BTreeMap::new(), reported: BTreeSet::new() }
         });
-        let members = self.engine.members();
+        let mut members = Members::clone(&self.engine.members());
+        // These get no vote, and so no vote of a namesake is kept free for them.
+        members.learners.retain(|it| !self.engine.never_votes(it.member.id));
         self.observe(&mut term, &members);
         let step = next_step(
             &members,
@@ -93,7 +95,7 @@ impl MembershipController {
             let lag = self.engine.lag(id);
             let reads = learner.readable_version.max(1) >= self.engine.version_in_use();
             let behind = lag.is_none_or(|lag| lag > self.max_lag);
-            if behind || !reads || self.engine.never_votes(id) || self.is_silent(id, term.since) {
+            if behind || !reads || self.is_silent(id, term.since) {
                 term.kept_up.remove(&id);
             } else {
                 term.kept_up.entry(id).or_insert_with(Instant::now);
