@@ -217,7 +217,13 @@ impl<C: WritableRows> View<'_, C> {
             peer.state.sent_display_name.clear();
             self.share_profile(origin, peer)?;
         }
-        for (row, record) in self.newest(peer.number)? {
+        let mut messages = self.newest(peer.number)?;
+        // After a signed change of key, a thief may have taken changes of the older messages.
+        if peer.predecessor > 0 && peer.state.new_since_unix_ms > 0 {
+            messages.extend(self.newest(peer.predecessor)?);
+            messages.truncate(CHUNK);
+        }
+        for (row, record) in messages {
             let (id, is_own_message) = (record.id()?.to_vec(), record.is_outgoing);
             let mut changes = Vec::new();
             if is_own_message && record.is_deleted {

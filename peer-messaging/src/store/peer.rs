@@ -339,6 +339,7 @@ impl<C: WritableRows> View<'_, C> {
             is_unconfirmed: false,
             is_retired: new.state.is_retired,
             new_since_unix_ms: new.state.new_since_unix_ms,
+            lacks_changes: old.state.lacks_changes || new.state.new_since_unix_ms > 0,
             ..old.state.clone()
         };
         if let Some(draft) = self.draft(old)? {

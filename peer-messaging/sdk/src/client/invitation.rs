@@ -180,11 +180,13 @@ impl Client {
             let reason = format!("{wrong:?} is not HOST or HOST:PORT");
             return Err(OptionsError::Address { flag: "--address", reason });
         }
-        if all.is_empty() {
-            all = self.managers().published();
-        }
-        if all.is_empty() {
-            let (settings, known) = (&self.state().await.settings, self.managers().addresses());
+        let (settings, published) = (&self.state().await.settings, self.managers().published());
+        if all.is_empty() && !published.is_empty() {
+            // One manager's word must not hide the public managers that our user has named.
+            let own = settings.dns.iter().chain(&settings.managers).map(complete);
+            all.extend(own.filter(|it| scope(it) == Scope::Anywhere).chain(published));
+        } else if all.is_empty() {
+            let known = self.managers().addresses();
             all.extend(settings.dns.iter().chain(&known).chain(&settings.managers).map(complete));
             all.sort_by_key(|it| scope(it));
         }

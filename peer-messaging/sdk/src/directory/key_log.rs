@@ -32,10 +32,6 @@ pub(super) const READING_TIME: Duration = Duration::from_secs(60);
 /// Time of a failed reading after which the shortest logs are read first.
 const STALLING_TIME: Duration = Duration::from_secs(2);
 
-/// Time for the other managers' own answers, once the checkpoints that one has passed on would do.
-/// It may have chosen old ones to hide a change of key.
-const GRACE: Duration = Duration::from_millis(500);
-
 /// Copy of the log, and the warnings that came of it. Lock order: `copy`, `warnings`.
 pub(crate) struct KeyLog {
     managers: ManagerClient,
@@ -126,12 +122,12 @@ impl KeyLog {
     pub(super) async fn ask_majority(&self, is_enough: impl Fn(&Chain, &Roster) -> bool) -> bool {
         let (mut answers, mut signers) =
             (self.managers.get_each(&["keys", "checkpoint"]), BTreeSet::new());
-        let (mut direct, mut end) = (BTreeSet::new(), None);
+        let mut direct = BTreeSet::new();
         let is_majority = |signers: &BTreeSet<_>| {
             self.managers.roster().is_some_and(|it| signers.len() >= it.majority())
         };
         let mut rest: Vec<(Source, KeyCheckpoint)> = Vec::new();
-        while let Some((source, answer)) = answers.next_before(end).await.or_else(|| rest.pop()) {
+        while let Some((source, answer)) = answers.next().await.or_else(|| rest.pop()) {
             let begun = Instant::now();
             let (read, is_complete) = self.read_up_to(&source, &answer).await;
             let own = Checkpoint::verify(&answer.checkpoint.0).map(|it| it.signer);
@@ -146,14 +142,12 @@ impl KeyLog {
                     Reverse(Checkpoint::verify(&it.1.checkpoint.0).map(|it| it.head.size))
                 });
             }
-            if !is_majority(&signers)
-                || self.with(|chain, roster| is_enough(chain, roster)) != Some(true)
+            // One manager may pass on old checkpoints to hide a change of key, so those do not end
+            // the wait for the others' own answers.
+            if is_majority(&direct)
+                && self.with(|chain, roster| is_enough(chain, roster)) == Some(true)
             {
-                end = None;
-            } else if is_majority(&direct) {
                 break;
-            } else {
-                end.get_or_insert(Instant::now() + self.managers.distance().extend(GRACE));
             }
         }
         is_majority(&signers)

@@ -98,3 +98,22 @@ async fn the_printed_command_or_any_link_leads_an_empty_profile_to_the_account()
     let command = format!("recover alice --invitation {}", link.as_str().unwrap());
     recover(&person(&site, "third"), &command);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_edit_that_a_thief_has_taken_reaches_the_owners_history() {
+    let site = Site::new();
+    let (_manager, [thief, alice]) =
+        (signed(&site).await, ["thief", "alice"].map(|it| site.client(it)));
+    let (bob, code) = (site.online("bob").await, enrol(&alice, "alice").await);
+    deliver(&alice, "bob", "when?").await;
+    let sent = bob.own_message(deliver(&bob, "alice", "at six").await).await.unwrap();
+    alice.go_offline().await.unwrap();
+    enter(&thief, "alice", PASSWORD).await;
+    bob.messenger().await.unwrap().edit(sent.number, "at ten".into()).await.unwrap();
+    deliver(&bob, "alice", "this follows the edit").await;
+
+    change(&alice, &code, SECOND).await;
+    follows(&bob, &alice).await;
+    deliver(&alice, "bob", "I am back").await;
+    until("the edit arrives", async || texts(&alice, "bob").await[1] == "at ten").await;
+}

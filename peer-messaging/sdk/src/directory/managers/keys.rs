@@ -7,7 +7,6 @@ use serde::de::DeserializeOwned;
 use telegraph_proto::key_log::{Entry, PAGE};
 use telegraph_proto::rest;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout_at};
 
 use crate::directory::managers::endpoint::{Call, Endpoint};
 use crate::directory::managers::error::{AttemptError, ManagerError};
@@ -29,14 +28,6 @@ impl<T: 'static> Answers<T> {
             if let Ok(Some(answer)) = self.0.join_next().await? {
                 return Some(answer);
             }
-        }
-    }
-
-    /// Returns the next answer, unless it comes after `end`.
-    pub(crate) async fn next_before(&mut self, end: Option<Instant>) -> Option<(Source, T)> {
-        match end {
-            Some(end) => timeout_at(end, self.next()).await.ok()?,
-            None => self.next().await,
         }
     }
 
