@@ -175,6 +175,18 @@ stage_browser() {
   tests/slow/faces.sh
 }
 
+# The remote web UI behind Caddy, from its Compose file.
+stage_web_compose() {
+  need_compiler
+  docker info >/dev/null 2>&1 || missing "a Docker engine"
+  docker compose version >/dev/null 2>&1 || need docker-compose docker-compose
+  need caddy caddy
+  need curl curl
+  need jq jq
+  cargo build --locked --bins
+  timeout --kill-after 60 600 deploy/telegraph-web/test.sh "${CARGO_TARGET_DIR:-target}/debug"
+}
+
 # Five managers and two clients under each fault of processes, clocks, disks and network, once.
 stage_real_faults() {
   need_compiler

@@ -659,7 +659,11 @@ error-not-paired = This link or pairing is not valid. A link works once, for ten
 error-host-only = This can be done only on the machine that runs Telegraph.
 pair-advice = Scan the code or open the link, and type your password. The link works once, for ten minutes.
 no-browsers = no browser is paired: use `telegraph browsers pair NAME`
-browser-unpaired = link not used yet
+browser-unused = { $paired ->
+        [true] paired, but not used yet
+       *[false] link not used yet
+    }
+ui-stored-refused = The stored password is refused ({ $why }). You are offline until a browser unlocks. Update the password file.
 browser-failures = failed attempts to unlock: { $count }
 browser-revoked = { $name } is revoked
 browsers-revoked = all browsers and links are revoked

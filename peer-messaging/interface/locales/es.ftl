@@ -968,7 +968,11 @@ error-not-paired = Este enlace o vínculo no es válido. Un enlace sirve una vez
 error-host-only = Esto solo se puede hacer en la máquina que ejecuta Telegraph.
 pair-advice = Escanea el código o abre el enlace, y escribe tu contraseña. El enlace sirve una vez, durante diez minutos.
 no-browsers = no hay navegadores vinculados: usa `telegraph browsers pair NOMBRE`
-browser-unpaired = enlace aún sin usar
+browser-unused = { $paired ->
+        [true] vinculado, pero aún sin usar
+       *[false] enlace aún sin usar
+    }
+ui-stored-refused = Se rechaza la contraseña guardada ({ $why }). Estás sin conexión hasta que un navegador desbloquee. Actualiza el archivo de contraseña.
 browser-failures = intentos fallidos de desbloqueo: { $count }
 browser-revoked = se ha revocado { $name }
 browsers-revoked = se han revocado todos los navegadores y enlaces

@@ -1,7 +1,7 @@
 // Files on their way out: chosen, dropped or pasted, then previewed and uploaded.
 
-import { bodyOf, showDialog } from './dialog.js';
-import { report } from './display.js';
+import { bodyOf, openDialog } from './dialog.js';
+import { fetchPart, insist, report } from './display.js';
 import * as timeline from './history.js';
 import { newId } from './journal.js';
 import { $, isRemote, upload } from './session.js';
@@ -32,8 +32,10 @@ function preview(file) {
 
 async function choose(files) {
   if (!files.length || !timeline.open.canWrite || $('dialog').open) return;
-  chosen = [...files].map((file) => ({ id: newId(), file, item: preview(file) }));
-  await showDialog('attach', { whom: timeline.open.whom });
+  const [picked, { whom }] = [[...files], timeline.open];
+  // A phone's picker or camera has just hidden the page, which may be reconnecting.
+  openDialog('attach', await insist(() => fetchPart('dialog/attach', { whom })));
+  chosen = picked.map((file) => ({ id: newId(), file, item: preview(file) }));
   $('#chosen').append(...chosen.map((it) => it.item));
   const isVideo = ({ file }) => file.type.startsWith('video/') || VIDEO.test(file.name);
   $('#video-warning').hidden = !chosen.some(isVideo);

@@ -1,18 +1,24 @@
 // Typed text on its way to the program. Drafts and messages go to the journal first, and leave it
 // when the program has stored them. A message has its id from the start, so it is sent only once.
 
-import { closeDialog, coalesce, report, template } from './display.js';
+import { closeDialog, coalesce, fetchPart, report, template } from './display.js';
 import * as timeline from './history.js';
 import * as journal from './journal.js';
 import { patchChildren } from './patch.js';
 import { $, Disconnected, call, isRemote } from './session.js';
 
 const SAVE_DELAY_MS = 250;
+const RETRY_MS = 1000;
+/** Age from which an unsaved draft may have been overtaken by another browser's. */
+const LATE_MS = 1000;
 const TYPING_INTERVAL_MS = 3000;
 /** Errors after which a message is handed over again, under the same id. */
 const PASSING_ERRORS = ['error-stopped', 'error-locked', 'error-maybe-sent'];
 
-/** Drafts by user: `{text, reply: {at}, edit: {at, text, original}, isUnsaved, changedAt}`. */
+/**
+ * Drafts by user: `{text, reply: {at}, edit: {at, text, original}, isUnsaved, changedAt}`, with the
+ * last texts that were `saved` in the profile and `sent` from here.
+ */
 const drafts = new Map();
 /** Messages that the program does not have, oldest first: `{id, order, to, text, reply, error}`. */
 let outbox = [];
@@ -31,11 +37,15 @@ function store(whom, fields) {
 
 function change(fields) {
   store(timeline.open.whom, 'text' in fields ? { ...fields, isUnsaved: true } : fields);
+  flushIn(SAVE_DELAY_MS);
+  render();
+}
+
+function flushIn(ms) {
   saveTimer ??= setTimeout(() => {
     saveTimer = undefined;
     flush();
-  }, SAVE_DELAY_MS);
-  render();
+  }, ms);
 }
 
 function render() {
@@ -91,19 +101,31 @@ async function handOver(message) {
   await timeline.refresh().finally(() => discard(id));
 }
 
-/** Hands messages and drafts to the program, in order. Whatever remains waits for the next call. */
-export const flush = coalesce(async () => {
-  try {
-    for (let next; next = outbox.find((it) => !it.error);) await handOver(next);
-    for (const [whom, { text, isUnsaved }] of drafts) {
-      if (!isUnsaved || !fits(text)) continue;
-      await request('conversation', { whom, draft: text });
-      if (drafts.get(whom)?.text === text) store(whom, { isUnsaved: false });
-    }
-  } catch (error) {
-    report(error);
+/** Returns whether saving an empty draft would erase one that was written elsewhere since. */
+async function isOvertaken(whom, { text, saved, sent = '', changedAt }) {
+  if (text || Date.now() - changedAt < LATE_MS) return false;
+  const { draft: stored } = timeline.stateOf(await fetchPart('conversation', { whom }));
+  return stored && stored !== saved && !sent.startsWith(stored);
+}
+
+async function handOverAll() {
+  for (let next; next = outbox.find((it) => !it.error);) await handOver(next);
+  for (const [whom, own] of drafts) {
+    const { text, isUnsaved } = own;
+    if (!isUnsaved || !fits(text)) continue;
+    if (!await isOvertaken(whom, own)) await request('conversation', { whom, draft: text });
+    if (!drafts.has(whom)) continue;
+    const isCurrent = drafts.get(whom).text === text;
+    store(whom, { saved: text, ...isCurrent && { isUnsaved: false, sent: undefined } });
   }
-});
+}
+
+/** Hands messages and drafts to the program, in order. Whatever remains waits for the next call. */
+export const flush = coalesce(() => handOverAll().catch((error) => {
+  // A proxy can fail one request while the stream of events goes on.
+  if (isRemote && error instanceof Disconnected) flushIn(RETRY_MS);
+  report(error);
+}));
 
 export async function send() {
   const [{ reply, edit }, to, text] = [draft(), timeline.open.whom, $('#text').value];
@@ -120,7 +142,7 @@ export async function send() {
   const message = { id: journal.newId(), order, to, text, reply: reply?.at };
   outbox.push(message);
   journal.put(`message ${message.id}`, message);
-  change({ text: '', reply: undefined });
+  change({ text: '', reply: undefined, sent: text });
   renderOutbox();
   timeline.followEnd();
   lastTyping = 0;
@@ -190,7 +212,7 @@ export function install(records) {
   addEventListener('opened', showStoredDraft);
   addEventListener('rendered', () => {
     const differs = draft() && draft().text?.trim() !== (timeline.open.draft ?? '').trim();
-    if (isRemote && differs) showStoredDraft();
+    if (differs) showStoredDraft();
   });
 }
 
@@ -198,7 +220,7 @@ export function install(records) {
 function showStoredDraft() {
   const [own, { whom, draft: stored, askedAt }] = [draft(), timeline.open];
   const isNewer = own?.isUnsaved || own?.changedAt >= askedAt;
-  if (!isNewer) drafts.set(whom, { ...own, text: stored ?? '' });
+  if (!isNewer) drafts.set(whom, { ...own, text: stored ?? '', saved: stored });
   render();
 }
 

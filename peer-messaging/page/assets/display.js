@@ -1,7 +1,7 @@
 // Means of display that all parts share: local times, results of actions, and updates.
 
 import { parse } from './patch.js';
-import { $, $$, Disconnected, call } from './session.js';
+import { $, $$, Disconnected, call, isRemote, pause } from './session.js';
 
 const TOAST_MS = 6000;
 
@@ -41,8 +41,16 @@ export function wordTimes(root, selector = 'time') {
 
 export async function fetchHtml(path, parameters = {}) {
   const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value));
-  return (await call(`${path}?${query}`)).text();
+  return (await call(`${path}?${query}`)).text().catch(() => {
+    throw new Disconnected();
+  });
 }
+
+/** Repeats work that must not be lost when a remote browser loses its connection. */
+export const insist = (work) => work().catch((error) => {
+  if (!isRemote || !(error instanceof Disconnected)) throw error;
+  return pause(1000).then(() => insist(work));
+});
 
 export const fetchPart = (path, parameters) => fetchHtml(path, parameters).then(toPart);
 

@@ -90,7 +90,7 @@ export function loadPicture({ dataset: { picture: number } }) {
   });
 }
 
-const stateOf = (parts) => JSON.parse($('#heading', parts).dataset.state);
+export const stateOf = (parts) => JSON.parse($('#heading', parts).dataset.state);
 
 function render(parts) {
   decorate(parts);

@@ -4,7 +4,7 @@ import { installActions, showRoot } from './actions.js';
 import { askForPassword, remember } from './bookmark.js';
 import * as composer from './composer.js';
 import {
-  closeDialog, coalesce, fetchHtml, markTabStop, report, toPart, wordTimes,
+  closeDialog, coalesce, fetchHtml, insist, markTabStop, report, toPart, wordTimes,
 } from './display.js';
 import * as timeline from './history.js';
 import * as journal from './journal.js';
@@ -12,7 +12,7 @@ import { installKeys } from './keys.js';
 import { forgetCredential, hasLink, showPairing } from './pairing.js';
 import { patchById } from './patch.js';
 import { notify, showOffer } from './preferences.js';
-import { $, $$, Disconnected, call, connect, isRemote, pause } from './session.js';
+import { $, $$, call, connect, isRemote, pause } from './session.js';
 
 const ANNOUNCEMENTS = 10;
 const ANNOUNCEMENT_MS = 5000;
@@ -118,14 +118,8 @@ async function followLink() {
   return timeline.show({ at }).then(() => true, report);
 }
 
-/** Repeats the first request, which a phone's network may lose. */
-const insistOnRoot = () => showRoot().catch((error) => {
-  if (!isRemote || !(error instanceof Disconnected)) throw error;
-  return pause(1000).then(insistOnRoot);
-});
-
 async function start() {
-  await insistOnRoot();
+  await insist(showRoot);
   if (!$('#app')) return;
   showOffer();
   if (!isRemote) remember().catch(report);

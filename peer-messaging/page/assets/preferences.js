@@ -1,7 +1,7 @@
 // Preferences that belong to this browser: appearance, sound and notifications.
 
 import { say, signal } from './display.js';
-import { $, $$, isTouched } from './session.js';
+import { $, $$, isRemote, isTouched } from './session.js';
 
 const SOUND_INTERVAL_MS = 2000;
 
@@ -26,7 +26,7 @@ function save(changes) {
 }
 
 /** Phones show notifications only through a service worker, and this page has none. */
-const canNotify = () => 'Notification' in window && !isTouched();
+const canNotify = () => 'Notification' in window && !(isRemote && isTouched());
 
 /** Offers notifications until the user has decided, here or in the settings. */
 export function showOffer() {

@@ -79,7 +79,7 @@ impl Browsers {
     }
 
     /// Returns a secret link that pairs one browser within ten minutes, together with the password.
-    /// It replaces an unused link of that name. The default of `url` is the one served last.
+    /// It replaces an unused link or key of that name. `url` defaults to the one served last.
     ///
     /// Fails without an account or a URL, if the name is unfit or taken, or if the list is full.
     pub fn pair(&self, name: &str, url: Option<RemoteUrl>) -> Result<String> {
@@ -96,7 +96,8 @@ impl Browsers {
         for id in self.ids()? {
             match self.get(&id)? {
                 Some(other) if !other.is_called(name) => count += 1,
-                Some(other) if other.paired => {
+                // A key that was never used may have been lost on its way to the browser.
+                Some(other) if other.last_used_unix_ms.is_some() => {
                     return Err(CommandError::usage(phrase!("error-browser-taken", name)));
                 }
                 _ => self.remove(&id)?,
@@ -187,6 +188,11 @@ impl Browsers {
         self.write(id, &browser)
     }
 
+    /// Takes back an attempt that has failed for another reason than its password.
+    pub(crate) fn refund_attempt(&self, id: &str) -> Result<()> {
+        self.update(id, |it| it.failed_attempts = it.failed_attempts.saturating_sub(1))
+    }
+
     pub(crate) fn revoke_if_exhausted(&self, id: &str) -> Result<()> {
         let (_lock, browser) = self.take(id)?;
         if browser.has_attempts_left() { Ok(()) } else { self.remove(id) }
@@ -195,7 +201,7 @@ impl Browsers {
     /// Records the right password. This uses up a link, and then returns the new browser's key.
     pub(crate) fn accept_attempt(&self, id: &str) -> Result<Option<String>> {
         let (_lock, mut browser) = self.take(id)?;
-        (browser.failed_attempts, browser.last_used_unix_ms) = (0, Some(unix_ms()));
+        browser.failed_attempts = 0;
         if browser.paired {
             return self.write(id, &browser).map(|()| None);
         }

@@ -142,17 +142,16 @@ pub(super) async fn unlock(app: &App, password: &Password) -> Result<(), ClientE
     if let Some(online) = app.current().online {
         return online.client.check_password(password).await.map(|()| app.open(online));
     }
-    start(app, &options, password, false).await
+    start(app, open_profile(options.clone()).await?, password, false).await
 }
 
-/// Takes the profile and goes online, with the local page locked or open.
+/// Goes online, with the local page locked or open.
 pub(super) async fn start(
     app: &App,
-    options: &Options,
+    client: Client,
     password: &Password,
     is_locked: bool,
 ) -> Result<(), ClientError> {
-    let client = open_profile(options.clone()).await?;
     match resume(app, &client, password, is_locked).await {
         Err(ClientError::Unconfirmed(name)) => {
             client.keep_recovery_code(&client.register(&name.parse()?, password).await?).await?

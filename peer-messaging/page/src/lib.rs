@@ -126,7 +126,14 @@ async fn follow_profile(
             let app = Arc::new(App::new(options, settings.clone()));
             let remote = remote::listen(&app, &report).await?;
             match password.take() {
-                Some(password) if is_first => Box::pin(entry::unlock(&app, &password)).await?,
+                Some(password) if is_first => {
+                    match Box::pin(entry::unlock(&app, &password)).await {
+                        Err(error) if remote.is_some() && error.exit_code() == AUTHENTICATION => {
+                            report(Event::PasswordRefused(CommandError::from(error).to_string()));
+                        }
+                        outcome => outcome?,
+                    }
+                }
                 Some(password) => match Box::pin(entry::succeed_host(&app, &password)).await {
                     Err(error) if settings.is_unattended && error.exit_code() == AUTHENTICATION => {
                         return Err(error.into());

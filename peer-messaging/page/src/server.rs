@@ -59,6 +59,8 @@ pub enum Event {
     Remote(RemoteUrl, SocketAddr),
     /// The client goes offline with this number of messages that are not delivered yet.
     Undelivered(u64),
+    /// The password file is of no use, for this reason. The remote web UI waits for the password.
+    PasswordRefused(String),
 }
 
 /// Serves until the user quits in the page, or the session of an unattended program is ended.

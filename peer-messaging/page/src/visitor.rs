@@ -116,7 +116,6 @@ impl Visitors {
         let (credential, mut states) = (new_secret()?, self.states());
         let state = states.entry(id.into()).or_default();
         state.lock_if(id, |_| true);
-        state.use_recorded_unix_ms = unix_ms();
         state.unlocked = Some(Arc::new(Unlocked {
             credential_hash: hash(&credential),
             online,

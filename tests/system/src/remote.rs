@@ -27,9 +27,8 @@ impl<'a> Host<'a> {
         host
     }
 
-    /// Kills the program, and starts it without the password.
+    /// Starts the program again after a kill, without the password.
     pub fn restart(&mut self) {
-        self.program.kill();
         self.arguments.retain(|it| !it.starts_with("--password-file"));
         self.program = self.site.launch("telegraph", "alice", self.arguments.clone());
         self.await_start();

@@ -44,7 +44,7 @@ pub(super) fn run(
 fn line(browser: &Browser) -> String {
     let mut state = match browser.last_used_unix_ms {
         Some(at) => format!("{} {}", t!("ui-last-used"), in_utc(at)),
-        None => t!("browser-unpaired"),
+        None => t!("browser-unused", paired = browser.paired),
     };
     if let count @ 1.. = browser.failed_attempts {
         state += &format!("; {}", t!("browser-failures", count));

@@ -47,6 +47,7 @@ pub(super) async fn page(
             output::note(&t!("ui-remote-serving", url, address));
         }
         Event::Link(_) | Event::Serving if hides_links.get() => {}
+        Event::PasswordRefused(why) => output::note(&t!("ui-stored-refused", why)),
         Event::Undelivered(count) => {
             output::note(&format!("{} {}", t!("ui-waiting", count), t!("ui-quit-note")));
         }

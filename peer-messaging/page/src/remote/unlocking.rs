@@ -6,6 +6,7 @@ use axum::extract::State;
 use axum::{Extension, Json};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use telegraph_interface::opening::open_profile;
 use telegraph_interface::text::language::phrase;
 use telegraph_interface::view::online::Online;
 use telegraph_proto::rest::Secret;
@@ -35,9 +36,12 @@ pub(super) async fn unlock(
     let busy = |_| Failure::of(phrase!("error-browser-wait", seconds = 1));
     let _turn = visitor.shared.attempt.try_acquire().map_err(busy)?;
     browsers.run(&visitor.id, Browsers::begin_attempt).await.map_err(Failure)?;
-    let checked = Box::pin(check(&app, &password)).await;
+    let mut is_guess = true;
+    let checked = Box::pin(check(&app, &password, &mut is_guess)).await;
     if checked.is_err() {
-        browsers.run(&visitor.id, Browsers::revoke_if_exhausted).await.map_err(Failure)?;
+        let settle =
+            if is_guess { Browsers::revoke_if_exhausted } else { Browsers::refund_attempt };
+        browsers.run(&visitor.id, settle).await.map_err(Failure)?;
     }
     let (online, vault) = checked?;
     let key = browsers.run(&visitor.id, Browsers::accept_attempt).await.map_err(Failure)?;
@@ -47,10 +51,27 @@ pub(super) async fn unlock(
 }
 
 /// Checks the password, and goes online with it if necessary. This never opens the local page.
-async fn check(app: &App, password: &Password) -> Result<(Arc<Online>, Vault), ClientError> {
+/// Clears `is_guess` if the password was not tested, or if it has opened the profile.
+async fn check(
+    app: &App,
+    password: &Password,
+    is_guess: &mut bool,
+) -> Result<(Arc<Online>, Vault), ClientError> {
     let options = app.options.lock().await;
     if app.current().online.is_none() {
-        Box::pin(entry::start(app, &options, password, true)).await?;
+        let client = open_profile(options.clone()).await.inspect_err(|_| *is_guess = false)?;
+        match client.unlock(password).await {
+            Ok(()) => *is_guess = false,
+            // Finishing a registration yields a recovery code, which only the host shows.
+            Err(error @ ClientError::Unconfirmed(_)) => {
+                *is_guess = false;
+                return Err(error);
+            }
+            // After the end of a session, the managers may know a newer password.
+            Err(ClientError::WrongPassword) => {}
+            Err(error) => return Err(error),
+        }
+        Box::pin(entry::start(app, client, password, true)).await?;
     }
     let online = app.current().online.ok_or(ClientError::Stopped)?;
     // The vault is read first, so a password that is changed meanwhile ends the new credential.

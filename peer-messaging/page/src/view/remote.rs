@@ -63,21 +63,25 @@ pub(crate) fn settings(online: &Online, lock_after: Duration) -> Outcome<Markup>
 pub(crate) fn browsers(app: &App, own: Option<&Browser>) -> Outcome<Markup> {
     let all = Browsers::of(&app.profile).list().map_err(Failure)?;
     let content = html! {
-        ul #browsers .stack { @for it in all { li .panel.row {
+        ul #browsers .stack { @for it in all { li .panel {
             div {
                 b { bdi { (it.name) } }
                 small {
                     @if own.is_some_and(|own| own.name == it.name) { (t!("ui-this-browser")) }
                     @else if let Some(at) = it.last_used_unix_ms {
                         (t!("ui-last-used")) " " (time(at, "ago"))
-                    } @else { (t!("browser-unpaired")) }
+                    } @else { (t!("browser-unused", paired = it.paired)) }
                 }
                 @if it.failed_attempts > 0 {
                     small .bad { (t!("browser-failures", count = it.failed_attempts)) }
                 }
             }
-            button data-post="revoke-browser" data-body=(json!({ "whom": it.name })) {
-                (t!("ui-revoke-browser")) span .unseen { " " (it.name) }
+            // Only the host can undo this, so one stray tap is not enough.
+            details name="revocation" {
+                summary .bad { (t!("ui-revoke-browser")) span .unseen { " " (it.name) } "…" }
+                button data-post="revoke-browser" data-body=(json!({ "whom": it.name })) {
+                    (t!("ui-revoke-browser")) " " bdi { (it.name) }
+                }
             }
         } } }
         p { (t!("ui-browsers-note")) }

@@ -8,11 +8,12 @@ use telegraph_system_tests::site::{Site, eventually};
 use super::browser::Browser;
 
 /// Start of a JPEG whose Exif data turns it by a quarter.
-const TURNED: &[u8] =
-    b"\xff\xd8\xff\xe1\0\x22Exif\0\0MM\0*\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0";
+const TURNED: &[u8] = b"\xff\xd8\xff\xe1\0\x22Exif\0\0MM\0*\0\0\0\x08\
+    \0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0";
 /// Start of a WAV file with 8,000 samples of one byte.
 const WAVE: &[u8] =
-    b"RIFF\x64\x1f\0\0WAVEfmt \x10\0\0\0\x01\0\x01\0\x40\x1f\0\0\x40\x1f\0\0\x01\0\x08\0data\x40\x1f\0\0";
+    b"RIFF\x64\x1f\0\0WAVEfmt \x10\0\0\0\x01\0\x01\0\x40\x1f\0\0\x40\x1f\0\0\x01\0\x08\0\
+    data\x40\x1f\0\0";
 
 #[test]
 #[ignore = "needs Chromium: faces.sh"]

@@ -30,8 +30,8 @@ fn launch(host: &Host, port: u16, command: &[&str]) -> Process {
 
 /// Makes `tls.pem` and `tls.key`, and returns their folder.
 fn certificate(site: &Site) -> &str {
-    let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost \
-        -addext subjectAltName=DNS:localhost -keyout tls.key -out tls.pem";
+    let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+        -subj /CN=localhost -addext subjectAltName=DNS:localhost -keyout tls.key -out tls.pem";
     let made = Command::new("openssl").args(request.split(' ')).current_dir(&site.root).output();
     assert!(made.unwrap().status.success());
     text(site.root.path())
@@ -106,7 +106,8 @@ fn a_phone_and_a_laptop_pair_and_stay_in_step_behind_caddy() {
         .gone("dialog")
         .see(".reaction", "")
         .check("remote-phone");
-    phone.until("innerWidth == 375 && $$('button').every((it) => !it.offsetHeight || it.offsetHeight >= 44)");
+    phone.until("innerWidth == 375");
+    phone.until("$$('button').every((it) => !it.offsetHeight || it.offsetHeight >= 44)");
     laptop.see("#m2 .reaction", "❤️").check("remote-laptop");
 
     phone.eval("history.back()");
@@ -119,7 +120,7 @@ fn a_phone_and_a_laptop_pair_and_stay_in_step_behind_caddy() {
 
     let laptop = open(&site, "laptop", &url);
     laptop.see(".message", "While closed").dialog("account").check("remote-browsers");
-    laptop.press("Revoke phone").see("#toast", "phone is revoked");
+    laptop.click("summary", "phone").press("Revoke phone").see("#toast", "phone is revoked");
     phone.see("#pair", "").until("!document.body.innerHTML.includes('bob')");
     assert_eq!(site.history("bob", "alice", "text").len(), 4);
 }
@@ -152,10 +153,15 @@ fn sleep_outages_and_restarts_lose_and_repeat_nothing_behind_nginx() {
 
     proxy.kill();
     write(phone.see("#disconnected", ""), "four").see("#outbox", "four").check("remote-away");
+    // Neither a newer draft from elsewhere nor a file that is picked meanwhile may get lost.
+    site.ok("alice", &["conversation", "bob", "--draft=fi"]);
+    phone.choose("#files", text(&site.file("picked.txt", b"x")));
+    phone.eval("{ const now = Date.now; Date.now = () => now() + 2000; }");
     proxy.start();
-    phone.see(".message:has(.delivered)", "four");
+    phone.see("#chosen", "picked.txt").tap("dialog [data-do=close]").gone("dialog");
+    phone.see(".message:has(.delivered)", "four").until("$('#text').value == 'fi'");
     host.program.kill();
-    write(phone.see("#disconnected", ""), "five").see("#outbox", "five");
+    write(phone.see("#disconnected", ""), "ve").see("#outbox", "five");
     host.restart();
     unlock(phone.see("main.card", "sin conexión")).see(".message:has(.delivered)", "five");
     assert_eq!(site.history("bob", "alice", "text"), ["one", "two", "three", "four", "five"]);

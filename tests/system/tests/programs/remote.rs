@@ -28,6 +28,11 @@ fn only_a_paired_and_unlocked_browser_gets_into_the_remote_web_ui() {
     assert_eq!(lost.try_password(&telegraph_system_tests::site::password("alice")).0, 401);
     access::a_credential_ends_with_lock_time_and_password(&host, &phone);
     assert!(!std::fs::read_to_string(&host.program.screen).unwrap().contains("token="));
+
+    // The file still has the old password.
+    host.program.kill();
+    let host = Host::start(&site, URL);
+    assert_eq!(Caller::with_link(&host, "phone").try_password("another password").0, 200);
 }
 
 fn it_is_served_only_on_request(site: &Site) {

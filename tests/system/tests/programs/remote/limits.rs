@@ -7,7 +7,7 @@ use std::net::TcpStream;
 use serde_json::{Value, json};
 use telegraph_service::testing::shown;
 use telegraph_system_tests::remote::Host;
-use telegraph_system_tests::site::password;
+use telegraph_system_tests::site::{eventually, password};
 
 use super::http::{Caller, rest, status};
 
@@ -41,8 +41,10 @@ pub(super) fn links_expire_and_are_few(host: &Host) {
     let pair = |name: &str| shown(&host.site.system.command("alice", &["browsers", "pair", name]));
     assert!(pair("PHONE").contains("error-browser-taken"));
     assert!(pair("a\x1b[2J").contains("error-browser-name"));
+    let unanswered = Caller::pair(host, "3");
     // Two are paired already.
     (3..=16).for_each(|number| drop(host.link(&number.to_string())));
+    assert_eq!(unanswered.status("GET /api/root"), 401, "a key that was never used is replaced");
     assert!(pair("17").contains("error-browsers-full"));
     for name in ["15", "16"] {
         host.site.ok("alice", &["browsers", "revoke", name]);
@@ -68,6 +70,7 @@ pub(super) fn guesses_are_counted_across_a_kill(host: &mut Host, owner: &Caller)
         |password: &str| stolen.bearing(stolen.key()).try_password(password).1["code"].take();
     (0..25).for_each(|_| assert_eq!(owner.bearing("stranger").try_password(&right).0, 401));
     (0..5).for_each(|_| assert_eq!(guess("a wrong one"), "error-wrong-password"));
+    host.program.kill();
     host.restart();
     assert_eq!(guess(&right), "error-browser-wait");
     set(host, "stolen", "failed_attempts", 19);
@@ -76,6 +79,12 @@ pub(super) fn guesses_are_counted_across_a_kill(host: &mut Host, owner: &Caller)
     assert_eq!(stolen.try_password(&right).0, 401);
 
     assert_eq!(owner.status("GET /api/list"), 423);
+    // An attempt that fails for another reason than its password is no guess.
+    let run = host.site.arguments("alice", &["run"]);
+    let mut holder = host.site.launch("telegraph", "holder", run);
+    assert!(eventually(|| host.site.system.profile("alice").join("page.sock").exists()));
+    (0..6).for_each(|_| assert_eq!(owner.try_password(&right).0, 422));
+    holder.kill();
     let owner = owner.unlock();
     assert_eq!([&owner, &Caller::local(host)].map(|it| it.status("GET /api/list")), [200, 423]);
     owner

@@ -1,11 +1,12 @@
 # One person's client, always online, with its web UI behind Caddy. See docs/remote.md.
 #
-#   export COMPOSE_FILE=deploy/compose-web.yml TELEGRAPH_WEB_HOST=chat.example.org
+#   cd deploy/telegraph-web
+#   echo TELEGRAPH_WEB_HOST=chat.example.org >.env
 #   docker compose run --rm client register NAME --invitation LINK
 #   docker compose up --detach
 #   docker compose exec client /telegraph browsers pair phone
-
-name: telegraph-web
+#
+# The folder gives the project its name, so that it shares no volume or network with the managers.
 
 x-service: &service
   restart: unless-stopped
@@ -21,19 +22,21 @@ services:
     image: telegraph:${TELEGRAPH_TAG:-latest}
     # The list of sessions shows this name.
     hostname: telegraph-web
-    command: web --no-open ${TELEGRAPH_WEB_PASSWORD_FILE:+--password-file=/run/secrets/password}
+    command: [web, --no-open]
     environment:
       TELEGRAPH_REMOTE_URL: https://${TELEGRAPH_WEB_HOST:?give the DNS name of this host}:${TELEGRAPH_WEB_PORT:-443}
       # This port has no TLS, and must not be published.
       TELEGRAPH_REMOTE_LISTEN: 0.0.0.0:8200
       TELEGRAPH_BEHIND_PROXY: "on"
       TELEGRAPH_LISTEN: 0.0.0.0:${TELEGRAPH_PEER_PORT:-7100}
-      # These two are passed on if they are set.
+      # These are passed on if they are set.
       TELEGRAPH_ADVERTISE:
       TELEGRAPH_LANGUAGE:
+      TELEGRAPH_PASSWORD_FILE:
     ports: ["${TELEGRAPH_PEER_PORT:-7100}:${TELEGRAPH_PEER_PORT:-7100}"]
-    volumes: ["profile:/profile"]
-    secrets: [password]
+    volumes:
+      - profile:/profile
+      - ${TELEGRAPH_PASSWORD_FILE:-/dev/null}:${TELEGRAPH_PASSWORD_FILE:-/run/no-password}:ro
 
   caddy:
     <<: *service
@@ -45,10 +48,6 @@ services:
       - "${TELEGRAPH_HTTP_PORT:-80}:80"
     volumes: ["certificates:/data"]
     tmpfs: [/config]
-
-secrets:
-  password:
-    file: ${TELEGRAPH_WEB_PASSWORD_FILE:-/dev/null}
 
 volumes:
   profile:

@@ -1,0 +1,86 @@
+#!/usr/bin/env bash
+# Follows docs/remote.md with compose.yml: registration, pairing, a message, restarts and revocation.
+# It needs no registry: Caddy's image is made from this machine's `caddy`.
+#
+#   deploy/telegraph-web/test.sh PROGRAMS
+set -euo pipefail
+programs=$(realpath "$1")
+cd "$(dirname "$0")"
+name=telegraph-web-test-$$ scratch=$(mktemp -d)
+export COMPOSE_PROJECT_NAME=$name TELEGRAPH_TAG=$name TELEGRAPH_CADDY_IMAGE=telegraph-caddy:$name
+export TELEGRAPH_WEB_HOST=localhost TELEGRAPH_WEB_PORT=9443 TELEGRAPH_HTTP_PORT=9080 TELEGRAPH_PEER_PORT=9101
+export TELEGRAPH_PASSWORD_FILE=$scratch/password
+url=https://localhost:$TELEGRAPH_WEB_PORT secrets=''
+
+touch "$scratch/env"
+tool=(docker compose)
+docker compose version >/dev/null 2>&1 || tool=(docker-compose)
+compose() { "${tool[@]}" --env-file "$scratch/env" --file compose.yml "$@"; }
+client() { compose exec -T client /telegraph --json "$@"; }
+
+clean_up() {
+  (($1 == 0)) || compose logs --tail 20
+  docker rm --force --volumes "$name" || true
+  compose down --volumes || true
+  docker image rm telegraph{,-manager,-relay,-caddy}:"$name" >/dev/null || true
+  rm -rf "$scratch"
+}
+trap 'clean_up $?' EXIT
+
+eventually() {
+  local end=$((SECONDS + 90))
+  until "$@"; do
+    ((SECONDS < end)) || { echo "never: $*" >&2; exit 1; }
+    sleep 0.5
+  done
+}
+
+# Takes the expected status, a route, and perhaps a body. Leaves the answer in a file.
+answers() {
+  [[ $(curl --silent --noproxy '*' --cacert "$scratch/root.crt" --output "$scratch/answer" --write-out '%{http_code}' \
+    --header "origin: $url" --header "authorization: Bearer $secrets" ${3:+--json "$3"} "$url/api/$2") == "$1" ]]
+}
+
+unlock() {
+  answers 200 unlock '{"password": "a test password"}'
+  secrets=$(jq --raw-output --arg key "${secrets%.*}" '(.key // $key) + "." + .credential' "$scratch/answer")
+}
+
+../build-image.sh --programs "$programs" --tag "$name" --quick
+install -D "$(command -v caddy)" "$scratch/caddy/usr/bin/caddy"
+for library in $(ldd "$(command -v caddy)" | grep -o '/[^ ]*'); do install -D "$library" "$scratch/caddy$library"; done
+tar -C "$scratch/caddy" -c . |
+  docker import --change 'ENV XDG_DATA_HOME=/data XDG_CONFIG_HOME=/config' - "$TELEGRAPH_CADDY_IMAGE"
+
+echo 'a test password' >"$scratch/password"
+"$programs/telegraph-manager" certs init --dir "$scratch/certs"
+chmod -R a+rX "$scratch"/{certs,password}
+compose up --no-start
+docker run --detach --name "$name" --hostname manager --network "${name}_default" --network-alias manager \
+  --volume "$scratch/certs:/certs:ro" "telegraph-manager:$name" serve --bootstrap-expect 1 --registration open \
+  --ca /certs/ca.pem --cert /certs/manager.pem --key /certs/manager.key
+compose run --rm -T --volume "$scratch/certs/ca.pem:/ca.pem:ro" client \
+  register alice --manager manager --ca /ca.pem --timeout 90 >/dev/null
+
+compose up --detach
+eventually docker cp "$(compose ps -q caddy):/data/caddy/pki/authorities/local/root.crt" "$scratch/"
+eventually answers 401 root
+secrets=$(client browsers pair phone | jq --raw-output '.link | split("=")[1]')
+unlock
+answers 200 request '{"command": "send", "to": "alice", "text": "pineapple"}'
+[[ $(compose logs client) != *token=* && $(docker port "$(compose ps -q client)") != *8200* ]]
+
+compose restart client
+eventually answers 200 root
+grep -q 'Messages still arrive' "$scratch/answer"
+
+unset TELEGRAPH_PASSWORD_FILE
+compose up --detach
+eventually answers 200 root
+grep -q 'offline until you unlock' "$scratch/answer"
+unlock
+answers 200 list
+grep -q pineapple "$scratch/answer"
+client browsers revoke phone
+answers 401 list
+echo "the remote web UI works with Compose"
