@@ -143,7 +143,7 @@ impl MessengerContext {
     ) -> Result<Contact, LookupError> {
         let contact = answer.await?;
         if contact.account_id != contact.public_key.account_id() {
-            return Err(invalid_answer("the account is not the key's").into());
+            return Err(invalid_answer("the account does not match the key").into());
         }
 
         Ok(contact)

@@ -148,7 +148,7 @@ impl Listener {
         let found = match found.await {
             Ok(found) => found,
             // The store has reported the error itself. The caller will retry.
-            Err(error) => return tracing::debug!(%error, "nobody is let in now"),
+            Err(error) => return tracing::debug!(%error, "failed to accept a connection"),
         };
         if let Some((peer, waits)) = found {
             if peer.is_shut_out() {
@@ -238,7 +238,7 @@ impl Listener {
         tokio::select! {
             ended = connection.as_mut() => {
                 if let Err(error) = ended {
-                    tracing::debug!(%error, "a connection ended badly");
+                    tracing::debug!(%error, "a peer connection failed");
                 }
                 return;
             }

@@ -1,5 +1,6 @@
 //! Command line: commands and flags, each setting with its `TELEGRAPH_*` variable.
 
+mod overview;
 pub(crate) mod remote;
 pub(crate) mod safekeeping;
 pub(crate) mod staying;
@@ -16,7 +17,7 @@ use telegraph_interface::commands::arguments::{MessageRef, TargetStage};
 use telegraph_interface::config::{self, ConfigFile, Setting};
 use telegraph_interface::response::command_error::CommandError;
 use telegraph_interface::text::help;
-use telegraph_interface::text::language::Language;
+use telegraph_interface::text::language::{Language, phrase};
 use telegraph_interface::text::time::parse_date;
 use telegraph_sdk::error::EXIT_CODES;
 use telegraph_sdk::options::Options;
@@ -25,7 +26,7 @@ use crate::cli::remote::BrowsersAction;
 use crate::cli::safekeeping::{Deletion, Safekeeping};
 use crate::cli::staying::{OnlineSettings, PageSettings, RunSettings, ScreenSettings};
 
-/// Sends messages directly to other users, found through identity managers.
+/// Sends messages directly to other users, found through a server.
 ///
 /// A profile directory belongs to one user. It holds the settings, and the account key and the
 /// messages sealed under the password. `telegraph run` stays online with it; the other commands
@@ -51,7 +52,7 @@ impl Arguments {
         let file = file?;
         config::check_switches(&words)?;
         let command = telegraph_input::any_case(Self::command().version(version));
-        let command = help::translate(file.apply(command)?, Language::current());
+        let command = overview::apply(help::translate(file.apply(command)?, Language::current()));
         let matches = command.clone().try_get_matches_from(&words).or_else(|error| {
             let unknown = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);
             if !unknown.is_some_and(|word| HELP.contains(&word.as_str())) {
@@ -65,6 +66,9 @@ impl Arguments {
             Ok((Self::from_arg_matches(&it)?, file.effective(Self::command(), &it)))
         });
         read.map_err(|error| {
+            if lacks_command(&error, &words) && !config::wants_json(&words) {
+                return CommandError::usage(phrase!("error-no-command"));
+            }
             let is_mistake = error.use_stderr() && error.kind() != MISSING_COMMAND;
             let is_worded_here =
                 Language::current() != Language::English || config::wants_json(&words);
@@ -74,6 +78,15 @@ impl Arguments {
                 error.exit()
             }
         })
+    }
+}
+
+/// Returns whether no command was given at all, unlike in `telegraph config`.
+fn lacks_command(error: &clap::Error, words: &[OsString]) -> bool {
+    let parent = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string);
+    match error.kind() {
+        ErrorKind::MissingSubcommand => parent.is_some_and(|it| !it.contains(' ')),
+        kind => kind == MISSING_COMMAND && words.len() == 1,
     }
 }
 
@@ -88,7 +101,7 @@ pub(crate) struct Global {
     /// The user's profile directory [default: ~/.telegraph]
     #[arg(long, global = true, value_name = "DIR", env = "TELEGRAPH_PROFILE")]
     pub(crate) profile: Option<PathBuf>,
-    /// A manager's address; the port is 8000 unless given. May be repeated.
+    /// The server's address; the port is 8000 unless given. May be repeated.
     #[arg(
         long,
         global = true,
@@ -97,10 +110,10 @@ pub(crate) struct Global {
         value_delimiter = ','
     )]
     pub(crate) manager: Vec<String>,
-    /// PEM file of the authority that signs the managers' certificates.
+    /// PEM file of the certificate authority (CA) that signs the server's certificates.
     #[arg(long, global = true, value_name = "FILE", env = "TELEGRAPH_CA")]
     pub(crate) ca: Option<PathBuf>,
-    /// SHA-256 of that authority's certificate, if the file is not available.
+    /// SHA-256 of that CA's certificate, if the file is not available.
     #[arg(
         long,
         global = true,
@@ -109,14 +122,14 @@ pub(crate) struct Global {
         conflicts_with = "ca"
     )]
     pub(crate) ca_fingerprint: Option<String>,
-    /// DNS name that leads to all managers; the port is 8000 unless given.
+    /// DNS name that leads to all servers; the port is 8000 unless given.
     #[arg(long, global = true, value_name = "NAME[:PORT]", env = "TELEGRAPH_DNS")]
     pub(crate) dns: Option<String>,
-    /// IPv4 range to search by UDP when nothing else leads to a manager: 10.0.0.0/24 or FIRST-LAST,
+    /// IPv4 range to search by UDP when nothing else leads to a server: 10.0.0.0/24 or FIRST-LAST,
     /// optionally with the UDP port.
     #[arg(long, global = true, value_name = "RANGE[:PORT]", env = "TELEGRAPH_SWEEP")]
     pub(crate) sweep: Option<String>,
-    /// HTTP proxy for managers and relays: `http://[USER:PASSWORD@]HOST:PORT`, or off. HTTPS_PROXY
+    /// HTTP proxy for servers and relays: `http://[USER:PASSWORD@]HOST:PORT`, or off. HTTPS_PROXY
     /// is not used.
     #[arg(long, global = true, value_name = "URL", env = "TELEGRAPH_PROXY")]
     #[arg(hide_env_values = true, hide_default_value = true)]
@@ -127,7 +140,7 @@ pub(crate) struct Global {
     /// Prints JSON on stdout: one object, or with `run` one object per line.
     #[arg(long, global = true, env = "TELEGRAPH_JSON", value_parser = BoolishValueParser::new())]
     pub(crate) json: bool,
-    /// Wait for managers and, with `send`, for the recipient: seconds, or a time such as 2min.
+    /// Timeout for the server and, with `send`, for the recipient: seconds, or a time such as 2min.
     #[arg(
         long,
         global = true,
@@ -165,7 +178,7 @@ pub(crate) struct Global {
     #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
     #[arg(action = ArgAction::Set, default_value = "on", global = true)]
     pub(crate) typing: bool,
-    /// Uses the managers' relay where no direct way works. It sees who talks, not what is said.
+    /// Uses the server's relay if no direct connection works. It sees who talks, not what is said.
     // `TELEGRAPH_RELAY` is an address, for managers.
     #[arg(long, env = "TELEGRAPH_USE_RELAY", value_name = "on|off")]
     #[arg(value_parser = BoolishValueParser::new(), hide_possible_values = true)]
@@ -200,7 +213,7 @@ pub(crate) enum Command {
     Register {
         /// 2 to 32 of a-z 0-9 . _ -
         username: String,
-        /// Invitation link from a friend, or a code from the managers' operator.
+        /// Invitation link from a friend, or a code from the server's operator.
         #[arg(long, value_name = "CODE")]
         invitation: Option<String>,
     },
@@ -229,7 +242,7 @@ pub(crate) enum Command {
     /// Deletes the account, and its messages here. The username stays taken.
     ///
     /// For 30 days, `recover` brings back name and key, but no messages. With --final, or with
-    /// managers whose upgrade is not finished, there is no way back.
+    /// a server whose upgrade is not finished, the deletion cannot be undone.
     DeleteAccount(Deletion),
     /// Lists sessions, or ends one.
     Sessions {
@@ -389,6 +402,27 @@ mod tests {
             names.len() > 20 && names.iter().all(|it| Command::has_subcommand(it)),
             "{names:?}"
         );
+    }
+
+    #[test]
+    fn the_help_begins_with_examples_and_lists_every_command_in_one_group() {
+        let mut root = overview::apply(help::translate(Arguments::command(), Language::English));
+        let page = root.render_help().to_string();
+        assert!(page.starts_with("Examples:\n  telegraph web"), "{page}");
+        for name in root.get_subcommands().map(clap::Command::get_name) {
+            assert_eq!(page.matches(&format!("\n  {name}  ")).count(), 1, "{name} in {page}");
+        }
+    }
+
+    #[test]
+    fn only_a_line_without_any_command_is_told_how_to_start() {
+        for (line, expected) in
+            [("telegraph", true), ("telegraph --profile p", true), ("telegraph config", false)]
+        {
+            let words: Vec<OsString> = line.split(' ').map(Into::into).collect();
+            let error = Arguments::try_parse_from(&words).unwrap_err();
+            assert_eq!(lacks_command(&error, &words), expected, "{line}");
+        }
     }
 
     #[test]

@@ -12,7 +12,7 @@ pub enum Error {
     #[error("the relay does not answer")]
     Unreachable(#[from] io::Error),
     /// The other end does not prove the relays' key.
-    #[error("the relay has another key than the managers")]
+    #[error("the relay's key does not match the server's: tell the operator")]
     WrongKey,
     /// The other account has no line, or does not answer.
     #[error("the other side does not answer at the relay")]

@@ -33,6 +33,6 @@ pub async fn write(to: &mut (impl AsyncWrite + Unpin), message: &impl Message) -
 fn bounded(length: usize) -> io::Result<usize> {
     match length {
         0..=MAX_BYTES => Ok(length),
-        _ => Err(io::Error::new(ErrorKind::InvalidData, "a frame has at most 4,096 bytes")),
+        _ => Err(io::Error::new(ErrorKind::InvalidData, "the relay frame exceeds 4,096 bytes")),
     }
 }

@@ -1,6 +1,30 @@
 # Texts of `telegraph` in English, in the format of Project Fluent.
 # The English help and errors are in the sources, beside what they describe.
 
+## The first page of the help
+
+error-no-command =
+    no command was given. To start, run one of these:
+      telegraph web        Create an account or log in, and chat in your browser
+      telegraph web LINK   Join with an invitation link from a friend
+      telegraph --help     Show examples and all commands
+overview-examples =
+    Examples:
+      telegraph web              Create an account or log in, and chat in your browser
+      telegraph web LINK         Join with an invitation link from a friend
+      telegraph chat             Chat in the terminal
+      telegraph send bob Hello   Send a message to bob
+      telegraph help send        Explain a command
+overview-usage = Usage
+overview-start = Commands to get started
+overview-messages = Commands for messages and files
+overview-chats = Commands for conversations
+overview-contacts = Commands for contacts
+overview-account = Commands for your account
+overview-storage = Commands for backups and storage
+overview-tools = Commands for settings and scripts
+overview-options = Options
+
 ## Values on the command line
 
 not-a-date = not a date such as 2026-11-23 or 2026-11-23+09:00, nor today or yesterday
@@ -13,9 +37,9 @@ not-a-message = neither the number of a message, as `read` shows it, nor its id
 
 not-accepted = { $who } has not accepted you yet
 contact-outdated = { $who } must update telegraph: their version is too old for yours (peer protocol 1). Messages wait until then
-contact-gone = the managers no longer know { $who }: the account was deleted, or they have lost it. Messages wait here until you cancel them
+contact-gone = the server no longer knows { $who }: the account was deleted, or the server has lost it. Messages wait here until you cancel them
 held-blocked = { $who } is blocked
-held-key-changed = the managers name another key for { $who }: a replaced key, a new account of that name, or an impostor. See `verify { $who }`
+held-key-changed = the server reports another key for { $who }: a replaced key, a new account of that name, or an impostor. See `verify { $who }`
 refused = the program of { $who } refuses it ({ $why })
 stage =
     { $stage ->
@@ -47,8 +71,8 @@ ignored = { $who } is ignored, and is not told; `telegraph requests --ignored` l
 blocked = { $who } is blocked, and is not told; /unblock or `telegraph unblock` ends that
 unblocked = { $who } is not blocked any more
 added = { $who } is a contact, with the key of the link
-key-accepted = messages to { $who } go to the key that the managers name
-named = each contact gets the name with your next message
+key-accepted = messages to { $who } go to the key that the server reports
+named = display name saved; each contact gets the name with your next message
 timer-on = messages disappear after { $time }
 timer-off = messages no longer disappear
 edited = #{ $number } is edited; on the other side as soon as you are both online
@@ -96,7 +120,7 @@ label-address = address
 not-online = not online
 label-problem = problem
 label-pending = pending
-label-managers = managers
+label-managers = servers
 on = on
 off = off
 mapping-searching = asking the router
@@ -144,22 +168,22 @@ more-new-again = ({ $next } more are new: the same again shows the next)
 
 ## Running a command
 
-error-stdout = stdout: { $error }
-error-request-too-long = a request has less than 256 KiB
+error-stdout = cannot write to stdout: { $error }
+error-request-too-long = the request is too large: it must be less than 256 KiB
 error-request = not a request of this version: { $error }
 error-subscribers = too many programs follow the events: end one of them
 password = Password
 error-less-private = the running Telegraph was started without one of your privacy settings, such as --hidden, --receipts off or --relay off, and would do this openly: start it again with that setting
 error-not-listening = another process has the profile: nobody answers for it: { $why }
 error-no-response = another process has the profile: it ended before it answered, and may have done it: { $why }
-password-rule = at least { $count } bytes, such as { $count } letters
+password-rule = at least { $count } characters
 password-lines = { $path } has several lines, and all of them are used
 password-spaces = the text in { $path } begins or ends with a space, which is used too
 password-again = The same again
 not-an-address = not an address such as 192.0.2.1:7000
 not-one-machine = nobody can connect to { $ip }: it is no address of one machine
 error-config = { $path } cannot be read: { $why }
-error-config-key = { $path }: { $key } is no setting. There are: { $names }
+error-config-key = { $path }: { $key } is not a setting. The settings are: { $names }
 error-config-value = { $path }: { $key } cannot be "{ $value }". It takes the values of --{ $key }
 source = { $source }
 error-conflict = { $flag } cannot be used with { $other }
@@ -170,27 +194,27 @@ new-device = Earlier contacts and messages are on your other device, also any th
 deletion-word = delete
 error-ca = --ca { $path }: { $why }
 error-stdin = the message on stdin cannot be read: { $error }
-error-needs-yes = deleting an account needs --yes where nobody can be asked
+error-needs-yes = deleting an account needs --yes when there is no terminal to confirm it
 confirm-deletion = The account, its messages here and its name are gone for ever. Type "delete":
 error-not-deleted = nothing was deleted
 error-command = there is no command { $name }: `help` lists them
 error-argument = { $flag } is not expected here: see --help
 error-missing = { $flag } is missing: see --help
 error-value = { $flag } cannot be "{ $value }": see --help
-error-usage = the arguments do not fit: see --help
+error-usage = invalid arguments: see --help
 
 ## Events
 
-authority-added = a manager has named a new authority, which is trusted from now on. Ask the operator whether this fingerprint is theirs: { $fingerprints }
-few-compared = too few managers confirm who { $username } is ({ $compared }, and it takes { $wanted }), so it could be a stranger: compare safety numbers before you say anything private
+authority-added = a server has named a new certificate authority (CA), which is trusted from now on. Ask the operator whether this fingerprint is theirs: { $fingerprints }
+few-compared = too few servers confirm who { $username } is ({ $compared }, and it takes { $wanted }), so it could be a stranger: compare safety numbers before you say anything private
 session-replaced = { $why }. Messages go there from now on; this client is offline. What waits to be sent stays in this profile until `telegraph login`. So does what has arrived here: `telegraph read` shows it, and `telegraph export` takes it along
-session-ended = { $why }. With people already known messages go on; for a new session: Ctrl-C, then `telegraph login`
-managers-away = no manager can be reached ({ $why }). With people already known messages go on
-managers-back = managers are back
-managers-restored = the managers were restored from an earlier state. What they were told since then is lost to them: a newer password or recovery code, for example, is the older one again
-not-announced = others are not told where you are ({ $why }). It is tried again
+session-ended = { $why }. You can still chat with your contacts; for a new session: Ctrl-C, then `telegraph login`
+managers-away = no server can be reached ({ $why }). You can still chat with your contacts
+managers-back = the server is reachable again
+managers-restored = the server was restored from an earlier state. Later changes to accounts are lost: a newer password or recovery code, for example, is the older one again
+not-announced = failed to announce your address, so others may not reach you ({ $why }). Retrying
 event-unknown = unknown event: { $event }
-no-address = this machine has no address yet at which others could reach you. It is looked for
+no-address = this machine has no address yet at which others could reach you. Check your network connection
 address-changed = others reach you at { $address } from now on
 address-restored = others were sent to { $abandoned }, where nobody is: another program had run with this profile. They reach you at { $address } again
 second-program-newer = another program runs with a copy of this profile at { $address }. Messages come to that one, as it started last. End one of the two: another machine needs a profile of its own, which `telegraph login` makes
@@ -200,15 +224,15 @@ second-program-older = another program runs with a copy of this profile at { $ad
 
 prompt-none = (nobody chosen)
 prompt = to { $who }
-typed-no-utf8 = not sent: what stands as � came as bytes that are no UTF-8. The key Up brings the line back
+typed-no-utf8 = not sent: what stands as � came as bytes that are not UTF-8. The Up key brings the line back
 typed-too-long = not taken: { $bytes } bytes are too many, a message has at most { $limit }
-input-failed = what is typed cannot be read any more: { $error }
-input-full = not sent: too many lines before it are not done. The key Up brings it back
+input-failed = cannot read keyboard input any more: { $error }
+input-full = not sent: too many earlier lines are still being processed. The Up key brings it back
 line-too-long = { $bytes } bytes are too many, a message has at most { $limit }
 line-cut = the terminal cuts lines of { $bytes } bytes. `telegraph send NAME -` does not
-line-no-utf8 = it is no UTF-8
+line-no-utf8 = it is not UTF-8
 line-refused = line { $number } is not sent: { $refused }
-typed-at = @NAME TEXT sends TEXT to NAME, @@ begins a message
+typed-at = use @NAME TEXT to send TEXT to NAME, or @@ to begin a message with @
 typed-alone = /{ $name } takes nothing after it: not done
 typed-about = /{ $name } takes the number of a message, and a text
 typed-unknown = there is no command /{ $name }: /help lists them, // begins a message
@@ -231,15 +255,15 @@ typed-help =
     /COMMAND --help explains these, and others of `telegraph`, such as /timer
     /quit           ends the program; so do Ctrl-C and Ctrl-D
     //TEXT          a message that begins with /, as @@TEXT with @
-no-recipient = nobody is chosen, /to NAME does that
+no-recipient = nobody is chosen as the recipient: use /to NAME
 count-to = { $count } to { $who }
 not-sent = not sent
 not-sent-to = not sent to { $to }
 chosen = to { $who }; /to alone ends that
 none-chosen = to nobody; /to NAME chooses somebody
 maybe-sent = { $text } may be sent to { $to } or not: the disk takes too long. `telegraph read { $to }` tells
-ending = this ends
-more-unsent = nor were { $more } more lines
+ending = Telegraph is exiting
+more-unsent = { $more } more lines were not sent either
 still-pending = not delivered yet: { $waiting }. It leaves when you are online again: `telegraph run`
 more-lines = and { $more } more, which another `telegraph` command lists
 new-request = ({ $who } is new to you, and has written: /read { $who } shows it; then /accept { $who }, /ignore { $who } or /block { $who })
@@ -251,12 +275,12 @@ hint-reply = (/to { $name } chooses { $name }; then type)
 prompt-ended = Enter leads back to the shell
 online = { $username } is online at { $address }. /help tells what to type.
 online-hidden = { $username } is hidden: only those you write to, or /connect to, can answer. For every command: hidden = true in config.toml. /help tells what to type.
-no-socket = other commands cannot reach this one: { $error }
+no-socket = cannot open the control socket, so other commands cannot reach this one: { $error }
 ended-by-command = another command has ended the session
-ending-because = this ends: { $why }
-ended = not sent: this has ended
+ending-because = Telegraph is exiting: { $why }
+ended = not sent: Telegraph has stopped
 input-ended = input ended; this stays online. Ctrl-C ends it
-contact-held = the managers name another key for { $username } than before. A new device or password does not cause that: it is a replaced key, a new account of that name, or an impostor. Nothing is sent to { $username } until you compare numbers (/verify { $username }) or take the risk (/accept-key { $username })
+contact-held = the server reports another key for { $username } than before. A new device or password does not cause that: it is a replaced key, a new account of that name, or an impostor. Nothing is sent to { $username } until you compare numbers (/verify { $username }) or take the risk (/accept-key { $username })
 profile-outdated = { $with } says to have newer messages of yours than this profile: as after a backup was put back, or a copy of it was in use. What was sent since is missing here
 
 ## Hints
@@ -267,7 +291,7 @@ more-hits = (older ones: --before { $number })
 unmuted = ({ $count } unread: /read { $who })
 typed-read = /read takes one name; `telegraph read --help` has more
 error-value-because = { $flag } cannot be "{ $value }" ({ $why })
-no-name-yet = the managers have not named its sender yet
+no-name-yet = the server has not named its sender yet
 
 ## Files, trust and archives
 language-tag = en
@@ -322,7 +346,7 @@ recovered =
 this-device = this one
 other-device = logged out
 verify-changed =
-    The managers name a NEW KEY for { $who }: a replaced key, a new account of that name, or an impostor. Nothing is sent meanwhile.
+    The server reports a NEW KEY for { $who }: a replaced key, a new account of that name, or an impostor. Nothing is sent meanwhile.
     Ask { $who } in person or by telephone for their digits, and enter them: `verify { $who } --number "…"`.
     `accept-key { $who }` goes on without that check.
 verified = { $who } is verified
@@ -356,7 +380,7 @@ offer-undelivered = the offer has not reached { $who }
 ui-online = online
 ui-offline = offline
 ui-unknown = status unknown
-ui-outage = No manager can serve you: { $answering } of { $voters } answer. You can still chat with contacts who are online, but not find new people.
+ui-outage = The server is unavailable: { $answering } of its { $voters } nodes answer. You can still chat with contacts who are online, but not find new people.
 ui-peer-offline = { $who } is offline. Delivery needs both of you online.
 ui-peer-unreachable = { $who } cannot be reached from here.
 ui-waiting = { $count } { $count ->
@@ -387,15 +411,15 @@ ui-login-anew = Use a password changed elsewhere
 ui-recover = Reset a forgotten or stolen password
 ui-locked = This page is locked. Messages still arrive, and commands in your terminal can read them.
 ui-ended = Your session has ended, here or from another device. Your messages are kept.
-ui-ended-because = The managers say: { $why }. If you did not expect that, reset your password with the recovery code, and take a new key. Messages that arrived here until then may be on no other device: an export takes them along.
-ui-taken-back = You are logged in here again, and your other device is logged out. The managers had said: { $why }. If that was not you, reset your password with the recovery code, and take a new key. Messages of the meantime are on that device.
+ui-ended-because = The server says: { $why }. If you did not expect that, reset your password with the recovery code, and take a new key. Messages that arrived here until then may be on no other device: an export takes them along.
+ui-taken-back = You are logged in here again, and your other device is logged out. The server had said: { $why }. If that was not you, reset your password with the recovery code, and take a new key. Messages of the meantime are on that device.
 ui-welcome = Messages are encrypted for the other person alone. No server can read them, and none keeps them.
 ui-username = Username
 ui-login-note = This logs your other device out. Earlier messages stay there.
-ui-manager = Address of a manager (host, or host:port)
-ui-fingerprint = Fingerprint of the managers
-ui-manager-note = Managers are the address book of your group. Ask the person who runs them for address and fingerprint. To try it alone, “telegraph-manager serve --dev” prints both.
-ui-code-note = This code is the only way back if you forget your password. Write it down and keep it apart from this computer. It is not shown again, and replaces any earlier code.
+ui-manager = Address of the server (host, or host:port)
+ui-fingerprint = Fingerprint of the server
+ui-manager-note = The server is the address book of your group. Ask the person who runs it for address and fingerprint. To try it alone, “telegraph-manager serve --dev” prints both.
+ui-code-note = This code is the only way to recover your account if you forget your password. Write it down and keep it apart from this computer. It is not shown again, and replaces any earlier code.
 ui-copy = Copy
 ui-code-group = To confirm, type the part after the last hyphen
 ui-code-kept = I have saved it
@@ -451,7 +475,7 @@ ui-accept = Accept
 ui-ignore = Ignore
 ui-block = Block
 ui-reveal = Show messages
-ui-new-key = The managers name a new key for { $who }: a replaced key, a new account of that name, or an impostor. Nothing is sent until you decide.
+ui-new-key = The server reports a new key for { $who }: a replaced key, a new account of that name, or an impostor. Nothing is sent until you decide.
 ui-compare = Compare
 ui-details = Details
 ui-picture = Picture
@@ -519,7 +543,7 @@ ui-delete-account = Delete the account
 ui-delete-message = Delete this message?
 ui-delete-conversation = Delete the conversation
 ui-delete-conversation-note = All its messages and files go from this device for ever, also those that wait to be sent. Copies elsewhere stay, and so do a verification and a block.
-ui-deletion-note = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back name and key, unless your managers still await their upgrade. To confirm, type { $who }
+ui-deletion-note = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back name and key, unless your server still awaits its upgrade. To confirm, type { $who }
 ui-sessions-note = One device is online at a time. If you do not know one of these, lock the page and reset your password with a new key.
 ui-first-login = first login
 ui-since = logged in
@@ -565,7 +589,7 @@ ui-screen-help =
     /delete N           deletes it here, or --for-both; also /cancel N, /retry N
     /conversation       with --mute on, --pin on, --archive on, --nickname NAME
     /delete-conversation  deletes all its messages here, once you add --yes
-    /COMMAND --help     explains other commands, such as /timer and /link
+    /COMMAND --help     explains other commands, such as /invite or /timer
     /quit               ends the program. //TEXT is a message that begins with /
 
     The mouse opens, selects and scrolls; with Shift it selects text.
@@ -584,19 +608,19 @@ error-running = `telegraph web`, `chat` or `run` is running with this profile al
 error-page-port = cannot serve the page: choose another --page-port ({ $why })
 error-code-group = That is not the end of the code. Check what you have written down.
 error-needs-terminal = `telegraph chat` needs a terminal: `telegraph run` is for scripts and pipes
-error-key-name = { $path }: "{ $key }" is no key such as ctrl+n, alt+shift+up or f2
+error-key-name = { $path }: "{ $key }" is not a key such as ctrl+n, alt+shift+up or f2
 error-chat-ended = the session has ended, here or from another device; your draft is kept: `telegraph login`
 page-error-unknown-contact = There is no user called { $who }. Check the spelling: the name has to be exact.
 page-error-unknown-message = That message is no longer here.
 page-error-wrong-password = Wrong password. Try again, or reset it with your recovery code.
 page-error-wrong-credentials = Wrong username or password. Try again, or reset the password with your recovery code.
 page-error-name-taken = That username is taken. Choose another, or log in if it is yours.
-page-error-unavailable = No manager can serve you now. Check their address and your network, and try again ({ $why }).
-page-error-lookup = No manager can be asked for that name now. Try again later, or use a contact link.
+page-error-unavailable = The server is unavailable. Check its address and your network, and try again ({ $why }).
+page-error-lookup = The server cannot look up that name now. Try again later, or use a contact link.
 page-error-address = An address looks like example.org or example.org:8000. Separate several with commas.
-page-error-untrusted = { $address } does not prove to be one of your managers. Check address and fingerprint ({ $reason }).
-page-error-other-authority = This fingerprint does not belong to the manager at { $address }.
-page-error-other-port = { $address } is not the port at which a manager serves people. That is usually 8000.
+page-error-untrusted = { $address } does not prove to be your server. Check address and fingerprint ({ $reason }).
+page-error-other-authority = This fingerprint does not belong to the server at { $address }.
+page-error-other-port = { $address } is not the port at which a server serves people. That is usually 8000.
 page-error-fingerprint = A fingerprint has 64 characters, from 0 to 9 and a to f.
 page-error-link = That is neither a username nor a whole link, which begins with “telegraph:”.
 page-error-blocked = You have blocked { $who }. Unblock them first.
@@ -618,26 +642,26 @@ ui-not-opened = You went on meanwhile, so the conversation with { $with } was no
 ## Invitation links
 
 invite-advice = Send this line to your friend, who installs Telegraph and runs it in a terminal. Their first message reaches you as a request.
-invite-local = This link probably works only on this machine or its network. For a friend elsewhere, give a manager's public address with --address.
-error-link = that is no whole contact link or invitation link: copy all of one link, from "telegraph:" on, in quotes
-error-code-needed = these managers admit newcomers only with a code: ask their operator for one (`telegraph-manager account invite`), and add --invitation CODE
+invite-local = This link probably works only on this machine or its network. For a friend elsewhere, give a server's public address with --address.
+error-link = that is not a complete contact link or invitation link: copy all of one link, from "telegraph:" on, in quotes
+error-code-needed = this server admits newcomers only with a code: ask the server's operator for one (`telegraph-manager account invite`), and add --invitation CODE
 error-not-a-code = A code from the operator has only the characters 0 to 9 and a to f.
 error-not-an-emoji = { $text } is not an emoji: react with one such as 👍, or with a short code such as :+1:
-error-registration-closed = These managers take no new accounts: ask the person who runs them.
+error-registration-closed = This server takes no new accounts: ask the person who runs it.
 error-invitation-damaged = This invitation link is incomplete or damaged: copy all of it again, as one line and without other links, or ask for a new one.
 error-invitation-contact = This is a contact link, for people who have an account: ask for an invitation link, or give this one to “telegraph add”.
 error-invitation-used = This invitation is used up or no longer valid: ask { $who } for a new link.
-error-invitation-foreign = This link is for other managers than those of this profile: to join them too, add --profile with a new folder.
-error-invitation-away = The managers of this link ({ $managers }) do not answer: check your connection, or ask { $who } for a new link.{ $proxy }
+error-invitation-foreign = This link is for a different server than that of this profile: to join them too, add --profile with a new folder.
+error-invitation-away = The server of this link ({ $managers }) does not answer: check your connection, or ask { $who } for a new link.{ $proxy }
 error-invitation-untrusted = Other servers answer than those that this link was made for: ask { $who } for a new link.
 ui-invite = Invite a friend
-ui-invite-local = This link probably works only on this computer or its network. For a friend elsewhere, enter a manager's public address below.
+ui-invite-local = This link probably works only on this computer or its network. For a friend elsewhere, enter a server's public address below.
 ui-invite-more = Another address or code
 ui-invite-code = Code from the operator
-ui-invite-code-note = Your managers admit newcomers only with a code, one for each person. Ask their operator, who gets it from “telegraph-manager account invite”.
+ui-invite-code-note = Your server admits newcomers only with a code, one for each person. Ask the server's operator, who gets it from “telegraph-manager account invite”.
 ui-invite-make = Make the link
 ui-invited = { $who } invites you to a conversation.
-ui-invited-at = Your account will be with the managers at { $managers }.
+ui-invited-at = Your account will be with the server at { $managers }.
 ui-have-link = I have an invitation link
 ui-other-link = Use another link
 ui-link = Invitation link
@@ -716,18 +740,18 @@ reach =
         [hidden] only for those you write to
        *[offline] not while offline
     }
-relay-none = on, but the managers have named none
+relay-none = on, but the server has named none
 relay-home =
     { $address } ({ $connected ->
         [true] connected
        *[false] not connected
     })
-reachable = Nothing is known any more to keep others from reaching you.
+reachable = Others should be able to reach you again.
 unreachable =
     Others cannot reach you from outside your network: you are behind a router. { $relay ->
         [off] Start with --relay on
-        [down] Tell the managers' operator that the relay does not serve you
-       *[none] Ask the managers' operator for a relay
+        [down] Tell the server's operator that the relay does not serve you
+       *[none] Ask the server's operator for a relay
     }, or { $mapping ->
         [private] use a VPN: a second router makes port mapping useless
         [failed] forward a port by hand, with --listen and --advertise: the router maps none
@@ -736,8 +760,8 @@ unreachable =
 page-unreachable =
     Others cannot reach you from outside your network: you are behind a router. { $relay ->
         [off] Turn on the relay in the settings
-        [down] Tell the person who runs your managers that the relay does not serve you
-       *[none] Ask the person who runs your managers for a relay
+        [down] Tell the person who runs your server that the relay does not serve you
+       *[none] Ask the person who runs your server for a relay
     }, or { $mapping ->
         [private] use a VPN: a second router makes an open port useless
         [failed] allow UPnP on your router, which has opened no port
@@ -746,11 +770,11 @@ page-unreachable =
 obstacle-away = { $who } seems to be offline. Delivery needs both of you online.
 obstacle-no-relay = { $who } shows as online but cannot be reached directly, and you use no relay. Unless { $who } has just left, it takes a relay, or an open port at their router.
 obstacle-not-at-relay = { $who } shows as online but cannot be reached, directly or through the relay. { $who } may have just left, have turned the relay off, or need to update Telegraph.
-obstacle-relay-down = { $who } cannot be reached directly, and the relay does not answer. If that lasts, tell the person who runs your managers.
-obstacle-relay-refused = { $who } cannot be reached directly, and the relay is busy or refuses you. If that lasts, tell the person who runs your managers.
+obstacle-relay-down = { $who } cannot be reached directly, and the relay does not answer. If that lasts, tell the person who runs your server.
+obstacle-relay-refused = { $who } cannot be reached directly, and the relay is busy or refuses you. If that lasts, tell the person who runs your server.
 sent-no-way = pending: kept here, not delivered yet. { $why } It is tried again during `telegraph run`. To ask for it: `telegraph status { $message_id }`
 ui-connection = Connection
-ui-relay = Use the relay where no direct way works. It sees who talks, not what is said
+ui-relay = Use the relay where no direct connection works. It sees who talks, not what is said
 ui-port-mapping = Ask the router to open a port
 
 ## Keys
@@ -758,11 +782,11 @@ ui-port-mapping = Ask the router to open a port
 page-password-changed = password changed; every other session has ended
 ui-passwd-note = This does not shut out somebody who knows the old password. For that, lock the page and reset the password with a new key.
 page-account-deleted = account deleted
-confirm-recoverable = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back name and key, unless your managers still await their upgrade. Type "delete":
+confirm-recoverable = Your messages and contacts here will be gone for ever. For 30 days the recovery code brings back name and key, unless your server still awaits its upgrade. Type "delete":
 ui-deletion-code = Recovery code (optional): with it, the deletion is final at once
 mark-unconfirmed = key not confirmed
-contact-unconfirmed = Too few managers have confirmed that this is { $who }: compare safety numbers before you say anything private (`verify { $who }`).
-page-contact-unconfirmed = Too few managers have confirmed that this is { $who }: compare safety numbers before you say anything private.
+contact-unconfirmed = Too few servers have confirmed that this is { $who }: compare safety numbers before you say anything private (`verify { $who }`).
+page-contact-unconfirmed = Too few servers have confirmed that this is { $who }: compare safety numbers before you say anything private.
 contact-rekeyed = { $who } has a new key since { $day } { $month } { $year }; earlier messages may be someone else's
 recovered-new-key = You have a new key. Contacts refuse the old one as soon as they learn of it; some, such as those who have verified you, must first accept the new one.
 recovered-same-key = If somebody knew an old password, only `telegraph recover --new-key` shuts them out.
@@ -795,7 +819,7 @@ ui-keep-location = Send photos unchanged, with their location
 ui-offer = Shall this browser ring and show the sender's name when a message arrives?
 ui-offer-yes = Turn on notifications
 ui-offer-no = No, thanks
-ui-listed = Other users of your managers see your username while you are online. The settings can hide that.
+ui-listed = Other users of your server see your username while you are online. The settings can hide that.
 ui-return-note = To reset the password, open the page with “telegraph web”.
 ui-never = Never
 ui-fetch-pictures = Fetch small pictures of contacts without asking
@@ -808,23 +832,23 @@ ui-unread = { $count } { $count ->
     }
 ui-detach = Close the page, and stay online
 label-roster = roster
-no-roster = none, so a single manager could forge a first contact: ask their operator for one
-key-split = The managers have signed different directories, so you cannot find new people: compare safety numbers with your contacts, and tell the person who runs your managers.
-key-split-with = The managers have shown you and { $who } different directories: compare safety numbers, and tell the person who runs your managers.
-key-own-name = The managers give your name to another key: log in again if you have replaced yours, and otherwise warn your contacts and tell the person who runs your managers.
-key-unexplained = The managers list another key for { $who } and do not explain it: ask { $who } in another way, and tell the person who runs your managers.
-key-stale = Too few managers have confirmed the directory for two days, so you could miss a contact's new key: check your clock and connection, then tell the person who runs your managers.
-key-too-large = The directory is too large to check, so new keys are not confirmed: compare safety numbers with new contacts, and tell the person who runs your managers.
-key-restarted = The managers have begun their directory anew, and your contacts keep their keys: ask the person who runs them whether a backup was restored.
+no-roster = none, so a single server could forge a first contact: ask the server's operator for one
+key-split = The server has signed different directories, so you cannot find new people: compare safety numbers with your contacts, and tell the person who runs your server.
+key-split-with = The server has shown you and { $who } different directories: compare safety numbers, and tell the person who runs your server.
+key-own-name = The server gives your name to another key: log in again if you have replaced yours, and otherwise warn your contacts and tell the person who runs your server.
+key-unexplained = The server lists another key for { $who } and does not explain it: ask { $who } in another way, and tell the person who runs your server.
+key-stale = Too few servers have confirmed the directory for two days, so you could miss a contact's new key: check your clock and connection, then tell the person who runs your server.
+key-too-large = The directory is too large to check, so new keys are not confirmed: compare safety numbers with new contacts, and tell the person who runs your server.
+key-restarted = The server has reset its directory, and your contacts keep their keys: ask the person who runs it whether a backup was restored.
 key-weak-code = Your recovery code is of an old kind, which does not protect you if your password is stolen: run `telegraph recover` to get a new one.
 page-key-weak-code = Your recovery code is of an old kind, which does not protect you if your password is stolen: lock the page and reset the password to get a new one.
-error-key-split = The managers have signed different directories, so no new name is believed: ask that person for their contact link, and tell the person who runs your managers.
-error-key-forged = A manager names a key that the signed directory does not support, perhaps an impostor's: ask that person for their contact link, and tell the person who runs your managers.
-error-key-strict = Too few managers confirm who that is: try again later, or ask that person for their contact link.
+error-key-split = The server has signed different directories, so new contacts cannot be trusted: ask that person for their contact link, and tell the person who runs your server.
+error-key-forged = A server names a key that the signed directory does not support, perhaps an impostor's: ask that person for their contact link, and tell the person who runs your server.
+error-key-strict = Too few servers confirm who that is: try again later, or ask that person for their contact link.
 error-same-password = The old password would open the new key too: choose one that you have never used.
-error-other-password = The managers have lost your last change of key: repeat it with the password that opens this profile as the new one.
-error-no-key-log = Your managers cannot change a key yet: reset only the password for now, and ask the person who runs them to finish their upgrade.
-error-roster-withheld = The managers do not show the signed list of managers that this link names: try again later, and tell the person who invited you.
+error-other-password = The server has lost your last change of key: repeat it with the password that opens this profile as the new one.
+error-no-key-log = Your server cannot change a key yet: reset only the password for now, and ask the person who runs it to finish its upgrade.
+error-roster-withheld = The server does not show the signed list of servers that this link names: try again later, and tell the person who invited you.
 error-confirm-conversation = nothing was deleted. This would remove all messages and files with { $who } from this device for ever, with the draft and what is not sent yet. To confirm, repeat the command with --yes
 error-short-code = no emoji has the short code { $text }: try :+1:, :heart: or :smile:
 error-several-emoji = a reaction is one emoji, and { $text } has several
@@ -836,7 +860,7 @@ error-holder-version = another version of Telegraph runs on this profile, and `c
 ## Restores, clocks, proxies and memory
 
 error-lost-by-restore = { $why }
-secrets-restored = The managers were restored from a backup, and their password or recovery code for you differs from the one that this profile had. If you have set a new one on another device since the restore, that one holds. Otherwise the former one is back, so repeat the change: `telegraph login` with the former password and then `telegraph passwd`, or `telegraph recover` with the former code.
+secrets-restored = The server was restored from a backup, and its password or recovery code for you differs from the one that this profile had. If you have set a new one on another device since the restore, that one holds. Otherwise the former one is back, so repeat the change: `telegraph login` with the former password and then `telegraph passwd`, or `telegraph recover` with the former code.
 registered-again = { $username } is registered again and logged in. Your key, recovery code, contacts and messages are the same as before.
 session-missing = You are not logged in, so others cannot find you: run `telegraph login`.
 error-offline = This client is offline, and cannot log in by itself. { $why }
@@ -847,7 +871,7 @@ clock-jump =
     } by { $count ->
         [one] a day
        *[other] { $count } days
-    } since it was last checked, and no manager has confirmed that. The jump deletes nothing, and only hides disappearing messages. If the date is wrong, set the clock.
+    } since it was last checked, and no server has confirmed that. The jump deletes nothing, and only hides disappearing messages. If the date is wrong, set the clock.
 error-proxy = --proxy takes http://HOST:PORT, http://USER:PASSWORD@HOST:PORT or off. SOCKS and https:// proxies are not supported.
 proxy-used = The proxy { $proxy } has to allow CONNECT to that host and port.
 proxy-ignored = { $variable } is ignored: to use that proxy, give its address with --proxy.
@@ -862,4 +886,4 @@ taken-by-old-key = it went to a device of { $who } whose key was already replace
 contact-signed-key = { $who } has a new key, and their former key has signed the change. Messages from the new key that appear here once you verify or accept it: { $count }. Nothing is sent until you decide.
 mark-new-key-messages = { $count } from the new key
 link-sender = its sender
-error-invitation-nobody = This link is from the managers' operator, and names no person to add.
+error-invitation-nobody = This link is from the server's operator, and names no person to add.

@@ -1,5 +1,29 @@
 # Texts of `telegraph` in Spanish, in the format of Project Fluent.
 
+## La primera página de la ayuda
+
+error-no-command =
+    falta un comando. Para empezar, ejecuta uno de estos:
+      telegraph web          Crea una cuenta o inicia sesión, y chatea en el navegador
+      telegraph web ENLACE   Únete con un enlace de invitación
+      telegraph --help       Muestra ejemplos y todos los comandos
+overview-examples =
+    Ejemplos:
+      telegraph web             Crea una cuenta o inicia sesión, y chatea en el navegador
+      telegraph web ENLACE      Únete con un enlace de invitación
+      telegraph chat            Chatea en la terminal
+      telegraph send bob Hola   Envía un mensaje a bob
+      telegraph help send       Explica un comando
+overview-usage = Uso
+overview-start = Comandos para empezar
+overview-messages = Comandos para mensajes y archivos
+overview-chats = Comandos para conversaciones
+overview-contacts = Comandos para contactos
+overview-account = Comandos para tu cuenta
+overview-storage = Comandos para copias de seguridad y almacenamiento
+overview-tools = Comandos para ajustes y scripts
+overview-options = Opciones
+
 ## Values on the command line
 
 not-a-date = no es una fecha como 2026-11-23 o 2026-11-23+09:00, ni hoy o ayer
@@ -12,9 +36,9 @@ not-a-message = no es el número de un mensaje, como lo muestra `read`, ni su id
 
 not-accepted = { $who } aún no te ha aceptado
 contact-outdated = { $who } debe actualizar telegraph: su versión es demasiado antigua para la tuya (protocolo entre pares 1). Los mensajes esperan hasta entonces
-contact-gone = los gestores ya no conocen a { $who }: la cuenta se eliminó o la han perdido. Los mensajes esperan aquí hasta que los canceles
+contact-gone = el servidor ya no conoce a { $who }: la cuenta se eliminó o la ha perdido. Los mensajes esperan aquí hasta que los canceles
 held-blocked = has bloqueado a { $who }
-held-key-changed = los gestores dan otra clave para { $who }: un cambio de clave, una cuenta nueva con ese nombre, o un impostor. Mira `verify { $who }`
+held-key-changed = el servidor da otra clave para { $who }: un cambio de clave, una cuenta nueva con ese nombre, o un impostor. Mira `verify { $who }`
 refused = el programa de { $who } lo rechaza ({ $why })
 stage =
     { $stage ->
@@ -58,8 +82,8 @@ ignored = has ignorado a { $who }, que no lo sabrá; aparece en `telegraph reque
 blocked = has bloqueado a { $who }, que no recibe aviso; /unblock o `telegraph unblock` lo deshace
 unblocked = has desbloqueado a { $who }
 added = { $who } es ahora un contacto, con la clave del enlace
-key-accepted = los mensajes para { $who } van a la clave que indican los gestores
-named = cada contacto recibirá el nombre con tu próximo mensaje
+key-accepted = los mensajes para { $who } van a la clave que indica el servidor
+named = nombre guardado; cada contacto lo recibe con tu próximo mensaje
 timer-on = los mensajes desaparecen tras { $time }
 timer-off = los mensajes ya no desaparecen
 edited = #{ $number } editado; al otro lado, en cuanto ambos estén en línea
@@ -115,7 +139,7 @@ label-address = dirección
 not-online = sin conexión
 label-problem = problema
 label-pending = pendientes
-label-managers = gestores
+label-managers = servidores
 on = sí
 off = no
 mapping-searching = consultando al router
@@ -141,7 +165,7 @@ sent-read = leído por { $to }
 session-none = sin sesión
 session-live = abierta hasta { $until }
 session-over = terminada: abre otra con `telegraph login`
-session-unconfirmed = sin confirmar por los gestores
+session-unconfirmed = sin confirmar por el servidor
 
 ## Messages
 
@@ -175,13 +199,13 @@ error-unconfirmed = el registro de { $who } no terminó: repite `telegraph regis
 error-locked = el perfil está cerrado: hace falta su contraseña
 error-wrong-password = contraseña incorrecta
 error-not-logged-in = no hay sesión: `telegraph login`
-error-verification = la respuesta de un gestor no supera la verificación: avisa a quien los administra ({ $why })
+error-verification = la respuesta de un servidor no supera la verificación: avisa a quien administra el servidor ({ $why })
 error-maybe-sent = puede que se envíe: `telegraph status { $id }` lo aclara, y el mismo `send` con --id { $id } lo envía una sola vez
 error-key = no se puede usar la clave de la cuenta: recupérala con `telegraph login` en un perfil nuevo ({ $why })
 error-output = no se puede escribir en la salida ({ $why })
 error-stopped = detenido
-error-no-trust = falta indicar en qué gestores confiar: usa --ca FILE o --ca-fingerprint HEX, como los mostró `telegraph-manager`
-error-no-manager = falta indicar dónde están los gestores: usa --manager HOST:PORT, --dns NAME o --sweep RANGE
+error-no-trust = falta indicar en qué servidores confiar: usa --ca FILE o --ca-fingerprint HEX, como los mostró `telegraph-manager`
+error-no-manager = falta indicar dónde está el servidor: usa --manager HOST:PORT, --dns NAME o --sweep RANGE
 error-fingerprint = una huella es un SHA-256: 64 dígitos hexadecimales, con o sin dos puntos
 error-authority = el archivo de --ca no contiene un certificado PEM utilizable
 error-address = el valor de { $flag } no es válido: `telegraph --help` muestra su forma
@@ -194,10 +218,10 @@ error-password-invalid = una contraseña es un texto de 1 a 1024 bytes, sin NUL;
 error-password-short = una contraseña nueva tiene al menos 8 bytes: esta tiene menos
 error-password-control = una contraseña nueva no lleva caracteres de control, como tabuladores o saltos de línea
 error-password-mismatch = las dos contraseñas no coinciden
-error-unavailable = ningún gestor puede atender ahora: revisa la red y vuelve a intentarlo ({ $why })
+error-unavailable = ningún servidor puede atender ahora: revisa la red y vuelve a intentarlo ({ $why })
 error-outcome-unknown = la respuesta se perdió: no se sabe si se hizo
-error-untrusted = { $address } no demuestra ser un gestor de confianza: revisa --manager y --ca ({ $reason })
-error-wrong-cluster = los gestores son del clúster { $found }, y este perfil es del { $expected }
+error-untrusted = { $address } no demuestra ser un servidor de confianza: revisa --manager y --ca ({ $reason })
+error-wrong-cluster = el servidor es del clúster { $found }, y este perfil es del { $expected }
 error-not-found = no existe ese usuario o esa sesión
 error-name-taken = ese nombre ya está ocupado: elige otro
 error-wrong-credentials = usuario o contraseña incorrectos
@@ -205,9 +229,9 @@ error-session-ended = la sesión ha terminado: abre otra con `telegraph login`
 error-stale = la cuenta cambió entretanto desde otro lugar: vuelve a intentarlo
 error-too-many = demasiados intentos: repite dentro de { $seconds } s
 error-invitation-needed = hace falta una invitación, y esta falta, está usada, revocada o caducada
-error-account-disabled = quien administra los gestores ha desactivado esta cuenta
-error-refused = los gestores lo rechazan ({ $detail })
-error-malformed-reply = la respuesta del gestor no tiene sentido ({ $why })
+error-account-disabled = quien administra el servidor ha desactivado esta cuenta
+error-refused = el servidor lo rechaza ({ $detail })
+error-malformed-reply = la respuesta del servidor no tiene sentido ({ $why })
 error-unknown-user = aquí nadie se llama { $who }
 error-id-taken = { $id } es el id de otro mensaje
 error-blocked = has bloqueado a { $who }: primero `telegraph unblock { $who }`
@@ -224,7 +248,7 @@ error-not-a-contact = no se envía nada a un desconocido ni a un usuario bloquea
 error-query = una búsqueda necesita una palabra y tiene como máximo 512 bytes
 error-cursor-ahead = los eventos de este perfil terminan en el cursor { $last }: lee el historial y sigue desde ahí
 error-not-a-request = { $who } es un contacto: siléncialo o bloquéalo
-error-foreign-link = el enlace es de otros gestores que los de este perfil
+error-foreign-link = el enlace es de un servidor distinto del de este perfil
 error-link-mismatch = el enlace trae para { $who } una clave distinta de la conocida: pregúntale por otro medio
 error-empty = un mensaje necesita algo de texto
 error-too-long = un mensaje tiene como máximo 16384 bytes, y este tiene { $bytes }
@@ -241,15 +265,15 @@ error-disk-full = no queda espacio para el almacén de mensajes, que necesita al
 
 ## Running a command
 
-error-stdout = no se puede escribir en la salida ({ $error })
-error-request-too-long = una petición tiene menos de 256 KiB
+error-stdout = no se puede escribir en stdout: { $error }
+error-request-too-long = la petición es demasiado grande: debe ocupar menos de 256 KiB
 error-request = no es una petición de esta versión ({ $error })
 error-subscribers = demasiados programas siguen los eventos: cierra alguno
 password = Contraseña
 error-less-private = el Telegraph en marcha se inició sin alguno de tus ajustes de privacidad, como --hidden, --receipts off o --relay off, y haría esto abiertamente: inícialo de nuevo con ese ajuste
 error-not-listening = otro proceso tiene el perfil y no responde ({ $why })
 error-no-response = el proceso que tenía el perfil terminó sin responder, y puede que lo haya hecho ({ $why })
-password-rule = al menos { $count } bytes, como { $count } letras
+password-rule = al menos { $count } caracteres
 password-lines = { $path } tiene varias líneas, y se usan todas
 password-spaces = el texto de { $path } empieza o termina con un espacio, que también se usa
 password-again = Repítela
@@ -281,20 +305,20 @@ error-command = no existe el comando { $name }: `help` los lista
 error-argument = aquí no se espera { $flag }: mira --help
 error-missing = falta { $flag }: mira --help
 error-value = { $flag } no puede ser "{ $value }": mira --help
-error-usage = los argumentos no son correctos: mira --help
+error-usage = argumentos no válidos: mira --help
 
 ## Events
 
-authority-added = un gestor ha indicado una autoridad nueva, en la que se confía desde ahora. Pregunta a quien los administra si esta huella es suya: { $fingerprints }
-few-compared = muy pocos gestores confirman quién es { $username } ({ $compared }, y el mínimo es { $wanted }), así que podría ser un impostor: comparad los números de seguridad antes de decir nada privado
+authority-added = un servidor ha indicado una autoridad de certificación (CA) nueva, en la que se confía desde ahora. Pregunta a quien administra el servidor si esta huella es suya: { $fingerprints }
+few-compared = muy pocos servidores confirman quién es { $username } ({ $compared }, y el mínimo es { $wanted }), así que podría ser un impostor: comparad los números de seguridad antes de decir nada privado
 session-replaced = se ha iniciado sesión en otro dispositivo ({ $why }). Los mensajes irán allí; este cliente queda sin conexión. Lo pendiente sigue en este perfil hasta `telegraph login`. También lo que llegó aquí: `telegraph read` lo muestra y `telegraph export` lo traslada
 session-ended = la sesión ha terminado. Los mensajes con tus contactos continúan; para abrir otra: Ctrl-C y `telegraph login`
-managers-away = no se alcanza ningún gestor. Los mensajes con tus contactos continúan
-managers-back = los gestores han vuelto
-managers-restored = los gestores se restauraron a un estado anterior y han perdido lo que supieron después: por ejemplo, vuelven a valer la contraseña o el código de recuperación antiguos
+managers-away = no se alcanza ningún servidor. Los mensajes con tus contactos continúan
+managers-back = el servidor ha vuelto
+managers-restored = el servidor se restauró a un estado anterior y ha perdido los cambios posteriores: por ejemplo, vuelven a valer la contraseña o el código de recuperación antiguos
 not-announced = no se ha podido anunciar tu dirección ({ $why }). Se volverá a intentar
 event-unknown = suceso desconocido: { $event }
-no-address = esta máquina aún no tiene una dirección en la que puedan alcanzarte. Se sigue buscando
+no-address = este equipo aún no tiene una dirección en la que otros puedan alcanzarte. Revisa la conexión de red
 address-changed = desde ahora te alcanzan en { $address }
 address-restored = te buscaban en { $abandoned }, donde no hay nadie: otro programa usó este perfil. Vuelven a alcanzarte en { $address }
 second-program-newer = otro programa usa una copia de este perfil en { $address }. Los mensajes llegan allí, porque arrancó después. Cierra uno de los dos: otra máquina necesita su propio perfil, que se crea con `telegraph login`
@@ -312,7 +336,7 @@ line-too-long = { $bytes } bytes son demasiados, un mensaje tiene como máximo {
 line-cut = la terminal corta las líneas de { $bytes } bytes. `telegraph send NOMBRE -` no lo hace
 line-no-utf8 = no es UTF-8
 line-refused = la línea { $number } no se envía: { $refused }
-typed-at = @NOMBRE TEXTO envía TEXTO a NOMBRE, @@ empieza un mensaje
+typed-at = usa @NOMBRE TEXTO para enviar TEXTO a NOMBRE, o @@ para empezar un mensaje con @
 typed-alone = /{ $name } no lleva nada detrás: no se ha hecho
 typed-about = /{ $name } lleva el número de un mensaje y un texto
 typed-unknown = no existe el comando /{ $name }: /help los lista, // empieza un mensaje
@@ -342,7 +366,7 @@ not-sent-to = no enviado a { $to }
 chosen = para { $who }; /to sin nombre lo deshace
 none-chosen = sin destinatario; elígelo con /to NOMBRE
 maybe-sent = no se sabe si { $text } se enviará a { $to }: el disco tarda demasiado. `telegraph read { $to }` lo aclara
-ending = el programa termina
+ending = Telegraph se está cerrando
 more-unsent = otras líneas sin enviar: { $more }
 still-pending = aún sin entregar: { $waiting }. Saldrá cuando vuelvas a estar en línea: `telegraph run`
 more-lines = y { $more } más, que muestra el mismo comando de `telegraph`
@@ -355,12 +379,12 @@ hint-reply = (/to { $name } elige a { $name }; luego escribe)
 prompt-ended = Intro vuelve al intérprete de comandos
 online = { $username } está en línea en { $address }. /help explica qué escribir.
 online-hidden = { $username } está en modo oculto: solo puede responder quien reciba un mensaje tuyo o un /connect. Para que valga en todos los comandos: hidden = true en config.toml. /help explica qué escribir.
-no-socket = los demás comandos no pueden comunicarse con este ({ $error })
+no-socket = no se puede abrir el socket de control, así que los demás comandos no pueden comunicarse con este ({ $error })
 ended-by-command = otro comando ha cerrado la sesión
-ending-because = el programa termina: { $why }
-ended = no enviado: el programa ha terminado
+ending-because = Telegraph se está cerrando: { $why }
+ended = no enviado: Telegraph se ha detenido
 input-ended = la entrada terminó; el programa sigue en línea. Ctrl-C lo cierra
-contact-held = los gestores dan otra clave para { $username }. Un dispositivo o una contraseña nuevos no causan eso: es un cambio de clave, una cuenta nueva con ese nombre, o un impostor. No se envía nada a { $username } hasta que comparéis los números (/verify { $username }) o asumas el riesgo (/accept-key { $username })
+contact-held = el servidor da otra clave para { $username }. Un dispositivo o una contraseña nuevos no causan eso: es un cambio de clave, una cuenta nueva con ese nombre, o un impostor. No se envía nada a { $username } hasta que comparéis los números (/verify { $username }) o asumas el riesgo (/accept-key { $username })
 profile-outdated = { $with } dice tener mensajes tuyos más recientes que este perfil, como tras restaurar una copia o usar un duplicado. Aquí falta lo enviado desde entonces
 
 ## Help
@@ -374,19 +398,19 @@ help-arguments = Argumentos
 help-options = Opciones
 help-everywhere = En todos los comandos
 help-default = por defecto
-help-telegraph = Envía mensajes directamente a otros usuarios, a quienes encuentra mediante gestores de identidad
+help-telegraph = Envía mensajes directamente a otros usuarios, a quienes encuentra mediante un servidor
 help-help = Muestra esta ayuda, o la de un comando
 help--help = Muestra la ayuda
 help--version = Muestra la versión
 help--profile = Directorio del perfil [por defecto: ~/.telegraph]
-help--manager = Dirección de un gestor; el puerto es 8000 si no se indica. Se puede repetir
-help--ca = Archivo PEM de la autoridad que firma los certificados de los gestores
+help--manager = Dirección de un servidor; el puerto es 8000 si no se indica. Se puede repetir
+help--ca = Archivo PEM de la autoridad de certificación (CA) que firma los certificados del servidor
 help--ca-fingerprint = SHA-256 del certificado de esa autoridad, si no se tiene el archivo
-help--dns = Nombre DNS que lleva a todos los gestores; el puerto es 8000 si no se indica
-help--sweep = Rango IPv4 donde buscar gestores por UDP como último recurso: 10.0.0.0/24 o PRIMERA-ÚLTIMA, con puerto opcional
+help--dns = Nombre DNS que lleva a todos los servidores; el puerto es 8000 si no se indica
+help--sweep = Rango IPv4 donde buscar servidores por UDP como último recurso: 10.0.0.0/24 o PRIMERA-ÚLTIMA, con puerto opcional
 help--password-file = Lee la contraseña de un archivo en vez de pedirla
 help--json = Escribe JSON en la salida: un objeto, o con `run` uno por línea
-help--timeout = Espera a los gestores y, con `send`, al destinatario: segundos, o un tiempo como 2min
+help--timeout = Espera al servidor y, con `send`, al destinatario: segundos, o un tiempo como 2min
 help--log = Filtro del registro en stderr, como `warn`, `debug` o `telegraph_client=trace`
 help--language = Idioma de los textos en lugar del del sistema: en o es. El registro y --json siguen en inglés
 help--hidden = Apareces sin conexión y no anuncias dirección. Solo puede responder quien reciba algo tuyo
@@ -406,7 +430,7 @@ help--advertise = Dirección que se anuncia, si no es la que ve esta máquina
 help--port-mapping = Pide al router que redirija un puerto, por PCP, NAT-PMP o UPnP. `status` muestra el resultado
 help--accept-all = Acepta a todo usuario registrado que escriba. Para bots
 help-register = Crea una cuenta y abre sesión. Muestra el código de recuperación, una sola vez
-help-register--invitation = Enlace de invitación, o código de quien administra los gestores, donde haga falta
+help-register--invitation = Enlace de invitación, o código de quien administra el servidor, donde haga falta
 help-register--username = De 2 a 32 caracteres entre a-z 0-9 . _ -
 help-login = Abre una sesión; en un perfil nuevo, también recupera la clave de la cuenta
 help-login--username = Nombre de la cuenta; opcional si el perfil ya tiene una
@@ -454,10 +478,10 @@ help-ignore = Aparta una solicitud, sin avisar a su remitente
 help-block = Deja de aceptar mensajes de un usuario, sin avisarle. Sin nombre, lista los bloqueados
 help-unblock = Vuelve a aceptar mensajes de un usuario bloqueado
 help-accept-key--account = Acepta solo la clave de esta cuenta: `new_account_id` en `contacts --json`
-help-accept-key = Envía a la clave nueva que los gestores indican para un usuario. Puede haberla cambiado, o ser de una cuenta nueva o de un impostor: pregúntale antes por otro medio
+help-accept-key = Envía a la clave nueva que el servidor indica para un usuario. Puede haberla cambiado, o ser de una cuenta nueva o de un impostor: pregúntale antes por otro medio
 help-contacts = Lista tus contactos, los desconocidos que escribieron y los bloqueados
 help-link = Muestra tu enlace de contacto y su código QR
-help-add = Añade el contacto de un enlace. Se confía en su clave y no en la respuesta de los gestores
+help-add = Añade el contacto de un enlace. Se confía en su clave y no en la respuesta del servidor
 help-add--link = Enlace de contacto o de invitación, entre comillas
 help-name = Fija el nombre que tus contactos ven junto a tu nombre de usuario
 help-name--display_name = Nombre visible, como un solo argumento; vacío para quitarlo
@@ -466,7 +490,7 @@ help-whoami = Muestra la cuenta, la sesión y la conexión del perfil
 help-logout = Cierra la sesión. La cuenta y los mensajes siguen en el perfil
 help-passwd = Cambia la contraseña. Las demás sesiones se cierran. Solo `recover --new-key` deja fuera a un ladrón
 help-passwd--new-password-file = Lee la contraseña nueva de un archivo
-help-delete-account = Elimina la cuenta y sus mensajes de aquí; el nombre sigue ocupado. Durante 30 días `recover` devuelve el nombre y la clave, salvo con --final o con gestores sin actualizar
+help-delete-account = Elimina la cuenta y sus mensajes de aquí; el nombre sigue ocupado. Durante 30 días `recover` devuelve el nombre y la clave, salvo con --final o con un servidor sin actualizar
 help-delete-account--yes = No pide confirmación
 help-sessions = Lista las sesiones, o cierra una
 help-revoke = Cierra una sesión por su id
@@ -487,7 +511,7 @@ help-exit-codes =
        4  no encontrado: el perfil no tiene cuenta, o no hay nadie ni nada con ese nombre
        5  conflicto: el nombre está ocupado, el perfil está en uso o es ajeno, o ya es tarde
        6  contraseña incorrecta, sin sesión, o algo que no es de confianza
-      69  ningún gestor disponible
+      69  ningún servidor disponible
       75  sin terminar: un mensaje está guardado y sigue pendiente, o puede estarlo; mira `status`
       77  sin aceptar: el mensaje es una solicitud y no avanza hasta que su destinatario te acepte
 
@@ -495,14 +519,14 @@ help-exit-codes =
 
 error-switch = escribe { $flag }={ $value }
 error-own-account = esa es tu propia cuenta
-error-lookup = los gestores no pueden decir ahora quién es: revisa la red y vuelve a intentarlo
+error-lookup = el servidor no puede decir ahora quién es: revisa la red y vuelve a intentarlo
 more-newer = (posteriores: --after { $number })
 more-hits = (anteriores: --before { $number })
 unmuted = ({ $count } sin leer: /read { $who })
 typed-read = /read lleva un solo nombre; `telegraph read --help` ofrece más
 error-value-because = { $flag } no puede ser "{ $value }" ({ $why })
 error-key-replaced = el mensaje es de una clave anterior: puedes eliminarlo para ti
-no-name-yet = los gestores aún no han identificado a su remitente
+no-name-yet = el servidor aún no ha identificado a su remitente
 
 ## Files, trust and archives
 help-verify = Muestra el número de seguridad que compartes con un usuario, o lo marca como verificado. Comparadlo en persona o por teléfono: si coincide, no hay nadie en medio
@@ -609,7 +633,7 @@ recovered =
 this-device = este
 other-device = sin sesión
 verify-changed =
-    Los gestores dan una CLAVE NUEVA para { $who }: un cambio de clave, una cuenta nueva con ese nombre, o un impostor. Mientras tanto no se envía nada.
+    El servidor da una CLAVE NUEVA para { $who }: un cambio de clave, una cuenta nueva con ese nombre, o un impostor. Mientras tanto no se envía nada.
     Pide a { $who } sus dígitos en persona o por teléfono e introdúcelos: `verify { $who } --number "…"`.
     `accept-key { $who }` sigue sin esa comprobación.
 verified = la clave de { $who } está verificada
@@ -657,7 +681,7 @@ offer-undelivered = la oferta no ha llegado a { $who }
 ui-online = en línea
 ui-offline = sin conexión
 ui-unknown = estado desconocido
-ui-outage = Ningún gestor puede atenderte: responden { $answering } de { $voters }. Puedes seguir hablando con los contactos que estén en línea, pero no encontrar a nadie nuevo.
+ui-outage = El servidor no está disponible: responden { $answering } de sus { $voters } nodos. Puedes seguir hablando con los contactos que estén en línea, pero no encontrar a nadie nuevo.
 ui-peer-offline = { $who } está sin conexión. Para la entrega, ambos deben estar en línea.
 ui-peer-unreachable = No se puede conectar con { $who } desde aquí.
 ui-waiting = { $count } { $count ->
@@ -688,14 +712,14 @@ ui-login-anew = Usar una contraseña cambiada en otro equipo
 ui-recover = Restablecer una contraseña olvidada o robada
 ui-locked = Esta página está bloqueada. Los mensajes siguen llegando, y los comandos de tu terminal pueden leerlos.
 ui-ended = Tu sesión ha terminado, aquí o desde otro dispositivo. Tus mensajes se conservan.
-ui-ended-because = Los gestores dicen: { $why }. Si no lo esperabas, restablece la contraseña con el código de recuperación y pide una clave nueva. Los mensajes que llegaron aquí hasta entonces pueden no estar en otro dispositivo: una exportación los traslada.
-ui-taken-back = Vuelves a tener sesión aquí, y la de tu otro dispositivo ha terminado. Los gestores habían dicho: { $why }. Si no fuiste tú, restablece la contraseña con el código de recuperación y pide una clave nueva. Los mensajes de ese tiempo están en ese dispositivo.
+ui-ended-because = El servidor dice: { $why }. Si no lo esperabas, restablece la contraseña con el código de recuperación y pide una clave nueva. Los mensajes que llegaron aquí hasta entonces pueden no estar en otro dispositivo: una exportación los traslada.
+ui-taken-back = Vuelves a tener sesión aquí, y la de tu otro dispositivo ha terminado. El servidor había dicho: { $why }. Si no fuiste tú, restablece la contraseña con el código de recuperación y pide una clave nueva. Los mensajes de ese tiempo están en ese dispositivo.
 ui-welcome = Los mensajes se cifran solo para la otra persona. Ningún servidor puede leerlos ni los guarda.
 ui-username = Nombre de usuario
 ui-login-note = Esto cierra la sesión de tu otro dispositivo. Los mensajes anteriores se quedan allí.
-ui-manager = Dirección de un gestor (equipo, o equipo:puerto)
-ui-fingerprint = Huella de los gestores
-ui-manager-note = Los gestores son la agenda de tu grupo. Pide la dirección y la huella a quien los administra. Para probar por tu cuenta, «telegraph-manager serve --dev» muestra ambas.
+ui-manager = Dirección del servidor (equipo, o equipo:puerto)
+ui-fingerprint = Huella del servidor
+ui-manager-note = El servidor es la agenda de tu grupo. Pide la dirección y la huella a quien administra el servidor. Para probar por tu cuenta, «telegraph-manager serve --dev» muestra ambas.
 ui-code-note = Este código es la única forma de volver si olvidas tu contraseña. Anótalo y guárdalo lejos de este equipo. No se volverá a mostrar, y sustituye a cualquier código anterior.
 ui-copy = Copiar
 ui-code-group = Para confirmar, escribe la parte que sigue al último guion
@@ -752,7 +776,7 @@ ui-accept = Aceptar
 ui-ignore = Ignorar
 ui-block = Bloquear
 ui-reveal = Mostrar mensajes
-ui-new-key = Los gestores indican una clave nueva para { $who }: un cambio de clave, otra cuenta con ese nombre, o un impostor. No se envía nada hasta que decidas.
+ui-new-key = El servidor indica una clave nueva para { $who }: un cambio de clave, otra cuenta con ese nombre, o un impostor. No se envía nada hasta que decidas.
 ui-compare = Comparar
 ui-details = Detalles
 ui-picture = Imagen
@@ -820,7 +844,7 @@ ui-delete-account = Eliminar la cuenta
 ui-delete-message = ¿Eliminar este mensaje?
 ui-delete-conversation = Eliminar la conversación
 ui-delete-conversation-note = Todos sus mensajes y archivos desaparecen de este dispositivo para siempre, también los que esperan su envío. Se conservan las copias en otros lugares, la verificación y el bloqueo.
-ui-deletion-note = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve el nombre y la clave, salvo que tus gestores sigan sin actualizar. Para confirmar, escribe { $who }
+ui-deletion-note = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve el nombre y la clave, salvo que tu servidor siga sin actualizar. Para confirmar, escribe { $who }
 ui-sessions-note = Solo hay un dispositivo en línea a la vez. Si no reconoces alguno, bloquea la página y restablece la contraseña con una clave nueva.
 ui-first-login = primer inicio de sesión
 ui-since = sesión iniciada
@@ -872,7 +896,7 @@ ui-screen-help =
     /delete N           lo elimina aquí, o --for-both; también /cancel, /retry
     /conversation       con --mute on, --pin on, --archive on, --nickname APODO
     /delete-conversation  elimina aquí todos sus mensajes, si añades --yes
-    /COMANDO --help     explica otros comandos, como /timer y /link
+    /COMANDO --help     explica otros comandos, como /invite o /timer
     /quit               termina. //TEXTO es un mensaje que empieza por /
 
     El ratón abre, elige y desplaza; con Mayús selecciona texto.
@@ -898,12 +922,12 @@ page-error-unknown-message = Ese mensaje ya no está aquí.
 page-error-wrong-password = Contraseña incorrecta. Vuelve a intentarlo o restablécela con tu código de recuperación.
 page-error-wrong-credentials = Usuario o contraseña incorrectos. Vuelve a intentarlo o restablece la contraseña con tu código de recuperación.
 page-error-name-taken = Ese nombre ya está ocupado. Elige otro, o inicia sesión si es tuyo.
-page-error-unavailable = Ningún gestor puede atenderte ahora. Revisa su dirección y tu red, y vuelve a intentarlo ({ $why }).
-page-error-lookup = Ahora no se puede preguntar ese nombre a ningún gestor. Inténtalo más tarde o usa un enlace de contacto.
+page-error-unavailable = El servidor no está disponible. Revisa su dirección y tu red, y vuelve a intentarlo ({ $why }).
+page-error-lookup = Ahora no se puede preguntar ese nombre a ningún servidor. Inténtalo más tarde o usa un enlace de contacto.
 page-error-address = Una dirección tiene la forma example.org o example.org:8000. Separa varias con comas.
-page-error-untrusted = { $address } no demuestra ser uno de tus gestores. Revisa la dirección y la huella ({ $reason }).
-page-error-other-authority = Esta huella no corresponde al gestor de { $address }.
-page-error-other-port = { $address } no es el puerto en el que un gestor atiende a las personas. Suele ser el 8000.
+page-error-untrusted = { $address } no demuestra ser tu servidor. Revisa la dirección y la huella ({ $reason }).
+page-error-other-authority = Esta huella no corresponde al servidor de { $address }.
+page-error-other-port = { $address } no es el puerto en el que un servidor atiende a las personas. Suele ser el 8000.
 page-error-fingerprint = Una huella tiene 64 caracteres, de 0 a 9 y de a a f.
 page-error-link = Eso no es un nombre de usuario ni un enlace completo, que empieza por «telegraph:».
 page-error-blocked = Has bloqueado a { $who }. Quita antes el bloqueo.
@@ -925,28 +949,28 @@ ui-not-opened = Mientras tanto has continuado, así que no se abrió la conversa
 ## Invitation links
 
 help-invite = Muestra un enlace, y su código QR, con el que otra persona crea una cuenta y te escribe
-help-invite--invitation = Código de quien administra los gestores, donde haga falta
-help-invite--address = Dirección en la que la otra persona alcanza un gestor, si no es la tuya. Se puede repetir
+help-invite--invitation = Código de quien administra el servidor, donde haga falta
+help-invite--address = Dirección en la que la otra persona alcanza un servidor, si no es la tuya. Se puede repetir
 help-web--link = Enlace de invitación que te enviaron
 invite-advice = Envía esta línea a la otra persona, que instala Telegraph y la ejecuta en una terminal. Su primer mensaje te llega como solicitud.
-invite-local = Es probable que este enlace solo funcione en este equipo o en su red. Para alguien de fuera, indica la dirección pública de un gestor con --address.
-error-code-needed = estos gestores solo admiten cuentas nuevas con un código: pídelo a quien los administra (`telegraph-manager account invite`) y añade --invitation CÓDIGO
+invite-local = Es probable que este enlace solo funcione en este equipo o en su red. Para alguien de fuera, indica la dirección pública de un servidor con --address.
+error-code-needed = este servidor solo admite cuentas nuevas con un código: pídelo a quien administra el servidor (`telegraph-manager account invite`) y añade --invitation CÓDIGO
 error-not-a-code = Un código de invitación solo tiene los caracteres de 0 a 9 y de a a f.
-error-registration-closed = Estos gestores no admiten cuentas nuevas: pregunta a quien los administra.
+error-registration-closed = Este servidor no admite cuentas nuevas: pregunta a quien administra el servidor.
 error-invitation-damaged = Este enlace de invitación está incompleto o dañado: cópialo entero otra vez, en una sola línea y sin otros enlaces, o pide uno nuevo.
 error-invitation-contact = Este es un enlace de contacto, para quien ya tiene cuenta: pide un enlace de invitación, o pásale este a «telegraph add».
 error-invitation-used = Esta invitación ya se usó o dejó de ser válida: pide a { $who } un enlace nuevo.
-error-invitation-foreign = Este enlace es de otros gestores que los de este perfil: para unirte también a ellos, añade --profile con una carpeta nueva.
-error-invitation-away = Los gestores de este enlace ({ $managers }) no responden: comprueba tu conexión, o pide a { $who } un enlace nuevo.{ $proxy }
+error-invitation-foreign = Este enlace es de un servidor distinto del de este perfil: para unirte también a él, añade --profile con una carpeta nueva.
+error-invitation-away = El servidor de este enlace ({ $managers }) no responde: comprueba tu conexión, o pide a { $who } un enlace nuevo.{ $proxy }
 error-invitation-untrusted = Responden servidores distintos de aquellos para los que se creó este enlace: pide a { $who } uno nuevo.
 ui-invite = Invitar a alguien
-ui-invite-local = Es probable que este enlace solo funcione en este equipo o en su red. Para alguien de fuera, escribe abajo la dirección pública de un gestor.
+ui-invite-local = Es probable que este enlace solo funcione en este equipo o en su red. Para alguien de fuera, escribe abajo la dirección pública de un servidor.
 ui-invite-more = Otra dirección u otro código
 ui-invite-code = Código de quien administra
-ui-invite-code-note = Tus gestores solo admiten cuentas nuevas con un código, uno por persona. Pídelo a quien los administra, que lo obtiene con «telegraph-manager account invite».
+ui-invite-code-note = Tu servidor solo admite cuentas nuevas con un código, uno por persona. Pídelo a quien administra el servidor, que lo obtiene con «telegraph-manager account invite».
 ui-invite-make = Crear el enlace
 ui-invited = { $who } te invita a una conversación.
-ui-invited-at = Tu cuenta estará en los gestores de { $managers }.
+ui-invited-at = Tu cuenta estará en el servidor de { $managers }.
 ui-have-link = Tengo un enlace de invitación
 ui-other-link = Usar otro enlace
 ui-link = Enlace de invitación
@@ -1015,7 +1039,7 @@ help-browsers-revoke--all = Revoca todos los navegadores y enlaces
 
 ## Ways between people
 
-help--relay = Usa el repetidor de los gestores cuando no hay camino directo. Ve quién habla, no lo que se dice
+help--relay = Usa el repetidor del servidor cuando no hay camino directo. Ve quién habla, no lo que se dice
 help--pictures = Si la página acepta sin preguntar las imágenes pequeñas de los contactos, dentro de una cuota
 path =
     { $path ->
@@ -1038,18 +1062,18 @@ reach =
         [hidden] solo para quien reciba algo tuyo
        *[offline] no mientras estés sin conexión
     }
-relay-none = activado, pero los gestores no han indicado ninguno
+relay-none = activado, pero el servidor no ha indicado ninguno
 relay-home =
     { $address } ({ $connected ->
         [true] conectado
        *[false] sin conexión
     })
-reachable = Ya no se conoce nada que impida a los demás conectar contigo.
+reachable = Los demás deberían poder alcanzarte de nuevo.
 unreachable =
     Nadie puede conectar contigo desde fuera de tu red: estás detrás de un router. { $relay ->
         [off] Arranca con --relay on
-        [down] Avisa a quien administra los gestores de que el repetidor no te atiende
-       *[none] Pide un repetidor a quien administra los gestores
+        [down] Avisa a quien administra el servidor de que el repetidor no te atiende
+       *[none] Pide un repetidor a quien administra el servidor
     }, o { $mapping ->
         [private] usa una VPN: con un segundo router no sirve abrir un puerto
         [failed] redirige un puerto a mano, con --listen y --advertise: el router no abre ninguno
@@ -1058,8 +1082,8 @@ unreachable =
 page-unreachable =
     Nadie puede conectar contigo desde fuera de tu red: estás detrás de un router. { $relay ->
         [off] Activa el repetidor en los ajustes
-        [down] Avisa a quien administra tus gestores de que el repetidor no te atiende
-       *[none] Pide un repetidor a quien administra tus gestores
+        [down] Avisa a quien administra tu servidor de que el repetidor no te atiende
+       *[none] Pide un repetidor a quien administra tu servidor
     }, o { $mapping ->
         [private] usa una VPN: con un segundo router no sirve abrir un puerto
         [failed] permite UPnP en tu router, que no ha abierto ningún puerto
@@ -1068,8 +1092,8 @@ page-unreachable =
 obstacle-away = { $who } parece estar sin conexión. Para la entrega, ambos deben estar en línea.
 obstacle-no-relay = { $who } aparece en línea, pero no hay camino directo y no usas repetidor. Salvo que { $who } acabe de irse, hace falta un repetidor, o un puerto abierto en su router.
 obstacle-not-at-relay = { $who } aparece en línea, pero no responde ni directamente ni por el repetidor. Puede que acabe de irse, haya desactivado el repetidor o deba actualizar Telegraph.
-obstacle-relay-down = No hay camino directo a { $who } y el repetidor no responde. Si sigue así, avisa a quien administra tus gestores.
-obstacle-relay-refused = No hay camino directo a { $who } y el repetidor está ocupado o te rechaza. Si sigue así, avisa a quien administra tus gestores.
+obstacle-relay-down = No hay camino directo a { $who } y el repetidor no responde. Si sigue así, avisa a quien administra tu servidor.
+obstacle-relay-refused = No hay camino directo a { $who } y el repetidor está ocupado o te rechaza. Si sigue así, avisa a quien administra tu servidor.
 sent-no-way = pendiente: guardado aquí, aún sin entregar. { $why } Se reintenta durante `telegraph run`. Para consultarlo: `telegraph status { $message_id }`
 ui-connection = Conexión
 ui-relay = Usar el repetidor cuando no hay camino directo. Ve quién habla, no lo que se dice
@@ -1080,11 +1104,11 @@ ui-port-mapping = Pedir al router que abra un puerto
 page-password-changed = contraseña cambiada; las demás sesiones se han cerrado
 ui-passwd-note = Esto no deja fuera a quien conozca la contraseña anterior. Para eso, bloquea la página y restablece la contraseña con una clave nueva.
 page-account-deleted = cuenta eliminada
-confirm-recoverable = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve el nombre y la clave, salvo que tus gestores sigan sin actualizar. Escribe "eliminar":
+confirm-recoverable = Tus mensajes y contactos de aquí se perderán para siempre. Durante 30 días el código de recuperación devuelve el nombre y la clave, salvo que tu servidor siga sin actualizar. Escribe "eliminar":
 ui-deletion-code = Código de recuperación (opcional): con él, la eliminación es definitiva al instante
 mark-unconfirmed = clave sin confirmar
-contact-unconfirmed = Muy pocos gestores han confirmado que se trata de { $who }: comparad los números de seguridad antes de decir nada privado (`verify { $who }`).
-page-contact-unconfirmed = Muy pocos gestores han confirmado que se trata de { $who }: comparad los números de seguridad antes de decir nada privado.
+contact-unconfirmed = Muy pocos servidores han confirmado que se trata de { $who }: comparad los números de seguridad antes de decir nada privado (`verify { $who }`).
+page-contact-unconfirmed = Muy pocos servidores han confirmado que se trata de { $who }: comparad los números de seguridad antes de decir nada privado.
 contact-rekeyed =
     { $who } tiene una clave nueva desde el { $day } de { $month ->
         [January] enero
@@ -1131,7 +1155,7 @@ ui-keep-location = Enviar las fotos sin cambios, con su ubicación
 ui-offer = ¿Quieres que este navegador suene y muestre el remitente cuando llegue un mensaje?
 ui-offer-yes = Activar las notificaciones
 ui-offer-no = No, gracias
-ui-listed = Los demás usuarios de tus gestores ven tu nombre de usuario mientras estás en línea. Puedes ocultarlo en los ajustes.
+ui-listed = Los demás usuarios de tu servidor ven tu nombre de usuario mientras estás en línea. Puedes ocultarlo en los ajustes.
 ui-return-note = Para restablecer la contraseña, abre la página con «telegraph web».
 ui-never = Nunca
 ui-fetch-pictures = Descargar sin preguntar las imágenes pequeñas de los contactos
@@ -1144,23 +1168,23 @@ ui-unread = { $count } { $count ->
     }
 ui-detach = Cerrar la página y seguir en línea
 label-roster = lista firmada
-no-roster = ninguna, así que un solo gestor podría falsear un primer contacto: pídela a quien los administra
-key-split = Los gestores han firmado directorios distintos, así que no puedes buscar a nadie nuevo: compara los números de seguridad con tus contactos y avisa a quien administra tus gestores.
-key-split-with = Los gestores os han mostrado directorios distintos a ti y a { $who }: comparad los números de seguridad y avisa a quien administra tus gestores.
-key-own-name = Los gestores dan tu nombre a otra clave: vuelve a iniciar sesión si has cambiado la tuya y, si no, advierte a tus contactos y avisa a quien administra tus gestores.
-key-unexplained = Los gestores registran otra clave para { $who } y no lo explican: pregunta a { $who } por otro medio y avisa a quien administra tus gestores.
-key-stale = Hace dos días que muy pocos gestores confirman el directorio, así que podrías no enterarte de la clave nueva de un contacto: revisa el reloj y la conexión, y luego avisa a quien administra tus gestores.
-key-too-large = El directorio es demasiado grande para comprobarlo y las claves nuevas no se confirman: compara los números de seguridad con los contactos nuevos y avisa a quien administra tus gestores.
-key-restarted = Los gestores han empezado su directorio de nuevo, y tus contactos conservan sus claves: pregunta a quien los administra si se restauró una copia de seguridad.
+no-roster = ninguna, así que un solo servidor podría falsear un primer contacto: pídela a quien administra el servidor
+key-split = El servidor ha firmado directorios distintos, así que no puedes buscar a nadie nuevo: compara los números de seguridad con tus contactos y avisa a quien administra tu servidor.
+key-split-with = El servidor os ha mostrado directorios distintos a ti y a { $who }: comparad los números de seguridad y avisa a quien administra tu servidor.
+key-own-name = El servidor da tu nombre a otra clave: vuelve a iniciar sesión si has cambiado la tuya y, si no, advierte a tus contactos y avisa a quien administra tu servidor.
+key-unexplained = El servidor registra otra clave para { $who } y no lo explica: pregunta a { $who } por otro medio y avisa a quien administra tu servidor.
+key-stale = Hace dos días que muy pocos servidores confirman el directorio, así que podrías no enterarte de la clave nueva de un contacto: revisa el reloj y la conexión, y luego avisa a quien administra tu servidor.
+key-too-large = El directorio es demasiado grande para comprobarlo y las claves nuevas no se confirman: compara los números de seguridad con los contactos nuevos y avisa a quien administra tu servidor.
+key-restarted = El servidor ha empezado su directorio de nuevo, y tus contactos conservan sus claves: pregunta a quien administra el servidor si se restauró una copia de seguridad.
 key-weak-code = Tu código de recuperación es de un tipo antiguo, que no te protege si te roban la contraseña: ejecuta `telegraph recover` para obtener uno nuevo.
 page-key-weak-code = Tu código de recuperación es de un tipo antiguo, que no te protege si te roban la contraseña: bloquea la página y restablece la contraseña para obtener uno nuevo.
-error-key-split = Los gestores han firmado directorios distintos, así que no se confía en ningún nombre nuevo: pide a esa persona su enlace de contacto y avisa a quien administra tus gestores.
-error-key-forged = Un gestor da una clave que el directorio firmado no respalda, quizá de un impostor: pide a esa persona su enlace de contacto y avisa a quien administra tus gestores.
-error-key-strict = Muy pocos gestores confirman quién es: inténtalo más tarde o pide a esa persona su enlace de contacto.
+error-key-split = El servidor ha firmado directorios distintos, así que no se confía en ningún nombre nuevo: pide a esa persona su enlace de contacto y avisa a quien administra tu servidor.
+error-key-forged = Un servidor da una clave que el directorio firmado no respalda, quizá de un impostor: pide a esa persona su enlace de contacto y avisa a quien administra tu servidor.
+error-key-strict = Muy pocos servidores confirman quién es: inténtalo más tarde o pide a esa persona su enlace de contacto.
 error-same-password = La contraseña anterior abriría también la clave nueva: elige una que no hayas usado nunca.
-error-other-password = Los gestores han perdido tu último cambio de clave: repítelo usando como contraseña nueva la que abre este perfil.
-error-no-key-log = Tus gestores aún no pueden cambiar una clave: restablece por ahora solo la contraseña y pide a quien los administra que termine de actualizarlos.
-error-roster-withheld = Los gestores no muestran la lista firmada de gestores que indica este enlace: inténtalo más tarde y avisa a quien te invitó.
+error-other-password = El servidor ha perdido tu último cambio de clave: repítelo usando como contraseña nueva la que abre este perfil.
+error-no-key-log = Tu servidor aún no puede cambiar una clave: restablece por ahora solo la contraseña y pide a quien administra el servidor que termine de actualizarlo.
+error-roster-withheld = El servidor no muestra la lista firmada de servidores que indica este enlace: inténtalo más tarde y avisa a quien te invitó.
 error-confirm-conversation = no se ha eliminado nada. Se borrarían para siempre de este dispositivo todos los mensajes y archivos con { $who }, el borrador y lo que aún no se ha enviado. Para confirmar, repite el comando con --yes
 error-several-emoji = una reacción es un solo emoji, y { $text } tiene varios
 error-location = No se envió { $name }: no se puede quitar su ubicación, por su formato, su tamaño o algún daño. Guárdala como JPEG, o elige enviar las fotos sin cambios.
@@ -1175,8 +1199,8 @@ help-recover--new-key = Cambia también tu clave, para dejar fuera un dispositiv
 
 ## Restauraciones, relojes, proxies y memoria
 
-error-lost-by-restore = Los gestores se restauraron desde una copia y ya no tienen la cuenta, la contraseña o la clave de este perfil. Tus mensajes y contactos están a salvo. Repite en este perfil lo que hiciste después de la copia. Un registro: `telegraph register NOMBRE`. Una contraseña nueva: `telegraph login` con la anterior y luego `telegraph passwd`. Una recuperación o una clave nueva: `telegraph recover` o `telegraph recover --new-key`, con el código de recuperación anterior y la contraseña de este perfil. Si pusiste una contraseña en otro dispositivo, entra con esa.
-secrets-restored = Los gestores se restauraron desde una copia, y tu contraseña o tu código de recuperación difieren allí de los que tenía este perfil. Si los cambiaste en otro dispositivo después de la restauración, valen los nuevos. Si no, han vuelto los anteriores, así que repite el cambio: `telegraph login` con la contraseña anterior y luego `telegraph passwd`, o `telegraph recover` con el código anterior.
+error-lost-by-restore = El servidor se restauró desde una copia y ya no tiene la cuenta, la contraseña o la clave de este perfil. Tus mensajes y contactos están a salvo. Repite en este perfil lo que hiciste después de la copia. Un registro: `telegraph register NOMBRE`. Una contraseña nueva: `telegraph login` con la anterior y luego `telegraph passwd`. Una recuperación o una clave nueva: `telegraph recover` o `telegraph recover --new-key`, con el código de recuperación anterior y la contraseña de este perfil. Si pusiste una contraseña en otro dispositivo, entra con esa.
+secrets-restored = El servidor se restauró desde una copia, y tu contraseña o tu código de recuperación difieren allí de los que tenía este perfil. Si los cambiaste en otro dispositivo después de la restauración, valen los nuevos. Si no, han vuelto los anteriores, así que repite el cambio: `telegraph login` con la contraseña anterior y luego `telegraph passwd`, o `telegraph recover` con el código anterior.
 registered-again = La cuenta de { $username } vuelve a estar registrada, con la sesión abierta. Tu clave, tu código de recuperación, tus contactos y tus mensajes son los de antes.
 session-missing = No tienes sesión, así que los demás no pueden encontrarte: ejecuta `telegraph login`.
 error-offline = Este cliente está sin conexión y no puede abrir una sesión por sí solo. { $why }
@@ -1187,8 +1211,8 @@ clock-jump =
     } { $count ->
         [one] un día
        *[other] { $count } días
-    } desde la última comprobación, y ningún gestor lo ha confirmado. El salto no borra nada: solo oculta los mensajes temporales. Si la fecha está mal, ajusta el reloj.
-help--proxy = Proxy HTTP para gestores y repetidores: http://[USUARIO:CONTRASEÑA@]HOST:PUERTO, u off. No se usa HTTPS_PROXY
+    } desde la última comprobación, y ningún servidor lo ha confirmado. El salto no borra nada: solo oculta los mensajes temporales. Si la fecha está mal, ajusta el reloj.
+help--proxy = Proxy HTTP para servidores y repetidores: http://[USUARIO:CONTRASEÑA@]HOST:PUERTO, u off. No se usa HTTPS_PROXY
 error-proxy = --proxy admite http://HOST:PUERTO, http://USUARIO:CONTRASEÑA@HOST:PUERTO u off. No se admiten proxies SOCKS ni https://.
 proxy-used = El proxy { $proxy } tiene que permitir CONNECT a ese host y puerto.
 proxy-ignored = { $variable } se ignora: para usar ese proxy, indica su dirección con --proxy.
@@ -1203,5 +1227,5 @@ taken-by-old-key = llegó a un dispositivo de { $who } cuya clave ya se había s
 contact-signed-key = { $who } tiene una clave nueva, y su clave anterior ha firmado el cambio. Mensajes de la clave nueva que aparecerán aquí cuando la verifiques o la aceptes: { $count }. No se envía nada hasta que decidas.
 mark-new-key-messages = { $count } de la clave nueva
 link-sender = quien te lo envió
-error-invitation-nobody = Este enlace es de quien administra los gestores y no nombra a nadie a quien añadir.
-help-recover--invitation = Encuentra los gestores con cualquier enlace de invitación a ellos, aunque ya se haya usado
+error-invitation-nobody = Este enlace es de quien administra el servidor y no nombra a nadie a quien añadir.
+help-recover--invitation = Encuentra el servidor con cualquier enlace de invitación, aunque ya se haya usado

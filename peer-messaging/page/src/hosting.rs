@@ -94,7 +94,7 @@ pub async fn host<T>(client: &Client, work: impl Future<Output = T>) -> T {
     let listener = match listen_local(&file.0) {
         Ok(listener) => listener,
         Err(error) => {
-            tracing::debug!(target: LOG, %error, "the page cannot attach");
+            tracing::debug!(target: LOG, %error, "the web UI cannot attach to this process");
             return work.await;
         }
     };
@@ -154,7 +154,9 @@ pub(super) async fn attach(
             Ok(Report::PortTaken(port)) => report(Event::PortTaken(port)),
             Ok(Report::Chosen(choices)) => settings.choose(choices),
             Ok(Report::Ended(outcome)) => return outcome.map(|()| End::Quit),
-            Err(error) => tracing::debug!(target: LOG, %error, "a report of a newer host"),
+            Err(error) => {
+                tracing::debug!(target: LOG, %error, "ignored a report from a newer version");
+            }
         }
     }
     // A host that was killed closes its port and this connection in any order.

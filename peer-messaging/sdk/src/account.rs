@@ -172,7 +172,7 @@ impl Account {
     pub(crate) fn met_other_instance(&self, cluster: &rest::Cluster) -> bool {
         let replaced = self.profile.replace_instance(&cluster.instance_id);
         replaced.unwrap_or_else(|error| {
-            tracing::debug!(target: LOG, %error, "which managers run is not recorded");
+            tracing::debug!(target: LOG, %error, "failed to save the server's instance id");
             false
         })
     }

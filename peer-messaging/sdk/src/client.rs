@@ -127,7 +127,7 @@ impl Client {
             if let Err(error) = kept.save_authority(pem, given.as_ref()) {
                 tracing::warn!(
                     target: LOG, %error,
-                    "the managers' new authority is known until the end alone"
+                    "failed to save the server's new CA; it is trusted until exit"
                 );
             }
         };
@@ -207,7 +207,7 @@ impl Client {
                 }
                 Some(Err(ManagerError::SessionEnded(why))) => SessionState::Over { why },
                 Some(Err(error)) => SessionState::Unconfirmed { why: error.to_string() },
-                None => SessionState::Unconfirmed { why: "the managers are away".into() },
+                None => SessionState::Unconfirmed { why: "the server is unreachable".into() },
             };
             who.logged_in = who.session.may_be_live();
             Ok(who)
@@ -225,7 +225,7 @@ impl Client {
             });
         };
         Ok(match (account.token()?, account.end_reason()) {
-            (Some(_), None) => SessionState::Unconfirmed { why: "nobody was asked".into() },
+            (Some(_), None) => SessionState::Unconfirmed { why: "the server was not asked".into() },
             (_, Some(why)) => SessionState::Over { why },
             (None, None) => SessionState::None,
         })

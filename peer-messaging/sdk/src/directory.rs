@@ -105,7 +105,7 @@ impl ManagerDirectory {
             (Err(LookupError::Managers(error)), Some(known)) if may_serve_stale(&error) => {
                 tracing::debug!(
                     target: LOG, %error,
-                    "no manager answers: using what was learnt before"
+                    "no server answers; using the cached record"
                 );
                 Ok(known)
             }
@@ -140,7 +140,7 @@ impl ManagerDirectory {
     pub(crate) fn refresh(&self, peer: &rest::Peer) -> Option<Person> {
         let person = Person::verify(peer, &self.cluster_id)
             .inspect_err(
-                |error| tracing::warn!(target: LOG, %error, "a heartbeat's answer is not believed"),
+                |error| tracing::warn!(target: LOG, %error, "invalid record in a heartbeat reply"),
             )
             .ok()?;
         let mut cache = self.cache();
@@ -256,7 +256,7 @@ impl ManagerDirectory {
         // Written synchronously: a separate thread would hold the profile after the client has
         // ended.
         if let Err(error) = profile.remember_voters(self.managers.voters()) {
-            tracing::warn!(target: LOG, %error, "the size of the cluster was not kept");
+            tracing::warn!(target: LOG, %error, "failed to save the cluster size");
         }
     }
 
@@ -336,7 +336,7 @@ fn contact(found: Result<Person, LookupError>) -> Result<Contact, DirectoryError
         Err(LookupError::Unknown(_)) => Err(DirectoryError::Unknown),
         Err(error) => {
             if let LookupError::Verification(problem) = &error {
-                tracing::warn!(target: LOG, %problem, "a manager's answer is not believed");
+                tracing::warn!(target: LOG, %problem, "a server's response failed verification");
             }
             Err(DirectoryError::Unavailable(error.to_string()))
         }

@@ -158,7 +158,7 @@ pub enum ClientError {
     #[error("a restore into this profile was interrupted: repeat `telegraph restore`")]
     Restoring,
     /// Printing or listening failed.
-    #[error("nothing can be printed or listened to")]
+    #[error("terminal input or output failed")]
     Output(#[source] std::io::Error),
     /// The process is ending.
     #[error("stopped")]
@@ -191,7 +191,7 @@ Exit codes:
    4  not found: no account in this profile, or nobody and nothing of that name
    5  conflict: the name is taken, the profile is in use or somebody else's, or it is too late
    6  wrong password, no session, or something that is not to be trusted
-  69  no manager available
+  69  no server available
   75  not finished yet: a message or file is kept and still pending, or may be; `status` tells
   77  not accepted yet: the message is a request, and waits until its recipient accepts you";
 #[doc(hidden)]

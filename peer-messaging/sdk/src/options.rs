@@ -63,13 +63,13 @@ pub struct Options {
 pub enum OptionsError {
     /// No trusted authority is set, so managers cannot be distinguished from impostors.
     #[error(
-        "nothing says whom to believe to be a manager: give --ca FILE or --ca-fingerprint HEX, as \
+        "the server's CA is not configured: give --ca FILE or --ca-fingerprint HEX, as \
          `telegraph-manager` printed them"
     )]
     NoTrust,
     /// No setting leads to a manager.
     #[error(
-        "nothing says where managers are: give --manager HOST:PORT, --dns NAME or --sweep RANGE"
+        "no server address is configured: give --manager HOST:PORT, --dns NAME or --sweep RANGE"
     )]
     NoManager,
     /// The given authority or fingerprint is unusable.

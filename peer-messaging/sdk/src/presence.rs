@@ -116,7 +116,7 @@ impl Presence {
         self.stop.cancel();
         self.mapper.stop().await;
         if let Err(error) = self.task.await {
-            tracing::error!(target: LOG, %error, "the heartbeat task did not end well");
+            tracing::error!(target: LOG, %error, "the heartbeat task failed");
         }
     }
 

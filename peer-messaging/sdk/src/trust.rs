@@ -36,7 +36,7 @@ pub enum Trust {
 #[derive(Debug, thiserror::Error)]
 pub enum TrustError {
     /// The file contains no certificate, or an invalid one.
-    #[error("the authority's file holds no usable certificate: {0}")]
+    #[error("the CA file holds no usable certificate: {0}")]
     Authority(String),
     /// The text is not 64 hexadecimal digits.
     #[error("a fingerprint is a SHA-256: 64 hexadecimal digits, colons allowed")]

@@ -17,10 +17,10 @@ pub(crate) type Key = Zeroizing<[u8; 32]>;
 pub(crate) enum CipherError {
     /// The key or the place is different, or the bytes were changed. The three cases cannot be
     /// distinguished.
-    #[error("it was sealed under another key, or changed")]
+    #[error("decryption failed: wrong key or damaged data")]
     Unopenable,
     /// The system provided no randomness.
-    #[error("the system gave no random bytes")]
+    #[error("the system's random number generator failed")]
     Random,
 }
 

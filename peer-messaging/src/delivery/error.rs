@@ -27,7 +27,7 @@ pub(crate) enum DeliveryError {
     #[error("the other side has newer messages of this device than are here")]
     Outdated(UsedSequence),
     /// The other end returned an invalid answer.
-    #[error("the answer makes no sense")]
+    #[error("the peer's response is malformed")]
     InvalidAnswer,
     /// The lookup in the directory failed.
     #[error(transparent)]

@@ -105,7 +105,7 @@ impl DeliverySession {
         });
         let (with, is_handing_on) = renumber.await?;
         if !is_handing_on && !std::mem::replace(&mut self.is_outdated, true) {
-            tracing::warn!(%with, "this store is older than what they have of it");
+            tracing::warn!(%with, "the peer has newer messages from this device than its store");
             context.events.send(&Event::ProfileOutdated { with });
         }
         Ok(())

@@ -69,9 +69,9 @@ impl DeliveryWorker {
                     match &error {
                         // A retry does not help, and the error is reported only here.
                         DeliveryError::Store(error @ StoreError::Damaged(_)) => {
-                            tracing::error!(peer, %error, "what waits for them cannot be read");
+                            tracing::error!(peer, %error, "failed to read pending messages");
                         }
-                        _ => tracing::debug!(peer, %error, "will try again"),
+                        _ => tracing::debug!(peer, %error, "delivery failed; will retry"),
                     }
                     if !matches!(error, DeliveryError::Busy | DeliveryError::Store(_)) {
                         // The peer is no longer at any address that was tried.

@@ -53,7 +53,7 @@ impl Listener {
 
     async fn keep_line(self: &Arc<Self>, client: &Client, home: &str, slots: &Slots) {
         let report = |problem: Option<String>| {
-            tracing::debug!(home, problem, "a line has changed");
+            tracing::debug!(home, problem, "the state of a relay connection changed");
             self.context.paths.homes.send_modify(|homes| {
                 if let Some(it) = homes.iter_mut().find(|it| it.address == home) {
                     (it.is_connected, it.problem) = (problem.is_none(), problem);
@@ -101,7 +101,7 @@ impl Listener {
         };
         let circuit = match answered {
             Ok(circuit) => Admitted::new(circuit, slot),
-            Err(error) => return tracing::debug!(%error, "a ring was not answered"),
+            Err(error) => return tracing::debug!(%error, "failed to accept a relayed connection"),
         };
         // The ring is only the relay's word.
         if let Some((stream, key)) = self.handshake(circuit).await

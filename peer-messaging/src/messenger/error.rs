@@ -34,7 +34,7 @@ pub enum MessengerError {
     #[error("{0} may be more than one person: give the whole account id")]
     Ambiguous(String),
     /// The user was never met, and the directory cannot identify the user now.
-    #[error("it cannot be found out who that is: {0}")]
+    #[error("failed to look up the user: {0}")]
     DirectoryUnavailable(String),
     /// A text, a name or a reaction is invalid.
     #[error(transparent)]
@@ -70,7 +70,7 @@ pub enum MessengerError {
     #[error("{0} is a contact: mute or block them instead")]
     NotARequest(String),
     /// The contact link belongs to another cluster of managers.
-    #[error("the link is for other managers than those of this profile")]
+    #[error("the link is for a different server than that of this profile")]
     ForeignLink,
     /// The contact link has another key for the name than the pinned one.
     #[error("the link has another key for {0} than the one known: ask {0} in another way")]
@@ -91,7 +91,7 @@ pub enum ComposeError {
     #[error("nobody here is called {0}")]
     UnknownUser(String),
     /// The recipient was never met, and the directory cannot identify the recipient now.
-    #[error("it cannot be found out who that is: {0}")]
+    #[error("failed to look up the user: {0}")]
     DirectoryUnavailable(String),
     /// The id belongs to a message with another text or another recipient.
     #[error("{0} is the id of another message")]
@@ -100,7 +100,7 @@ pub enum ComposeError {
     #[error("{0} is blocked: `telegraph unblock {0}` first")]
     Blocked(String),
     /// Too many messages are waiting already.
-    #[error("{waiting} messages wait already, no more are taken")]
+    #[error("the outbox is full: {waiting} messages wait already; cancel some or try later")]
     OutboxFull {
         /// Number of waiting messages, for this recipient or in total.
         waiting: u64,

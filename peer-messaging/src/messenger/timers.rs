@@ -72,7 +72,7 @@ async fn remove_old(context: &MessengerContext, retains: bool) {
         outcome = outcome.and(context.store.apply_retention(context.time().earliest()).await);
     }
     if let Err(error) = outcome {
-        tracing::debug!(target: LOG, %error, "old messages are removed later");
+        tracing::debug!(target: LOG, %error, "failed to remove old messages; will retry");
     }
 }
 

@@ -16,7 +16,7 @@ pub enum StoreError {
     #[error("the message store is in use by another program")]
     InUse,
     /// The key does not decrypt the store. It belongs to another password or another profile.
-    #[error("the message store does not open under this key")]
+    #[error("the message store cannot be decrypted with this key")]
     WrongKey,
     /// The store was created by another version of this program.
     #[error("the message store has format {0}, this program reads formats 1 to 3")]
@@ -39,7 +39,7 @@ pub enum StoreError {
     #[error("the message store is closed")]
     Closed,
     /// The operating system provided no random bytes.
-    #[error("the system gave no random bytes")]
+    #[error("the system's random number generator failed")]
     Random,
 }
 
@@ -74,7 +74,7 @@ impl From<CipherError> for StoreError {
     fn from(error: CipherError) -> Self {
         match error {
             // The key was checked when the store was opened, so the value must be damaged.
-            CipherError::Unopenable => Self::Damaged("a value does not open"),
+            CipherError::Unopenable => Self::Damaged("a value cannot be decrypted"),
             CipherError::Random => Self::Random,
         }
     }

@@ -34,7 +34,7 @@ impl Store {
     /// Deletes the blobs that no row names, if there may be any. Otherwise a later call does it.
     pub(crate) async fn sweep(&self) {
         if let Err(error) = self.try_sweep().await {
-            tracing::debug!(%error, "unused files are deleted later");
+            tracing::debug!(%error, "failed to delete unused files; will retry");
         }
     }
 

@@ -150,7 +150,7 @@ impl Writer {
                 .finish(&self.slot, &self.sealer)
                 .and_then(|()| with_engine(&self.slot, Engine::close))
         {
-            tracing::debug!(%error, "the last changes stay in the log");
+            tracing::debug!(%error, "checkpoint failed; changes stay in the write-ahead log");
         }
         self.replace(Err(StoreError::Closed));
     }
@@ -178,7 +178,7 @@ impl Writer {
     fn extend_index(&mut self) -> Result<(), StoreError> {
         match self.indexer.step(&self.slot, &self.sealer) {
             Err(error) if error.is_of_file() => return Err(error),
-            Err(error) => tracing::warn!(%error, "the search index is not extended"),
+            Err(error) => tracing::warn!(%error, "failed to update the search index"),
             Ok(()) => {}
         }
         Ok(())
@@ -283,7 +283,7 @@ impl Writer {
 
     /// Refuses all changes until the store is closed.
     fn give_up(&mut self, why: StoreError) -> ControlFlow<()> {
-        tracing::error!(?why, "the message store is lost to this process");
+        tracing::error!(?why, "failed to reopen the message store; restart Telegraph");
         self.replace(Err(why.clone()));
         self.health.send_replace(StoreHealth::Failed(why.clone()));
         while let Some(operation) = self.queue.blocking_recv() {

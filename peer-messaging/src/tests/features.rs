@@ -3,7 +3,7 @@
 #[test]
 fn every_row_of_the_table_of_features_names_existing_tests_or_a_reason() {
     let rows =
-        include_str!("../../../docs/features.md").lines().filter(|line| line.starts_with("| "));
+        include_str!("../../../tests/README.md").lines().filter(|line| line.starts_with("| "));
     for row in rows.filter(|row| !row.contains("| here |") && !row.contains("| no: ")) {
         let tests: Vec<_> = row.split('`').filter_map(|quoted| quoted.split_once("::")).collect();
         assert!(!tests.is_empty(), "{row}");

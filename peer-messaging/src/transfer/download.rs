@@ -56,7 +56,7 @@ pub(super) async fn run(context: Arc<MessengerContext>, delivery: Delivery, offe
     loop {
         let mut returned = context.returned.subscribe();
         let Err(error) = Box::pin(download.attempt()).await else { break };
-        tracing::debug!(peer, ?error, "a file is fetched later");
+        tracing::debug!(peer, ?error, "failed to download a file; will retry");
         let pause = download.backoff.pause();
         let (state, pause) = match error {
             Interruption::Network(_) => (TransferState::Waiting, pause),

@@ -41,10 +41,10 @@ pub(crate) enum ConnectError {
     #[error("nobody answers")]
     Unreachable(#[source] io::Error),
     /// The other end has another key.
-    #[error("somebody else answers there")]
+    #[error("a different account answers at the peer's address")]
     WrongKey,
     /// The other end does not speak the protocol between messengers.
-    #[error("what answers there is no messenger")]
+    #[error("the program at the peer's address is not Telegraph")]
     NotAMessenger(#[source] io::Error),
     /// A bug in this program.
     #[error("TLS cannot be set up")]

@@ -128,7 +128,7 @@ fn from_spki(spki: &[u8]) -> Option<PublicKey> {
 
 /// Returns the error for TLS 1.2, which is not supported.
 fn no_tls12() -> Error {
-    Error::General("TLS 1.2 is not spoken here".into())
+    Error::General("TLS 1.2 is not supported".into())
 }
 
 fn verify_signature(

@@ -54,7 +54,7 @@ pub(crate) struct Recovery {
     /// Your name stays, and so does all that is in this profile.
     #[arg(long)]
     pub(crate) new_key: bool,
-    /// Finds the managers by any invitation link to them, even a used one.
+    /// Finds the server by any invitation link to it, even a used one.
     #[arg(long, value_name = "LINK")]
     pub(crate) invitation: Option<String>,
 }

@@ -134,7 +134,7 @@ pub(super) async fn recover(
         && login.is_ok()
         && let Err(error) = Box::pin(announce_new_key(&client)).await
     {
-        tracing::debug!(%error, "contacts learn of the new key from the managers");
+        tracing::debug!(%error, "failed to notify contacts of the new key; the server will");
     }
     // Up to here, the same command with the old code finishes an interrupted one.
     client.finish_recovery()?;

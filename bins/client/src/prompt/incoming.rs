@@ -102,7 +102,7 @@ impl Prompt {
         let (consumed, _) = self.output_tracker.take_consumed();
         self.unmarked.extend(consumed);
         if let Err(error) = self.mark_shown().await {
-            tracing::debug!(%error, "what was shown last is shown again");
+            tracing::debug!(%error, "failed to mark messages as shown; they will be shown again");
         }
     }
 

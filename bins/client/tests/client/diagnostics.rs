@@ -69,7 +69,7 @@ fn switches_and_help_are_read_as_people_write_them() {
     for asked in [&["--help"][..], &["help"], &["help", "--help"], &["help", "-h"]] {
         let help = Command::new(env!("CARGO_BIN_EXE_telegraph")).args(asked).output().unwrap();
         let text = String::from_utf8_lossy(&help.stdout).into_owned();
-        assert_eq!((code(&help), text.contains("69  no manager available")), (0, true), "{help:?}");
+        assert_eq!((code(&help), text.contains("69  no server available")), (0, true), "{help:?}");
     }
     let no_pem = site.file("no.pem", b"correct horse");
     let told =

@@ -36,7 +36,7 @@ async fn a_link_with_a_code_admits_one_person_who_then_has_the_inviters_key() {
     let (alice, bob) = (registered(&site, "alice"), person(&site, "bob"));
     open.shutdown().await.unwrap();
     let without_code = link(&alice, &["--timeout", "1"]);
-    is_refused(&bob, &["web", &without_code, "--timeout", "1"], "do not answer");
+    is_refused(&bob, &["web", &without_code, "--timeout", "1"], "does not answer");
     site.config().registration = RegistrationPolicy::Invite;
     let manager = site.manager().await;
     manager.wait_until_ready().await;
@@ -76,9 +76,13 @@ async fn a_damaged_or_foreign_link_gets_one_sentence_and_changes_nothing() {
         is_refused(who, &["web", &whole[..whole.len() - 1]], "incomplete or damaged");
         is_refused(who, &["web", &whole[..40], "--language=es"], "incompleto o dañado");
     }
-    is_refused(&zoe, &["web", &whole[..70], &whole[70..]], "other managers");
-    is_refused(&zoe, &["register", "zoe", "--invitation", &whole], "other managers");
-    is_refused(&new, &["web", &whole, "--ca-fingerprint", &other.fingerprint()], "other managers");
+    is_refused(&zoe, &["web", &whole[..70], &whole[70..]], "different server");
+    is_refused(&zoe, &["register", "zoe", "--invitation", &whole], "different server");
+    is_refused(
+        &new,
+        &["web", &whole, "--ca-fingerprint", &other.fingerprint()],
+        "different server",
+    );
     let misled = link(&alice, &["--address", other.rest_address()]);
     is_refused(&new, &["web", &misled], "Other servers answer");
     assert!(!new.profile.exists());

@@ -32,7 +32,7 @@ fn a_flag_overrides_a_variable_which_overrides_the_file() {
     }
     for (file, exit, part) in [
         (&*printed, 0, "hidden"),
-        ("hiden = true", 2, "hiden is no setting"),
+        ("hiden = true", 2, "hiden is not a setting"),
         ("hidden = 7", 2, "hidden cannot be"),
         ("hidden", 2, "cannot be read"),
     ] {

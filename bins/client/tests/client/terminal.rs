@@ -149,7 +149,7 @@ async fn what_is_typed_and_pasted_goes_whole_to_whom_was_chosen() {
     at_alice.types(format!("{}{}{}\r", PASTE[0], "z".repeat(20_000), PASTE[1]));
     at_alice.until("at most 16384 bytes");
     at_alice.types(b"caf\xe9\r");
-    at_alice.until("no UTF-8");
+    at_alice.until("not UTF-8");
     at_alice.types("thre\x1b[D\x1b[Dx\x7f\x1b[Fe\r");
     assert_eq!(text_at(&bob), "three");
 

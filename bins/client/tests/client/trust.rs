@@ -73,7 +73,7 @@ async fn a_deletion_is_undone_by_the_code_unless_that_was_given() {
     let enrolled = alice.register("alice");
     site.file("first", enrolled["recovery_code"].as_str().unwrap().as_bytes());
     alice.ok("send alice note");
-    alice.says_once("status", "a single manager could forge a first contact");
+    alice.says_once("status", "a single server could forge a first contact");
     alice.says_once("delete-account --yes", "For 30 days");
     let recover = |file| format!("recover alice --new-password-file password --code-file {file}");
     let second = alice.ok(&recover("first"))["recovery_code"].take();

@@ -111,7 +111,7 @@ entries!(
         format!("{}\n{link}", qr_code(link))
     }
 
-    /// Adds the contact of a link. Its key is trusted instead of the managers' answer.
+    /// Adds the contact of a link. Its key is trusted instead of the server's answer.
     #[derive(Args)]
     #[traits(connects = true)]
     async fn Add(
@@ -123,7 +123,7 @@ entries!(
         Ok(phrase!("added", who).into())
     }
 
-    /// Sends to the new key that the managers name for a user. The user may have replaced theirs,
+    /// Sends to the new key that the server names for a user. The user may have replaced theirs,
     /// or it is that of a new account or an impostor: first ask the user in another way.
     ///
     /// If the key has changed once more, this is refused until `verify` has shown the newest.
@@ -149,7 +149,7 @@ entries!(
     /// Shows the safety number that you share with a user, or marks the user as verified.
     ///
     /// Both of you run this, and compare in person or by telephone. If the numbers are equal, no
-    /// other person can read your messages, not even with the help of the managers.
+    /// other person can read your messages, not even with the help of the server.
     #[derive(Args)]
     #[user(whom)]
     #[traits(starts_delivery = number.is_some(), queue = Queue::Managers)]

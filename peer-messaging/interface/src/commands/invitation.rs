@@ -25,10 +25,10 @@ entries!(
     #[traits(queue = Queue::Managers)]
     async fn Invite(
         client: &Client,
-        /// Code from the managers' operator, where one is needed.
+        /// Code from the server's operator, where one is needed.
         #[arg(long, value_name = "CODE")]
         invitation: Option<String>,
-        /// Address at which your friend reaches a manager, if not yours. May be repeated.
+        /// Address at which your friend reaches the server, if not yours. May be repeated.
         #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
         #[serde(default)]
         address: Vec<String>,

@@ -115,7 +115,7 @@ impl ControlServer {
         self.stop.cancel();
         self.tasks.close();
         if tokio::time::timeout(SHUTDOWN_TIMEOUT, self.tasks.wait()).await.is_err() {
-            tracing::debug!(target: LOG, "a command was still waiting");
+            tracing::debug!(target: LOG, "closed the control socket with a command still running");
         }
         if let Err(error) = fs::remove_file(&self.path) {
             tracing::debug!(target: LOG, %error, "the socket was gone already");
@@ -150,7 +150,7 @@ async fn serve(
             if let Err(error) =
                 Box::pin(serve_connection(stream, &client, &subscribers, &stop)).await
             {
-                tracing::debug!(target: LOG, %error, "a command went away");
+                tracing::debug!(target: LOG, %error, "a control socket connection failed");
             }
         });
     }

@@ -206,7 +206,7 @@ impl fmt::Debug for Password {
 }
 
 fn with_rule(what: &str) -> String {
-    format!("{what} (at least {MIN_PASSWORD_BYTES} bytes, such as {MIN_PASSWORD_BYTES} letters): ")
+    format!("{what} (at least {MIN_PASSWORD_BYTES} characters): ")
 }
 
 #[cfg(test)]
@@ -228,7 +228,7 @@ mod tests {
             Password::new("short")
         });
         assert!(matches!(short, Err(PasswordError::TooShort)));
-        assert_eq!(asked, ["Password (at least 8 bytes, such as 8 letters): "]);
+        assert_eq!(asked, ["Password (at least 8 characters): "]);
         let mut answers = ["correct horse", "correct house"].into_iter();
         let other = Password::prompt_new_with("Password", "Again", |_| {
             Password::new(answers.next().unwrap())

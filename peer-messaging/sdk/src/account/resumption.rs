@@ -44,7 +44,7 @@ impl SessionOwner for Account {
             .map_err(SaveError::from)
             .and_then(|()| Ok(self.profile.save_vault(&secrets.vault)?));
         if let Err(error) = saved {
-            tracing::warn!(target: LOG, %error, "the new session lasts only until the exit");
+            tracing::warn!(target: LOG, %error, "failed to save the new session");
         }
         true
     }

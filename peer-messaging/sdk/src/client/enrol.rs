@@ -172,7 +172,7 @@ impl Client {
             {
                 tracing::debug!(
                     target: LOG, %error,
-                    "the password stays as it was typed when it was chosen"
+                    "failed to normalize the password; it is unchanged"
                 );
             }
             Ok(())

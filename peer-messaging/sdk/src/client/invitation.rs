@@ -155,7 +155,7 @@ impl Client {
         {
             return Ok(());
         }
-        let detail = "the managers do not show the roster that the link names".into();
+        let detail = "the server does not show the roster that the link names".into();
         Err(ManagerError::Refused { kind: "roster-withheld".into(), detail }.into())
     }
 
@@ -268,7 +268,7 @@ fn check_code(code: Option<&Secret>, policy: &str) -> Result<(), ManagerError> {
     let is_code =
         |it: &str| it.len() <= MAX_ENTRY_BYTES && it.bytes().all(|it| it.is_ascii_hexdigit());
     let (kind, detail) = match (policy, code) {
-        ("closed", _) => ("registration-closed", "the managers take no new accounts"),
+        ("closed", _) => ("registration-closed", "the server takes no new accounts"),
         ("invite", None) => ("code-needed", "a newcomer needs a code from the operator"),
         (_, Some(code)) if !is_code(&code.0) => ("not-a-code", "a code has hexadecimal digits"),
         _ => return Ok(()),

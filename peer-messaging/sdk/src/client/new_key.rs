@@ -48,7 +48,7 @@ impl Client {
         if !self.has_key_log().await? {
             return Err(refusal(
                 "no-key-log",
-                "the operator has yet to finish the managers' upgrade",
+                "the operator has yet to finish the server's upgrade",
             ));
         }
         let derived = derive_keys(password, &username).await?;

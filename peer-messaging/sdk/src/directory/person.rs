@@ -35,10 +35,10 @@ pub(crate) struct Person {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VerificationError {
     /// A part is missing or cannot be parsed.
-    #[error("the manager's answer is malformed: {0}")]
+    #[error("the server's answer is malformed: {0}")]
     Malformed(&'static str),
     /// The answer is about another user.
-    #[error("the manager answered about {found}, asked was {asked}")]
+    #[error("the server answered about {found} instead of {asked}")]
     WrongUser {
         /// Name that was requested.
         asked: String,
@@ -46,10 +46,10 @@ pub enum VerificationError {
         found: String,
     },
     /// A signature is missing or wrong, or belongs to another cluster.
-    #[error("the manager's answer is not signed by the person it is about: {0}")]
+    #[error("the server's answer is not signed by the person it is about: {0}")]
     Signature(#[from] StatementError),
     /// Managers name different keys for the same user.
-    #[error("managers disagree about the key of {0}: one of them is wrong or lies")]
+    #[error("servers disagree about the key of {0}: tell their operator")]
     ConflictingKeys(String),
 }
 
@@ -65,7 +65,7 @@ impl Person {
             PublicKey::from_slice(&peer.public_key.0).map_err(|_| malformed("public key"))?;
         let account_id = public_key.account_id();
         if peer.account_id.parse::<AccountId>() != Ok(account_id) {
-            return Err(malformed("the account id is not the key's"));
+            return Err(malformed("the account id does not match the key"));
         }
         let register =
             peer.register_statement.to_statement().ok_or(malformed("register statement"))?;

@@ -202,7 +202,7 @@ impl HeartbeatTask {
         let PresenceContext { account, managers, messenger, events, .. } = &self.context;
         let replaced = managers.end_reason().is_some_and(EndReason::is_replaced);
         if let Err(error) = account.end_session(managers, why.to_string()) {
-            tracing::warn!(target: LOG, %error, "the end of the session was not kept");
+            tracing::warn!(target: LOG, %error, "failed to save that the session has ended");
         }
         if replaced {
             messenger.shutdown().await;
@@ -219,11 +219,13 @@ impl HeartbeatTask {
         let managers = &self.context.managers;
         match timeout(managers.distance().extend(SIGN_OFF_TIMEOUT), managers.leave()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::debug!(target: LOG, %error, "the lease will run out"),
+            Ok(Err(error)) => {
+                tracing::debug!(target: LOG, %error, "failed to sign off; the lease will expire");
+            }
             Err(_) => {
                 tracing::debug!(
                     target: LOG,
-                    "no manager heard of the end in time: the lease will run out"
+                    "signing off timed out; the presence lease will expire"
                 )
             }
         }
@@ -271,12 +273,12 @@ impl HeartbeatTask {
         if let Err(LeaseError::Managers(error)) =
             self.check_recorded_address(answer.address_sequence).await
         {
-            tracing::debug!(target: LOG, %error, "the address on record was not compared");
+            tracing::debug!(target: LOG, %error, "failed to check the announced address");
         }
         if needs_discovery
             && !matches!(timeout(self.request_timeout(), self.restores.check()).await, Ok(Ok(())))
         {
-            tracing::debug!(target: LOG, "the managers did not say who they are");
+            tracing::debug!(target: LOG, "failed to refresh the list of servers");
         }
         Ok(answer)
     }
@@ -303,7 +305,7 @@ impl HeartbeatTask {
             if let Some(person) = self.context.directory.refresh(peer) {
                 tracing::debug!(
                     target: LOG, username = %person.username,
-                    "is there: delivering what waits"
+                    "peer is online; delivering pending messages"
                 );
                 self.context.messenger.report_online(&person.username);
             }

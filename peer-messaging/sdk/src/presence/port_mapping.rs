@@ -145,7 +145,9 @@ impl Keeper {
                 self.state.send_replace(PortMapping::Mapped { address, protocol });
             }
             Err(why) if self.valid.is_empty() => drop(self.state.send_replace(failed(why, None))),
-            Err(why) => tracing::debug!(target: LOG, why, "the mapping was not renewed yet"),
+            Err(why) => {
+                tracing::debug!(target: LOG, why, "failed to renew the port mapping; will retry");
+            }
         }
         // At a half, three quarters and seven eighths of the lifetime (RFC 6887, section 11.2.1).
         let left = self.valid.end.checked_sub(now).filter(|left| *left > 0);

@@ -81,7 +81,7 @@ impl PassKeeper {
         let mut answer = match self.managers.relays(self.answers).await {
             Ok(answer) => answer,
             Err(error) => {
-                tracing::debug!(%error, "no news of relays");
+                tracing::debug!(%error, "failed to refresh the list of relays");
                 return false;
             }
         };
@@ -107,7 +107,7 @@ impl PassKeeper {
             return;
         }
         if let Err(error) = self.messenger.set_relays(Some(new)) {
-            return tracing::warn!(%error, "the managers' pass cannot be used");
+            return tracing::warn!(%error, "the server's relay pass is invalid");
         }
         if let Err(error) = profile.write(RELAYS, &serde_json::to_vec(&answer).unwrap_or_default())
         {

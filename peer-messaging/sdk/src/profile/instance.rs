@@ -31,7 +31,7 @@ impl Profile {
         if self.is_restored(cluster)
             && let Err(error) = self.write(AGREED, cluster.instance_id.as_bytes())
         {
-            tracing::debug!(%error, "the restore will be reported again");
+            tracing::debug!(%error, "failed to record the restore; it will be reported again");
         }
     }
 }

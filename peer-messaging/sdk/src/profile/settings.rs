@@ -46,7 +46,7 @@ pub enum SettingsError {
     #[error("profile.toml: a cluster id has 32 hexadecimal digits")]
     ClusterId,
     /// The system provides no random bytes.
-    #[error("the system gave no random bytes")]
+    #[error("the system's random number generator failed")]
     Random,
 }
 

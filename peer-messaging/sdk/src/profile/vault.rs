@@ -25,10 +25,10 @@ pub enum VaultError {
     #[error("it is of version {0}, this program reads {VERSION}")]
     Version(u32),
     /// Every possible statement number was used.
-    #[error("there is no number left for another statement")]
+    #[error("the sequence numbers for signed statements are exhausted")]
     SequenceExhausted,
     /// The system provides no random bytes, or the cipher failed.
-    #[error("the system gave no random bytes")]
+    #[error("the system's random number generator failed")]
     Random,
 }
 

@@ -16,7 +16,7 @@ pub enum KeyError {
     #[error("not a recovery code, or mistyped: it has eight groups of four letters and digits")]
     RecoveryCode,
     /// The system provided no randomness.
-    #[error("the system gave no random bytes")]
+    #[error("the system's random number generator failed")]
     Random,
 }
 

@@ -23,7 +23,7 @@ const RETRY: Duration = Duration::from_secs(5);
 pub async fn fetch_pictures(messenger: Messenger) {
     loop {
         if let Err(error) = follow(&messenger).await {
-            tracing::debug!(%error, "pictures are fetched later");
+            tracing::debug!(%error, "failed to fetch pictures; will retry");
         }
         tokio::time::sleep(RETRY).await;
     }

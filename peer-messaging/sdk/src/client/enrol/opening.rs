@@ -31,8 +31,8 @@ impl Client {
         let id = Person::verify(&own.public, &cluster_id)?.expect_name(username)?.account_id;
         let chain = Handover::verify_chain(handovers, &cluster_id, username, &id);
         let keys = chain.filter(|_| id == key.account_id()).and_then(|it| all_keys(&key, &it));
-        let keys =
-            keys.ok_or_else(|| ManagerError::Malformed("the key is not the account's".into()))?;
+        let keys = keys
+            .ok_or_else(|| ManagerError::Malformed("the key does not match the account".into()))?;
         let (vault, data_key) = match self.profile().vault()? {
             None => Vault::create(&derived.store_key, &key.local_key(), by_password, by_code)?,
             Some(mut vault) => {

@@ -44,7 +44,7 @@ impl Download {
 
     pub(super) fn remove(&self) {
         if let Some(Err(error)) = self.profile.upgrade().map(|it| it.remove(KEY_DOWNLOAD)) {
-            tracing::debug!(%error, "a finished download of the key log stays");
+            tracing::debug!(%error, "failed to remove a finished key log download");
         }
     }
 

@@ -104,7 +104,9 @@ impl Endpoint {
             Connection::new(resolver.clone(), tls.clone(), measured.clone(), number, proxy.as_ref())
         };
         let first = connect(0)
-            .inspect_err(|error| tracing::warn!(target: LOG, address, %error, "no HTTP client"))
+            .inspect_err(|error| {
+                tracing::warn!(target: LOG, address, %error, "failed to create the HTTP client");
+            })
             .ok()?;
         Some(Self {
             address: address.to_owned(),
@@ -284,7 +286,7 @@ async fn read<T: DeserializeOwned>(
                 received_bytes.store(body.len() as u32, Ordering::Relaxed);
             }
             Ok(Some(_)) => {
-                let error = ManagerError::Malformed("it is too large".into());
+                let error = ManagerError::Malformed("the response is too large".into());
                 return Err(AttemptError::OutcomeUnknown(error));
             }
             Ok(None) => break,

@@ -9,11 +9,11 @@ use telegraph_proto::rest::{EndReason, Problem};
 pub enum ManagerError {
     /// No manager could be reached in time, or none of them had a leader. Nothing was changed; try
     /// again later.
-    #[error("no manager can do this now: {0}")]
+    #[error("no server is available; check your network and try again: {0}")]
     Unavailable(String),
     /// The request was sent, but no answer came: it may have been performed. Check before repeating
     /// it.
-    #[error("the answer was lost: whether it happened is unknown")]
+    #[error("the server's answer was lost, so the outcome is unknown: check before you retry")]
     OutcomeUnknown,
     /// The server that answered cannot prove to be a manager of the trusted authority.
     #[error("{address} {reason}")]
@@ -24,7 +24,7 @@ pub enum ManagerError {
         reason: String,
     },
     /// The managers belong to a different cluster from the one that this profile signs for.
-    #[error("the managers are of cluster {found}, this profile belongs to {expected}")]
+    #[error("the server is of cluster {found}, this profile belongs to {expected}")]
     WrongCluster {
         /// The profile's cluster id.
         expected: String,
@@ -69,7 +69,7 @@ pub enum ManagerError {
         detail: String,
     },
     /// The reply does not follow the API's format.
-    #[error("the manager's reply makes no sense: {0}")]
+    #[error("the server's reply is malformed: {0}")]
     Malformed(String),
 }
 
@@ -86,7 +86,7 @@ const UNKNOWN: &str = "the session has expired, or its account was deleted";
 /// Text of a [`ManagerError::WrongCredentials`] or [`ManagerError::SessionEnded`] if the managers
 /// refuse a profile's own password or key, and were restored since they last accepted it. They do
 /// not reveal whether an account exists, so the text covers each thing that a restore can lose.
-pub const LOST_BY_RESTORE: &str = "the managers were restored from a backup, and no longer have \
+pub const LOST_BY_RESTORE: &str = "the server was restored from a backup, and no longer has \
     this profile's account, password or key. Your messages and contacts are safe. In this profile, \
     repeat what you did after the backup. A registration: `telegraph register NAME`. A new \
     password: `telegraph login` with the former one, then `telegraph passwd`. A recovery or a new \

@@ -37,14 +37,14 @@ impl Search {
 
     /// Returns the reason why no manager is known.
     pub(crate) fn problem(&self) -> String {
-        self.discovery.lookup_problem().unwrap_or_else(|| "none is known".into())
+        self.discovery.lookup_problem().unwrap_or_else(|| "no server address is known".into())
     }
 
     /// Saves the addresses that worked for the next start. If this fails, the next start is only
     /// slower.
     pub(crate) async fn remember(&self, addresses: Vec<String>) {
         if let Err(error) = self.discovery.remember(&addresses).await {
-            tracing::warn!(target: LOG, %error, "the managers' addresses were not kept");
+            tracing::warn!(target: LOG, %error, "failed to save the server's addresses");
         }
     }
 }

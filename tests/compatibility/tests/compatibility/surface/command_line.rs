@@ -106,7 +106,7 @@ fn read(facts: &mut Facts, command: &str, page: &str) {
                     add("flag", vec![flag]);
                 }
             }
-        } else if heading == "Commands:" {
+        } else if heading.starts_with("Commands") {
             add("command", [vec![names.to_owned()], aliases].concat());
         }
     }
