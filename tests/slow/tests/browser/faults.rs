@@ -29,9 +29,9 @@ fn banners_distinguish_an_absent_contact_from_absent_managers() {
         .keys("Still ");
     // The last manager goes on listing bob.
     site.system.managers[1..].iter_mut().for_each(|it| it.kill());
-    page.see("#outage", "1 of its 3").gone(".presence.good");
+    page.see("#outage", "1 of 3 nodes").gone(".presence.good");
     site.system.managers[0].kill();
-    page.keys("there?\n").press("Try now").see("#outage", "0 of its 3").see("#outage time", "");
+    page.keys("there?\n").press("Try now").see("#outage", "0 of 3 nodes").see("#outage time", "");
     page.see(".message:has(.delivered)", "Still there?")
         .see("#heading", "status unknown")
         .check("no-managers");
