@@ -10,16 +10,16 @@ pub enum StoreError {
     #[error("the accounts in {} are open already", .0.display())]
     InUse(PathBuf),
     /// The directory cannot be created, locked or cleaned up.
-    #[error("the directory of the accounts: {0}")]
+    #[error("failed to access the account database's directory: {0}")]
     Directory(#[source] io::Error),
     /// The view cannot be read or written. The next start sets it aside and rebuilds it.
-    #[error("the view of the accounts: {0}")]
+    #[error("account database error: {0}")]
     View(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The view is inconsistent. The next start sets it aside and rebuilds it.
-    #[error("the view of the accounts is damaged: {0}")]
+    #[error("the account database is damaged: {0}")]
     Damaged(&'static str),
     /// A snapshot was rejected. The state is unchanged.
-    #[error("the image of the accounts is refused: {0}")]
+    #[error("the account snapshot is refused: {0}")]
     Snapshot(#[from] SnapshotError),
     /// A command of a later version. Skipping it would make this replica differ from those that
     /// support it: upgrade this program.
@@ -31,10 +31,10 @@ pub enum StoreError {
         known: u32,
     },
     /// Another snapshot was started before this one was written.
-    #[error("another image of the accounts was begun meanwhile")]
+    #[error("the account snapshot was superseded by a newer one")]
     Superseded,
     /// The store was closed, and with it its readers.
-    #[error("the accounts are closed")]
+    #[error("the account database is closed")]
     Closed,
 }
 

@@ -90,13 +90,13 @@ pub(crate) fn import(
     }
     match from.read(&mut [0]).map_err(SnapshotError::from)? {
         0 => indexes.finish(insert).map_err(undecodable),
-        _ => Err(malformed("something follows its end")),
+        _ => Err(malformed("it has trailing data")),
     }
 }
 
 fn read_head(from: &mut dyn Read, cluster_id: &[u8; 16]) -> Result<(), StoreError> {
     if array(from)? != MAGIC {
-        return Err(malformed("it is no image of accounts"));
+        return Err(malformed("it is not an account snapshot"));
     }
     let found = u32::from_be_bytes(array(from)?);
     if found != FORMAT {
@@ -112,7 +112,7 @@ fn read_pair(from: &mut dyn Read) -> Result<Option<Pair>, StoreError> {
     match array(from)? {
         [END] => return Ok(None),
         [PAIR] => {}
-        _ => return Err(malformed("there is neither a key nor its end")),
+        _ => return Err(malformed("expected a key or the end marker")),
     }
     let key_length = usize::from(u16::from_be_bytes(array(from)?));
     let value_length = u32::from_be_bytes(array(from)?);

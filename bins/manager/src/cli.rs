@@ -35,6 +35,26 @@ const MUST_NOT_START: u8 = 4;
 /// Exit code when no manager answers, or the server that answers is not a manager.
 const UNREACHABLE: u8 = 69;
 
+const EXAMPLES: &str = "Examples:
+  telegraph-manager serve --dev                      # try a temporary manager
+  telegraph-manager certs init --dir certs           # create the certificates
+  telegraph-manager serve --config manager.toml      # run a manager
+  telegraph-manager status --data-dir data           # show the cluster's state
+  telegraph-manager doctor --config manager.toml     # look for common problems
+  telegraph-manager backup my.backup --data-dir data # back up the accounts";
+
+const SERVE_EXAMPLES: &str = "Examples:
+  # Try a temporary manager on this machine.
+  telegraph-manager serve --dev
+
+  # Run one of three managers, with the files from `certs init --dir certs`.
+  telegraph-manager serve --name manager-1 --bootstrap-expect 3 \\
+    --discovery-dns managers.example --data-dir data \\
+    --ca certs/ca.pem --cert certs/manager.pem --key certs/manager.key
+
+  # Read the settings from a file.
+  telegraph-manager serve --config manager.toml";
+
 /// Identity manager of Telegraph: accounts, keys, addresses and presence, replicated.
 ///
 /// Exit codes: 0 done; 1 failed; 2 wrong usage or settings; 3 not ready; 4 this manager must not be
@@ -46,6 +66,7 @@ const UNREACHABLE: u8 = 69;
 /// over the file.
 #[derive(Debug, Parser)]
 #[command(name = "telegraph-manager", version = raft_core::metric::build())]
+#[command(before_help = EXAMPLES)]
 pub(crate) struct Program {
     #[command(subcommand)]
     command: Command,
@@ -73,6 +94,7 @@ const HELP: [&str; 2] = ["--help", "-h"];
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run a manager until SIGTERM or Ctrl-C.
+    #[command(before_help = SERVE_EXAMPLES)]
     Serve(Box<serve::ServeArgs>),
     /// Create and inspect certificates.
     #[command(subcommand)]
@@ -87,9 +109,8 @@ enum Command {
     },
     /// Show the state of all managers of a cluster.
     Status(status::StatusArgs),
-    /// Look for what often goes wrong: certificate, disk, ports, names, leader, distance, clocks,
-    /// limits, roster and relays. Takes the settings of `serve`, and works whether the manager runs
-    /// or not.
+    /// Check for common problems: certificate, disk, ports, names, leader, latency, clocks, limits,
+    /// roster and relays. Takes the settings of `serve`, and works whether the manager runs or not.
     Doctor {
         #[command(flatten)]
         target: Box<restore::TargetArgs>,
@@ -100,13 +121,13 @@ enum Command {
     /// List, add, promote, replace and remove managers.
     #[command(subcommand)]
     Member(member::MemberCommand),
-    /// Sign and show the list of the managers' keys, by which clients count them.
+    /// Sign and show the list of the managers' keys, with which clients verify a quorum.
     #[command(subcommand)]
     Roster(roster::RosterCommand),
-    /// End an upgrade, and with it the way back.
+    /// Finalize an upgrade; rollback is then impossible.
     #[command(subcommand)]
     Upgrade(roster::UpgradeCommand),
-    /// Write everything that the managers know to a file, from a running or a stopped manager.
+    /// Back up the cluster's data to a file, from a running or a stopped manager.
     Backup(backup::BackupArgs),
     /// Verify and list backups, the newest last. No manager needs to run. Exits with 1 if one is
     /// damaged, or if there is none.
@@ -122,7 +143,7 @@ enum Command {
     /// `serve`. Start this manager first, then the others with empty data directories. Those of a
     /// fixed list (`--member`) are all restored.
     Restore(Box<restore::RestoreArgs>),
-    /// Go on with one manager when a majority is lost for good: make a new cluster from its data
+    /// Recover from a permanent loss of quorum: make a new cluster from one manager's data
     /// directory. Takes the settings of `serve`.
     Recover(Box<restore::RecoverArgs>),
     /// Hand leadership over to another manager.
@@ -138,8 +159,8 @@ enum Command {
         #[command(flatten)]
         socket: SocketArgs,
     },
-    /// Copy a running manager's view of the accounts into smaller files. Managers do this by
-    /// themselves when it is worth it.
+    /// Compact a running manager's account database (the view) to free disk space. Managers do this
+    /// by themselves when it is worth it.
     Compact(SocketArgs),
     /// Move log time forward to the managers' clocks, if `doctor` says that it is behind.
     AcceptClock {

@@ -5,6 +5,7 @@ pub(crate) mod args;
 mod exposure;
 pub(crate) mod file;
 pub(crate) mod flags;
+mod groups;
 pub(crate) mod list;
 pub(crate) mod members;
 pub(crate) mod relays;
@@ -31,6 +32,7 @@ use crate::settings::members::MemberFlag;
 /// All settings. Each has the same name as a flag, in the environment and in the file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+#[command(mut_args = groups::with_heading)]
 pub(crate) struct Settings {
     /// Name of this manager, different from all others: letters, digits, dots, dashes and
     /// underscores. If its data is lost, a new manager with this name takes its place [default: the
@@ -54,7 +56,7 @@ pub(crate) struct Settings {
     /// With `true`, this manager stays a standby: it forms no cluster, and is never given a vote.
     #[arg(long, env = "TELEGRAPH_NEVER_VOTES", value_name = "BOOLEAN")]
     pub(crate) never_votes: Option<bool>,
-    /// DNS name that leads to all managers. The port is that of --raft-listen unless given, here
+    /// DNS name that resolves to all managers. The port is that of --raft-listen unless given, here
     /// and below.
     #[arg(long, env = "TELEGRAPH_DISCOVERY_DNS", value_name = "NAME[:PORT]")]
     pub(crate) discovery_dns: Option<HostFlag>,
@@ -71,12 +73,12 @@ pub(crate) struct Settings {
     /// All managers need this option, because only then do they answer.
     #[arg(long, env = "TELEGRAPH_DISCOVERY_SCAN", value_name = "RANGE")]
     pub(crate) discovery_scan: Option<ScanFlag>,
-    /// Time after which a manager that stands by gets the vote of one that is away. That one stands
-    /// by itself when it returns [default: 5m].
+    /// Time after which a standby replaces an unreachable voter. The replaced manager becomes a
+    /// standby when it returns [default: 5m].
     #[arg(long, env = "TELEGRAPH_DEAD_AFTER", value_name = "TIME")]
     pub(crate) dead_after: Option<DurationFlag>,
-    /// Maximum time for which a manager that was asked to stop goes on while the others would be
-    /// too few without it, for example because one of them is being restarted [default: 5s].
+    /// Maximum time to delay shutdown while the other managers would have no quorum without this
+    /// one, for example because one of them is being restarted [default: 5s].
     #[arg(long, env = "TELEGRAPH_STOP_WAIT", value_name = "TIME")]
     pub(crate) stop_wait: Option<DurationFlag>,
     /// Longest round trip between two managers, from 150ms to 2s. All their timeouts grow with it,
@@ -124,7 +126,7 @@ pub(crate) struct Settings {
     /// Address for UDP discovery, or `off` [default: 0.0.0.0:5353].
     #[arg(long, env = "TELEGRAPH_DISCOVERY_LISTEN", value_name = "IP:PORT")]
     pub(crate) discovery_listen: Option<DiscoveryListen>,
-    /// The authority's certificate.
+    /// The CA certificate.
     #[arg(long, env = "TELEGRAPH_CA", value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
     /// The managers' certificate.
@@ -189,16 +191,16 @@ pub(crate) struct Settings {
     /// The key that relays and managers share [default: relay.key beside --key].
     #[arg(long, env = "TELEGRAPH_RELAY_KEY", value_name = "FILE")]
     pub(crate) relay_key: Option<PathBuf>,
-    /// Directory with a second socket for commands, to be shared without the data.
+    /// Directory for a second admin socket, which can be shared without exposing the data.
     #[arg(long, env = "TELEGRAPH_SOCKET_DIR", value_name = "DIR")]
     pub(crate) socket_dir: Option<PathBuf>,
-    /// Directory for backups, which this manager makes by itself.
+    /// Directory for scheduled backups. Setting it turns them on.
     #[arg(long, env = "TELEGRAPH_BACKUP_DIR", value_name = "DIR")]
     pub(crate) backup_dir: Option<PathBuf>,
-    /// Time between two of these backups, at least 1m [default: 1d].
+    /// Time between scheduled backups, at least 1m [default: 1d].
     #[arg(long, env = "TELEGRAPH_BACKUP_EVERY", value_name = "TIME")]
     pub(crate) backup_every: Option<DurationFlag>,
-    /// Number of these backups that are kept [default: 7].
+    /// Number of scheduled backups to keep [default: 7].
     #[arg(long, env = "TELEGRAPH_BACKUP_KEEP", value_name = "NUMBER")]
     pub(crate) backup_keep: Option<usize>,
     /// Format of the logs: lines for people, or JSON [default: pretty].
@@ -342,10 +344,13 @@ impl Settings {
     ) -> Result<(), ConfigError> {
         let wrong = |field, why: &str| Err(ConfigError { field, why: why.into() });
         if self.advertise.as_ref().is_some_and(HostFlag::has_port) {
-            return wrong("advertise", "takes a host alone: the ports are those of the listeners");
+            return wrong(
+                "advertise",
+                "must be a host without a port; set ports with --raft-listen and --rest-listen",
+            );
         }
         if self.rest_listen.is_some_and(|address| address.port() == 0) {
-            return wrong("rest_listen", "needs a port that others can be told");
+            return wrong("rest_listen", "needs a fixed port to advertise, not 0");
         }
         let name = self.name.unwrap_or_else(host_name);
         let host = self.advertise.unwrap_or_else(|| HostFlag::named(&name));
@@ -459,6 +464,13 @@ mod tests {
             compared += 1;
         }
         assert!(compared > 10, "{compared}");
+    }
+
+    #[test]
+    fn every_setting_has_a_group() {
+        for setting in settings_of::<Settings>() {
+            assert!(setting.arg.get_help_heading().is_some(), "add {} to groups.rs", setting.flag);
+        }
     }
 
     #[test]

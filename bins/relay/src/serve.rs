@@ -19,7 +19,7 @@ pub(crate) async fn run(settings: &Settings) -> anyhow::Result<()> {
     let operations = relay.operations_addr().map(tracing::field::display);
     tracing::info!(address = %relay.local_addr(), operations, "serving");
     if let Err(error) = sd_notify::notify(&[NotifyState::Ready]) {
-        tracing::warn!(%error, "systemd is not notified");
+        tracing::warn!(%error, "failed to notify systemd");
     }
     tokio::select! {
         _ = terminate.recv() => {}

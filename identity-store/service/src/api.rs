@@ -196,7 +196,7 @@ fn read_reply(bytes: &[u8]) -> Result<Reply, ApiError> {
 }
 
 fn unexpected(reply: &Reply) -> ApiError {
-    ApiError::internal(format!("a command was answered with {reply:?}"))
+    ApiError::internal(format!("unexpected reply from the state machine: {reply:?}"))
 }
 
 /// Refuses a statement that skips so many numbers that a thief of the key could use them all up.

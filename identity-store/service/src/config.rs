@@ -133,7 +133,7 @@ impl ManagerConfig {
     /// between them. Fails unless it is between 150 ms, the default, and 2 s.
     pub fn fit_round_trip(&mut self, round_trip: Duration) -> Result<(), ConfigError> {
         let allowed = Duration::from_millis(150)..=Duration::from_secs(2);
-        require(allowed.contains(&round_trip), "max_round_trip", "between 150 ms and 2 s")?;
+        require(allowed.contains(&round_trip), "max_round_trip", "must be between 150 ms and 2 s")?;
         self.node.fit_round_trip(round_trip);
         // Enough for an election with a split vote, and the write after it.
         self.consensus_deadline = self.consensus_deadline.max(round_trip * 20);
@@ -144,46 +144,47 @@ impl ManagerConfig {
     pub fn validate(&self) -> Result<(), ConfigError> {
         let node = self.node.validate();
         node.map_err(|error| ConfigError { field: error.field, why: error.why })?;
-        require(self.node.tls.is_some(), "tls", "clients are served over HTTPS alone")?;
+        require(self.node.tls.is_some(), "tls", "is required, because clients use HTTPS")?;
         let beats = self.lease >= self.presence_interval * 4;
         require(
             beats,
             "lease",
-            "at least four times presence_interval, or passing on is too slow",
+            "must be at least four times presence_interval, so that heartbeats reach the leader \
+             in time",
         )?;
-        require(self.lease <= Duration::from_secs(3600), "lease", "at most an hour")?;
+        require(self.lease <= Duration::from_secs(3600), "lease", "must be at most an hour")?;
         let interval = Duration::from_millis(10)..=Duration::from_secs(10);
         let fits = interval.contains(&self.presence_interval);
-        require(fits, "presence_interval", "between 10 ms and 10 s")?;
-        require((4..=16).contains(&self.bcrypt_cost), "bcrypt_cost", "between 4 and 16")?;
+        require(fits, "presence_interval", "must be between 10 ms and 10 s")?;
+        require((4..=16).contains(&self.bcrypt_cost), "bcrypt_cost", "must be between 4 and 16")?;
         let fits = (1..=256).contains(&self.password_threads);
-        require(fits, "password_threads", "between 1 and 256")?;
+        require(fits, "password_threads", "must be between 1 and 256")?;
         let lifetime = Duration::from_secs(60)..=Duration::from_secs(366 * 24 * 3600);
         let fits = lifetime.contains(&self.session_lifetime);
-        require(fits, "session_lifetime", "between a minute and a year")?;
+        require(fits, "session_lifetime", "must be between a minute and a year")?;
         let deadline = Duration::from_millis(100)..=Duration::from_secs(60);
         let fits = deadline.contains(&self.consensus_deadline);
-        require(fits, "consensus_deadline", "between 100 ms and 60 s")?;
+        require(fits, "consensus_deadline", "must be between 100 ms and 60 s")?;
         for (field, limit) in
             [("login_limit", self.login_limit), ("network_limit", self.network_limit)]
         {
-            require(limit.burst > 0, field, "a burst of at least 1")?;
-            require(!limit.refill.is_zero(), field, "a refill above zero")?;
+            require(limit.burst > 0, field, "needs a burst of at least 1")?;
+            require(!limit.refill.is_zero(), field, "needs a refill above zero")?;
         }
         let Limits { total, per_network, per_address, .. } = self.connections;
         let fits = (1..=per_network).contains(&per_address) && per_network <= total;
-        let why = "at least 1 for an address, no fewer for its network, nor for all";
+        let why = "the limits must satisfy 1 <= per address <= per network <= total";
         require(fits, "connections", why)?;
         if let Some(backups) = &self.backups {
             require(
                 backups.every >= Duration::from_secs(60),
                 "backups.every",
-                "at least a minute",
+                "must be at least a minute",
             )?;
             require(backups.keep > 0, "backups", "keep at least 1")?;
         }
-        require(!self.idle_timeout.is_zero(), "idle_timeout", "above zero")?;
-        require(self.max_requests > 0, "max_requests", "at least 1")
+        require(!self.idle_timeout.is_zero(), "idle_timeout", "must be above zero")?;
+        require(self.max_requests > 0, "max_requests", "must be at least 1")
     }
 
     /// Returns limits for `total` slots, with the default shares for callers.
@@ -203,7 +204,7 @@ impl ManagerConfig {
             target: LOG,
             wanted = wanted.total,
             affordable,
-            "fewer connections than configured: this process may open {} files",
+            "fewer connections than configured: this process may open {} files; raise `ulimit -n`",
             descriptors::limit(),
         );
         let shares = self.shares_of(affordable);

@@ -201,17 +201,17 @@ impl Manager {
             Some(tls),
         );
         let runtime = client_threads.handle.enter();
-        tasks.spawn("the door for clients", https.clone().run(clients, Purpose::Clients));
+        tasks.spawn("the REST listener", https.clone().run(clients, Purpose::Clients));
         drop(runtime);
         let operations_addr = operations.map(|(listener, address)| {
-            tasks.spawn("the door for operators", https.clone().run(listener, Purpose::Operations));
+            tasks.spawn("the operator listener", https.clone().run(listener, Purpose::Operations));
             address
         });
         tasks.spawn_fallible("presence", worker.run(stop.clone()));
         let reporting = report_health(edge.clone(), health.clone(), stop.clone());
-        tasks.spawn_finite("the report of readiness", reporting);
+        tasks.spawn_finite("the readiness reporter", reporting);
         let renewing = renew_certificate(edge.api.node.watch_tls(), https.clone(), stop.clone());
-        tasks.spawn_finite("the certificate", renewing);
+        tasks.spawn_finite("the certificate reloader", renewing);
         if let Some(schedule) = config.backups.clone() {
             let making = backups::run(schedule, edge.api.node.clone(), Arc::clone(&edge.metrics));
             let making = stop.clone().run_until_cancelled_owned(making);
@@ -220,7 +220,7 @@ impl Manager {
         let (sender, refusal) = watch::channel(None);
         let forming = form_cluster(edge.clone(), Arc::clone(&discovery), rest_addr, sender);
         let forming = stop.clone().run_until_cancelled_owned(forming);
-        tasks.spawn_finite("the formation", async { forming.await.unwrap_or_default() });
+        tasks.spawn_finite("cluster formation", async { forming.await.unwrap_or_default() });
         let node_id = edge.api.node.status().node_id;
         tracing::info!(
             target: LOG, node_id, %rest_addr, raft_addr = %edge.api.node.local_addr(), "serving"
@@ -341,7 +341,7 @@ impl Manager {
         let draining = tokio::time::timeout(REQUEST_DRAIN_TIMEOUT, self.edge.tracker.wait());
         let (drained, ()) = tokio::join!(draining, self.hand_over());
         if drained.is_err() {
-            tracing::warn!(target: LOG, "requests under way did not end in time");
+            tracing::warn!(target: LOG, "shutdown timed out waiting for requests in flight");
             self.https.abort();
             let _ = tokio::time::timeout(TASK_STOP_TIMEOUT, self.edge.tracker.wait()).await;
         }
@@ -356,7 +356,7 @@ impl Manager {
         if self.node().status().role == Role::Leader
             && let Err(error) = self.node().transfer_leadership(None).await
         {
-            tracing::debug!(target: LOG, %error, "this manager leads until it ends");
+            tracing::debug!(target: LOG, %error, "failed to transfer leadership before shutdown");
         }
     }
 
@@ -376,7 +376,7 @@ impl Manager {
     async fn stop_tasks(&self) {
         self.stop.cancel();
         if !self.tasks.end(TASK_STOP_TIMEOUT).await {
-            tracing::warn!(target: LOG, "tasks of the manager did not end in time");
+            tracing::warn!(target: LOG, "shutdown timed out waiting for background tasks");
         }
     }
 }

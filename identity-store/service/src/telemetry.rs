@@ -74,13 +74,13 @@ pub(crate) fn set_filter(filter: &str) -> anyhow::Result<()> {
     let filter = if filter == "default" { DEFAULT_FILTER } else { filter };
     let mut in_force = lock_filter();
     let Some((text, handle)) = &mut *in_force else {
-        anyhow::bail!("the program around this manager has logs of its own");
+        anyhow::bail!("cannot change the log filter: the embedding program controls logging");
     };
     // Any other word would be taken for the name of a crate, and silence all the rest.
     let is_clear = |part: &str| part.contains('=') || part.parse::<LevelFilter>().is_ok();
     anyhow::ensure!(
         !filter.is_empty() && filter.split(',').all(is_clear),
-        "{filter:?} is no filter as `debug` or `info,telegraph_manager=debug`"
+        "{filter:?} is not a log filter such as `debug` or `info,telegraph_manager=debug`"
     );
     // Without a level for the rest, its errors would be lost.
     let rest = if filter.split(',').all(|part| part.contains('=')) { "warn," } else { "" };

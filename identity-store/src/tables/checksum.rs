@@ -56,12 +56,13 @@ impl SubAssign for Checksum {
 }
 
 /// Error of pairs that do not match their checksum.
-pub(crate) const LOST: StoreError = StoreError::Damaged("it lost something");
+pub(crate) const LOST: StoreError = StoreError::Damaged("records are missing");
 
 /// Returns the hash that a state has stored. sled silently treats a file that it does not recognize
 /// as empty, so a state without one counts as damaged.
 pub(crate) fn stored_hash(state: &dyn KeyValues) -> Result<u128, StoreError> {
-    let bytes = state.get(&keys::checksum())?.ok_or(StoreError::Damaged("it lost everything"))?;
+    let bytes =
+        state.get(&keys::checksum())?.ok_or(StoreError::Damaged("all records are missing"))?;
     bytes.try_into().map(u128::from_be_bytes).map_err(|_| StoreError::Damaged("its checksum"))
 }
 

@@ -51,7 +51,7 @@ impl Indexes {
             }
             [keys::TOKEN_KEY] => ensure(value.len() == 32, "the key of tokens"),
             [keys::KEY_PAGE..=keys::HANDOVERS, ..] => self.trust.add(key, value),
-            _ => Err(StoreError::Damaged("a key is none of the state's")),
+            _ => Err(StoreError::Damaged("a key belongs to no known table")),
         }
     }
 
@@ -130,7 +130,7 @@ impl Indexes {
     fn check_owner(&self, (account, device, live_until): Claim) -> Result<(), StoreError> {
         let owner = self.accounts.get(self.accounts.partition_point(|(id, _)| *id < account));
         let owner = owner.filter(|(id, _)| *id == account);
-        let (_, active) = owner.ok_or(StoreError::Damaged("a session is of no account"))?;
+        let (_, active) = owner.ok_or(StoreError::Damaged("a session belongs to no account"))?;
         let is_allowed = *active == Some(device) || live_until <= self.now_unix_ms;
         ensure(is_allowed, "a live session of an inactive device")
     }

@@ -58,7 +58,7 @@ impl Drop for Files {
         {
             tracing::warn!(
                 target: LOG, %error,
-                "an unused copy of the accounts remains until the next start"
+                "failed to delete an old account database; will retry at the next start"
             );
         }
     }

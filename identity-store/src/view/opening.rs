@@ -21,7 +21,7 @@ pub(crate) fn open(data_dir: &DataDir, lazy_pairs: u64) -> Result<(Tree, u64), S
     let lazy_pairs = if data_dir.is_unverified() { u64::MAX } else { lazy_pairs };
     let mut rebuilds = 0;
     if data_dir.is_suspect()? {
-        set_aside(data_dir, "it failed whoever used it last")?;
+        set_aside(data_dir, "it failed during the previous run")?;
         DataDir::end_opening(data_dir.path())?;
         rebuilds += 1;
     }
@@ -65,7 +65,7 @@ fn set_aside(data_dir: &DataDir, why: &str) -> Result<(), StoreError> {
     let kept = path.display();
     tracing::error!(
         target: "identity_store::view", why, %kept,
-        "the view of the accounts is set aside; it will be rebuilt"
+        "the account database is unusable and is set aside; it will be rebuilt"
     );
     Ok(())
 }

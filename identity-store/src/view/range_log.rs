@@ -88,5 +88,5 @@ fn frame(parts: impl Iterator<Item = Part>) -> Vec<u8> {
 }
 
 fn warn(error: &io::Error) {
-    tracing::warn!(%error, "checksums were not saved: the next start may read all accounts");
+    tracing::warn!(%error, "failed to save checksums: the next start may read all accounts");
 }

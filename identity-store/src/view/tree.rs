@@ -150,7 +150,7 @@ impl Tree {
         // Held to the end, so that no step of a compaction reads what this commit replaces.
         let mut compaction = self.compaction();
         if let Some(Err(error)) = compaction.as_ref().map(|it| it.mirror(changes.clone())) {
-            tracing::warn!(target: LOG, %error, "the compaction of the accounts is given up");
+            tracing::warn!(target: LOG, %error, "aborted the compaction of the account database");
             *compaction = None;
         }
         self.live_bytes.store(total.bytes, Ordering::Relaxed);
@@ -365,7 +365,7 @@ fn decode_pre_image(bytes: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
     match bytes.split_first() {
         Some((&PRESENT, value)) => Ok(Some(value.to_vec())),
         Some((&ABSENT, [])) => Ok(None),
-        _ => Err(StoreError::Damaged("what was put aside for an image")),
+        _ => Err(StoreError::Damaged("a snapshot's temporary data")),
     }
 }
 

@@ -54,10 +54,15 @@ impl Metrics {
     }
 
     pub(crate) fn write(&self, page: &mut Page) {
-        page.metric("circuits_total", "", "Calls that were answered.", &self.circuits);
-        page.metric("bytes_total", "", "Bytes through circuits.", &self.bytes);
+        page.metric(
+            "circuits_total",
+            "",
+            "Circuits that the called client accepted.",
+            &self.circuits,
+        );
+        page.metric("bytes_total", "", "Bytes relayed through circuits.", &self.bytes);
         page.metric("refused_total", "", "Connections that were refused.", &self.refused);
-        page.metric("delayed_total", "", "Turns that waited for a rate.", &self.delayed);
-        page.metric("silent_total", "", "Connections closed for their silence.", &self.silent);
+        page.metric("delayed_total", "", "Times that a rate limit delayed traffic.", &self.delayed);
+        page.metric("silent_total", "", "Connections closed by the idle timeout.", &self.silent);
     }
 }

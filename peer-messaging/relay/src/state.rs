@@ -65,15 +65,15 @@ impl State {
     pub(crate) fn render(&self) -> String {
         let mut page = Page::new("telegraph_relay_");
         for (name, help, slots) in [
-            ("handshakes", "Connections that have shown no pass yet.", &self.handshakes),
-            ("lines", "Accounts that can be called.", &self.lines),
-            ("circuits", "Open circuits, and calls that ring.", &self.circuits),
+            ("handshakes", "Connections not yet authenticated.", &self.handshakes),
+            ("lines", "Accounts reachable through this relay.", &self.lines),
+            ("circuits", "Circuits that are open or being set up.", &self.circuits),
         ] {
             let counts = slots.counts();
             page.gauge(name, "", help, counts.taken);
-            page.gauge(&format!("{name}_limit"), "", "Maximum number in force.", counts.total);
+            page.gauge(&format!("{name}_limit"), "", "Effective limit.", counts.total);
             let displaced = format!("{name}_displaced_total");
-            page.counter(&displaced, "", "Closed to make room for another.", counts.displaced);
+            page.counter(&displaced, "", "Evictions at the limit.", counts.displaced);
         }
         page.gauge("accounts", "", "Accounts whose login is remembered.", self.accounts().count());
         self.metrics.write(&mut page);

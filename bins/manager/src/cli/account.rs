@@ -85,7 +85,7 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
         AccountCommand::Disable(act) => change(act, Action::Disable, "is disabled").await?,
         AccountCommand::Enable(act) => change(act, Action::Enable, "is enabled").await?,
         AccountCommand::EndSessions(act) => {
-            change(act, Action::EndSessions, "has no session any more").await?;
+            change(act, Action::EndSessions, "is logged out of all sessions").await?;
         }
         AccountCommand::Delete { act, .. } => change(act, Action::Delete, "is deleted").await?,
         AccountCommand::Invite {

@@ -28,7 +28,7 @@ pub(crate) struct BackupArgs {
     /// Maximum number of bytes to copy in a second, for example 20M. For a running manager.
     #[arg(long, value_name = "BYTES", conflicts_with = "whole_log")]
     limit: Option<BytesFlag>,
-    /// Take the whole log, also what was perhaps never committed. For a stopped manager.
+    /// Include log entries that may never have been committed. For a stopped manager.
     #[arg(long)]
     whole_log: bool,
 }
@@ -42,7 +42,7 @@ impl FromStr for BytesFlag {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let bytes = telegraph_input::bytes(text).filter(|bytes| *bytes > 0);
-        bytes.map(Self).ok_or_else(|| format!("{text:?} is no number of bytes as 500k, 20M or 1G"))
+        bytes.map(Self).ok_or_else(|| format!("{text:?} is not a size such as 500k, 20M or 1G"))
     }
 }
 

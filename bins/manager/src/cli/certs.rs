@@ -15,8 +15,8 @@ use crate::settings::relays::KEY_FILE;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CertsCommand {
-    /// Create an authority and the managers' certificate: ca.pem, ca.key, manager.pem, manager.key.
-    /// Also creates relay.key, which only a cluster with relays needs.
+    /// Create a CA and the managers' certificate: ca.pem, ca.key, manager.pem, manager.key. Also
+    /// creates relay.key, which only a cluster with relays needs.
     Init {
         #[command(flatten)]
         issue: IssueArgs,
@@ -27,16 +27,16 @@ pub(crate) enum CertsCommand {
         #[arg(long, value_name = "FILE")]
         relay_key: Option<PathBuf>,
     },
-    /// Replace the managers' certificate with a new one, signed with the authority's key. It is
-    /// valid for the names of the old one and those of --host. Running managers load it when it
-    /// replaces their files.
+    /// Replace the managers' certificate with a new one, signed with the CA's key. It is valid for
+    /// the names of the old one and those of --host. Running managers load it when it replaces
+    /// their files.
     Renew(IssueArgs),
-    /// Change the authority in three steps. Each call takes the next one, and says where the files
-    /// have to go before another call.
+    /// Rotate the CA in three steps. Each call takes the next one, and says where the files have to
+    /// go before another call.
     Rotate(FilesArgs),
-    /// Print the SHA-256 fingerprint of an authority.
+    /// Print the SHA-256 fingerprint of a CA certificate.
     Fingerprint {
-        /// The authority's certificate.
+        /// The CA certificate.
         #[arg(value_name = "FILE", required_unless_present = "ca")]
         file: Option<PathBuf>,
         /// The same file, given as a flag.
@@ -50,7 +50,7 @@ pub(crate) struct FilesArgs {
     /// Directory of the certificate files. `certs init` never overwrites a file.
     #[arg(long, value_name = "DIR")]
     dir: PathBuf,
-    /// The authority's key, if it is not `ca.key` in that directory.
+    /// The CA's private key, if it is not `ca.key` in that directory.
     #[arg(long, value_name = "FILE")]
     ca_key: Option<PathBuf>,
 }
@@ -94,10 +94,10 @@ pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
             let (ca, cert, key) = (files.ca.display(), files.cert.display(), files.key.display());
             print::line(&match step {
                 RotationStep::Announced => format!(
-                    "step 1 of 3: copy {ca} to all managers, which take it up in seconds. If they \
-                     have a roster, then run `roster renew`. Clients learn the authority within \
-                     minutes of being online. Call this again when all were, perhaps in some \
-                     weeks: others will need the file by hand"
+                    "step 1 of 3: copy {ca} to all managers, which reload it within seconds. If \
+                     they have a roster, then run `roster renew`. Clients learn the new CA within \
+                     minutes of being online. Run this again once all have been online, perhaps \
+                     in some weeks; the rest will need the file by hand"
                 ),
                 RotationStep::Switched => {
                     format!(
@@ -136,11 +136,14 @@ fn init(args: IssueArgs, if_missing: bool, relay_key: Option<PathBuf>) -> anyhow
     }
     let fingerprint = certs::fingerprint(&files.read()?.ca_pem)?;
     print::line(&format!("{}  for managers and clients", files.ca.display()));
-    print::line(&format!("{}  for nobody: keep it off the managers", files.ca_key.display()));
+    print::line(&format!(
+        "{}  the CA's private key: keep it off the managers",
+        files.ca_key.display()
+    ));
     print::line(&format!("{}  for managers", files.cert.display()));
     print::line(&format!("{}  for managers", files.key.display()));
     let shown = relay_key.display();
-    match create_key_if_missing(&relay_key).with_context(|| format!("{shown} is not created")) {
+    match create_key_if_missing(&relay_key).with_context(|| format!("failed to create {shown}")) {
         Ok(()) => print::line(&format!("{shown}  for relays, and managers that name them")),
         Err(error) if is_asked_for => return Err(error),
         // A complete directory may be read-only.

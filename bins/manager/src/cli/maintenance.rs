@@ -27,7 +27,7 @@ pub(crate) async fn compact(socket: &SocketArgs) -> anyhow::Result<ExitCode> {
     let CompactReply { before_bytes, after_bytes } = reply.map_err(refusal)?.into_inner();
     let [before, after] = [before_bytes, after_bytes].map(|bytes| bytes as f64 / 1e6);
     let sizes = json!({ "before_bytes": before_bytes, "after_bytes": after_bytes });
-    let text = format!("the view took {before:.1} MB, and takes {after:.1} MB");
+    let text = format!("compacted the account database from {before:.1} MB to {after:.1} MB");
     print::result(socket.json, &sizes, &text);
     Ok(ExitCode::SUCCESS)
 }

@@ -31,14 +31,14 @@ pub(crate) enum MemberCommand {
         #[command(flatten)]
         change: ChangeArgs,
     },
-    /// Give a vote to a manager that only stands by. Waits until it has kept up for ten seconds.
+    /// Promote a standby to a voter. Waits until it has kept up for ten seconds.
     Promote {
         /// Name or id of the manager.
         manager: String,
         #[command(flatten)]
         change: ChangeArgs,
     },
-    /// Remove a manager, alive or not, and give its vote to one that stands by, in one step.
+    /// Remove a manager, alive or not, and give its vote to a standby, in one step.
     Replace {
         /// Name or id of the manager that leaves. It can never return with its present data.
         old: String,
@@ -140,7 +140,7 @@ async fn make(change: Change, args: &ChangeArgs, done: &str) -> anyhow::Result<E
             print::line("next: `roster renew`, so that clients count the present voters");
         }
         if is_refused {
-            print::line("This would be refused: the voters left could not decide anything.");
+            print::line("This would be refused: the remaining voters would have no quorum.");
         }
     }
     Ok(if is_refused { ExitCode::FAILURE } else { ExitCode::SUCCESS })

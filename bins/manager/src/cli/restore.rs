@@ -83,7 +83,9 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
     let kept = recovered.kept.display();
     let others = format!("restore the others from {kept}/recovery.backup, with the same list");
     explain(&recovered.restored, is_alone, &others);
-    print::line(&format!("old files   {kept}: delete them when nothing is missed"));
+    print::line(&format!(
+        "old files   {kept}: delete them once you are sure that no data is missing"
+    ));
     for path in &recovered.left {
         print::line(&format!("left alone  {}", path.display()));
     }

@@ -45,7 +45,7 @@ pub(crate) enum RosterCommand {
     Show(ManagerArgs),
     /// Print the voters' keys as one manager knows them, for `roster sign`.
     Draft(ManagerArgs),
-    /// Sign a draft where the authority's key is, and print the roster for `roster set`.
+    /// Sign a draft where the CA's key is, and print the roster for `roster set`.
     Sign {
         /// Drafts, each from another manager; `-` is the standard input.
         #[arg(value_name = "FILE", default_value = "-")]

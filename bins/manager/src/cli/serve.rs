@@ -44,11 +44,11 @@ pub(crate) struct ServeArgs {
 fn exit_eventually() {
     let watchdog = std::thread::Builder::new().spawn(|| {
         std::thread::sleep(EXIT_TIMEOUT);
-        tracing::error!("the manager hangs after its failure, and ends without closing its files");
+        tracing::error!("shutdown after a failure timed out; exiting without closing files");
         std::process::exit(1);
     });
     if let Err(error) = watchdog {
-        tracing::warn!(%error, "the manager's end has no time limit");
+        tracing::warn!(%error, "failed to start the shutdown watchdog; shutdown may hang");
     }
 }
 
@@ -78,7 +78,10 @@ async fn export_metrics(exporter: Option<&Exporter>, manager: &Manager) -> Infal
 fn abandon_start(config: &ManagerConfig, development: Option<Development>) -> ! {
     tracing::info!("stopping during the start");
     if let Err(error) = data_dir::abandon_start(&config.node.data_dir) {
-        tracing::warn!(%error, "the next start may rebuild the view");
+        tracing::warn!(
+            %error,
+            "failed to record a clean shutdown; the next start may rebuild the account database"
+        );
     }
     drop(development);
     std::process::exit(0)
@@ -110,7 +113,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
         };
         manager.node().set_leader_priority(leader_priority);
         if let Some(Err(error)) = settings.socket_dir.as_ref().map(|it| manager.listen_in(it)) {
-            tracing::warn!(%error, "there is no socket in --socket-dir");
+            tracing::warn!(%error, "failed to create the admin socket in --socket-dir");
         }
         relays.iter().for_each(|relays| manager.set_relays(relays.clone()));
         if let Some(development) = &development {

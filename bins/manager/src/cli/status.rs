@@ -41,7 +41,7 @@ pub(crate) struct QueryArgs {
     #[arg(long, env = "TELEGRAPH_MANAGER", value_name = "HOST:PORT")]
     #[arg(value_parser = crate::settings::flags::manager)]
     manager: Option<String>,
-    /// Certificate of the authority to trust, for --manager.
+    /// CA certificate to trust, for --manager.
     #[arg(long, env = "TELEGRAPH_CA", value_name = "FILE")]
     ca: Option<PathBuf>,
     /// Maximum time to wait for an answer, which takes up to three round trips.
@@ -56,7 +56,7 @@ pub(crate) struct StatusArgs {
     /// Print one JSON object.
     #[arg(long)]
     json: bool,
-    /// Look again every two seconds, until Ctrl-C.
+    /// Refresh every two seconds, until Ctrl-C.
     #[arg(long)]
     watch: bool,
     /// Serve a live, read-only page on a loopback port and open it, until Ctrl-C. Needs --data-dir

@@ -23,7 +23,7 @@ impl FromStr for DurationFlag {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is not a time as 250ms, 15s, 10min, 1h30m or 30d");
+        let wrong = || format!("{text:?} is not a time such as 250ms, 15s, 10min, 1h30m or 30d");
         telegraph_input::duration(text).map(Self).ok_or_else(wrong)
     }
 }
@@ -53,7 +53,10 @@ pub(crate) struct ClusterFlag(pub(crate) ClusterId);
 impl FromStr for ClusterFlag {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        text.trim().parse().map(Self).map_err(|error| format!("{text:?} is no cluster id: {error}"))
+        text.trim()
+            .parse()
+            .map(Self)
+            .map_err(|error| format!("{text:?} is not a cluster id: {error}"))
     }
 }
 

@@ -17,7 +17,7 @@ impl FromStr for MemberFlag {
         let wrong = |what: &str| format!("{text:?} {what}: write ID=HOST:PORT/HOST:PORT");
         let (id, addresses) = text.split_once('=').ok_or_else(|| wrong("has no id"))?;
         let id = id.trim().parse().ok().filter(|id| *id != 0);
-        let id = id.ok_or_else(|| wrong("has an id that is no number above 0"))?;
+        let id = id.ok_or_else(|| wrong("has an id that is not a number above 0"))?;
         // The slashes of a scheme separate nothing.
         let at = addresses.replace("://", "   ").find('/');
         let (raft, rest) = addresses.split_at(at.ok_or_else(|| wrong("has no REST address"))?);

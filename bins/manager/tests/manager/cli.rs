@@ -106,7 +106,7 @@ fn a_development_manager_serves_says_so_and_stops_when_told() {
     assert!(development.data.exists());
     assert_eq!(development.stop("TERM"), Some(0));
     let logs = std::io::read_to_string(development.child.stderr.take().unwrap()).unwrap();
-    assert!(logs.contains("stopping") && !logs.contains("did not end in time"), "{logs}");
+    assert!(logs.contains("stopping") && !logs.contains("shutdown timed out"), "{logs}");
     assert!(!development.data.exists(), "what is throw-away is thrown away");
     let gone = output(&[&["health"], at.as_slice()].concat());
     assert!(!gone.status.success());
@@ -126,7 +126,7 @@ fn a_failed_manager_ends_although_one_of_its_threads_hangs() {
     std::fs::remove_file(development.data.join("identity")).unwrap();
     assert_eq!(development.child.wait_for_exit().code(), Some(1));
     let logs = std::io::read_to_string(development.child.stderr.take().unwrap()).unwrap();
-    assert!(logs.contains("hangs after its failure"), "{logs}");
+    assert!(logs.contains("shutdown after a failure timed out"), "{logs}");
 }
 
 #[test]
@@ -198,6 +198,14 @@ fn an_error_is_said_once_in_one_line_with_what_was_typed() {
         assert!(printed.contains(&expected), "{printed}");
         assert_eq!((printed.lines().count(), printed.matches("(os error").count() < 2), (1, true));
         assert!(!printed.contains("https://"), "{printed}");
+    }
+}
+
+#[test]
+fn help_begins_with_examples() {
+    for words in [&["--help"][..], &["serve", "--help"]] {
+        let help = output(words);
+        assert!(text(&help.stdout).starts_with("Examples:"), "{help:?}");
     }
 }
 

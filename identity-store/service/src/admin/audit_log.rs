@@ -78,7 +78,9 @@ impl Act {
         work: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, Status> {
         self.clone().write(data_dir.into(), "begun".into()).await.map_err(|error| {
-            Status::failed_precondition(format!("nothing was done: audit.log: {error}"))
+            Status::failed_precondition(format!(
+                "nothing was done: audit.log cannot be written: {error}"
+            ))
         })?;
         let mut unfinished = Unfinished(Some((self, data_dir.into())));
         let done = work.await;
@@ -99,7 +101,9 @@ impl Act {
         let Self { act, subject, reason, uid, login_uid: login, .. } = &self;
         tracing::info!(target: AUDIT_TARGET, act, subject, reason, uid, login, outcome, "audit");
         if let Err(error) = self.write(data_dir, outcome).await {
-            tracing::error!(target: LOG, %error, "the outcome of an act is missing from audit.log");
+            tracing::error!(
+                target: LOG, %error, "failed to write a command's outcome to audit.log"
+            );
         }
     }
 

@@ -31,9 +31,12 @@ fn trust(api: &Api, roster: &RosterHealth) -> Option<Check> {
         // The rest is the same at all managers.
         _ if api.node.status().role != Role::Leader => return None,
         _ if !log.is_filled && !api.is_new().ok()? => ("upgrade", UNFINISHED.into()),
-        _ if roster.size == 0 => {
-            ("roster", format!("there is none, so one manager can pass for all: {RENEW}"))
-        }
+        _ if roster.size == 0 => (
+            "roster",
+            format!(
+                "there is none, so clients cannot detect a manager that lies about keys: {RENEW}"
+            ),
+        ),
         Some(why) => ("roster", format!("{why}: {RENEW}")),
         None if log.size > MAX_ENTRIES / 2 => {
             ("key-log", format!("it has {} entries, and clients read {MAX_ENTRIES}", log.size))
@@ -82,7 +85,7 @@ fn log_time(node: &Node) -> Option<Check> {
 fn alarms(health: StorageHealth) -> impl Iterator<Item = Check> {
     let StorageHealth { is_slow, is_low, refuses_proposals, replica_differs, .. } = health;
     let alarms = [
-        (is_slow, "disk", "too slow for the timing, so leaders may change without need"),
+        (is_slow, "disk", "too slow for the election timeout, which may cause needless elections"),
         (is_low, "disk", "little space is left"),
         (refuses_proposals, "disk", "changes are refused until most managers have space"),
         (replica_differs, "data", "differs from the leader's: give it an empty directory"),

@@ -98,7 +98,9 @@ impl Administration {
     fn admit_owner(&self) -> Result<&Parts, Status> {
         match self.caller {
             CallerKind::Owner => self.admit(None),
-            CallerKind::Manager => Err(Status::permission_denied("only for the owner")),
+            CallerKind::Manager => {
+                Err(Status::permission_denied("this command needs the local admin socket"))
+            }
         }
     }
 }

@@ -39,6 +39,9 @@ pub(crate) async fn serve(listener: UnixListener, admin: AdminHandle, stop: Canc
         .add_service(admin.for_trust())
         .add_service(admin.for_clock());
     if let Err(error) = socket::serve(listener, services, stop).await {
-        tracing::warn!(target: LOG, %error, "commands for this manager are not answered any more");
+        tracing::warn!(
+            target: LOG, %error,
+            "the admin socket failed; restart the manager to use admin commands"
+        );
     }
 }

@@ -49,7 +49,7 @@ impl Api {
         from: IpAddr,
     ) -> Result<AccountId, ApiError> {
         if self.registration == RegistrationPolicy::Closed {
-            return Err(ApiError::Forbidden("nobody can register at this manager"));
+            return Err(ApiError::Forbidden("registration is closed at this manager"));
         }
         let account_id = request.public_key.account_id();
         self.verify_registration(&request)?;
@@ -260,7 +260,7 @@ impl Api {
 }
 
 fn statement_mismatch() -> ApiError {
-    ApiError::BadStatement("the statement says otherwise than the request".into())
+    ApiError::BadStatement("the signed statement does not match the request".into())
 }
 
 /// Returns `true` if `proof` is that of the account's recovery code.

@@ -30,7 +30,7 @@ impl Api {
         request: SignedAddress,
     ) -> Result<(), ApiError> {
         if user.owner.username != *username {
-            return Err(ApiError::Forbidden("an address is announced by its owner alone"));
+            return Err(ApiError::Forbidden("you can only announce your own address"));
         }
         let verify = |(session, account): (Session, Account)| {
             self.verify_address(&account, session.device_id, &request)

@@ -101,7 +101,7 @@ impl Api {
         let tick = Command::ChangePresence { term: 0, transitions: Vec::new() }.encode();
         if self.node.propose(tick, self.deadline).await.is_err() || self.barrier().await.is_err() {
             tracing::debug!(
-                target: LOG, "a session that may have expired is judged by an old time"
+                target: LOG, "failed to advance log time; an expired session may still be accepted"
             );
         }
     }

@@ -52,7 +52,7 @@ impl Api {
         watch: &BTreeSet<Username>,
     ) -> Result<Vec<Account>, ApiError> {
         if user.owner.username != *username {
-            return Err(ApiError::Forbidden("a lease is renewed by its owner alone"));
+            return Err(ApiError::Forbidden("you can only send your own heartbeat"));
         }
         self.presence.renew(user.owner.account_id);
         let found = watch.iter().filter_map(|name| self.reader.account_by_name(name).transpose());

@@ -63,7 +63,7 @@ pub(crate) enum ApiError {
     #[error("too many sessions: end one first")]
     TooManySessions,
     /// The caller made too many attempts.
-    #[error("too many attempts; the next one is free in {} s", wait.as_secs().max(1))]
+    #[error("too many attempts; try again in {} s", wait.as_secs().max(1))]
     TooManyAttempts {
         /// Time until the next attempt is possible.
         wait: Duration,
@@ -75,13 +75,16 @@ pub(crate) enum ApiError {
     #[error("the managers have no leader just now; nothing was done, try again")]
     NoLeader,
     /// The action may have been carried out, or may still be.
-    #[error("no answer in time: it may have been done, or may yet be; ask before trying again")]
+    #[error(
+        "no answer in time: the request timed out, but may still take effect; check before trying \
+         again"
+    )]
     OutcomeUnknown,
     /// The manager is overloaded; nothing was done.
-    #[error("too much to do just now; nothing was done, try again")]
+    #[error("the manager is overloaded; nothing was done, try again")]
     Overloaded,
     /// The managers' disks are nearly full; nothing was done.
-    #[error("the managers have too little room on their disks; nothing was done, try again later")]
+    #[error("the managers are low on disk space; nothing was done, try again later")]
     LowDisk,
     /// Some managers do not support this command yet; nothing was done.
     #[error("the managers are being updated to a version that can do this; nothing was done")]

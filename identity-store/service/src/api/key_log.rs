@@ -90,7 +90,9 @@ impl Api {
                 && self.reader.key_log(0, 0).is_ok_and(|log| log.is_some_and(|it| !it.is_filled))
                 && let Err(error) = self.finish_upgrade().await
             {
-                tracing::debug!(target: LOG, %error, "the key log is not filled yet");
+                tracing::debug!(
+                    target: LOG, %error, "failed to add existing accounts to the key log"
+                );
             }
         }
     }

@@ -102,10 +102,16 @@ impl Notary {
     fn publish(&self, outcome: io::Result<Standing>) {
         match outcome.map(|now| (self.standing.send_replace(now), now)) {
             Ok((before, now)) if now.has_diverged && !before.has_diverged => {
-                tracing::error!(target: LOG, "the key log contradicts this manager's past");
+                tracing::error!(
+                    target: LOG,
+                    "the key log contradicts what this manager signed earlier; run \
+                     `telegraph-manager doctor`"
+                );
             }
             Ok(_) => {}
-            Err(error) => tracing::warn!(target: LOG, %error, "new keys are not signed yet"),
+            Err(error) => {
+                tracing::warn!(target: LOG, %error, "failed to sign the key log's new entries")
+            }
         }
     }
 }

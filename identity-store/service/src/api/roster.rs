@@ -48,7 +48,7 @@ impl Api {
         let keyless = self.members_lacking(has_key).await;
         if !keyless.is_empty() {
             return Err(ApiError::Malformed(format!(
-                "no key is known of {keyless}: start them first"
+                "the signing keys of {keyless} are unknown: start them first"
             )));
         }
         let entry = |it: &MemberRecord| {

@@ -172,8 +172,8 @@ impl Api {
         let extended = self.propose_expecting_done(&command);
         match tokio::time::timeout(EXTEND_TIMEOUT, Box::pin(extended)).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::debug!(target: LOG, %error, "a session is not extended yet"),
-            Err(_) => tracing::debug!(target: LOG, "a session is not extended in time"),
+            Ok(Err(error)) => tracing::debug!(target: LOG, %error, "failed to extend a session"),
+            Err(_) => tracing::debug!(target: LOG, "timed out extending a session"),
         }
     }
 
@@ -215,7 +215,7 @@ impl Api {
     ) -> Result<(), ApiError> {
         let live = self.sessions(user).await?;
         if !live.iter().any(|session| session.session_id == session_id) {
-            return Err(ApiError::NotFound("you have no live session of that name"));
+            return Err(ApiError::NotFound("you have no active session with that id"));
         }
         self.end_sessions(user, SessionSelector::Id(session_id)).await
     }

@@ -33,7 +33,7 @@ impl Exposure {
         };
         let complete = |text: &String| match Host::parse(text).filter(is_usable) {
             Some(host) => Ok(host.address(REST_PORT).to_lowercase()),
-            None => Err(format!("{text:?} is no address that people can dial, as HOST[:PORT]")),
+            None => Err(format!("{text:?} is not a HOST[:PORT] that clients can connect to")),
         };
         if self.client_addresses.len() > MAX_ENTRIES {
             return Err(format!("a link holds at most {MAX_ENTRIES} addresses"));

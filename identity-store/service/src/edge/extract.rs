@@ -38,7 +38,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonBody<T> {
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Failure> {
         if !is_json(request.headers()) {
-            let detail = "send JSON in UTF-8 as it is, with `Content-Type: application/json`";
+            let detail = "send uncompressed JSON in UTF-8, with `Content-Type: application/json`";
             return Err(Failure::new(ProblemKind::UnsupportedMediaType, detail));
         }
         let active_request = request.extensions().get::<Arc<ActiveRequest>>().cloned();
@@ -58,8 +58,8 @@ async fn read<S: Send + Sync>(request: Request, state: &S) -> Result<Bytes, Fail
             let detail = format!("a body has at most {MAX_BODY_BYTES} bytes");
             Err(Failure::new(ProblemKind::TooLarge, detail))
         }
-        Ok(Err(_)) => Err(Failure::new(ProblemKind::Malformed, "the body broke off")),
-        Err(_) => Err(Failure::new(ProblemKind::Timeout, "the body did not arrive in time")),
+        Ok(Err(_)) => Err(Failure::new(ProblemKind::Malformed, "failed to read the request body")),
+        Err(_) => Err(Failure::new(ProblemKind::Timeout, "timed out reading the request body")),
     }
 }
 

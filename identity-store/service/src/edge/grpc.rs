@@ -56,7 +56,7 @@ impl ManagerService for PresenceService {
 }
 
 fn not_running() -> Status {
-    Status::unavailable("starting or stopping")
+    Status::unavailable("the manager is starting or stopping")
 }
 
 fn parse_renewal(renewal: &Renewal) -> Result<(AccountId, Duration, Option<u64>), Status> {

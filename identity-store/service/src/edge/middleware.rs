@@ -105,7 +105,7 @@ fn admit_request(
         return Err(Failure::new(ProblemKind::NoLeader, detail));
     }
     if connection.purpose == Purpose::HealthChecks {
-        let detail = "too many connections: this one is answered how the manager is, nothing else";
+        let detail = "too many connections: only health checks are served on this one; retry later";
         return Err(Failure::new(ProblemKind::Overloaded, detail));
     }
     ActiveRequest::admit(&edge.limits.requests, connection).map_err(|Full| {
@@ -126,7 +126,7 @@ async fn run_handler(
     let response = tokio::time::timeout(edge.request_timeout, next.run(request)).await;
     active_request.mark_waiting();
     response.unwrap_or_else(|_| {
-        let detail = "no answer in time: it may have been done, or may yet be";
+        let detail = "no answer in time: the request timed out, but may still take effect";
         Failure::new(ProblemKind::OutcomeUnknown, detail).into_response()
     })
 }

@@ -166,44 +166,40 @@ pub(crate) fn render(edge: &Edge) -> Result<String, ApiError> {
     let (hashes, suppressed) = (api.passwords.counts(), telemetry::SUPPRESSED.get());
     for (name, help, value) in [
         ("accounts", "Accounts.", counts.accounts),
-        ("accounts_online", "Accounts with a live lease.", counts.online),
-        ("sessions", "Sessions kept, ended ones included.", counts.sessions),
-        (
-            "view_rebuilds",
-            "Times the view was set aside and rebuilt, since the start.",
-            api.reader.rebuilds(),
-        ),
-        ("view_disk_bytes", "Size of the view's files.", size.disk_bytes),
-        ("view_live_bytes", "Size of the data in the view.", size.live_bytes),
-        ("connections", "Clients' connections.", connections.taken as u64),
-        ("requests", "Requests whose answers have not left yet.", requests.taken as u64),
+        ("accounts_online", "Accounts that are online.", counts.online),
+        ("sessions", "Stored sessions, including ended ones.", counts.sessions),
+        ("view_rebuilds", "Rebuilds of the account database since startup.", api.reader.rebuilds()),
+        ("view_disk_bytes", "Size of the account database on disk.", size.disk_bytes),
+        ("view_live_bytes", "Size of the live data in the account database.", size.live_bytes),
+        ("connections", "Open client connections.", connections.taken as u64),
+        ("requests", "Requests in flight.", requests.taken as u64),
         (
             "passwords_queued",
             "Password hashes waiting or running.",
             (hashes.in_use + hashes.waiting) as u64,
         ),
-        ("passwords_networks", "Networks whose password hashes wait.", hashes.networks as u64),
+        ("passwords_networks", "Networks with queued password hashes.", hashes.networks as u64),
     ] {
         page.gauge(name, "", help, value);
     }
     for (name, help, value) in [
         (
             "connections_displaced_total",
-            "Silent connections that made room for others.",
+            "Idle connections evicted at the connection limit.",
             connections.displaced,
         ),
         (
             "connections_refused_total",
-            "Connections that found no place, except to ask how this manager is.",
+            "Connections refused at the limit, except for health checks.",
             connections.refused,
         ),
         (
             "requests_displaced_total",
-            "Requests whose callers kept us waiting, and that made room for others.",
+            "Requests of slow clients evicted at the request limit.",
             requests.displaced,
         ),
-        ("requests_shed_total", "Requests refused as too many.", requests.refused),
-        ("passwords_shed_total", "Password hashes refused as too many.", hashes.refused),
+        ("requests_shed_total", "Requests refused due to overload.", requests.refused),
+        ("passwords_shed_total", "Password hashes refused due to overload.", hashes.refused),
         ("log_lines_suppressed_total", "Repeated lines left out of the log.", suppressed),
     ] {
         page.counter(name, "", help, value);
@@ -219,9 +215,17 @@ fn expose_trust(edge: &Edge, page: &mut Page) -> Result<(), ApiError> {
     for (name, help, value) in [
         ("upgrade_finished", "1 if the key log has all accounts.", log.is_filled.into()),
         ("key_log_entries", "Entries of the key log.", log.size),
-        ("key_log_diverged", "1 if it contradicts this manager's past.", has_diverged.into()),
+        (
+            "key_log_diverged",
+            "1 if the key log contradicts what this manager signed earlier.",
+            has_diverged.into(),
+        ),
         ("roster_managers", "Managers on the roster; 0 without one.", roster.size as u64),
-        ("roster_confirming", "1 for a voter on the roster that signs.", roster.confirms.into()),
+        (
+            "roster_confirming",
+            "1 if this manager is a voter on the roster and confirms keys.",
+            roster.confirms.into(),
+        ),
         ("roster_outdated", "1 if a new roster is needed.", roster.outdated.is_some().into()),
     ] {
         page.gauge(name, "", help, value);

@@ -85,7 +85,7 @@ kinds! {
         "The key is in use" "La clave ya está en uso";
     /// The signed statement is invalid, or does not match the request.
     BadStatement "bad-statement" BAD_REQUEST
-        "The signed statement is not believed" "La declaración firmada no es válida";
+        "The signed statement is invalid" "La declaración firmada no es válida";
     /// The sequence number of the statement is not above the last one.
     StaleSequence "stale-sequence" CONFLICT
         "The statement is not the newest" "La declaración no es la más reciente";
@@ -109,7 +109,7 @@ kinds! {
         "Overloaded" "Sobrecarga";
     /// The managers' disks are nearly full; nothing was done.
     LowDisk "low-disk" INSUFFICIENT_STORAGE
-        "Too little room on disk" "Queda poco espacio en disco";
+        "Low disk space" "Queda poco espacio en disco";
     /// Some managers do not support this request yet; nothing was done.
     Updating "updating" SERVICE_UNAVAILABLE
         "The managers are being updated" "Los gestores se están actualizando";
@@ -220,12 +220,14 @@ impl From<ApiError> for Failure {
             ApiError::LowDisk => ProblemKind::LowDisk,
             ApiError::Updating | ApiError::Unfinished => ProblemKind::Updating,
             ApiError::Unreadable(error) => {
-                tracing::warn!(target: LOG, %error, "a request finds the view unreadable");
+                tracing::warn!(
+                    target: LOG, %error, "a request failed to read the account database"
+                );
                 ProblemKind::Overloaded
             }
             ApiError::Internal(source) => {
                 tracing::error!(
-                    target: LOG, error = source.as_ref(), "a request failed by our fault"
+                    target: LOG, error = source.as_ref(), "a request failed with an internal error"
                 );
                 ProblemKind::Internal
             }

@@ -35,7 +35,7 @@ const ROUTES: &[Route] = &[
         path: "/register",
         access: Open,
         summary: "Registers an account. The same name with the same key is the same registration, \
-                  so that a lost answer is mended by asking again.",
+             so the request is safe to retry.",
         request: Some(&schema::REGISTER),
         query: &[],
         reply: "Registered",
@@ -103,7 +103,7 @@ const ROUTES: &[Route] = &[
         method: "POST",
         path: "/logout",
         access: Session,
-        summary: "Ends the session that asks.",
+        summary: "Ends the current session.",
         request: None,
         query: &[],
         reply: "sentence",
@@ -149,8 +149,8 @@ const ROUTES: &[Route] = &[
         method: "POST",
         path: "/heartbeat",
         access: Session,
-        summary: "Renews the presence lease, and tells how those are that the caller waits for. A \
-                  session in its second half lives on.",
+        summary: "Renews the presence lease, and returns the presence of the watched users. \
+             Extends a session that is past half of its lifetime.",
         request: Some(&schema::HEARTBEAT),
         query: &[],
         reply: "Heartbeat",
@@ -365,7 +365,7 @@ const ROUTES: &[Route] = &[
         method: "POST",
         path: "/sessions/revoke-others",
         access: Session,
-        summary: "Ends all of the caller's sessions but the one that asks.",
+        summary: "Ends all of the caller's sessions except the current one.",
         request: None,
         query: &[],
         reply: "sentence",

@@ -132,8 +132,8 @@ fn disk(config: &ManagerConfig) -> Finding {
             match speed.advised_election_timeout {
                 None => Fine(said),
                 Some(_) => Doubtful(format!(
-                    "{said}: too long for quick elections. Leaders may change without need; use a \
-                     disk of this machine's own"
+                    "{said}: too slow for the election timeout, which may cause needless \
+                     elections; use a local disk"
                 )),
             }
         }

@@ -48,6 +48,6 @@ pub fn from_survivor(wanted: &Restore, warn: fn(&str)) -> anyhow::Result<Recover
 fn record(data_dir: &Path, act: &'static str, subject: String, warn: fn(&str)) {
     let act = Act::new(act, subject, Some(geteuid().as_raw()), Some(std::process::id()));
     if let Err(error) = act.record(data_dir, "done") {
-        warn(&format!("this is missing from audit.log: {error}"));
+        warn(&format!("failed to record this in audit.log: {error}"));
     }
 }

@@ -16,7 +16,7 @@ pub(super) enum PresenceError {
     Propose(#[from] raft_core::error::ProposeError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("the thread that decides about presence failed")]
+    #[error("the presence thread failed")]
     Thread(#[from] tokio::task::JoinError),
     #[error(transparent)]
     Forward(#[from] forward::ForwardError),
@@ -44,7 +44,7 @@ impl FailureReporter {
         let error = match outcome {
             Ok(()) => {
                 if self.is_reported {
-                    tracing::info!(target: LOG, "presence is kept again");
+                    tracing::info!(target: LOG, "presence updates work again");
                 }
                 *self = Self::new(self.warn_after);
                 return Ok(());
@@ -58,10 +58,10 @@ impl FailureReporter {
         if !self.is_reported && since.elapsed() >= self.warn_after {
             self.is_reported = true;
             tracing::warn!(
-                target: LOG, %error, "presence is not kept: who comes and goes here is not seen"
+                target: LOG, %error, "failed to update presence; online status may be stale"
             );
         }
-        tracing::debug!(target: LOG, %error, "a round of presence was broken off");
+        tracing::debug!(target: LOG, %error, "a presence update failed; will retry");
         Ok(())
     }
 }

@@ -17,7 +17,7 @@ use crate::presence::inbox::PresenceUpdate;
 pub(super) enum ForwardError {
     #[error("there is no channel to node {0}")]
     NoChannel(NodeId),
-    #[error("node {to} does not lead; it believes that {leader} does")]
+    #[error("node {to} is not the leader; it reports {leader} as leader")]
     NotLeader { to: NodeId, leader: NodeId },
     #[error("node {to}: {source}")]
     Call { to: NodeId, source: Box<tonic::Status> },

@@ -38,7 +38,10 @@ pub(super) fn start(
         }
         // Some file systems have no sockets.
         Err(error) => {
-            tracing::warn!(target: LOG, %error, "commands for this manager cannot reach it")
+            tracing::warn!(
+                target: LOG, %error,
+                "failed to open the admin socket; admin commands are unavailable"
+            )
         }
     }
 }

@@ -18,11 +18,12 @@ pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metri
         }
         Notice::Failed { directory, error } => tracing::error!(
             target: LOG,
-            directory = %directory.display(), error, "there is no new backup: tried each minute"
+            directory = %directory.display(), error,
+            "the scheduled backup failed; will retry every minute"
         ),
         Notice::Ignored { path, why } => tracing::warn!(
             target: LOG,
-            path = %path.display(), why, "a file among the backups is not counted or deleted"
+            path = %path.display(), why, "ignoring an unusable file in the backup directory"
         ),
     };
     schedule::run(schedule, node, "telegraph", report).await;

@@ -13,8 +13,8 @@ pub(super) async fn wait_until_expendable(edge: &Edge) {
     let on_wait = || {
         tracing::warn!(
             target: LOG,
-            "without this manager, the others are too few to decide anything: it goes on until \
-             one of them returns, or until its time is up"
+            "delaying shutdown, because the others would have no quorum: waiting until another \
+             manager returns or --stop-wait expires"
         );
     };
     departure::wait_until_expendable(&edge.api.node, &|| describe(edge), on_wait).await;

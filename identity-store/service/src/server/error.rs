@@ -34,7 +34,7 @@ pub enum ManagerError {
     #[error(transparent)]
     Discovery(#[from] DiscoveryError),
     /// The view cannot be opened.
-    #[error("the view of the accounts: {0}")]
+    #[error("account database error: {0}")]
     Store(#[from] StoreError),
     /// The node did not start.
     #[error(transparent)]

@@ -31,7 +31,9 @@ pub(super) async fn renew_certificate(
         match renewed {
             Some(Ok(tls)) => https.replace_certificate(tls),
             Some(Err(error)) => {
-                tracing::error!(target: LOG, %error, "clients are shown the old certificate")
+                tracing::error!(
+                    target: LOG, %error, "failed to load the new certificate; serving the old one"
+                )
             }
             None => {}
         }

@@ -39,7 +39,7 @@ pub(super) async fn form_cluster(
         // The node reports the reason.
         Err(BootstrapError::Stopped(_)) => {}
         Err(error) => {
-            tracing::error!(target: LOG, %error, "this manager has no place in its cluster");
+            tracing::error!(target: LOG, %error, "this manager failed to form or join its cluster");
             edge.set_stopping();
             sender.send_replace(Some(Arc::new(error)));
         }

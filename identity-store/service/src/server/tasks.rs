@@ -50,7 +50,7 @@ impl Tasks {
                 return;
             }
             let why = match ended {
-                Ok(Ok(())) => format!("{what} ended by itself"),
+                Ok(Ok(())) => format!("{what} stopped unexpectedly"),
                 Ok(Err(error)) => format!("{what}: {error}"),
                 Err(error) => format!("{what}: {error}"),
             };
@@ -111,7 +111,7 @@ mod tests {
         failing.spawn_fallible("presence", async { Err("the view is damaged") });
         assert_eq!(failing.failed().await, "presence: the view is damaged");
         ending.spawn("the door", async {});
-        assert_eq!(ending.failed().await, "the door ended by itself");
+        assert_eq!(ending.failed().await, "the door stopped unexpectedly");
         assert!(tasks.end(Duration::from_secs(60)).await);
         assert_eq!(*tasks.failure.borrow(), None);
     }

@@ -36,11 +36,13 @@ const ATTEMPT_PAUSE: Duration = Duration::from_secs(3600);
 /// Error of a compaction. The view is as it was before.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CompactionError {
-    #[error("a copy of the view needs {needed} bytes of free space, and there are {free}")]
+    #[error(
+        "compacting the account database needs {needed} bytes of free space, and there are {free}"
+    )]
     NoSpace { needed: u64, free: u64 },
-    #[error("the copy was given up: the manager stops, received a snapshot or could not write it")]
+    #[error("compaction was aborted by a shutdown, an incoming snapshot or a write error")]
     Interrupted,
-    #[error("the free space is unknown: {0}")]
+    #[error("failed to read the free disk space: {0}")]
     Space(#[from] io::Error),
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -77,7 +79,8 @@ impl Compactor {
                 pause = ATTEMPT_PAUSE;
                 if let Err(error) = self.compact().await {
                     tracing::warn!(
-                        target: LOG, %error, "the view is not compacted: tried again in an hour"
+                        target: LOG, %error,
+                        "failed to compact the account database; will retry in an hour"
                     );
                 }
             }
@@ -110,7 +113,7 @@ impl Compactor {
             let (before_bytes, after_bytes) = (before.disk_bytes, reader.size()?.disk_bytes);
             let seconds = began.elapsed().as_secs();
             tracing::info!(
-                target: LOG, before_bytes, after_bytes, seconds, "the view was compacted"
+                target: LOG, before_bytes, after_bytes, seconds, "compacted the account database"
             );
             Ok((before_bytes, after_bytes))
         });

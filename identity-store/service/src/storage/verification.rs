@@ -13,7 +13,9 @@ pub(crate) async fn run(
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let stopping = stop.clone();
     match spawn_blocking(move || reader.verify(|| !stopping.is_cancelled())).await? {
-        Ok(true) => tracing::info!(target: "telegraph_manager::server", "the view is verified"),
+        Ok(true) => {
+            tracing::info!(target: "telegraph_manager::server", "verified the account database")
+        }
         // The node has stopped, and reports its own reason.
         Ok(false) | Err(StoreError::Closed) => {}
         Err(error) => return Err(format!("{error}; the next start rebuilds it").into()),

@@ -42,19 +42,19 @@ metrics! {
     registrations: Counter = Counter::default();
         "registrations_total" "Accounts registered here."
     registrations_limited: Counter = Counter::default();
-        "registrations_limited_total" "Registrations refused as too many."
+        "registrations_limited_total" "Registrations refused by the rate limit."
     renewals: CounterFamily = CounterFamily::new("way", &["received", "forwarded", "dropped"]);
-        "renewals_total" "Renewals, by what came of them."
+        "renewals_total" "Presence lease renewals, by outcome."
     last_backup: SecondsGauge = SecondsGauge::default();
-        "last_backup_timestamp_seconds" "Time of this manager's newest backup, since 1970."
+        "last_backup_timestamp_seconds" "Unix time of this manager's newest backup."
     presence_changes: CounterFamily = CounterFamily::new("to", &["online", "offline"]);
-        "presence_changes_total" "Changes decided as leader."
+        "presence_changes_total" "Presence changes decided as leader."
     leases: Gauge = Gauge::default();
         "leases" "Presence leases held as leader."
     presence_queued: Gauge = Gauge::default();
         "presence_queued" "Users whose change of presence waits at the leader."
     view_compactions: Counter = Counter::default();
-        "view_compactions_total" "Times the view was copied into smaller files."
+        "view_compactions_total" "Compactions of the account database."
 }
 
 impl Metrics {

@@ -11,7 +11,7 @@ pub enum Exporter {}
 impl Exporter {
     /// Fails, and names the feature.
     pub fn new(_endpoint: &str, _instance: String) -> anyhow::Result<Self> {
-        anyhow::bail!("this program was built without it: build with `--features otlp`")
+        anyhow::bail!("this program was built without OTLP: build with `--features otlp`")
     }
 
     pub(super) fn layer(&self) -> Identity {

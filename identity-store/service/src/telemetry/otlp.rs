@@ -94,10 +94,15 @@ impl Exporter {
             match (&sent, std::mem::replace(&mut is_failing, sent.is_err())) {
                 (Err(status), false) => {
                     tracing::warn!(
-                        target: LOG, error = status.message(), "the collector takes no metrics"
+                        target: LOG, error = status.message(),
+                        "failed to export metrics to the OTLP collector"
                     );
                 }
-                (Ok(_), true) => tracing::info!(target: LOG, "the collector takes metrics again"),
+                (Ok(_), true) => {
+                    tracing::info!(
+                        target: LOG, "exporting metrics to the OTLP collector works again"
+                    )
+                }
                 _ => {}
             }
         }

@@ -126,7 +126,7 @@ impl Drop for Development {
         if self.is_temporary
             && let Err(error) = std::fs::remove_dir_all(&self.directory)
         {
-            tracing::warn!(target: LOG, %error, "the temporary directory is left behind");
+            tracing::warn!(target: LOG, %error, "failed to delete the temporary directory");
         }
     }
 }
@@ -139,7 +139,7 @@ pub(super) async fn sign_roster(
     if let Some(authority) = development.and_then(|it| it.authority.as_ref()) {
         manager.wait_until_ready().await;
         while let Err(error) = Box::pin(manager.renew_roster(authority)).await {
-            tracing::debug!(target: LOG, %error, "there is no new roster yet");
+            tracing::debug!(target: LOG, %error, "failed to renew the roster; will retry");
             tokio::time::sleep(ROSTER_PAUSE).await;
         }
     }

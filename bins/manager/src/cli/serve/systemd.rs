@@ -22,6 +22,6 @@ pub(crate) fn report_stop() {
 
 fn notify(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {
-        tracing::warn!(target: LOG, %error, "systemd is not notified");
+        tracing::warn!(target: LOG, %error, "failed to notify systemd");
     }
 }

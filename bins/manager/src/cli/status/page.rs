@@ -136,7 +136,7 @@ impl History {
         };
         html! {
             h2 { "Latency" }
-            small { "Means of two seconds each, for about three minutes. Gaps had no operation." }
+            small { "Two-second averages over about three minutes. A gap means no activity." }
             section #latency .table tabindex="0" aria-label="Latency" { table {
                 thead { tr { th { "Manager" } @for (title, _) in PLOTS { th { (title) } } } }
                 @for member in &cluster.members {

@@ -70,7 +70,7 @@ fn the_log_level_changes_while_the_manager_runs_and_every_act_is_recorded() {
     let (_, code) = run(&["account", "invite"]);
     assert_eq!(run(&["account", "revoke-invitation", code.trim()]).0, 0);
     assert!(run(&["account", "list"]).1.starts_with("USERNAME"));
-    assert!(run(&["compact"]).1.starts_with("the view took"));
+    assert!(run(&["compact"]).1.starts_with("compacted the account database"));
     run(&["transfer"]);
     let audit = std::fs::read_to_string(data.join("audit.log")).unwrap();
     let acts = audit.lines().step_by(2).map(|line| serde_json::from_str::<Value>(line).unwrap());

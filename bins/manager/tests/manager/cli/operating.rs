@@ -112,7 +112,7 @@ fn a_manager_that_is_needed_goes_on_until_another_returns() {
     fleet.signal(51, "HUP");
     fleet.signal(51, "TERM");
     wait_until("a reason to go on", || {
-        fs::read_to_string(fleet.log("manager-1")).unwrap().contains("it goes on until")
+        fs::read_to_string(fleet.log("manager-1")).unwrap().contains("delaying shutdown")
     });
     wait_until("the two to be ready", || {
         [51, 52].iter().all(|it| fleet.status(*it)["ready"] == true)
@@ -312,6 +312,6 @@ fn idle_and_half_sent_requests_do_not_hold_up_a_manager_that_is_to_end() {
     });
     assert_eq!(development.stop("TERM"), Some(0));
     let logs = std::io::read_to_string(development.child.stderr.take().unwrap()).unwrap();
-    assert!(logs.contains("stopping") && !logs.contains("did not end in time"), "{logs}");
+    assert!(logs.contains("stopping") && !logs.contains("shutdown timed out"), "{logs}");
     drop((silent, started));
 }

@@ -46,7 +46,7 @@ impl State {
     pub(super) fn findings(&self) -> Vec<(&str, Finding)> {
         let manager = match self {
             Self::Running(cluster) => return of_cluster(cluster),
-            Self::Stopped => Fine("does not run, so leader and distance are not checked".into()),
+            Self::Stopped => Fine("does not run, so leader and round trips are not checked".into()),
             Self::Removed => Wrong(REMOVED.into()),
             Self::Unknown(why) if why == STARTING => Doubtful(why.clone()),
             Self::Unknown(why) => Wrong(why.clone()),

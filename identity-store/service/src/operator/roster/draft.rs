@@ -42,7 +42,7 @@ impl Draft {
                 self.body.managers.push(entry);
             }
             ["author", key] if self.author.is_empty() => self.author = bytes(key, 32)?,
-            _ => bail!("it is not as `roster draft` prints it"),
+            _ => bail!("expected the output of `roster draft`"),
         }
         Ok(())
     }

@@ -50,7 +50,8 @@ impl Signer {
             let is_other = |it: &Path| it.canonicalize().ok() != path.canonicalize().ok();
             ensure!(
                 path.is_file() && is_other(&files.ca) && read(path).is_ok(),
-                "{} is no earlier copy for clients, and is not overwritten: choose another name",
+                "{} exists and is not an earlier copy for clients, so it is not overwritten: \
+                 choose another name",
                 path.display()
             );
         }
@@ -167,7 +168,7 @@ pub fn read(path: &Path) -> Result<Roster> {
 /// Reads the roster in a PEM text.
 pub fn parse(pem: &[u8]) -> Result<Roster> {
     Ok(Roster::from_pem(&text::pem(pem)?)
-        .context("it holds no roster, as `roster sign` prints one")??)
+        .context("it holds no roster; expected the output of `roster sign`")??)
 }
 
 fn names_authorities(body: &RosterBody, pem: &[u8]) -> bool {
