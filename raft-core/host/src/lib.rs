@@ -28,3 +28,45 @@ pub use service::{InMemory, Service};
 pub use tokens::Caller;
 #[doc(no_inline)]
 pub use {axum, clap, schemars};
+
+/// The example of the repository's README, which is compiled here.
+///
+/// ```rust,no_run
+/// use raft_core::{Context, StateMachine, query::Queries};
+/// use serde::{Deserialize, Serialize};
+///
+/// #[derive(Clone, Default, Serialize, Deserialize)]
+/// struct Counter { total: u64 }
+///
+/// #[derive(Serialize, Deserialize)]
+/// enum Command { Add(u64) }
+///
+/// #[derive(Serialize, Deserialize)]
+/// enum Reply { Total(u64) }
+///
+/// #[derive(Serialize, Deserialize)]
+/// enum Query { Total }
+///
+/// impl StateMachine for Counter {
+///     type Command = Command;
+///     type Reply = Reply;
+///
+///     fn apply(&mut self, Command::Add(amount): Command, _: &Context) -> Reply {
+///         self.total = self.total.saturating_add(amount);
+///         Reply::Total(self.total)
+///     }
+/// }
+///
+/// impl Queries for Counter {
+///     type Query = Query;
+///     type Found = u64;
+///
+///     fn query(&self, Query::Total: Query) -> u64 { self.total }
+/// }
+///
+/// fn main() -> std::process::ExitCode {
+///     raft_core_host::Host::memory::<Counter>("counter").run()
+/// }
+/// ```
+#[cfg(doctest)]
+struct RepositoryReadme;

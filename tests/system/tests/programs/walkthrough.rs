@@ -11,7 +11,7 @@ use telegraph_service::testing::{built, wait_until};
 
 const ENGLISH: &str = include_str!("../../../../README.md");
 const SPANISH: &str = include_str!("../../../../README.es.md");
-const RAFT_CORE: &str = include_str!("../../../../raft-core/README.md");
+const HOST: &str = include_str!("../../../../raft-core/host/src/lib.rs");
 
 /// Maximum time of a command, even on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(300);
@@ -37,9 +37,10 @@ fn the_commands_of_the_readme_deliver_a_message() {
 }
 
 #[test]
-fn the_rust_code_of_the_readme_is_a_documentation_test_of_raft_core() {
+fn the_rust_code_of_the_readme_is_a_documentation_test_of_raft_core_host() {
     let code = block(ENGLISH, "fn main");
-    assert!(RAFT_CORE.contains(&format!("```rust,no_run\n{code}```")), "{code}");
+    let documentation = HOST.replace("/// ", "").replace("///", "");
+    assert!(documentation.contains(&format!("```rust,no_run\n{code}```")), "{code}");
 }
 
 #[test]
