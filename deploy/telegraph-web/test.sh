@@ -19,7 +19,7 @@ compose() { "${tool[@]}" --env-file "$scratch/env" --file compose.yml "$@"; }
 client() { compose exec -T client /telegraph --json "$@"; }
 
 clean_up() {
-  (($1 == 0)) || compose logs --tail 20
+  (($1 == 0)) || compose logs --tail 20 || true
   docker rm --force --volumes "$name" || true
   compose down --volumes || true
   docker image rm telegraph{,-manager,-relay,-caddy}:"$name" >/dev/null || true
