@@ -205,7 +205,7 @@ stage_containers() {
   timeout --kill-after 60 900 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
 }
 
-# One journey of people on each layout that docs/deploy.md describes.
+# One journey of people on each layout that docs/operating/deploy.md describes.
 stage_journey() {
   need_compiler
   need_namespaces

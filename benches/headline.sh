@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Measures the headline figures, and writes the tables of docs/performance.md and the plots in
+# Measures the headline figures, and writes the tables of docs/embedding/performance.md and the plots in
 # benches/results. Arguments go to `compare`. PROFILE names cargo's profile (dist); PROGRAMS names a
 # directory with that build instead.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-profile=${PROFILE:-dist} page=docs/performance.md
+profile=${PROFILE:-dist} page=docs/embedding/performance.md
 programs=${PROGRAMS:-${CARGO_TARGET_DIR:-target}/$profile}
 for table in compare scale; do
   [[ $(sed -n "/^<!-- $table -->/,/^<!-- end -->/p" "$page") == *'<!-- end -->' ]] ||

@@ -141,7 +141,7 @@ check_growth() (
     wanted=TELEGRAPH_REPLICAS_${service//-/_}
     if [[ $service != public ]] && ((${!wanted:-0} < ${present#*/})); then
       echo "with $1, --managers $2 leaves ${!wanted:-0} of the ${present#*/} tasks of '$service', which risks the quorum." \
-        "Give the whole stack file, and shrink the cluster first (docs/deploy.md)" >&2
+        "Give the whole stack file, and shrink the cluster first (docs/operating/deploy.md)" >&2
       exit 1
     fi
   done

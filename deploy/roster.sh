@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # The variables are those of common.sh.
-# Part of common.sh: the roster (docs/roster.md). It is no secret of Swarm, so no manager restarts.
+# Part of common.sh: the roster (docs/operating/roster.md). It is no secret of Swarm, so no manager restarts.
 
 # Signs and sets a roster of the present voters. Takes options of `roster sign`, such as --force. Each
 # manager on this host gives a draft, and so vouches for its own key.

@@ -149,7 +149,7 @@ while (($#)); do
 done
 check_arguments
 ((EUID == 0)) || fail "run this as root"
-[[ -d /run/systemd/system ]] || fail "this machine does not run systemd; docs/deploy.md has other ways"
+[[ -d /run/systemd/system ]] || fail "this machine does not run systemd; docs/operating/deploy.md has other ways"
 if [[ -e $config ]]; then check_earlier_run; else check_first_run; fi
 
 install_services

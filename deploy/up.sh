@@ -5,7 +5,7 @@
 #                [--publish PORT] [--address HOST[:PORT],...|off] [--relay HOST[:PORT]|off]
 #
 # Creates what is missing: a Swarm, the images, a certificate authority. If there are several hosts,
-# first join them, give them zones (docs/deploy.md), and choose a stack file for them. `deploy/down.sh`
+# first join them, give them zones (docs/operating/deploy.md), and choose a stack file for them. `deploy/down.sh`
 # removes everything again. --publish opens that TCP port of every host to people outside.
 # --relay runs a relay for people behind routers on this host, which they know as HOST (port 7443).
 # --address is where people reach the published port, for their links; by default at the relay's HOST.
@@ -70,7 +70,7 @@ if [[ -n $wanted_managers ]]; then
   check_growth "$stack_file" "$wanted_managers" || exit 2
   voters=$(manager status 2>/dev/null | awk '$1 == "voters" { print $2 + 0 }') || true
   if ((${voters:-0} > wanted_managers)); then
-    echo "the cluster has $voters voters, and could lose its quorum: shrink it first (docs/deploy.md)" >&2
+    echo "the cluster has $voters voters, and could lose its quorum: shrink it first (docs/operating/deploy.md)" >&2
     exit 2
   fi
   export TELEGRAPH_VOTERS=$wanted_managers
@@ -92,7 +92,7 @@ wait_until "all managers to run this version" is_settled
 wait_until "a leader, and all voters to answer" has_voters "${wanted_managers:-*}"
 step "the roster of their keys"
 renew_roster ${signing:+"$signing"} ||
-  echo "The roster is unchanged. To renew it (docs/roster.md): source deploy/common.sh; renew_roster" >&2
+  echo "The roster is unchanged. To renew it (docs/operating/roster.md): source deploy/common.sh; renew_roster" >&2
 [[ -z $port ]] || publish
 # An election may be under way.
 manager status || wait_until "a leader" has_voters '*'

@@ -1,5 +1,5 @@
 # Alerts for Telegraph's managers and relay. Each says what to do, or where that is written: "runbook" is
-# a section of docs/runbook.md. alerts_test.yml tests every one of them.
+# a section of docs/operating/runbook.md. alerts_test.yml tests every one of them.
 groups:
   - name: telegraph
     rules:
@@ -87,33 +87,33 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Managers refuse requests because there are too many.
-          runbook: docs/limits.md
+          runbook: docs/operating/resource-limits.md
       - alert: RosterOutdated
         expr: max(telegraph_roster_outdated) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Voters or CAs have changed. Run `telegraph-manager roster renew`.
-          runbook: docs/roster.md
+          runbook: docs/operating/roster.md
       - alert: TooFewConfirm
         expr: sum(telegraph_roster_confirming) <= max(telegraph_roster_managers > 0) / 2
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: No majority of the roster signs, so first contacts are unconfirmed or refused.
-          runbook: docs/roster.md
+          runbook: docs/operating/roster.md
       - alert: KeyLogDiverged
         expr: telegraph_key_log_diverged == 1
         labels: {severity: critical}
         annotations:
           summary: "The key log contradicts what {{ $labels.instance }} has signed. Suspect a break-in."
-          runbook: docs/roster.md
+          runbook: docs/operating/roster.md
       - alert: KeyLogHalfFull
         expr: max(telegraph_key_log_entries) > 4194304 / 2
         labels: {severity: warning}
         annotations:
           summary: The key log has half of the entries that clients read.
-          runbook: docs/roster.md
+          runbook: docs/operating/roster.md
       # A relay that has ended leaves Docker's DNS, and then has no `up` at all.
       - alert: RelayAway
         expr: count(up{job="relay"} == 0) or (count(max_over_time(up{job="relay"}[1d])) unless count(up{job="relay"}))
@@ -121,11 +121,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A relay does not answer. People behind routers may not reach each other.
-          runbook: docs/relay.md
+          runbook: docs/operating/relay.md
       - alert: RelayNearlyFull
         expr: telegraph_relay_lines / telegraph_relay_lines_limit > 0.9 or telegraph_relay_circuits / telegraph_relay_circuits_limit > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The relay {{ $labels.instance }} is near its limit. Raise that, or add a relay."
-          runbook: docs/relay.md
+          runbook: docs/operating/relay.md

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows docs/remote.md with compose.yml: registration, pairing, a message, restarts and revocation.
+# Follows docs/using/remote-web-ui.md with compose.yml: registration, pairing, a message, restarts and revocation.
 # It needs no registry: Caddy's image is made from this machine's `caddy`.
 #
 #   deploy/telegraph-web/test.sh PROGRAMS

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Continues the counts of ledger.csv, and brings their tables in docs/testing.md up to date.
+# Continues the counts of ledger.csv, and brings their tables in docs/contributing/fault-testing.md up to date.
 #
 #   continue.sh seeds [N]          simulates the next N seeds (1,000)
 #   continue.sh power-losses [N]   cuts the power of real programs under load N times (100)
@@ -54,21 +54,21 @@ tables() {
       awk -F, -v kind="$kind" -v method="${methods[$kind]}" '$3 == kind { if ($6) failed++; else { count = kind == "soak-minutes" ? ($5 > count ? $5 : count) : count + $5; operations += $7; messages += $8 } }
         END { printf "| %s | `%s` | %d | %s | %s | %d |\n", method, kind, count, operations ? operations : "", messages ? messages : "", failed }' "$ledger"
     done
-    printf '\n| passed since the last change of | on'
+    printf '\n| passed since the last change of'
     printf ' | `%s`' "${kinds[@]}"
-    printf ' |\n|---|---%s|\n' "$(printf '|---%.0s' "${kinds[@]}")"
+    printf ' |\n|---%s|\n' "$(printf '|---%.0s' "${kinds[@]}")"
     while IFS='|' read -r name is_simulated paths; do
       # The last commit that changes a line other than a comment.
       changed=$(git log -1 --format=%h --text --no-renames -G'^[[:space:]]*([^/[:space:]]|/([^/]|$))' \
         -- $paths ':!*/tests/*' ':!*/tests.rs' ':!*/fuzzing.rs' ':!*/testing/*')
-      printf '| %s | %s' "$name" "$changed"
+      printf '| %s' "$name"
       for kind in "${kinds[@]}"; do
         [[ $kind$is_simulated == seedsno ]] && printf ' | not simulated' || printf ' | %s' "$(count_since "$kind" "$changed")"
       done
       echo ' |'
     done <<<"$layers"
   } >"$output"
-  sed -i -e "/^<!-- counts -->/r $output" -e '/^<!-- counts -->/,/^<!-- end -->/{/^<!--/!d}' docs/testing.md
+  sed -i -e "/^<!-- counts -->/r $output" -e '/^<!-- counts -->/,/^<!-- end -->/{/^<!--/!d}' docs/contributing/fault-testing.md
 }
 
 # Each runs $2 of its kind from seed $1 on, and sets `failed`. A batch that ends before

@@ -15,7 +15,7 @@
 //!
 //! # Other documents
 //!
-//! The repository has the upgrade notes in `docs/upgrading.md`, and the index of tests in
+//! The repository has the upgrade notes in `docs/operating/upgrading.md`, and the index of tests in
 //! `raft-core/tests/README.md`.
 
 // The pages are also read as Markdown, so each ends with link definitions that lead to files. The

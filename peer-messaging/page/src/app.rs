@@ -59,7 +59,7 @@ pub struct Settings {
     pub remote: Option<Remote>,
 }
 
-/// Settings of the remote web UI (`docs/remote.md`).
+/// Settings of the remote web UI (`docs/using/remote-web-ui.md`).
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Remote {

@@ -184,8 +184,7 @@ impl Events {
                 info!(cluster, members = list(members), "promised to form a cluster");
             }
             Event::Formed { cluster_id, members } => {
-                let cluster = cluster_id.to_string();
-                info!(cluster, members = list(members), "formed a cluster");
+                info!(cluster = cluster_id.to_string(), members = list(members), "cluster formed");
             }
             Event::Joining { cluster_id, by } => {
                 info!(cluster = cluster_id.to_string(), by, "asking to join a cluster");
@@ -202,9 +201,7 @@ impl Events {
             Event::VotePassed { from, to } => {
                 warn!(from = self.who(*from), to = shown(to), "replaced an unreachable voter");
             }
-            Event::Replaced { name, old, new } => {
-                info!(name, old, new, "replaced a member with a new node of the same name");
-            }
+            Event::Replaced { name, old, new } => info!(name, old, new, "replaced a member"),
             Event::LeaderElected { .. }
             | Event::LeaderLost { .. }
             | Event::TermChanged { .. }

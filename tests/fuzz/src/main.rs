@@ -1,4 +1,5 @@
-//! One libFuzzer program for all targets; `fuzz.sh` builds and runs it. See `docs/fuzzing.md`.
+//! One libFuzzer program for all targets; `fuzz.sh` builds and runs it. See
+//! `docs/contributing/fuzzing.md`.
 //!
 //! | variable | meaning |
 //! |---|---|

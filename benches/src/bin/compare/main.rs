@@ -1,5 +1,5 @@
 //! Comparison of raft-core's kv_service with etcd: the same load on three processes of each, in
-//! turn. `docs/benchmarks.md` explains the figures.
+//! turn. `docs/contributing/benchmarks.md` explains the figures.
 //!
 //! # The life of a comparison
 //!

@@ -1,4 +1,4 @@
-//! Plots the measurements of `compare`. `docs/benchmarks.md` explains its use.
+//! Plots the measurements of `compare`. `docs/contributing/benchmarks.md` explains its use.
 //!
 //! # The life of a plot
 //!

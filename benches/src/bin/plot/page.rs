@@ -67,10 +67,9 @@ pub(crate) fn updated(page: &str, json: &str) -> anyhow::Result<String> {
     let parts =
         page.split_once(BEGIN).and_then(|(head, rest)| Some((head, rest.split_once(END)?.1)));
     let (head, tail) = parts.with_context(|| format!("it needs the lines {BEGIN} and {END}"))?;
-    let (etcd, commit) = (about.etcd.replace(" Version:", ""), about.commit.unwrap_or_default());
+    let etcd = about.etcd.replace(" Version:", "");
     let failed: u64 = rows.iter().filter_map(|row| row["failures"].as_u64()).sum();
-    let source =
-        format!("Commit {commit:.7} and {etcd}; {}. Failed calls: {failed}.", about.machine);
+    let source = format!("Measured against {etcd}; {}. Failed calls: {failed}.", about.machine);
     let (loads, events) = (loads(&summaries), events(&summaries));
     Ok(format!("{head}{BEGIN}\n{source}\n\n{loads}\n{events}{END}{tail}"))
 }

@@ -37,7 +37,7 @@ async fn the_documented_metrics_are_those_of_the_page() {
     }
     all[0].wait_until_ready().await;
     TestUser::new("alice", all[0].manager.node().cluster_id()).register(&all[0]).await;
-    let documented = include_str!("../../../../docs/metrics.md").lines();
+    let documented = include_str!("../../../../docs/operating/metrics.md").lines();
     let documented: BTreeSet<&str> = documented.filter(|line| line.starts_with("| `")).collect();
     // Some appear only at a leader, or with the first backup.
     let mut missing = documented.clone();
@@ -45,7 +45,10 @@ async fn the_documented_metrics_are_those_of_the_page() {
         for server in &all {
             let page = server.send_request("GET", "/metrics", None, None).await;
             for row in rows_of(page.body.as_str().unwrap()) {
-                assert!(documented.contains(row.as_str()), "docs/metrics.md lacks\n{row}");
+                assert!(
+                    documented.contains(row.as_str()),
+                    "docs/operating/metrics.md lacks\n{row}"
+                );
                 missing.remove(row.as_str());
             }
         }

@@ -13,11 +13,11 @@ use crate::clock::{is_future, rfc3339, unix_ms};
 use crate::telemetry::troubleshooting::advice_on_distance;
 
 const RENEW: &str = "run `telegraph-manager roster renew` where ca.key is, or in Swarm \
-                     `renew_roster` (docs/roster.md)";
+                     `renew_roster` (docs/operating/roster.md)";
 const UNFINISHED: &str = "keys are neither confirmed nor changed yet: once all managers are \
                           updated for good, run `telegraph-manager upgrade finish`";
 const DIVERGED: &str = "it contradicts what this manager has signed, or key-log.head is damaged: \
-                        a leader may have been broken into. See docs/roster.md";
+                        a leader may have been broken into. See docs/operating/roster.md";
 
 pub(super) fn of(api: &Api, health: StorageHealth, roster: &RosterHealth) -> Vec<Check> {
     let timing = distance(&api.node).into_iter().chain(log_time(&api.node));
@@ -50,7 +50,7 @@ fn roster_date(api: &Api) -> Option<Check> {
     let version = api.roster().ok()??.body().version;
     let detail = format!(
         "the roster is dated {}, by a clock that was ahead. It is valid, and `roster renew` counts \
-         on from it: keep ca.key.roster (docs/runbook.md)",
+         on from it: keep ca.key.roster (docs/operating/runbook.md)",
         rfc3339(version.saturating_mul(1000))
     );
     is_future(version, unix_ms()).then(|| Check {
@@ -77,7 +77,7 @@ fn log_time(node: &Node) -> Option<Check> {
     let (now, seconds) = (rfc3339(time.now_unix_ms), time.gap_ms.unsigned_abs() / 1000);
     let detail = format!(
         "log time is {now}, {seconds} s {side} this manager's clock. If the clock is right, \
-         {remedy} (docs/runbook.md)"
+         {remedy} (docs/operating/runbook.md)"
     );
     Some(Check { name: "log-time".into(), is_met: false, detail })
 }

@@ -1,8 +1,8 @@
 //! Socket through which other commands reach the process that holds the profile.
 //!
-//! Requests, replies and events are lines of JSON (`docs/interface.md`). Only the profile's
-//! owner can open the socket: it lies in a directory that other users cannot enter, and its own
-//! mode excludes them as well.
+//! Requests, replies and events are lines of JSON (`docs/embedding/socket-api.md`). Only the
+//! profile's owner can open the socket: it lies in a directory that other users cannot enter, and
+//! its own mode excludes them as well.
 //!
 //! A connection that sends no request is closed to make room for others. A connection whose request
 //! is being performed is not.

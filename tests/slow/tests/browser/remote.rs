@@ -53,7 +53,8 @@ fn caddy(host: &Host, port: u16) -> Process {
 
 /// Starts nginx with the settings of the manual.
 fn nginx(host: &Host, port: u16) -> Process {
-    let (root, manual) = (certificate(host.site), include_str!("../../../../docs/remote.md"));
+    let (root, manual) =
+        (certificate(host.site), include_str!("../../../../docs/using/remote-web-ui.md"));
     let location = manual.split("```").find_map(|it| it.strip_prefix("nginx")).unwrap();
     let location = location.replace("127.0.0.1:8200", &host.address.to_string());
     let folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];

@@ -136,7 +136,7 @@ pub(super) fn check_date(version: u64, cluster: &RosterDraft) -> Result<()> {
     ensure!(
         now == 0 || !is_future(version, now.max(in_force.saturating_mul(1000))),
         "the new roster's date is {}, but the managers' time is {}. Check the clock of the machine \
-         that signs; if it is right, use --force (docs/runbook.md)",
+         that signs; if it is right, use --force (docs/operating/runbook.md)",
         rfc3339(version.saturating_mul(1000)),
         rfc3339(now)
     );
