@@ -58,7 +58,8 @@ impl<R: Rows> View<'_, R> {
         let newest = self.highest(Table::Messages).and_then(|row| self.message_row(row));
         let added = newest.ok().flatten().and_then(|it| it.added_unix_ms().ok());
         let last = added.unwrap_or(now_unix_ms);
-        Ok(Time { wall: last, believed: last, highest: last })
+        // That date can raise a doubt, but is no reason to shorten an earlier release's timers.
+        Ok(Time { wall: last, believed: last, highest: now_unix_ms })
     }
 
     /// Returns `true` if time deletes anything here: a retention is set, or a timer runs.
