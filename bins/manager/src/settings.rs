@@ -6,6 +6,7 @@ mod exposure;
 pub(crate) mod file;
 pub(crate) mod flags;
 mod groups;
+mod joining;
 pub(crate) mod list;
 pub(crate) mod members;
 pub(crate) mod relays;
@@ -16,13 +17,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use raft_core_net::{Limits, everywhere};
+use raft_core_net::Limits;
 pub(crate) use raft_core_ops::cli::assembly::host_name;
-use raft_core_ops::cli::assembly::{HostFlag, RAFT_PORT, ScanFlag, Sources, assembly};
+use raft_core_ops::cli::assembly::{HostFlag, ScanFlag};
 use serde::Deserialize;
 use telegraph_service::certs::Files;
 use telegraph_service::telemetry::LogFormat;
-use telegraph_service::{BackupSchedule, ConfigError, ManagerConfig, RegistrationPolicy};
+use telegraph_service::{BackupSchedule, ManagerConfig, RegistrationPolicy};
 
 use crate::settings::file::{SettingsError, by_setting, read_toml};
 use crate::settings::flags::{ClusterFlag, DiscoveryListen, DurationFlag, OwnNetworkFlag};
@@ -334,47 +335,6 @@ impl Settings {
         round_trip.map_or(Ok(()), |DurationFlag(time)| config.fit_round_trip(time))?;
         config.validate().map_err(by_setting)?;
         Ok(config)
-    }
-
-    /// Configures a manager that finds the others by itself.
-    fn search_for_members(
-        self,
-        expect: u32,
-        config: &mut ManagerConfig,
-    ) -> Result<(), ConfigError> {
-        let wrong = |field, why: &str| Err(ConfigError { field, why: why.into() });
-        if self.advertise.as_ref().is_some_and(HostFlag::has_port) {
-            return wrong(
-                "advertise",
-                "must be a host without a port; set ports with --raft-listen and --rest-listen",
-            );
-        }
-        if self.rest_listen.is_some_and(|address| address.port() == 0) {
-            return wrong("rest_listen", "needs a fixed port to advertise, not 0");
-        }
-        let name = self.name.unwrap_or_else(host_name);
-        let host = self.advertise.unwrap_or_else(|| HostFlag::named(&name));
-        config.node.listen = self.raft_listen.unwrap_or_else(|| everywhere(RAFT_PORT));
-        set(&mut config.rest_listen, self.rest_listen);
-        let (hosts, dns) = (self.discovery_hosts, self.discovery_dns);
-        let sources = Sources { hosts, dns, scan: self.discovery_scan };
-        let listen = (config.node.listen, config.rest_listen);
-        let mut assembly = assembly(name, &host, expect, sources, listen);
-        set(&mut assembly.dead_after, self.dead_after.map(|DurationFlag(time)| time));
-        config.node.assembly = Some(assembly);
-        Ok(())
-    }
-
-    /// Configures a manager of a fixed list. It listens at the ports of the list.
-    fn list_members(self, config: &mut ManagerConfig) {
-        config.node.node_id = self.node_id.unwrap_or_default();
-        config.node.cluster_id = self.join_cluster.map(|ClusterFlag(id)| id);
-        config.node.members = self.members.into_iter().map(|MemberFlag(member)| member).collect();
-        let own = config.node.this_member().cloned().unwrap_or_default();
-        let listed = |address: &str| address.rsplit_once(':')?.1.parse().ok().map(everywhere);
-        config.node.listen =
-            self.raft_listen.or(listed(&own.address)).unwrap_or_else(|| everywhere(0));
-        set(&mut config.rest_listen, self.rest_listen.or(listed(&own.service_address)));
     }
 
     fn connections(&self) -> Limits {

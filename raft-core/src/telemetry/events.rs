@@ -114,7 +114,7 @@ impl Events {
                 info!(free_bytes, "disk space is no longer low");
             }
             Event::DiskSlow { append, election_timeout_min } => {
-                warn!(?append, ?election_timeout_min, "the disk is too slow for the timeouts");
+                warn!(?append, ?election_timeout_min, "a slow disk may cause needless elections");
             }
             Event::CertificateEnds { .. }
             | Event::CertificateRenewed { .. }
