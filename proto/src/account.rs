@@ -16,13 +16,13 @@ pub enum AccountError {
     )]
     Username,
     /// The account id is not 32 bytes (64 hexadecimal digits).
-    #[error("an account id has 32 bytes")]
+    #[error("invalid account id: an account id has 32 bytes (64 hexadecimal digits)")]
     AccountId,
     /// The device id is not 16 bytes (32 hexadecimal digits).
-    #[error("a device id has 16 bytes")]
+    #[error("invalid device id: a device id has 16 bytes (32 hexadecimal digits)")]
     DeviceId,
     /// The public key is not a point of order larger than 8.
-    #[error("not an Ed25519 public key")]
+    #[error("the key is not an Ed25519 public key; check that it was copied correctly")]
     PublicKey,
 }
 

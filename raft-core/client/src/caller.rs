@@ -268,6 +268,10 @@ impl Caller {
 /// succeeded.
 async fn remember(discovery: &Discovery, addresses: &[String]) {
     if let Err(error) = discovery.remember(addresses).await {
-        warn!(%error, "failed to save the members' addresses to the cache");
+        warn!(
+            %error,
+            "failed to save the members' addresses to the cache; calls still work, but check that \
+             the cache file is writable"
+        );
     }
 }

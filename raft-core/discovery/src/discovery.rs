@@ -196,7 +196,10 @@ impl Stages {
             return Vec::new();
         }
         sweep.run().await.unwrap_or_else(|error| {
-            warn!(%error, "failed to open a UDP socket for the discovery sweep");
+            warn!(
+                %error,
+                "failed to open a UDP socket for the discovery sweep; skipping this sweep"
+            );
             Vec::new()
         })
     }

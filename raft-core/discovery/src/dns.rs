@@ -41,7 +41,10 @@ impl DnsAlias {
         let found = timeout(patience, raft_core_net::resolve(&self.address())).await.ok()?;
         let found = found.inspect_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => {
-                warn!(%error, "skipped a DNS lookup: earlier ones are still pending");
+                warn!(
+                    %error,
+                    "skipped a DNS lookup: earlier ones are still pending; check the DNS resolver"
+                );
             }
             _ => debug!(name = %self.name, %error, "DNS lookup failed"),
         });

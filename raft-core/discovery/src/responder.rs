@@ -95,7 +95,11 @@ impl Responder {
     pub async fn shutdown(self) {
         drop(self.stop);
         if let Err(error) = self.task.await {
-            warn!(%error, "the discovery responder did not shut down cleanly");
+            warn!(
+                %error,
+                "the discovery responder did not shut down cleanly; it has stopped, so no action \
+                 is needed"
+            );
         }
     }
 }

@@ -177,7 +177,12 @@ impl<S: Service> Application for Parts<S> {
             diagnosis: "status",
             authority: "raft-core cluster authority",
             on_failed_rollback: |path, error| {
-                tracing::warn!(path = %path.display(), %error, "failed to roll a file back");
+                tracing::warn!(
+                    path = %path.display(),
+                    %error,
+                    "failed to roll a file back after a failed certificate update; check that the \
+                     certificate and key files still match"
+                );
             },
         }
     }

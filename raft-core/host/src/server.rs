@@ -151,7 +151,11 @@ impl<'a> Process<'a> {
         let commands = socket::serve(owner, admin.for_owner_of(&replica), CancellationToken::new());
         tasks.spawn(async {
             if let Err(error) = commands.await {
-                tracing::error!(%error, "the admin socket has failed");
+                tracing::error!(
+                    %error,
+                    "the admin socket has failed; restart the node to use local admin commands \
+                     again"
+                );
             }
         });
         tasks.spawn(renew_certificate(node.clone(), http.clone()));
@@ -176,7 +180,12 @@ impl Server {
     /// Goes on while the quorum needs this node, until `limit` or a second signal.
     async fn linger(&self, limit: Duration, signals: &mut Signals) {
         self.replica.stop_requested.store(true, Ordering::Relaxed);
-        let on_wait = || tracing::warn!("delaying the stop, because the quorum needs this node");
+        let on_wait = || {
+            tracing::warn!(
+                "delaying the stop, because the quorum needs this node; bring the other voters \
+                 back, or signal again to stop now"
+            );
+        };
         let describe = || self.replica.describe();
         tokio::select! {
             _ = timeout(limit, wait_until_expendable(&self.replica.node, &describe, on_wait)) => {}
@@ -191,7 +200,10 @@ impl Server {
         self.http.close();
         self.connections.close();
         if timeout(STOP_TIMEOUT, self.connections.wait()).await.is_err() {
-            tracing::warn!("some requests have not ended in time, and are cut off");
+            tracing::warn!(
+                "stopping the node: some requests have not ended in time, and are cut off; their \
+                 writes may still be applied"
+            );
             self.http.abort();
         }
         self.tasks.abort_all();
@@ -230,7 +242,11 @@ async fn renew_certificate(node: Node, http: Listener) {
     while in_force.changed().await.is_ok() {
         match in_force.borrow_and_update().as_ref().map(server_config) {
             Some(Ok(tls)) => http.replace_certificate(tls),
-            Some(Err(error)) => tracing::error!(%error, "failed to renew the HTTPS certificate"),
+            Some(Err(error)) => tracing::error!(
+                %error,
+                "failed to renew the HTTPS certificate; still using the old one, so check the TLS \
+                 files"
+            ),
             None => {}
         }
     }
@@ -250,6 +266,10 @@ fn report_backup(gateway: &Gateway, notice: Notice<'_>) {
         Notice::Failed { directory, error } => {
             tracing::error!(?directory, error, "failed to make a backup; retrying every minute");
         }
-        Notice::Ignored { path, why } => tracing::warn!(?path, why, "ignoring a backup file"),
+        Notice::Ignored { path, why } => tracing::warn!(
+            ?path,
+            why,
+            "ignoring a backup file that failed its check; do not rely on it for a restore"
+        ),
     }
 }

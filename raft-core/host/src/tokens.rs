@@ -88,7 +88,8 @@ impl Tokens {
             if error.is_some() && error != reported {
                 tracing::error!(
                     error,
-                    "failed to reload some tokens, so their callers are refused"
+                    "failed to reload some tokens, so their callers are refused; correct the \
+                     token file"
                 );
             }
             reported = error;
@@ -119,7 +120,10 @@ pub(crate) fn add(
 ) -> anyhow::Result<String> {
     let is_plain = name.chars().all(|it| it.is_alphanumeric() || "-_.@".contains(it));
     let is_valid = is_plain && (1..=64).contains(&name.chars().count());
-    ensure!(is_valid, "a name has 1 to 64 letters, digits or the characters - _ . @");
+    ensure!(
+        is_valid,
+        "invalid token name: a name has 1 to 64 letters, digits or the characters - _ . @"
+    );
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(anyhow::Error::msg)?;
     let token = hex::encode(secret);
@@ -186,9 +190,11 @@ fn read(file: &Path) -> Vec<anyhow::Result<Caller>> {
 fn parse(line: &str) -> anyhow::Result<Caller> {
     let words = line.split(|it: char| it == ',' || it.is_whitespace());
     let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
-    let [name, scopes @ .., digits] = &words[..] else { bail!("expected NAME SCOPES HASH") };
+    let [name, scopes @ .., digits] = &words[..] else {
+        bail!("invalid line in the token file: expected NAME SCOPES HASH")
+    };
     if let Some(other) = scopes.iter().find(|scope| !SCOPES.contains(scope)) {
-        bail!("`{other}` is no scope; there are {}", SCOPES.join(", "));
+        bail!("unknown token scope `{other}`; use one of {}", SCOPES.join(", "));
     }
     let hash = telegraph_input::fingerprint(digits).context("the line does not end with a hash")?;
     Ok(Caller(Grant { name: (*name).into(), scopes: scopes.join(","), hash }.into()))

@@ -54,7 +54,7 @@ struct Seat {
 /// Error of a connection without a slot. All slots of its address, its network or the listener
 /// belong to connections that are busy, or that have not been idle for long enough.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("too many connections")]
+#[error("connection refused: too many connections; retry later")]
 pub struct Full;
 
 /// Counters of an admission, for metrics.

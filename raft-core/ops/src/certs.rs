@@ -36,7 +36,7 @@ const CERTIFICATE_YEARS: i32 = 10;
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
     /// A host is neither a DNS name nor an IP address.
-    #[error("{0:?} is neither a host name nor an IP address")]
+    #[error("cannot issue the certificate: {0:?} is neither a host name nor an IP address")]
     Host(String),
     /// A file exists already. Authorities are never overwritten.
     #[error("{} exists already, and is never overwritten: choose another directory", .0.display())]
@@ -54,10 +54,10 @@ pub enum CertificateError {
     #[error("{} was made by another program: have that one issue the certificate", .0.display())]
     Foreign(PathBuf),
     /// The input is not a PEM certificate.
-    #[error("not a PEM certificate")]
+    #[error("the input is not a PEM certificate; use a file with a BEGIN CERTIFICATE line")]
     NotACertificate,
     /// Generating or signing failed.
-    #[error("certificate: {0}")]
+    #[error("failed to generate or sign a certificate: {0}")]
     Generate(#[from] rcgen::Error),
 }
 

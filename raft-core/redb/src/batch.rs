@@ -78,7 +78,8 @@ fn apply_one<M: RedbMachine>(
                 %position,
                 version,
                 %error,
-                "refused a command that cannot be decoded"
+                "refused a command that cannot be decoded; check that its sender uses the \
+                 members' command type"
             );
             return Ok(Some(refused()));
         }
@@ -96,7 +97,13 @@ fn apply_one<M: RedbMachine>(
         return Ok(view.transaction.undo()?.then(refused));
     }
     let reply = reply.inspect_err(|error| {
-        tracing::error!(target: TARGET, %position, %error, "failed to apply a command");
+        tracing::error!(
+            target: TARGET,
+            %position,
+            %error,
+            "failed to apply a command, so this node stops; keep its data, correct the cause and \
+             restart it"
+        );
     })?;
     // The command may have swapped two tables.
     view.head.tables = numbers_of(tables)?;

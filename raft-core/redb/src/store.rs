@@ -131,7 +131,11 @@ impl<M: RedbMachine> Store<M> {
             for (nth, table) in file.sums().iter().enumerate() {
                 let find_flaws = table.find_flaws.filter(|_| self.checked_tables.insert(nth));
                 for flaw in find_flaws.into_iter().flat_map(outside_apply) {
-                    tracing::warn!(%flaw, "some values of a type cannot be stored");
+                    tracing::warn!(
+                        %flaw,
+                        "some values of a type cannot be stored; see \"Your types\" in \
+                         raft-core's guide"
+                    );
                     let _ = support.flaw.set(flaw);
                 }
             }

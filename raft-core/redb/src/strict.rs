@@ -20,7 +20,11 @@ pub(crate) fn enable(view: &mut View, types: &[RowType]) -> Result<Option<String
         if !copy(open, of, **old, *new)? {
             (first_free..=*new).try_for_each(|number| open.delete_table(number))?;
             let key = of.key_name;
-            tracing::warn!(key, "failed to enable strict mode, because two keys are equal");
+            tracing::warn!(
+                key,
+                "failed to enable strict mode, because two keys are equal by their `Ord`; merge \
+                 their rows with a command first"
+            );
             return Ok(Some(format!(
                 "two keys of the type `{key}` are equal by their `Ord`, so that one row would be \
                  lost; merge them with a command first"

@@ -79,7 +79,13 @@ fn reads_image<M: RedbMachine>(from: &mut dyn Read) -> bool {
         let error = decode_state::<M>(version, &mut stored).err();
         let error = error.filter(|_| stored.is_whole != Some(true));
         error
-            .inspect(|it| tracing::error!(why = cause(it), "failed to read the snapshot"))
+            .inspect(|it| {
+                tracing::error!(
+                    why = cause(it),
+                    "failed to read the snapshot with this build's types; check that \
+                     `decode_state` reads the stored version"
+                );
+            })
             .is_none()
     })
 }

@@ -17,7 +17,7 @@ pub type Outcome = Result<Applied, ProposeError>;
 pub enum NotProcessed {
     /// The member is not the leader. Contains the leader as far as the member knows it. If that is
     /// the member itself, it cannot process calls yet.
-    #[error("the member is not the leader, or not confirmed as such")]
+    #[error("the member is not the leader, or not confirmed as such; retry at the leader")]
     NotLeader(raft::NotLeader),
     /// The member was not reached, refused the caller, or has stopped.
     #[error("{0}")]

@@ -34,7 +34,10 @@ pub enum ReplyError {
     },
     /// The command was applied, but its reply cannot be read: it has no encoding, it comes from a
     /// newer build, or it belongs to another service.
-    #[error("the command was applied at {position}; its reply: {source}")]
+    #[error(
+        "the command was applied at {position}, so do not repeat it; failed to read its reply: \
+         {source}"
+    )]
     Unreadable {
         /// Position of the command in the log.
         position: Position,

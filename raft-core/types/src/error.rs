@@ -17,13 +17,13 @@ use crate::stop_reason::StopReason;
 pub enum ProposeError {
     /// This node is not the leader, or not the leader of the requested term. Nothing was proposed.
     /// Only returned by calls that are never forwarded.
-    #[error("not the leader; the leader is {}", known(.leader))]
+    #[error("this node is not the leader; the leader is {}. Retry at the leader", known(.leader))]
     NotLeader {
         /// Current leader, if known.
         leader: Option<Member>,
     },
     /// The command exceeds the maximum entry size. Nothing was proposed.
-    #[error("the command is too large: {bytes} bytes; at most {limit} are accepted")]
+    #[error("the command is too large: {bytes} bytes; at most {limit} are accepted. Split it")]
     TooLarge {
         /// Size of the command, in bytes.
         bytes: usize,
@@ -54,7 +54,10 @@ pub enum ProposeError {
     },
     /// The session has already processed the command but no longer has its reply. Either the client
     /// has moved on to later commands, or the reply was longer than 2,048 bytes.
-    #[error("the command was already processed, but the session no longer stores its reply")]
+    #[error(
+        "the command was already processed, but the session no longer stores its reply; read the \
+         state to learn the result"
+    )]
     ReplyForgotten,
     /// Free disk space is below the threshold (`Config::low_disk_bytes`) on the leader or on too
     /// many voters. Nothing was proposed. Commands are accepted again automatically once there is
@@ -62,14 +65,17 @@ pub enum ProposeError {
     #[error("command refused: low disk space on the leader or on too many voters; free some space")]
     LowDisk,
     /// No leader was found or could be reached before the deadline. Nothing was proposed.
-    #[error("no leader was found in time: {detail}")]
+    #[error("no leader was found in time: {detail}. Check that a quorum is running, and retry")]
     NoLeader {
         /// Result of the last attempt, for a human.
         detail: String,
     },
     /// The deadline passed, or the leader was lost, while the command was in flight. The command
     /// may still be applied.
-    #[error("the outcome is unknown: {detail}")]
+    #[error(
+        "the outcome is unknown: {detail}. The command may still be applied, so check before \
+         proposing it again"
+    )]
     Timeout {
         /// Reason why there is no reply, for a human.
         detail: String,
@@ -84,7 +90,10 @@ pub enum ProposeError {
     },
     /// Decoding the command would endanger the members: it is nested too deeply, or it claims more
     /// than a million elements that take no bytes. Nothing was proposed.
-    #[error("the command is nested beyond {limit} levels, or has too many empty elements")]
+    #[error(
+        "the command is nested beyond {limit} levels, or has too many empty elements; flatten or \
+         split it"
+    )]
     TooDeep {
         /// Maximum number of levels. Types with very large stack frames reach fewer.
         limit: u32,
@@ -120,7 +129,7 @@ impl ProposeError {
 #[non_exhaustive]
 pub enum CommandError {
     /// The command could not be encoded. Nothing was proposed.
-    #[error("the command: {0}")]
+    #[error("failed to propose the command: {0}")]
     Unencodable(#[from] Unencodable),
     /// The command is in the log but its reply is not available: the command could not be decoded
     /// there, or the reply could not be decoded here.

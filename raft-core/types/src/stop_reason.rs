@@ -10,13 +10,15 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum StopReason {
     /// The node was shut down on request.
-    #[error("the node was shut down")]
+    #[error("the node was shut down on request; start it again or use another member")]
     Shutdown,
     /// The node was halted without an orderly shutdown.
-    #[error("the node was halted")]
+    #[error(
+        "the node was halted without an orderly shutdown; start it again or use another member"
+    )]
     Halted,
     /// The node was removed from the cluster permanently.
-    #[error("the node was removed from the cluster")]
+    #[error("the node was removed from the cluster permanently; use another member")]
     Removed,
     /// The node must not be started again. Either its data directory is a copy or was restored from
     /// one, as shown by a member that has seen a later start of the node; or its log contradicts

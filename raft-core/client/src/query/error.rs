@@ -8,7 +8,10 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum QueryError {
     /// No member that could be reached knows this query, or any at all.
-    #[error("the query is unsupported: {detail}")]
+    #[error(
+        "the query is unsupported: {detail}. Check that the members run a build that knows this \
+         query"
+    )]
     Unsupported {
         /// Member, cause and remedy, for a human.
         detail: String,
@@ -20,7 +23,7 @@ pub enum QueryError {
         what: String,
     },
     /// The query could not be encoded.
-    #[error("the query: {0}")]
+    #[error("failed to send the query: {0}")]
     Unencodable(#[from] Unencodable),
     /// The query is too large, and was not sent.
     #[error("the query is too large: {bytes} bytes, and the limit is {limit}. Split it")]
@@ -47,7 +50,10 @@ pub enum QueryError {
         detail: String,
     },
     /// No member answered at that level before the deadline. Try again, or at a weaker level.
-    #[error("no member answered the query in time; the last attempt: {detail}")]
+    #[error(
+        "no member answered the query in time; the last attempt: {detail}. Retry, or use a weaker \
+         consistency level"
+    )]
     Unavailable {
         /// Result of the last attempt, for a human.
         detail: String,

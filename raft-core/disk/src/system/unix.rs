@@ -90,7 +90,14 @@ pub(crate) fn check_link(link: &Metadata, path: &Path) -> io::Result<()> {
 pub(crate) fn copy_attributes(model: &Path, old: &Metadata, file: &File) -> io::Result<()> {
     let (new, path) = (file.metadata()?, model.display());
     let keep = |what: &str, done: io::Result<()>| {
-        let warn = |error| tracing::warn!(%path, %error, "failed to preserve the file's {what}");
+        let warn = |error| {
+            tracing::warn!(
+                %path,
+                %error,
+                "failed to preserve the file's {what} while replacing it; check its owner and \
+                 permissions"
+            );
+        };
         done.map_err(warn).is_ok()
     };
     let mut mode = old.mode() & 0o777;

@@ -149,7 +149,11 @@ impl ClusterCommand {
             false => output::print_change(program.noun, &reply, dry_run, done),
         }
         let keeps_quorum = spare(reply.after.unwrap_or_default()).is_some();
-        ensure!(keeps_quorum || !dry_run, "this would be refused, because it leaves no quorum");
+        ensure!(
+            keeps_quorum || !dry_run,
+            "the membership change failed its dry run: this would be refused, because it leaves \
+             no quorum; start or add voters first"
+        );
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -61,7 +61,11 @@ impl Gateway {
         };
         let connections = descriptors::affordable(settings.max_connections, DESCRIPTORS_PERCENT);
         if connections < settings.max_connections {
-            tracing::warn!(connections, "the limit of open files lowers --max-connections");
+            tracing::warn!(
+                connections,
+                "the limit of open files lowers --max-connections; raise it with `ulimit -n` or \
+                 LimitNOFILE"
+            );
         }
         Arc::new(Gateway {
             slots: Slots {

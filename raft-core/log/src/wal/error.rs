@@ -12,7 +12,10 @@ use thiserror::Error;
 pub enum WalError {
     /// Durable bytes have changed. The node must be replaced, or its data directory restored. It
     /// must not vote any more, since it may have lost a vote that it gave.
-    #[error("{}: damaged at byte {offset}: {why}", file.display())]
+    #[error(
+        "{}: damaged at byte {offset}: {why}. Replace this node, or restore from a backup",
+        file.display()
+    )]
     Corrupt {
         /// The damaged segment.
         file: PathBuf,
@@ -22,7 +25,10 @@ pub enum WalError {
         why: String,
     },
     /// A segment that must exist is missing. Treat it like [`WalError::Corrupt`].
-    #[error("{}: missing: {why}", file.display())]
+    #[error(
+        "{}: missing: {why}. The log is incomplete: replace this node, or restore from a backup",
+        file.display()
+    )]
     MissingSegment {
         /// The missing file.
         file: PathBuf,
@@ -30,7 +36,10 @@ pub enum WalError {
         why: String,
     },
     /// The segment was written by a program of another format version.
-    #[error("{}: format version {found} is not supported", file.display())]
+    #[error(
+        "{}: log format version {found} is not supported; run the release that wrote it",
+        file.display()
+    )]
     UnsupportedVersion {
         /// The segment.
         file: PathBuf,
@@ -54,6 +63,6 @@ pub enum WalError {
         source: io::Error,
     },
     /// A setting is out of bounds.
-    #[error("log configuration: {0}")]
+    #[error("invalid log configuration: {0}")]
     Config(String),
 }

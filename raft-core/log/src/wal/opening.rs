@@ -43,7 +43,8 @@ pub(super) fn prepare(
             %file,
             offset,
             bytes,
-            "truncated an incomplete write at the end of the log"
+            "truncated an incomplete write at the end of the log; this is expected after a crash \
+             and needs no action"
         );
     }
     if report.zeros > 0 {

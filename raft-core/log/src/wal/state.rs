@@ -390,5 +390,5 @@ pub(crate) fn share(error: &Arc<io::Error>) -> io::Error {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("the log has failed and accepts nothing more")]
+#[error("the log has failed and accepts nothing more until the node is restarted")]
 struct Failed(#[source] Arc<io::Error>);

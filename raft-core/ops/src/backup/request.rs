@@ -31,7 +31,10 @@ pub async fn back_up(
 ) -> anyhow::Result<BackupSummary> {
     let noun = program.noun;
     let mut admin = match channel(&data_dir, program).await {
-        Ok(_) if whole_log => anyhow::bail!("--whole-log is for a stopped {noun}"),
+        Ok(_) if whole_log => anyhow::bail!(
+            "--whole-log is for a stopped {noun}, and this one is running; stop it, or omit the \
+             flag"
+        ),
         Ok(channel) => AdminServiceClient::new(channel),
         Err(error) if !error.is_absent() && !is_stopped(&data_dir) => return Err(error.into()),
         Err(_) => {

@@ -23,10 +23,10 @@ pub enum TlsError {
         source: pem::Error,
     },
     /// A file contains no certificate.
-    #[error("{0} holds no certificate")]
+    #[error("{0} holds no certificate; use a PEM file with a BEGIN CERTIFICATE line")]
     Empty(&'static str),
     /// The key does not match the certificate, or their type is not supported.
-    #[error("credentials: {0}")]
+    #[error("unusable TLS credentials: {0}; check that the key matches the certificate")]
     Unusable(#[from] rustls::Error),
 }
 
