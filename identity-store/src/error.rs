@@ -7,23 +7,30 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// Another process, or another store in this process, has the directory open. Stop it first.
-    #[error("the accounts in {} are open already", .0.display())]
+    #[error(
+        "the accounts in {} are open already: stop the other process or store that uses this \
+         directory",
+        .0.display()
+    )]
     InUse(PathBuf),
     /// The directory cannot be created, locked or cleaned up.
     #[error("failed to access the account database's directory: {0}")]
     Directory(#[source] io::Error),
     /// The view cannot be read or written. The next start sets it aside and rebuilds it.
-    #[error("account database error: {0}")]
+    #[error("failed to read or write the account database, which is rebuilt at startup: {0}")]
     View(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The view is inconsistent. The next start sets it aside and rebuilds it.
-    #[error("the account database is damaged: {0}")]
+    #[error("the account database is damaged: {0}; it is rebuilt at startup")]
     Damaged(&'static str),
     /// A snapshot was rejected. The state is unchanged.
     #[error("the account snapshot is refused: {0}")]
     Snapshot(#[from] SnapshotError),
     /// A command of a later version. Skipping it would make this replica differ from those that
     /// support it: upgrade this program.
-    #[error("a command has format {found}; this program reads formats up to {known}")]
+    #[error(
+        "a command has format {found}; this program reads formats up to {known}, so upgrade it to \
+         apply the Raft log"
+    )]
     NewerCommand {
         /// Version of the command.
         found: u32,
@@ -31,10 +38,10 @@ pub enum StoreError {
         known: u32,
     },
     /// Another snapshot was started before this one was written.
-    #[error("the account snapshot was superseded by a newer one")]
+    #[error("the account snapshot was superseded by a newer one; no action is needed")]
     Superseded,
     /// The store was closed, and with it its readers.
-    #[error("the account database is closed")]
+    #[error("the account database is closed, because the manager is stopping or has stopped")]
     Closed,
 }
 
@@ -55,7 +62,10 @@ pub enum SnapshotError {
     #[error("{0}")]
     Malformed(&'static str),
     /// Written by a later version of this program.
-    #[error("it has format {found}; this program reads format {known}")]
+    #[error(
+        "it has format {found}; this program reads format {known}, so upgrade it to load this \
+         snapshot"
+    )]
     NewerFormat {
         /// Format of the snapshot.
         found: u32,
@@ -63,9 +73,9 @@ pub enum SnapshotError {
         known: u32,
     },
     /// Contains the accounts of another cluster.
-    #[error("it belongs to another cluster")]
+    #[error("it belongs to another cluster; use a snapshot or backup of this cluster")]
     OtherCluster,
     /// The contents do not match the digest at the end.
-    #[error("its checksum does not match")]
+    #[error("its checksum does not match, so this copy of the snapshot is damaged; use another")]
     Checksum,
 }

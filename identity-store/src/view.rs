@@ -247,7 +247,11 @@ impl View {
         match self.with_tree_mut(|tree| tree.release_snapshot(number), None) {
             Ok(_) | Err(StoreError::Closed) => {}
             // Harmless: the next snapshot view or the next start discards the pre-images.
-            Err(error) => tracing::warn!(%error, "failed to delete a snapshot's temporary data"),
+            Err(error) => tracing::warn!(
+                %error,
+                "failed to delete a snapshot's temporary data; the next snapshot or start deletes \
+                 it"
+            ),
         }
     }
 
@@ -304,7 +308,11 @@ impl View {
         // A compaction ends at its next step, and may still be deleting files in the directory.
         drop(self.compacting.lock());
         if let Err(error) = self.mark_failure(open_tree.tree.flush()) {
-            tracing::warn!(%error, "failed to flush the account database");
+            tracing::warn!(
+                %error,
+                "failed to flush the account database while closing it; check the disk before the \
+                 next start"
+            );
         }
         // The panic may be sled's response to damage.
         if !std::thread::panicking() {
@@ -317,7 +325,11 @@ impl View {
         if outcome.as_ref().is_err_and(StoreError::is_view_fault)
             && let Some(Err(error)) = self.data_dir.as_ref().map(DataDir::mark_suspect)
         {
-            tracing::warn!(%error, "failed to mark the account database for a rebuild");
+            tracing::warn!(
+                %error,
+                "failed to mark the account database for a rebuild; the next start may fail on it \
+                 again, so check the disk"
+            );
         }
         outcome
     }

@@ -19,7 +19,11 @@ pub(crate) async fn run(settings: &Settings) -> anyhow::Result<()> {
     let operations = relay.operations_addr().map(tracing::field::display);
     tracing::info!(address = %relay.local_addr(), operations, "serving");
     if let Err(error) = sd_notify::notify(&[NotifyState::Ready]) {
-        tracing::warn!(%error, "failed to notify systemd");
+        tracing::warn!(
+            %error,
+            "failed to notify systemd that the relay is ready; it may time out the start, so \
+             check NOTIFY_SOCKET"
+        );
     }
     tokio::select! {
         _ = terminate.recv() => {}

@@ -341,7 +341,10 @@ impl Manager {
         let draining = tokio::time::timeout(REQUEST_DRAIN_TIMEOUT, self.edge.tracker.wait());
         let (drained, ()) = tokio::join!(draining, self.hand_over());
         if drained.is_err() {
-            tracing::warn!(target: LOG, "shutdown timed out waiting for requests in flight");
+            tracing::warn!(
+                target: LOG,
+                "shutdown timed out waiting for requests in flight; closing their connections"
+            );
             self.https.abort();
             let _ = tokio::time::timeout(TASK_STOP_TIMEOUT, self.edge.tracker.wait()).await;
         }
@@ -376,7 +379,10 @@ impl Manager {
     async fn stop_tasks(&self) {
         self.stop.cancel();
         if !self.tasks.end(TASK_STOP_TIMEOUT).await {
-            tracing::warn!(target: LOG, "shutdown timed out waiting for background tasks");
+            tracing::warn!(
+                target: LOG,
+                "shutdown timed out waiting for background tasks; stopping without them"
+            );
         }
     }
 }

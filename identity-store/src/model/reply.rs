@@ -111,7 +111,7 @@ const REASONS: [(RejectionReason, WireReason); 13] = [
 
 /// Error of bytes that are not a reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not a reply: {0}")]
+#[error("failed to decode the account store's result, which is not a reply: {0}")]
 pub struct MalformedReply(&'static str);
 
 impl Reply {

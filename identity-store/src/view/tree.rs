@@ -150,7 +150,11 @@ impl Tree {
         // Held to the end, so that no step of a compaction reads what this commit replaces.
         let mut compaction = self.compaction();
         if let Some(Err(error)) = compaction.as_ref().map(|it| it.mirror(changes.clone())) {
-            tracing::warn!(target: LOG, %error, "aborted the compaction of the account database");
+            tracing::warn!(
+                target: LOG, %error,
+                "aborted the compaction of the account database after a failed write; the current \
+                 database stays in use"
+            );
             *compaction = None;
         }
         self.live_bytes.store(total.bytes, Ordering::Relaxed);

@@ -64,7 +64,7 @@ pub enum RelayError {
         source: io::Error,
     },
     /// A bug in this program.
-    #[error("TLS cannot be set up")]
+    #[error("the relay failed to start: TLS cannot be set up, which is a bug to report")]
     Tls(#[source] io::Error),
 }
 

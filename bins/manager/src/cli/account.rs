@@ -99,7 +99,11 @@ pub(crate) async fn run(command: AccountCommand) -> anyhow::Result<ExitCode> {
             let invited = socket.connect().await?.invite(request).await;
             let Invitation { code, link } = invited.map_err(refusal)?.into_inner();
             let text = if wants_link { &link } else { &code };
-            anyhow::ensure!(!text.is_empty(), "the running manager is too old to make a link");
+            anyhow::ensure!(
+                !text.is_empty(),
+                "the running manager is too old to make a link: update it, or ask for an \
+                 invitation code without a link"
+            );
             print::result(socket.json, &json!({ "code": code, "link": link }), text);
         }
         AccountCommand::RevokeInvitation { code, socket } => {

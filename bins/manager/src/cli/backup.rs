@@ -79,7 +79,11 @@ fn progress_bar() -> impl FnMut(u64, u64) {
 /// Verifies and lists backups, the newest last. Fails if one is damaged, or there is none.
 pub(crate) fn list(path: &Path, as_json: bool) -> anyhow::Result<ExitCode> {
     let mut all = Vec::from_iter(find(path)?.into_iter().map(|it| (verify_backup(&it), it)));
-    anyhow::ensure!(!all.is_empty(), "{} has no file named *.backup", path.display());
+    anyhow::ensure!(
+        !all.is_empty(),
+        "no backup was found: {} has no file named *.backup; check the path",
+        path.display()
+    );
     all.sort_by_key(|(read, _)| read.as_ref().ok().map(|it| it.time_unix_ms));
     for (read, file) in &all {
         match read {

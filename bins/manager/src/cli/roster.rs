@@ -203,10 +203,16 @@ fn input<T>(path: &Path, parse: impl Fn(&str) -> Result<T>) -> Result<T> {
         let at = || path.display().to_string();
         return parse(&text::read(path).with_context(at)?).with_context(at);
     }
-    ensure!(!io::stdin().is_terminal(), "name a file, or pipe it into this command");
+    ensure!(
+        !io::stdin().is_terminal(),
+        "no draft or roster was given: name a file, or pipe it into this command"
+    );
     let mut bytes = Vec::new();
     io::stdin().take(MAX_INPUT_BYTES as u64).read_to_end(&mut bytes)?;
-    ensure!(bytes.len() < MAX_INPUT_BYTES, "the standard input is too long");
+    ensure!(
+        bytes.len() < MAX_INPUT_BYTES,
+        "the standard input is too long for a draft or a roster: check what is piped in"
+    );
     parse(&text::decode(&bytes).context("standard input")?).context("standard input")
 }
 

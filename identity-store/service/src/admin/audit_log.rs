@@ -102,7 +102,9 @@ impl Act {
         tracing::info!(target: AUDIT_TARGET, act, subject, reason, uid, login, outcome, "audit");
         if let Err(error) = self.write(data_dir, outcome).await {
             tracing::error!(
-                target: LOG, %error, "failed to write a command's outcome to audit.log"
+                target: LOG, %error,
+                "failed to write a command's outcome to audit.log, so that entry is missing; \
+                 check the data directory's free space and permissions"
             );
         }
     }

@@ -21,7 +21,7 @@ pub(crate) enum ApiError {
     #[error("{0}")]
     BadStatement(String),
     /// The password is wrong or the user is unknown. The message does not reveal which.
-    #[error("the username or the password is wrong")]
+    #[error("the username or the password is wrong: check both and try again")]
     WrongCredentials,
     /// The request contains no session token.
     #[error("this needs the token of a session: log in first")]
@@ -36,25 +36,34 @@ pub(crate) enum ApiError {
     #[error("{0}")]
     Forbidden(&'static str),
     /// An operator has disabled the account.
-    #[error("an operator has disabled this account")]
+    #[error("an operator has disabled this account: ask them to enable it")]
     AccountDisabled,
     /// Registration is by invitation, and the request has no valid one.
-    #[error("registration is by invitation, and this one is missing, used, revoked or expired")]
+    #[error(
+        "registration is by invitation, and this one is missing, used, revoked or expired: ask \
+         the operator for a new invitation"
+    )]
     InvitationNeeded,
     /// No user has this name or account id.
     #[error("nobody has that name here")]
     UnknownUser,
     /// Another user has this name.
-    #[error("the username is taken")]
+    #[error("the username is taken: choose another")]
     UsernameTaken,
     /// The name belonged to an account that was deleted. It is not given out again.
-    #[error("the username belonged to an account that was deleted; it is not given out again")]
+    #[error(
+        "the username belonged to an account that was deleted; it is not given out again, so \
+         choose another"
+    )]
     UsernameRetired,
     /// The key belongs, or belonged, to another username.
-    #[error("this key belongs to another account already")]
+    #[error("this key belongs to another account already: use a new identity key")]
     KeyInUse,
     /// The sequence number of the statement is not above the last one.
-    #[error("the statement's sequence number is not above the last one")]
+    #[error(
+        "the statement's sequence number is not above the last one, so the request is refused: \
+         sign it again with a higher number"
+    )]
     StaleSequence,
     /// The password was changed meanwhile.
     #[error("the password was changed meanwhile; log in with the new one")]
@@ -87,7 +96,10 @@ pub(crate) enum ApiError {
     #[error("the managers are low on disk space; nothing was done, try again later")]
     LowDisk,
     /// Some managers do not support this command yet; nothing was done.
-    #[error("the managers are being updated to a version that can do this; nothing was done")]
+    #[error(
+        "the managers are being updated to a version that can do this; nothing was done, try \
+         again after the update"
+    )]
     Updating,
     /// The key log has not begun, or lacks older accounts; nothing was done.
     #[error("the operator has yet to run `telegraph-manager upgrade finish`; nothing was done")]

@@ -110,7 +110,10 @@ impl Notary {
             }
             Ok(_) => {}
             Err(error) => {
-                tracing::warn!(target: LOG, %error, "failed to sign the key log's new entries")
+                tracing::warn!(
+                    target: LOG, %error,
+                    "failed to sign the key log's new entries; will retry"
+                )
             }
         }
     }

@@ -29,22 +29,25 @@ const CHEAPEST: u32 = 4;
 /// Error of a value that cannot be a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum PasswordError {
-    #[error("the password is empty")]
+    #[error("the password is empty: enter one")]
     Empty,
-    #[error("the password has {0} bytes; at most {MAX_PASSWORD_BYTES} are possible")]
+    #[error(
+        "the password has {0} bytes; at most {MAX_PASSWORD_BYTES} are possible, so use a shorter \
+         one"
+    )]
     TooLong(usize),
-    #[error("the password contains a NUL character")]
+    #[error("the password contains a NUL character: use one without it")]
     Nul,
 }
 
 /// Error of a password that was neither hashed nor verified.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HashError {
-    #[error("too many passwords are being checked")]
+    #[error("too many passwords are being checked at once; try again shortly")]
     Overloaded(#[from] QueueFull),
-    #[error("bcrypt failed: {0}")]
+    #[error("the password could not be hashed or checked, because bcrypt failed: {0}")]
     Bcrypt(#[from] bcrypt::BcryptError),
-    #[error("the hashing thread failed")]
+    #[error("the hashing thread failed, so the password was not processed; try again")]
     Thread,
 }
 

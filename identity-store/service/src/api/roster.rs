@@ -69,7 +69,7 @@ impl Api {
         self.barrier().await?;
         let refuse = |why: &str| Err(ApiError::BadStatement(why.into()));
         if !roster.is_signed_by(&self.authorities()) {
-            return refuse("the roster is signed by an authority that this manager does not trust");
+            return refuse("the roster is signed by a CA that this manager does not trust");
         } else if !self.is_own(roster) {
             return refuse("the roster is for another cluster, or from before a restore");
         } else if self.roster()?.as_ref() == Some(roster) {
@@ -96,7 +96,7 @@ impl Api {
                 "{listed} of {voters} voters are among its {size}, and {needed} must sign"
             ))
         } else if fingerprints(&roster.body().authorities) != fingerprints(&self.authorities()) {
-            Some("it names other authorities than this manager trusts".into())
+            Some("it names other CAs than this manager trusts".into())
         } else {
             None
         };

@@ -19,7 +19,7 @@ pub(crate) type TokenHash = [u8; 32];
 
 /// Error of the system's random number generator. No secret can be generated without it.
 #[derive(Debug, thiserror::Error)]
-#[error("the system gave no random bytes: {0}")]
+#[error("failed to generate a secret, because the system gave no random bytes: {0}")]
 pub(crate) struct RandomnessError(#[from] getrandom::Error);
 
 /// Token as a client presented it.

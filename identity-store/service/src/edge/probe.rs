@@ -19,7 +19,9 @@ pub enum ProbeError {
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The name of the manager has no address.
-    #[error("no manager can be asked at {address}: {reason}")]
+    #[error(
+        "no manager can be asked at {address}: {reason}. Check the address given with --manager"
+    )]
     Address {
         /// Address as it was given.
         address: String,

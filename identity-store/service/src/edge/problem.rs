@@ -221,13 +221,17 @@ impl From<ApiError> for Failure {
             ApiError::Updating | ApiError::Unfinished => ProblemKind::Updating,
             ApiError::Unreadable(error) => {
                 tracing::warn!(
-                    target: LOG, %error, "a request failed to read the account database"
+                    target: LOG, %error,
+                    "a request failed to read the account database; the client is told to ask \
+                     another manager"
                 );
                 ProblemKind::Overloaded
             }
             ApiError::Internal(source) => {
                 tracing::error!(
-                    target: LOG, error = source.as_ref(), "a request failed with an internal error"
+                    target: LOG, error = source.as_ref(),
+                    "a request failed with an internal error; if this repeats, run \
+                     `telegraph-manager doctor`"
                 );
                 ProblemKind::Internal
             }

@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 /// Error of a caller who cannot wait, because the queue is full or their network's share is used
 /// up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("too many are waiting")]
+#[error("the request queue is full: too many are waiting; try again shortly")]
 pub(crate) struct QueueFull;
 
 /// Slots and their queue; cheap to clone.

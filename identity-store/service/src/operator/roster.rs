@@ -93,7 +93,12 @@ pub async fn renew(
         let drafts = try_join_all(data_dirs.iter().map(|it| draft(it, limit))).await?;
         for (draft, directory) in drafts.iter().zip(data_dirs) {
             let counts = drafts.len() == 1 || draft.is_of_voter();
-            ensure!(counts, "the manager of {} has no vote", directory.display());
+            ensure!(
+                counts,
+                "cannot renew the roster: the manager of {} has no vote; name only the data \
+                 directories of voters",
+                directory.display()
+            );
         }
         agreed(&drafts)?;
         Ok((drafts, ask(first, limit).await?))

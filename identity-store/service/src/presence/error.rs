@@ -16,7 +16,7 @@ pub(super) enum PresenceError {
     Propose(#[from] raft_core::error::ProposeError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("the presence thread failed")]
+    #[error("the presence thread failed, so online status was not updated")]
     Thread(#[from] tokio::task::JoinError),
     #[error(transparent)]
     Forward(#[from] forward::ForwardError),
@@ -58,7 +58,8 @@ impl FailureReporter {
         if !self.is_reported && since.elapsed() >= self.warn_after {
             self.is_reported = true;
             tracing::warn!(
-                target: LOG, %error, "failed to update presence; online status may be stale"
+                target: LOG, %error,
+                "failed to update presence; online status may be stale until a retry succeeds"
             );
         }
         tracing::debug!(target: LOG, %error, "a presence update failed; will retry");

@@ -15,13 +15,13 @@ use crate::presence::inbox::PresenceUpdate;
 /// Error of a batch that did not arrive. The batch is kept and sent again.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ForwardError {
-    #[error("there is no channel to node {0}")]
+    #[error("failed to forward presence to the leader: there is no channel to node {0}")]
     NoChannel(NodeId),
-    #[error("node {to} is not the leader; it reports {leader} as leader")]
+    #[error("failed to forward presence: node {to} is not the leader; it reports {leader} as leader")]
     NotLeader { to: NodeId, leader: NodeId },
-    #[error("node {to}: {source}")]
+    #[error("failed to forward presence to node {to}: {source}")]
     Call { to: NodeId, source: Box<tonic::Status> },
-    #[error("node {0} did not answer in time")]
+    #[error("failed to forward presence to the leader: node {0} did not answer in time")]
     Timeout(NodeId),
 }
 

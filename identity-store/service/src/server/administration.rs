@@ -40,7 +40,8 @@ pub(super) fn start(
         Err(error) => {
             tracing::warn!(
                 target: LOG, %error,
-                "failed to open the admin socket; admin commands are unavailable"
+                "failed to open the admin socket; admin commands are unavailable, so check that \
+                 the data directory's file system supports Unix sockets"
             )
         }
     }

@@ -23,7 +23,9 @@ pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metri
         ),
         Notice::Ignored { path, why } => tracing::warn!(
             target: LOG,
-            path = %path.display(), why, "ignoring an unusable file in the backup directory"
+            path = %path.display(), why,
+            "ignoring an unusable file in the backup directory; check it with `telegraph-manager \
+             backups`"
         ),
     };
     schedule::run(schedule, node, "telegraph", report).await;

@@ -15,7 +15,7 @@ use crate::config::ConfigError;
 #[derive(Debug, thiserror::Error)]
 pub enum ManagerError {
     /// The configuration cannot work.
-    #[error("configuration: {0}")]
+    #[error("the manager cannot start until you correct its configuration: {0}")]
     Config(#[from] ConfigError),
     /// The credentials cannot be used.
     #[error(transparent)]
@@ -34,7 +34,7 @@ pub enum ManagerError {
     #[error(transparent)]
     Discovery(#[from] DiscoveryError),
     /// The view cannot be opened.
-    #[error("account database error: {0}")]
+    #[error("the manager cannot run without its accounts: {0}")]
     Store(#[from] StoreError),
     /// The node did not start.
     #[error(transparent)]
@@ -46,7 +46,7 @@ pub enum ManagerError {
     #[error(transparent)]
     Stopped(StopReason),
     /// An internal step failed.
-    #[error("internal: {0}")]
+    #[error("the manager failed with an internal error and must be restarted: {0}")]
     Internal(String),
 }
 

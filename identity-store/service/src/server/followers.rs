@@ -32,7 +32,9 @@ pub(super) async fn renew_certificate(
             Some(Ok(tls)) => https.replace_certificate(tls),
             Some(Err(error)) => {
                 tracing::error!(
-                    target: LOG, %error, "failed to load the new certificate; serving the old one"
+                    target: LOG, %error,
+                    "failed to load the new certificate; serving the old one, so check the files \
+                     of --cert and --key"
                 )
             }
             None => {}

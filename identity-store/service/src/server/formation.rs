@@ -39,7 +39,11 @@ pub(super) async fn form_cluster(
         // The node reports the reason.
         Err(BootstrapError::Stopped(_)) => {}
         Err(error) => {
-            tracing::error!(target: LOG, %error, "this manager failed to form or join its cluster");
+            tracing::error!(
+                target: LOG, %error,
+                "this manager failed to form or join its cluster and is stopping; correct the \
+                 cause, then start it again"
+            );
             edge.set_stopping();
             sender.send_replace(Some(Arc::new(error)));
         }

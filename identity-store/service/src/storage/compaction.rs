@@ -37,12 +37,16 @@ const ATTEMPT_PAUSE: Duration = Duration::from_secs(3600);
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CompactionError {
     #[error(
-        "compacting the account database needs {needed} bytes of free space, and there are {free}"
+        "compacting the account database needs {needed} bytes of free space, and there are \
+         {free}: free some disk space"
     )]
     NoSpace { needed: u64, free: u64 },
-    #[error("compaction was aborted by a shutdown, an incoming snapshot or a write error")]
+    #[error(
+        "compaction was aborted by a shutdown, an incoming snapshot or a write error; it can be \
+         run again"
+    )]
     Interrupted,
-    #[error("failed to read the free disk space: {0}")]
+    #[error("compaction was not started: failed to read the free disk space: {0}")]
     Space(#[from] io::Error),
     #[error(transparent)]
     Store(#[from] StoreError),

@@ -51,7 +51,11 @@ impl Exporter {
     /// Prepares the export to `http://HOST:PORT`, for the manager named `instance`. Fails only if
     /// the address is malformed.
     pub fn new(endpoint: &str, instance: String) -> anyhow::Result<Self> {
-        anyhow::ensure!(endpoint.starts_with("http://"), "{endpoint:?} is not http://HOST:PORT");
+        anyhow::ensure!(
+            endpoint.starts_with("http://"),
+            "the OTLP endpoint {endpoint:?} is not http://HOST:PORT: give the collector's address \
+             in that form"
+        );
         let endpoint = Endpoint::from_shared(endpoint.to_owned())?;
         let channel = endpoint.timeout(TIMEOUT).connect_timeout(TIMEOUT).connect_lazy();
         let attributes = [
@@ -95,7 +99,8 @@ impl Exporter {
                 (Err(status), false) => {
                     tracing::warn!(
                         target: LOG, error = status.message(),
-                        "failed to export metrics to the OTLP collector"
+                        "failed to export metrics to the OTLP collector; will retry at the next \
+                         interval"
                     );
                 }
                 (Ok(_), true) => {

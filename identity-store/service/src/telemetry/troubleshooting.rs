@@ -58,7 +58,7 @@ pub fn advice_on_member_list(
 
 /// Advice when the managers' certificate is about to expire or has expired.
 pub const RENEW_CERTIFICATE: &str = "`telegraph-manager certs renew` issues a new certificate \
-     where the authority's key is; copy it and its key over the old ones of each manager, which \
+     where the CA's key is; copy it and its key over the old ones of each manager, which \
      reloads them without a restart";
 
 /// Returns advice for managers that are too far apart for their timing, which should be `advised`.

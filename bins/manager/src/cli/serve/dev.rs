@@ -126,7 +126,10 @@ impl Drop for Development {
         if self.is_temporary
             && let Err(error) = std::fs::remove_dir_all(&self.directory)
         {
-            tracing::warn!(target: LOG, %error, "failed to delete the temporary directory");
+            tracing::warn!(
+                target: LOG, %error,
+                "failed to delete the temporary directory of --dev; it can be deleted by hand"
+            );
         }
     }
 }

@@ -22,6 +22,10 @@ pub(crate) fn report_stop() {
 
 fn notify(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {
-        tracing::warn!(target: LOG, %error, "failed to notify systemd");
+        tracing::warn!(
+            target: LOG, %error,
+            "failed to notify systemd of the manager's state; it may time out the service, so \
+             check NOTIFY_SOCKET"
+        );
     }
 }

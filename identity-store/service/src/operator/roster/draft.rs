@@ -42,7 +42,7 @@ impl Draft {
                 self.body.managers.push(entry);
             }
             ["author", key] if self.author.is_empty() => self.author = bytes(key, 32)?,
-            _ => bail!("expected the output of `roster draft`"),
+            _ => bail!("unrecognized line: expected the output of `roster draft`, unedited"),
         }
         Ok(())
     }
@@ -63,7 +63,10 @@ impl FromStr for Draft {
             let read = draft.read_line(&Vec::from_iter(unquote(line).split_whitespace()));
             read.with_context(|| format!("line {number} of the draft"))?;
         }
-        ensure!(!draft.author.is_empty(), "the draft is empty or cut short");
+        ensure!(
+            !draft.author.is_empty(),
+            "the draft is empty or cut short: make it again with `roster draft`"
+        );
         Ok(draft)
     }
 }
