@@ -17,7 +17,9 @@ use crate::presence::inbox::PresenceUpdate;
 pub(super) enum ForwardError {
     #[error("failed to forward presence to the leader: there is no channel to node {0}")]
     NoChannel(NodeId),
-    #[error("failed to forward presence: node {to} is not the leader; it reports {leader} as leader")]
+    #[error(
+        "failed to forward presence: node {to} is not the leader; it reports {leader} as leader"
+    )]
     NotLeader { to: NodeId, leader: NodeId },
     #[error("failed to forward presence to node {to}: {source}")]
     Call { to: NodeId, source: Box<tonic::Status> },
