@@ -365,7 +365,9 @@ impl Engine {
     pub(crate) async fn stop(&self) -> bool {
         let is_sound = self.log_scope.wrap(self.raft.try_shutdown()).await.is_ok();
         if !is_sound {
-            tracing::error!("consensus ended with a panic");
+            tracing::error!(
+                "consensus ended with a panic; shutdown continues, report this as a bug"
+            );
         }
         self.receiver.close().await;
         is_sound

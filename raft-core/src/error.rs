@@ -29,7 +29,7 @@ pub use crate::types::strict_mode::StrictModeError;
 #[non_exhaustive]
 pub enum StartError {
     /// The configuration is invalid.
-    #[error("configuration: {0}")]
+    #[error("invalid configuration: {0}")]
     Config(#[from] ConfigError),
     /// The data directory is in use by another process, or by another node in this process.
     #[error(
@@ -41,7 +41,7 @@ pub enum StartError {
         path: PathBuf,
     },
     /// The data directory belongs to another node or another cluster.
-    #[error("{} belongs to {found}, not to {expected}", path.display())]
+    #[error("{} belongs to {found}, not to {expected}; use another directory", path.display())]
     Foreign {
         /// Path of the data directory.
         path: PathBuf,
@@ -80,7 +80,7 @@ pub enum StartError {
     #[error("TLS credentials: {0}")]
     Tls(#[from] TlsError),
     /// The node cannot listen at the configured address.
-    #[error("cannot listen at {address}: {source}")]
+    #[error("cannot listen at {address}: {source}; free the port or use another address")]
     Bind {
         /// Configured address.
         address: SocketAddr,
@@ -92,7 +92,7 @@ pub enum StartError {
     #[error(transparent)]
     Machine(#[from] MachineError),
     /// The consensus engine did not start.
-    #[error("consensus engine: {0}")]
+    #[error("failed to start the consensus engine: {0}")]
     Engine(Box<dyn StdError + Send + Sync>),
     /// The types of this build cannot read the stored data, which is unchanged and not damaged.
     #[error("the types differ from the stored data: {0}")]
@@ -113,7 +113,7 @@ impl StartError {
 #[non_exhaustive]
 pub enum BootstrapError {
     /// This node already belongs to a cluster with other members.
-    #[error("already a member of a cluster of {} voters", members.len())]
+    #[error("cannot bootstrap: already a member of a cluster of {} voters", members.len())]
     OtherMembers {
         /// Voters of that cluster.
         members: Vec<Member>,
@@ -136,7 +136,11 @@ pub enum ReadError {
     Timeout,
     /// The local state may be older than the read allows and could not be updated before the
     /// deadline. Read from another member, or allow a greater age.
-    #[error("the state here may be older than the read allows: {}", confirmed(.age))]
+    #[error(
+        "the state here may be older than the read allows: {}; read from another member or allow a \
+         greater age",
+        confirmed(.age)
+    )]
     TooOld {
         /// Maximum age of the local state; `None` if it has not been confirmed since the node
         /// started.
@@ -165,13 +169,13 @@ pub enum SubscriptionError {
         resume_from: Position,
     },
     /// The start position is not in this log. It belongs to another cluster or was never committed.
-    #[error("{position} is not in this log")]
+    #[error("cannot subscribe: {position} is not in this log; use a position of this cluster")]
     OtherLog {
         /// Start position of the subscription.
         position: Position,
     },
     /// The log could not be read.
-    #[error("the log cannot be read: {source}")]
+    #[error("the subscription ended because the log cannot be read: {source}; check the disk")]
     Unreadable {
         /// Error of the operating system.
         source: io::Error,
@@ -189,7 +193,7 @@ pub enum OperatorError {
         leader: Option<Member>,
     },
     /// A snapshot would be empty, because nothing was applied yet.
-    #[error("cannot take a snapshot: nothing was applied yet")]
+    #[error("cannot take a snapshot: nothing was applied yet; retry after the first write")]
     NothingApplied,
     /// The snapshot was discarded; see [`Event::SnapshotUnreadable`](crate::Event).
     #[error("the snapshot cannot be read back: {why}")]
@@ -201,16 +205,16 @@ pub enum OperatorError {
     #[error("cannot transfer leadership: the target must be another voter")]
     NoOtherVoter,
     /// The requested successor, or every other voter, has not answered this leader recently.
-    #[error("cannot transfer leadership: no eligible voter has answered recently")]
+    #[error("cannot transfer leadership: no eligible voter has answered recently; retry later")]
     NoSuccessor,
     /// The members of this node are configured, so it has promised nothing.
-    #[error("not available with a static member list")]
+    #[error("releasing a formation promise is not available with a static member list")]
     NotAssembled,
     /// A file of the data directory cannot be changed. The log line names the error.
     #[error("failed to write to the data directory; see the node's log for the cause")]
     Storage,
     /// The request did not complete in time.
-    #[error("the request timed out")]
+    #[error("the request timed out; it may still complete, so check before retrying")]
     Timeout,
     /// The node has stopped.
     #[error(transparent)]
@@ -221,13 +225,13 @@ pub enum OperatorError {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub(crate) enum CallerRejected {
     /// The other node belongs to another cluster.
-    #[error("the caller belongs to another cluster")]
+    #[error("the caller belongs to another cluster; check the member addresses on both nodes")]
     Cluster,
     /// This node does not belong to a cluster yet.
     #[error("this node belongs to no cluster yet")]
     Homeless,
     /// The call is addressed to another node id.
-    #[error("the call is for node {wanted}, this is node {here}")]
+    #[error("the call is for node {wanted}, this is node {here}; check the member addresses")]
     Addressee {
         /// Id to which the call is addressed.
         wanted: NodeId,
@@ -237,7 +241,7 @@ pub(crate) enum CallerRejected {
     /// This node has called itself.
     #[error(
         "node {here} has called itself: the address under which it knows node {wanted} leads back \
-         to it"
+         to it; correct that address"
     )]
     Itself {
         /// Id to which the call is addressed.
@@ -252,7 +256,7 @@ pub(crate) enum CallerRejected {
     #[error("node {0} was removed from the cluster, and is refused for ever")]
     Removed(NodeId),
     /// The id does not belong to a member.
-    #[error("node {0} is not a member")]
+    #[error("node {0} is not a member; if this persists, add it or stop it")]
     Unknown(NodeId),
     /// The id belongs to a member, but the incarnation of the data directory differs.
     #[error("node {0} has another incarnation than before: its data was wiped or cloned")]
@@ -271,7 +275,9 @@ pub(crate) enum CallerRejected {
         last: u64,
     },
     /// The caller uses a copy of a member's data directory while that member is running.
-    #[error("node {id} runs already: the caller's data directory is a copy of its own")]
+    #[error(
+        "node {id} runs already: the caller's data directory is a copy of its own; stop the copy"
+    )]
     Beside {
         /// Id of the member.
         id: NodeId,
@@ -303,10 +309,13 @@ pub(crate) enum CallerRejected {
     #[error("the types of the two members differ: {0}")]
     Types(#[from] SchemaChange),
     /// The caller's incarnation could not be stored durably.
-    #[error("failed to persist the peer's incarnation")]
+    #[error("failed to persist the peer's incarnation; check the disk of the refusing node")]
     Unremembered,
     /// The caller's identity is incomplete or malformed.
-    #[error("the caller's identity is missing or invalid: {0}")]
+    #[error(
+        "the caller's identity is missing or invalid: {0}; check that the caller is a node of a \
+         compatible release"
+    )]
     Anonymous(&'static str),
 }
 

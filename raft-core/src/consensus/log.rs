@@ -175,7 +175,10 @@ impl Log {
     pub(crate) fn unwatched(&self) -> Durable {
         self.durable(|result| {
             if let Err(error) = result {
-                tracing::error!(%error, "failed to persist a change to the log");
+                tracing::error!(
+                    %error,
+                    "failed to persist a change to the log; check the disk, then restart the node"
+                );
             }
         })
     }

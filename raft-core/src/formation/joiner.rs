@@ -334,7 +334,11 @@ impl ClusterJoiner {
         let (stored, found) = blocking(move || (discovery.remember_blocking(&found), found)).await;
         match &stored {
             Ok(()) => *kept = found,
-            Err(error) => tracing::warn!(%error, "failed to save the members' addresses"),
+            Err(error) => tracing::warn!(
+                %error,
+                "failed to save the members' addresses; the next start may use outdated ones, \
+                 check the disk"
+            ),
         }
         stored.is_ok()
     }

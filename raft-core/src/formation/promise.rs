@@ -42,10 +42,10 @@ use crate::identity::text_file::{DataFiles, TextFile};
 #[derive(Debug, Error)]
 pub(crate) enum PromiseRefused {
     /// The node has already promised another formation.
-    #[error("this node has promised to form cluster {0}")]
+    #[error("this node has promised to form cluster {0}, so it refuses to form another")]
     Other(String),
     /// The node belongs to a cluster, or has seen one that it joins or waits for.
-    #[error("this node belongs to a cluster, or has seen one")]
+    #[error("this node belongs to a cluster, or has seen one, so it refuses to form a new one")]
     Bound,
     /// The promise could not be stored durably.
     #[error("failed to persist the promise to form a cluster: {0}")]

@@ -93,7 +93,10 @@ impl FormationState {
             Ok(new) => Ok((formation, new)),
             Err(why) => {
                 if let PromiseRefused::Io(error) = &why {
-                    tracing::error!(%error, "failed to persist the promise to form a cluster");
+                    tracing::error!(
+                        %error,
+                        "failed to persist the promise to form a cluster; check the disk"
+                    );
                 }
                 Err(why.to_string())
             }

@@ -91,7 +91,11 @@ impl KnownIncarnations {
         grown.insert(id, stated);
         let lines: Vec<String> = grown.iter().map(|(id, stated)| line(*id, stated)).collect();
         self.file.write(&lines).map_err(|error| {
-            tracing::error!(%error, "failed to persist a member's incarnation");
+            tracing::error!(
+                %error,
+                "failed to persist a member's incarnation; refusing that member until the disk \
+                 accepts the write"
+            );
             CallerRejected::Unremembered
         })?;
         *known = grown;

@@ -68,7 +68,11 @@ impl Lineage {
             None => {}
         }
         self.keep(said).map_err(|error| {
-            tracing::error!(%error, "failed to persist the lineage id");
+            tracing::error!(
+                %error,
+                "failed to persist the lineage id; refusing the peer until the disk accepts the \
+                 write"
+            );
             CallerRejected::Unremembered
         })?;
         *known = Some(said);

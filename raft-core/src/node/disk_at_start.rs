@@ -45,7 +45,10 @@ pub(crate) fn check(config: &Config, disk: &dyn Disk, observer: &Observer) {
     let check = match DiskCheck::run(disk, &config.data_dir) {
         Ok(check) => check,
         Err(error) => {
-            tracing::warn!(%error, "failed to measure disk latency at startup");
+            tracing::warn!(
+                %error,
+                "failed to measure disk latency at startup; starting without this check"
+            );
             return;
         }
     };

@@ -296,7 +296,11 @@ impl Node {
         }
         self.check_quorum(Some(leaving), joining).await?;
         let successor = self.transfer_leadership(None).await.map_err(|error| {
-            tracing::warn!(%error, "failed to transfer leadership before removing the leader");
+            tracing::warn!(
+                %error,
+                "failed to transfer leadership before removing the leader; membership is \
+                 unchanged, retry the request"
+            );
             ChangeError::NotNow
         })?;
         Err(ChangeError::NotLeader { leader: self.member(successor) })

@@ -32,7 +32,10 @@ impl Node {
         match released {
             Ok(Ok(released)) => Ok(released),
             Ok(Err(error)) => {
-                tracing::error!(%error, "failed to delete the promise to form a cluster");
+                tracing::error!(
+                    %error,
+                    "failed to delete the promise to form a cluster; check the disk and retry"
+                );
                 Err(OperatorError::Storage)
             }
             Err(_) => Err(StopReason::Halted.into()),

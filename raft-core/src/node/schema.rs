@@ -100,7 +100,11 @@ fn report_unchecked(own: &Schema, observer: &Observer) {
         } else if subject == Subject::State {
             observer.events.emit(Event::SnapshotUnreadable { why });
         } else {
-            tracing::warn!(%why, "the schema check cannot inspect a type, which cannot be decoded");
+            tracing::warn!(
+                %why,
+                "the schema check cannot inspect a type, which cannot be decoded; change the type \
+                 or store it as JSON"
+            );
         }
     }
 }
@@ -134,7 +138,11 @@ impl Stored<'_> {
         let from = snapshot.map_or(0, |file| file.upto().index.saturating_add(1));
         let newest = log.map_or(Ok(u32::MAX), |log| self.check_log(&log, from))?;
         for renamed in &self.changes.renamed {
-            tracing::warn!(%renamed, "stored data is read under another name");
+            tracing::warn!(
+                %renamed,
+                "stored data is read under another name; check that the field or variant was only \
+                 renamed"
+            );
         }
         if let Some(recorded) = &self.recorded {
             // After a rollback, a version that left no command is free for other types.
@@ -184,7 +192,10 @@ impl Stored<'_> {
             }
         }
         if skipped > 0 {
-            tracing::warn!(skipped, "commands logged by an older release cannot be decoded");
+            tracing::warn!(
+                skipped,
+                "commands logged by an older release cannot be decoded; they are skipped"
+            );
         }
         self.sound = sound;
         Ok(newest)

@@ -73,6 +73,9 @@ async fn serve(
         .serve_with_incoming_shutdown(ReceiverStream::new(sockets), serving.cancelled_owned())
         .await;
     if let Err(error) = served {
-        tracing::error!(%error, "the Raft RPC server stopped");
+        tracing::error!(
+            %error,
+            "the Raft RPC server stopped; peers cannot connect until this node is restarted"
+        );
     }
 }

@@ -132,7 +132,9 @@ impl Shutdown {
             io::Error::new(error.kind(), format!("the log could not be closed: {error}"))
         });
         if in_order && log.is_err() {
-            tracing::error!("the log could not be closed cleanly");
+            tracing::error!(
+                "the log could not be closed cleanly; check the disk before restarting"
+            );
         }
         if !served {
             server.abort();
@@ -140,12 +142,18 @@ impl Shutdown {
         }
         self.tasks.end().await;
         if in_order && let Err(error) = self.engine.save_gap(&self.directory.files).await {
-            tracing::warn!(%error, "failed to persist the gap to log time");
+            tracing::warn!(
+                %error,
+                "failed to persist the gap to log time at shutdown; check the disk"
+            );
         }
         let directory = self.directory;
         let closed = spawn_blocking(move || directory.files.close()).await;
         if closed.is_err() {
-            tracing::error!("failed to release the data directory at shutdown");
+            tracing::error!(
+                "failed to release the data directory at shutdown; end this process before \
+                 restarting the node"
+            );
         }
         log.and(machine).and(consensus).and(ended("the data directory", closed.is_ok()))
     }

@@ -96,7 +96,7 @@ impl Events {
         shown(&Member { id, ..member.unwrap_or_default() })
     }
 
-    /// Logs events about this node and its connections.
+    /// Logs events about leadership, settings and storage.
     fn log(&self, event: &Event) {
         match event {
             Event::LeaderElected { term, leader } => {
@@ -114,7 +114,12 @@ impl Events {
                 info!(free_bytes, "disk space is no longer low");
             }
             Event::DiskSlow { append, election_timeout_min } => {
-                warn!(?append, ?election_timeout_min, "a slow disk may cause needless elections");
+                warn!(
+                    ?append,
+                    ?election_timeout_min,
+                    "a slow disk may cause needless elections; use a faster disk or raise the \
+                     election timeout"
+                );
             }
             Event::CertificateEnds { .. }
             | Event::CertificateRenewed { .. }
@@ -131,29 +136,95 @@ impl Events {
             }
             Event::EntriesRegained { has } => info!(%has, "recovered the lost log entries"),
             Event::MemberLostEntries { member, had } => {
-                warn!(member = self.who(*member), %had, "a member has lost log entries");
+                warn!(
+                    member = self.who(*member), %had,
+                    "a member has lost log entries; resending them, check its disk"
+                );
             }
-            Event::ReplicaDiffers => error!("this replica differs from the leader's"),
-            Event::MachineRebuilt => warn!("rebuilding the state machine to match the log"),
+            Event::ReplicaDiffers => error!(
+                "this replica differs from the leader's; see Diverged replicas in the \
+                 operations guide"
+            ),
+            Event::MachineRebuilt => warn!(
+                "rebuilding the state machine to match the log; check the disk if this recurs"
+            ),
+            others => self.log_health(others),
+        }
+    }
+
+    /// Logs events about connections to peers, stopping, and failed snapshots.
+    fn log_health(&self, event: &Event) {
+        match event {
             Event::MemberConnected { member } => {
                 info!(member = self.who(*member), "a member is reachable");
             }
             Event::MemberUnreachable { member, why } => {
-                warn!(member = self.who(*member), why, "a member cannot be reached");
+                warn!(
+                    member = self.who(*member),
+                    why, "a member cannot be reached; retrying, check its process and the network"
+                );
             }
             Event::CallerRejected { caller, from, why, .. } => {
                 let from = from.map(tracing::field::display);
-                warn!(caller = self.who(*caller), from, why, "calls from a peer are refused");
+                warn!(
+                    caller = self.who(*caller),
+                    from,
+                    why,
+                    "calls from a peer are refused; if this persists, check that peer's addresses \
+                     and data directory"
+                );
             }
             Event::Refused { by, why } => {
-                warn!(by = self.who(*by), why, "another node refuses this one");
+                warn!(
+                    by = self.who(*by),
+                    why,
+                    "another node refuses this one; check the member addresses and this node's \
+                     data directory"
+                );
             }
             Event::Stopping { failure: None } => info!("the node stops"),
             Event::Stopping { failure: Some(why) } => error!(why, "the node stops"),
-            Event::Removed => warn!("this node was removed from the cluster"),
-            Event::SnapshotDelayed => warn!("snapshot postponed: not enough disk space"),
+            Event::Removed => warn!("this node was removed from the cluster; it stops permanently"),
+            Event::SnapshotDelayed => {
+                warn!("snapshot postponed: not enough disk space; free some or enlarge the disk")
+            }
             Event::SnapshotUnreadable { why } => {
-                error!(why, "snapshots cannot be read back, so the log cannot be compacted");
+                error!(
+                    why,
+                    "snapshots cannot be read back, so the log cannot be compacted; correct the \
+                     state's type"
+                );
+            }
+            others => self.log_formation(others),
+        }
+    }
+
+    /// Logs events about forming and joining a cluster.
+    fn log_formation(&self, event: &Event) {
+        match event {
+            Event::Waiting { why } => info!(why = why.to_string(), "the node waits for a cluster"),
+            Event::Blocked { why } => warn!(
+                why = why.to_string(),
+                "cannot join a cluster; waiting until an operator resolves the cause"
+            ),
+            Event::Promised { cluster_id, members } => {
+                let cluster = cluster_id.to_string();
+                info!(cluster, members = list(members), "promised to form a cluster");
+            }
+            Event::Formed { cluster_id, members } => {
+                info!(cluster = cluster_id.to_string(), members = list(members), "cluster formed");
+            }
+            Event::Joining { cluster_id, by } => {
+                info!(cluster = cluster_id.to_string(), by, "asking to join a cluster");
+            }
+            Event::Joined { cluster_id } => info!(cluster = cluster_id.to_string(), "joined"),
+            Event::JoinRefused { member, detail, .. } => {
+                warn!(
+                    member = shown(member),
+                    why = detail,
+                    "refused a join request; that node stays outside the cluster until the cause \
+                     is resolved"
+                );
             }
             others => self.log_further(others),
         }
@@ -177,33 +248,28 @@ impl Events {
             Event::MembersChanged { voters, learners } => {
                 info!(voters = list(voters), learners = list(learners), "the members have changed");
             }
-            Event::Waiting { why } => info!(why = why.to_string(), "the node waits for a cluster"),
-            Event::Blocked { why } => warn!(why = why.to_string(), "cannot join a cluster"),
-            Event::Promised { cluster_id, members } => {
-                let cluster = cluster_id.to_string();
-                info!(cluster, members = list(members), "promised to form a cluster");
-            }
-            Event::Formed { cluster_id, members } => {
-                info!(cluster = cluster_id.to_string(), members = list(members), "cluster formed");
-            }
-            Event::Joining { cluster_id, by } => {
-                info!(cluster = cluster_id.to_string(), by, "asking to join a cluster");
-            }
-            Event::Joined { cluster_id } => info!(cluster = cluster_id.to_string(), "joined"),
-            Event::JoinRefused { member, detail, .. } => {
-                warn!(member = shown(member), why = detail, "refused a join request");
-            }
             Event::Admitted { member } => info!(member = shown(member), "added a learner"),
             Event::Promoted { member } => info!(member = shown(member), "promoted to voter"),
             Event::ReplacementStarted { name, old, new } => {
                 info!(name, old, new, "replacing a member with a new node of the same name");
             }
             Event::VotePassed { from, to } => {
-                warn!(from = self.who(*from), to = shown(to), "replaced an unreachable voter");
+                warn!(
+                    from = self.who(*from),
+                    to = shown(to),
+                    "replaced an unreachable voter; repair or remove that node"
+                );
             }
             Event::Replaced { name, old, new } => info!(name, old, new, "replaced a member"),
             Event::LeaderElected { .. }
             | Event::LeaderLost { .. }
+            | Event::Waiting { .. }
+            | Event::Blocked { .. }
+            | Event::Promised { .. }
+            | Event::Formed { .. }
+            | Event::Joining { .. }
+            | Event::Joined { .. }
+            | Event::JoinRefused { .. }
             | Event::TermChanged { .. }
             | Event::RoleChanged { .. }
             | Event::LowDiskEntered { .. }
@@ -258,7 +324,7 @@ fn log_settings(event: &Event) {
                 why,
                 in_force,
                 "the configured member list differs from the cluster's membership, which takes \
-                 precedence"
+                 precedence; update the configured list"
             );
         }
         _ => {}

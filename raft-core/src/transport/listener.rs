@@ -114,7 +114,8 @@ pub(crate) fn accept(
                             %remote,
                             %error,
                             why,
-                            "connections are refused: the handshake failed"
+                            "connections are refused: the handshake failed; check the TLS settings \
+                             on both sides"
                         );
                     }
                     Err(error) => tracing::debug!(%remote, %error, "a connection was refused"),

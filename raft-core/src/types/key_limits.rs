@@ -9,14 +9,18 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum KeyLimitsError {
     /// A limit is outside its bounds. Nothing was proposed.
-    #[error("keys must be from 1 to 33,554,432, and keep_for from a second to a year")]
+    #[error(
+        "cannot set key limits: keys must be from 1 to 33,554,432, and keep_for from a second to a \
+         year"
+    )]
     OutOfBounds,
     /// This member runs a release without the table of keys. Nothing was proposed.
     #[error("cannot set key limits: member {0} has no table of idempotency keys; upgrade it first")]
     Outdated(NodeId),
     /// This member did not answer, so its release is unknown. Nothing was proposed.
     #[error(
-        "cannot set key limits: member {0} does not answer, and the first call needs all members"
+        "cannot set key limits: member {0} does not answer, and the first call needs all members; \
+         retry when it is back"
     )]
     Unreachable(NodeId),
     /// The limits were not proposed, or the outcome is unknown.

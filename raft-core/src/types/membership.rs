@@ -225,7 +225,10 @@ pub enum ChangeError {
     #[error("another membership change is under way; retry when it has finished")]
     Busy,
     /// The id belongs to a removed member and can never be used again. Nothing was changed.
-    #[error("node {0} was removed from the cluster; its id is never used again")]
+    #[error(
+        "node {0} was removed from the cluster; its id is never used again, so add a new node \
+         instead"
+    )]
     Removed(NodeId),
     /// The node is not a member, or not of the required kind. Nothing was changed.
     #[error("node {id} {why}")]
@@ -236,7 +239,7 @@ pub enum ChangeError {
         why: Unsuitable,
     },
     /// Another member already has this id, name or address. Nothing was changed.
-    #[error("node {by} has that {what} already")]
+    #[error("membership unchanged: node {by} has that {what} already; choose another")]
     Taken {
         /// Conflicting field.
         what: UniqueField,
@@ -246,20 +249,20 @@ pub enum ChangeError {
     /// The cluster already has the maximum number of members, including learners. Nothing was
     /// changed. Remove a member first. A node that replaces another one may exceed the maximum
     /// temporarily.
-    #[error("the cluster has reached its limit of {most} members")]
+    #[error("the cluster has reached its limit of {most} members; remove one first")]
     Full {
         /// Maximum number of members.
         most: usize,
     },
     /// The change would leave the cluster without a voter. Nothing was changed.
-    #[error("the last voter cannot leave")]
+    #[error("the last voter cannot leave the cluster; add another voter first")]
     LastVoter,
     /// After the change, fewer than a majority of the voters would answer, and the cluster could
     /// accept no command and no further change. Nothing was changed. First bring back a voter that
     /// is away, or remove it.
     #[error(
         "the change would lose the quorum: only {} of the {} voters would answer then, and {} are \
-         needed",
+         needed; first restart or remove an unreachable voter",
         after.answering, after.voters, after.majority()
     )]
     QuorumLost {

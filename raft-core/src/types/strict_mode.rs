@@ -14,7 +14,8 @@ pub enum StrictModeError {
     Outdated(NodeId),
     /// This member did not answer, so its release is unknown. Nothing was proposed.
     #[error(
-        "member {0} does not answer, and all members must confirm that they support strict mode"
+        "member {0} does not answer, and all members must confirm that they support strict mode; \
+         retry when it is back"
     )]
     Unreachable(NodeId),
     /// The stored rows do not suit strict mode. No member has changed anything.

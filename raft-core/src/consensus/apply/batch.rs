@@ -50,7 +50,7 @@ pub(crate) enum BatchError {
     #[error(transparent)]
     NewerVersion(#[from] NewerVersion),
     /// The bytes cannot be decoded as a command, although they could when the entry was received.
-    #[error("the command at {0} is damaged: {1}")]
+    #[error("the command at {0} is damaged: {1}; replace this node with a new one")]
     Damaged(Position, Malformed),
 }
 

@@ -219,7 +219,8 @@ impl History {
                 leader = ?received,
                 ?ours,
                 ?before,
-                "checksums do not match the leader's: this replica has diverged"
+                "checksums do not match the leader's: this replica has diverged; see Diverged \
+                 replicas in the operations guide"
             );
         }
         kept.compared = Some((received, ours));

@@ -168,7 +168,9 @@ impl Machine {
             }
         };
         if panicked {
-            tracing::error!("the state machine panicked while it was dropped");
+            tracing::error!(
+                "the state machine panicked while it was dropped; check its `Drop` code"
+            );
         }
         !panicked
     }
@@ -182,7 +184,10 @@ fn perform<T>(
 ) -> io::Result<T> {
     let mut machine = slot.take().ok_or_else(gone)?;
     let (result, machine) = catching(|| (job(&mut *machine), machine)).map_err(|panic| {
-        tracing::error!(%panic, "the state machine panicked");
+        tracing::error!(
+            %panic,
+            "the state machine panicked; the node stops: keep its data and fix the panic"
+        );
         let error = io::Error::other(panic.to_string());
         fatal_error.record(Arc::new(MachineError::new(panic)));
         error

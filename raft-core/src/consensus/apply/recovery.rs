@@ -134,7 +134,10 @@ pub(crate) async fn recover(
     if is_volatile {
         tracing::info!("restoring the state machine from the snapshot and the log");
     } else {
-        tracing::warn!(why = misfit, "the state machine is rebuilt from snapshot and log");
+        tracing::warn!(
+            why = misfit,
+            "the state machine is rebuilt from snapshot and log; startup may take longer"
+        );
     }
     let purged = log.state().purged.map(id_of);
     if purged.is_some_and(|purged| snapshot.applied < Some(purged)) {

@@ -38,7 +38,7 @@ pub(crate) async fn send(
         return Err(CallError::from(Unreachable::from_string(why)).into());
     };
     let sent = transfer(peer, vote, file).await.inspect_err(|error| {
-        tracing::warn!(member = peer.id, %error, "failed to send a snapshot");
+        tracing::warn!(member = peer.id, %error, "failed to send a snapshot; will retry");
     })?;
     if sent.vote <= vote {
         sending.finish();
@@ -103,7 +103,10 @@ async fn suspect(peer: &PeerClient, file: SnapshotFile) -> Result<(), CallError>
     let found = file.clone();
     let verified = spawn_blocking(move || found.verify()).await;
     if let Ok(Err(error)) = verified {
-        tracing::error!(path = %file.path.display(), %error, "a snapshot is damaged");
+        tracing::error!(
+            path = %file.path.display(), %error,
+            "a snapshot is damaged; a new one will be sent instead, check the disk"
+        );
         peer.outbound.offers.mark_damaged(&file);
         return Err(NetworkError::new(&error).into());
     }

@@ -90,7 +90,10 @@ impl Compaction {
         let (offers, snapshots) = (self.offers.clone(), self.snapshots.clone());
         if let Err(error) = blocking(move || snapshots.retain_served(&offers)).await {
             // The removal is repeated after the next snapshot is built.
-            tracing::warn!(%error, "an old snapshot could not be removed");
+            tracing::warn!(
+                %error,
+                "an old snapshot could not be removed; will retry after the next snapshot"
+            );
         }
     }
 }

@@ -194,7 +194,10 @@ impl Receiver {
     ) -> Result<T, Status> {
         let done = spawn_blocking(work).await;
         done.map_err(io::Error::other).and_then(|done| done).map_err(|error| {
-            tracing::warn!(%error, "a snapshot could not be received");
+            tracing::warn!(
+                %error,
+                "a snapshot could not be received; the leader will retry, check this node's disk"
+            );
             match error.kind() {
                 _ if is_full(&error) => {
                     self.observer.metrics.snapshots_without_space.one();

@@ -37,7 +37,11 @@ async fn prepare(lead: Lead, members: MemberClient) {
         let until = deadline(MEMBERS_WAIT);
         let all = check_all_support(engine, &members, |it| it.has_strict_mode, errors, until).await;
         if let Err(error) = all {
-            tracing::warn!(%error, "the new cluster starts without strict mode");
+            tracing::warn!(
+                %error,
+                "the new cluster starts without strict mode; call `enable_strict_mode` once all \
+                 members are up and support it"
+            );
             break;
         }
         let (term, entry) = (lead.token.term, strict_mode_entry());

@@ -45,7 +45,11 @@ async fn wake(lead: Lead, mut wake_ups: WakeUps) {
             Err(error) => error.to_string(),
         };
         if pause < PAUSE_MAX && pause * 2 >= PAUSE_MAX {
-            tracing::warn!(time_unix_ms = due.time_unix_ms, why, "a wake-up has no effect");
+            tracing::warn!(
+                time_unix_ms = due.time_unix_ms,
+                why,
+                "a wake-up has no effect on the state machine's timers; will retry"
+            );
         }
         pause = PAUSE_MAX.min(pause * 2);
         let _ = timeout(pause, wake_ups.wait_for(is_other)).await;

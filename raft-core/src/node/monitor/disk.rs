@@ -47,7 +47,11 @@ const PACE_SHARE: u32 = 2;
 
 /// Error of a data directory that was removed while the node ran.
 #[derive(Debug, Error)]
-#[error("{} is gone: the data directory was removed while the node was running", .0.display())]
+#[error(
+    "{} is gone: the data directory was removed while the node was running; replace this node with \
+     a new one",
+    .0.display()
+)]
 struct DirectoryGone(PathBuf);
 
 /// Monitors the disk of one node.
@@ -139,7 +143,8 @@ impl DiskWatch {
                 {
                     tracing::warn!(
                         %error,
-                        "failed to create the reserve file that allows a start on a full disk"
+                        "failed to create the reserve file that allows a start on a full disk; \
+                         will retry"
                     );
                 }
                 self.observer.record_space(space, marks);
@@ -149,7 +154,7 @@ impl DiskWatch {
                 self.tasks.fail(Arc::new(DirectoryGone(self.files.directory().to_owned())));
             }
             Err(error) if self.failures.passes("room") => {
-                tracing::warn!(%error, "failed to read the free disk space")
+                tracing::warn!(%error, "failed to read the free disk space; will retry")
             }
             Err(_) => {}
         }

@@ -28,7 +28,11 @@ pub(super) async fn run(engine: Engine, status: watch::Receiver<Status>) {
         let progress = |id| (engine.observer().metrics.peer(id).applied.get(), id);
         let (best, to) = engine.successors().into_iter().map(progress).max().unwrap_or_default();
         if stall.hangs(applied, committed, best) {
-            tracing::warn!(to, "the state machine hangs: transferring leadership");
+            tracing::warn!(
+                to,
+                "the state machine hangs: transferring leadership; look for blocking code in \
+                 `apply`"
+            );
             if !engine.transfer_leadership(to).await {
                 return;
             }

@@ -53,7 +53,11 @@ impl StallWatch {
             let Some(since) = stall.look(Instant::now(), durable, waits) else { continue };
             let quick = self.engine.successor_beyond(durable);
             if let (true, Some(to)) = (since >= stall_max, quick) {
-                tracing::warn!(to, ?since, "the disk hangs: transferring leadership");
+                tracing::warn!(
+                    to,
+                    ?since,
+                    "the disk hangs: transferring leadership; check this node's disk"
+                );
                 if !self.engine.transfer_leadership(to).await {
                     return;
                 }
