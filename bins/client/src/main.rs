@@ -13,7 +13,10 @@ fn main() -> ExitCode {
     let runtime = match tokio::runtime::Runtime::new() {
         Ok(runtime) => runtime,
         Err(error) => {
-            tracing::error!(%error, "failed to start the async runtime");
+            tracing::error!(
+                %error,
+                "failed to start the async runtime; check thread and open file limits"
+            );
             return ExitCode::FAILURE;
         }
     };

@@ -9,28 +9,28 @@ use telegraph_proto::relay::Outcome;
 #[non_exhaustive]
 pub enum Error {
     /// The connection has failed, ended or timed out.
-    #[error("the relay does not answer")]
+    #[error("the relay does not answer, so no connection can go through it")]
     Unreachable(#[from] io::Error),
     /// The other end does not prove the relays' key.
     #[error("the relay's key does not match the server's: tell the operator")]
     WrongKey,
     /// The other account has no line, or does not answer.
-    #[error("the other side does not answer at the relay")]
+    #[error("the other side does not answer at the relay: they may be offline, so try later")]
     Away,
     /// A limit of the relay is reached. A later attempt may succeed.
-    #[error("the relay is busy")]
+    #[error("the relay is busy: try again later")]
     Busy,
     /// The pass is damaged, signed with another key, or for another account.
-    #[error("the pass for the relay is not valid")]
+    #[error("the pass for the relay is not valid: if this persists, tell the operator")]
     BadPass,
     /// The pass has expired by the relay's clock.
-    #[error("the pass for the relay has expired")]
+    #[error("the pass for the relay has expired: connect to the server to renew it")]
     Expired,
     /// The relay has seen a newer login of another device.
-    #[error("another device has logged in since")]
+    #[error("the relay refused this device: another device has logged in since; log in again")]
     Replaced,
     /// One side does not know what the other has sent.
-    #[error("the relay speaks another version of the protocol")]
+    #[error("the relay speaks another version of the protocol: update Telegraph or the relay")]
     Unsupported,
     /// An argument cannot be used.
     #[error("{0}")]

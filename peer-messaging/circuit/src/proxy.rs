@@ -32,7 +32,7 @@ pub struct Proxy {
 
 /// Error of a text that names no [`Proxy`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a proxy is given as http://HOST:PORT or http://USER:PASSWORD@HOST:PORT")]
+#[error("invalid proxy: a proxy is given as http://HOST:PORT or http://USER:PASSWORD@HOST:PORT")]
 #[non_exhaustive]
 pub struct NotAProxy;
 

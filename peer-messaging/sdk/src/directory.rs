@@ -64,7 +64,7 @@ pub(crate) struct ManagerDirectory {
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum LookupError {
     /// No account has that name.
-    #[error("nobody here is called {0}")]
+    #[error("nobody here is called {0}: check the spelling of the username")]
     Unknown(String),
     /// No manager answers, and no earlier answer is cached.
     #[error(transparent)]
@@ -139,9 +139,9 @@ impl ManagerDirectory {
     /// there is a reason to attempt delivery now: they came online, or announced a newer address.
     pub(crate) fn refresh(&self, peer: &rest::Peer) -> Option<Person> {
         let person = Person::verify(peer, &self.cluster_id)
-            .inspect_err(
-                |error| tracing::warn!(target: LOG, %error, "invalid record in a heartbeat reply"),
-            )
+            .inspect_err(|error| {
+                tracing::warn!(target: LOG, %error, "ignored invalid record in a heartbeat reply");
+            })
             .ok()?;
         let mut cache = self.cache();
         let Some(known) = cache.get_mut(&person.username) else {
@@ -256,7 +256,7 @@ impl ManagerDirectory {
         // Written synchronously: a separate thread would hold the profile after the client has
         // ended.
         if let Err(error) = profile.remember_voters(self.managers.voters()) {
-            tracing::warn!(target: LOG, %error, "failed to save the cluster size");
+            tracing::warn!(target: LOG, %error, "failed to save the cluster size; kept until exit");
         }
     }
 
@@ -336,7 +336,7 @@ fn contact(found: Result<Person, LookupError>) -> Result<Contact, DirectoryError
         Err(LookupError::Unknown(_)) => Err(DirectoryError::Unknown),
         Err(error) => {
             if let LookupError::Verification(problem) = &error {
-                tracing::warn!(target: LOG, %problem, "a server's response failed verification");
+                tracing::warn!(target: LOG, %problem, "server reply rejected: failed to verify");
             }
             Err(DirectoryError::Unavailable(error.to_string()))
         }

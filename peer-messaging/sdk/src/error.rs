@@ -102,7 +102,7 @@ pub enum ClientError {
     #[error(transparent)]
     Key(#[from] KeyError),
     /// The profile's sealed secrets cannot be opened, although the password is right.
-    #[error("vault.json")]
+    #[error("failed to use the profile's secrets in vault.json")]
     Vault(#[from] VaultError),
     /// A file outside of the profile cannot be read or written.
     #[error("cannot use {path}")]
@@ -131,13 +131,18 @@ pub enum ClientError {
     #[error("wrong passphrase: it is the one that was chosen for this file")]
     WrongPassphrase,
     /// The file is no complete export or backup that this program reads.
-    #[error("not an encrypted export or backup of this version, or damaged or cut short")]
+    #[error(
+        "the file is not an encrypted export or backup of this version, or damaged or cut short: \
+         try another copy, or update Telegraph"
+    )]
     NotAnArchive,
     /// The file is for this other command.
-    #[error("this file is for `telegraph {0}`")]
+    #[error("this file is for `telegraph {0}`: use that command instead")]
     OtherArchive(&'static str),
     /// The export is of the account with this name.
-    #[error("the export belongs to another account, called {0}")]
+    #[error(
+        "the export belongs to another account, called {0}: import it in that account's profile"
+    )]
     OtherAccount(Username),
     /// The managers know no account with this name and recovery code.
     #[error("wrong name or recovery code: each code works only once")]
@@ -161,7 +166,7 @@ pub enum ClientError {
     #[error("terminal input or output failed")]
     Output(#[source] std::io::Error),
     /// The process is ending.
-    #[error("stopped")]
+    #[error("the client stopped before the request finished: start it again and check the result")]
     Stopped,
 }
 

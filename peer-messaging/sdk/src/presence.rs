@@ -116,7 +116,10 @@ impl Presence {
         self.stop.cancel();
         self.mapper.stop().await;
         if let Err(error) = self.task.await {
-            tracing::error!(target: LOG, %error, "the heartbeat task failed");
+            tracing::error!(
+                target: LOG, %error,
+                "the heartbeat task failed; the server will show you as offline"
+            );
         }
     }
 

@@ -77,7 +77,7 @@ pub enum ProfileError {
     #[error(transparent)]
     Settings(#[from] SettingsError),
     /// `vault.json` is damaged.
-    #[error("{path} is damaged: {reason}")]
+    #[error("{path} is damaged: {reason}; restore a backup, or log in with a new --profile")]
     Damaged {
         /// The file.
         path: PathBuf,

@@ -36,13 +36,17 @@ pub enum Trust {
 #[derive(Debug, thiserror::Error)]
 pub enum TrustError {
     /// The file contains no certificate, or an invalid one.
-    #[error("the CA file holds no usable certificate: {0}")]
+    #[error(
+        "the CA file holds no usable certificate: {0}; give --ca the server's CA in PEM format"
+    )]
     Authority(String),
     /// The text is not 64 hexadecimal digits.
-    #[error("a fingerprint is a SHA-256: 64 hexadecimal digits, colons allowed")]
+    #[error(
+        "invalid CA fingerprint: a fingerprint is a SHA-256: 64 hexadecimal digits, colons allowed"
+    )]
     Fingerprint,
     /// The TLS library rejects the configuration.
-    #[error("TLS cannot be set up")]
+    #[error("no connection is possible: TLS cannot be set up with this key or certificate")]
     Tls(#[source] TlsError),
 }
 

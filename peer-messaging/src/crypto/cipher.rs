@@ -20,7 +20,7 @@ pub(crate) enum CipherError {
     #[error("decryption failed: wrong key or damaged data")]
     Unopenable,
     /// The system provided no randomness.
-    #[error("the system's random number generator failed")]
+    #[error("the system's random number generator failed: check that getrandom is allowed")]
     Random,
 }
 

@@ -11,23 +11,26 @@ use crate::transport::connection::ConnectError;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DeliveryError {
     /// The peer was not reached at any address, or no address is known.
-    #[error("not reached")]
+    #[error("delivery failed: the peer was not reached")]
     Unreachable(#[source] Option<ConnectError>),
     /// A call failed.
-    #[error("the call failed: {0}")]
+    #[error("delivery to the peer will be retried, because the call failed: {0}")]
     CallFailed(Status),
     /// No answer in time.
-    #[error("no answer in time")]
+    #[error("delivery timed out and will be retried: the peer gave no answer in time")]
     Timeout,
     /// The other end cannot accept more now.
-    #[error("the other side is busy")]
+    #[error("delivery is delayed and will be retried: the other side is busy")]
     Busy,
     /// The other end has another message under one of our numbers: this store has lost newer
     /// messages.
-    #[error("the other side has newer messages of this device than are here")]
+    #[error(
+        "the profile may be an old copy: the other side has newer messages of this device than \
+         are here"
+    )]
     Outdated(UsedSequence),
     /// The other end returned an invalid answer.
-    #[error("the peer's response is malformed")]
+    #[error("delivery will be retried, because the peer's response is malformed")]
     InvalidAnswer,
     /// The lookup in the directory failed.
     #[error(transparent)]

@@ -105,7 +105,11 @@ impl DeliverySession {
         });
         let (with, is_handing_on) = renumber.await?;
         if !is_handing_on && !std::mem::replace(&mut self.is_outdated, true) {
-            tracing::warn!(%with, "the peer has newer messages from this device than its store");
+            tracing::warn!(
+                %with,
+                "the peer has newer messages from this device than its store; the profile may be \
+                 an old copy, and pending messages were renumbered"
+            );
             context.events.send(&Event::ProfileOutdated { with });
         }
         Ok(())

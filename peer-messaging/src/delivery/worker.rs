@@ -69,7 +69,11 @@ impl DeliveryWorker {
                     match &error {
                         // A retry does not help, and the error is reported only here.
                         DeliveryError::Store(error @ StoreError::Damaged(_)) => {
-                            tracing::error!(peer, %error, "failed to read pending messages");
+                            tracing::error!(
+                                peer, %error,
+                                "failed to read pending messages; they stay unsent while the \
+                                 store is damaged"
+                            );
                         }
                         _ => tracing::debug!(peer, %error, "delivery failed; will retry"),
                     }

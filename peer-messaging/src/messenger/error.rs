@@ -22,7 +22,7 @@ pub enum MessengerError {
         source: std::io::Error,
     },
     /// The account's key cannot be used for TLS: a bug in this program.
-    #[error("TLS cannot be set up")]
+    #[error("no connection is possible: TLS cannot be set up with this key or certificate")]
     Tls(#[from] rustls::Error),
     /// No message has that id.
     #[error("there is no such message: `telegraph read` shows their numbers")]
@@ -56,7 +56,7 @@ pub enum MessengerError {
     #[error(transparent)]
     File(#[from] FileError),
     /// The bytes are not a page of an export.
-    #[error("the export has invalid records")]
+    #[error("import failed: the export has invalid records; export the history again")]
     NotAnExport,
     /// The safety number is not the one that this device has for the user.
     #[error(
@@ -64,13 +64,13 @@ pub enum MessengerError {
     )]
     SafetyNumberMismatch(String),
     /// The user is our own, who cannot be blocked or ignored.
-    #[error("that is your own account")]
+    #[error("that is your own account: name another user")]
     OwnAccount,
     /// Only a request can be ignored.
     #[error("{0} is a contact: mute or block them instead")]
     NotARequest(String),
     /// The contact link belongs to another cluster of managers.
-    #[error("the link is for a different server than that of this profile")]
+    #[error("the link is for a different server than that of this profile: use another --profile")]
     ForeignLink,
     /// The contact link has another key for the name than the pinned one.
     #[error("the link has another key for {0} than the one known: ask {0} in another way")]
@@ -88,13 +88,13 @@ pub enum ComposeError {
     #[error(transparent)]
     Content(#[from] ContentError),
     /// No account has that name. The directory is certain of it.
-    #[error("nobody here is called {0}")]
+    #[error("nobody here is called {0}: check the spelling of the username")]
     UnknownUser(String),
     /// The recipient was never met, and the directory cannot identify the recipient now.
     #[error("failed to look up the user: {0}")]
     DirectoryUnavailable(String),
     /// The id belongs to a message with another text or another recipient.
-    #[error("{0} is the id of another message")]
+    #[error("{0} is the id of another message: send this one with a new id")]
     IdTaken(MessageId),
     /// The recipient is blocked, and is sent no messages.
     #[error("{0} is blocked: `telegraph unblock {0}` first")]

@@ -59,7 +59,7 @@ pub enum ContentError {
     #[error("a name or a reaction has at most {MAX_LABEL_BYTES} bytes, and no control character")]
     Label,
     /// The bytes, an id or the description of a file do not have the defined format.
-    #[error("the content is malformed")]
+    #[error("the message is rejected: the content is malformed")]
     Malformed,
 }
 

@@ -74,7 +74,7 @@ pub struct PinnedKey {
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum DirectoryError {
     /// No account has that name or id. The directory is certain of it.
-    #[error("nobody is called that")]
+    #[error("user lookup failed: nobody is called that; check the spelling")]
     Unknown,
     /// The directory cannot answer now, but may answer later.
     #[error("the directory does not answer: {0}")]

@@ -99,19 +99,19 @@ pub enum FileError {
     #[error("the file is not complete on this device: `telegraph files` shows its state")]
     NotStored,
     /// The transfer has not begun, or is over.
-    #[error("that file is not being transferred")]
+    #[error("that file is not being transferred: `telegraph files` shows its state")]
     NotActive,
     /// The sender is a stranger, is blocked, or has another key.
     #[error("files are taken only from contacts: accept the sender, or their new key, first")]
     NotAContact,
     /// The file is larger than [`MAX_FILE_BYTES`].
-    #[error("a file has at most 4 GiB")]
+    #[error("the file is too large to send: a file has at most 4 GiB, so split it")]
     TooLarge,
     /// The disk lacks this number of bytes.
     #[error("there is no room for the file: free {} MiB more", .0.div_ceil(1 << 20))]
     NoSpace(u64),
     /// The file has another length or hash than was stated.
-    #[error("the file has changed while it was read")]
+    #[error("the file has changed while it was read: send it again when it is complete")]
     Changed,
     /// Reading or writing has failed.
     #[error("the file cannot be read or written")]

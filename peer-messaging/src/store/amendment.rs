@@ -42,7 +42,7 @@ pub enum AmendError {
     #[error("only its author can change a message: you can delete it for yourself")]
     NotAuthor,
     /// The message was deleted, or sets the timer.
-    #[error("a deleted message, or one that sets the timer, cannot be changed")]
+    #[error("a deleted message, or one that sets the timer, cannot be changed: send a new one")]
     Unchangeable,
     /// The message is no longer pending.
     #[error("the message is delivered already: you can delete it for both")]

@@ -13,16 +13,21 @@ pub(crate) const LOST_LOG: &str = "its log, the file with .wal after its name, i
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
     /// Another process, or another messenger in this process, has the store open.
-    #[error("the message store is in use by another program")]
+    #[error("the message store is in use by another program: end that program first")]
     InUse,
     /// The key does not decrypt the store. It belongs to another password or another profile.
-    #[error("the message store cannot be decrypted with this key")]
+    #[error("the message store cannot be decrypted with this key: use the profile that created it")]
     WrongKey,
     /// The store was created by another version of this program.
-    #[error("the message store has format {0}, this program reads formats 1 to 3")]
+    #[error(
+        "the message store has format {0}, this program reads formats 1 to 3: update Telegraph"
+    )]
     Version(u32),
     /// The store belongs to another account, device or cluster.
-    #[error("the message store belongs to another account, device or cluster")]
+    #[error(
+        "the message store belongs to another account, device or cluster: use the profile that \
+         created it"
+    )]
     Foreign,
     /// The contents are invalid. The disk or a program damaged them.
     #[error("the message store is damaged: {0}")]
@@ -36,10 +41,10 @@ pub enum StoreError {
     #[error("there is no room for the message store to write, which needs at least 16 MiB free")]
     Full(#[source] Arc<dyn Error + Send + Sync>),
     /// The store was closed.
-    #[error("the message store is closed")]
+    #[error("the message store is closed: start the client again")]
     Closed,
     /// The operating system provided no random bytes.
-    #[error("the system's random number generator failed")]
+    #[error("the system's random number generator failed: check that getrandom is allowed")]
     Random,
 }
 

@@ -178,7 +178,10 @@ impl Writer {
     fn extend_index(&mut self) -> Result<(), StoreError> {
         match self.indexer.step(&self.slot, &self.sealer) {
             Err(error) if error.is_of_file() => return Err(error),
-            Err(error) => tracing::warn!(%error, "failed to update the search index"),
+            Err(error) => tracing::warn!(
+                %error,
+                "failed to update the search index; searches may be slower"
+            ),
             Ok(()) => {}
         }
         Ok(())

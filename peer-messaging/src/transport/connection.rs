@@ -38,16 +38,16 @@ const KEEP_ALIVE_ANSWER: Duration = Duration::from_secs(10);
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConnectError {
     /// No answer, or not in time.
-    #[error("nobody answers")]
+    #[error("failed to connect to the peer, who may be offline: nobody answers")]
     Unreachable(#[source] io::Error),
     /// The other end has another key.
-    #[error("a different account answers at the peer's address")]
+    #[error("a different account answers at the peer's address, so nothing is sent there")]
     WrongKey,
     /// The other end does not speak the protocol between messengers.
-    #[error("the program at the peer's address is not Telegraph")]
+    #[error("the program at the peer's address is not Telegraph, so nothing is sent there")]
     NotAMessenger(#[source] io::Error),
     /// A bug in this program.
-    #[error("TLS cannot be set up")]
+    #[error("no connection is possible: TLS cannot be set up with this key or certificate")]
     Tls(#[from] rustls::Error),
 }
 

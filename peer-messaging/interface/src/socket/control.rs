@@ -75,10 +75,10 @@ enum Line {
 #[derive(Debug, thiserror::Error)]
 pub enum ControlError {
     /// No process is listening, so nothing was requested.
-    #[error("nobody answers for it")]
+    #[error("the profile is in use, but nobody answers for it on the control socket")]
     NotListening(#[source] io::Error),
     /// The request was sent, but no complete answer came. The request may have been performed.
-    #[error("it ended before it answered, and may have done it")]
+    #[error("another process took the request: it ended before it answered, and may have done it")]
     NoResponse(#[source] io::Error),
 }
 

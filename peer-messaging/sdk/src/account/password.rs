@@ -49,14 +49,18 @@ pub enum PasswordError {
     )]
     Invalid,
     /// The new password is too short, and could be guessed easily.
-    #[error("a new password has at least {MIN_PASSWORD_BYTES} bytes: this one has fewer")]
+    #[error(
+        "a new password has at least {MIN_PASSWORD_BYTES} bytes: this one has fewer, so lengthen it"
+    )]
     TooShort,
     /// The new password has a control character. Not every keyboard can type it, and it may come
     /// from a file with more content than intended.
-    #[error("a new password has no control characters, such as tabs and line breaks")]
+    #[error(
+        "a new password has no control characters, such as tabs and line breaks: choose another"
+    )]
     ControlCharacter,
     /// The two entries of the new password differ.
-    #[error("the two passwords differ")]
+    #[error("the two passwords differ: try again, and type the same one twice")]
     Mismatch,
 }
 

@@ -44,7 +44,10 @@ impl SessionOwner for Account {
             .map_err(SaveError::from)
             .and_then(|()| Ok(self.profile.save_vault(&secrets.vault)?));
         if let Err(error) = saved {
-            tracing::warn!(target: LOG, %error, "failed to save the new session");
+            tracing::warn!(
+                target: LOG, %error,
+                "failed to save the new session; it is used until exit"
+            );
         }
         true
     }

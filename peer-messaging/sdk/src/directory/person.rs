@@ -35,10 +35,10 @@ pub(crate) struct Person {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VerificationError {
     /// A part is missing or cannot be parsed.
-    #[error("the server's answer is malformed: {0}")]
+    #[error("the server's answer is malformed: {0}; tell the server's operator")]
     Malformed(&'static str),
     /// The answer is about another user.
-    #[error("the server answered about {found} instead of {asked}")]
+    #[error("the server answered about {found} instead of {asked}: tell the server's operator")]
     WrongUser {
         /// Name that was requested.
         asked: String,
@@ -46,7 +46,7 @@ pub enum VerificationError {
         found: String,
     },
     /// A signature is missing or wrong, or belongs to another cluster.
-    #[error("the server's answer is not signed by the person it is about: {0}")]
+    #[error("the server's answer is not signed by the person it is about: {0}; tell the operator")]
     Signature(#[from] StatementError),
     /// Managers name different keys for the same user.
     #[error("servers disagree about the key of {0}: tell their operator")]

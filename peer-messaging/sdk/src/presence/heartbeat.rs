@@ -202,7 +202,10 @@ impl HeartbeatTask {
         let PresenceContext { account, managers, messenger, events, .. } = &self.context;
         let replaced = managers.end_reason().is_some_and(EndReason::is_replaced);
         if let Err(error) = account.end_session(managers, why.to_string()) {
-            tracing::warn!(target: LOG, %error, "failed to save that the session has ended");
+            tracing::warn!(
+                target: LOG, %error,
+                "failed to save that the session has ended; the next start may try it again"
+            );
         }
         if replaced {
             messenger.shutdown().await;

@@ -107,7 +107,10 @@ impl PassKeeper {
             return;
         }
         if let Err(error) = self.messenger.set_relays(Some(new)) {
-            return tracing::warn!(%error, "the server's relay pass is invalid");
+            return tracing::warn!(
+                %error,
+                "the server's relay pass is invalid and is ignored; tell the operator"
+            );
         }
         if let Err(error) = profile.write(RELAYS, &serde_json::to_vec(&answer).unwrap_or_default())
         {

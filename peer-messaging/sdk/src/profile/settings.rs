@@ -37,16 +37,16 @@ pub enum SettingsError {
     #[error("profile.toml cannot be read: {0}")]
     Syntax(String),
     /// The file was written by a newer program.
-    #[error("profile.toml is of version {0}, this program reads {VERSION}")]
+    #[error("profile.toml is of version {0}, this program reads {VERSION}: update Telegraph")]
     Version(u32),
     /// A name or id is invalid.
-    #[error("profile.toml: {0}")]
+    #[error("invalid account in profile.toml: {0}")]
     Account(#[from] AccountError),
     /// The cluster id is invalid.
-    #[error("profile.toml: a cluster id has 32 hexadecimal digits")]
+    #[error("invalid profile.toml: a cluster id has 32 hexadecimal digits; restore the file")]
     ClusterId,
     /// The system provides no random bytes.
-    #[error("the system's random number generator failed")]
+    #[error("the system's random number generator failed: check that getrandom is allowed")]
     Random,
 }
 

@@ -19,16 +19,25 @@ pub(crate) type Key = Zeroizing<[u8; 32]>;
 pub enum VaultError {
     /// The data was sealed under another key, or was changed: the two cases cannot be
     /// distinguished.
-    #[error("it was sealed under another key")]
+    #[error(
+        "cannot decrypt the vault: it was sealed under another key, or is damaged; log in with a \
+         new --profile"
+    )]
     WrongKey,
     /// The vault was written by a newer program.
-    #[error("it is of version {0}, this program reads {VERSION}")]
+    #[error(
+        "cannot open the vault: it is of version {0}, this program reads {VERSION}; update \
+         Telegraph"
+    )]
     Version(u32),
     /// Every possible statement number was used.
-    #[error("the sequence numbers for signed statements are exhausted")]
+    #[error(
+        "the sequence numbers for signed statements are exhausted, so this device cannot sign \
+         any more of them"
+    )]
     SequenceExhausted,
     /// The system provides no random bytes, or the cipher failed.
-    #[error("the system's random number generator failed")]
+    #[error("the system's random number generator failed: check that getrandom is allowed")]
     Random,
 }
 

@@ -10,13 +10,16 @@ pub enum KeyError {
     #[error("the account's key does not open: another password or recovery code, or changed bytes")]
     WrongKey,
     /// The input is not a sealed key of a supported version.
-    #[error("not a sealed account key that this program can read")]
+    #[error(
+        "the key data is not a sealed account key that this program can read: it is damaged, or \
+         needs a newer Telegraph"
+    )]
     Malformed,
     /// The text is not a recovery code. Typing errors are detected.
     #[error("not a recovery code, or mistyped: it has eight groups of four letters and digits")]
     RecoveryCode,
     /// The system provided no randomness.
-    #[error("the system's random number generator failed")]
+    #[error("the system's random number generator failed: check that getrandom is allowed")]
     Random,
 }
 

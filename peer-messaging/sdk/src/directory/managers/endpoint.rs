@@ -105,7 +105,10 @@ impl Endpoint {
         };
         let first = connect(0)
             .inspect_err(|error| {
-                tracing::warn!(target: LOG, address, %error, "failed to create the HTTP client");
+                tracing::warn!(
+                    target: LOG, address, %error,
+                    "failed to create the HTTP client; this server address is skipped"
+                );
             })
             .ok()?;
         Some(Self {

@@ -24,7 +24,10 @@ pub enum ManagerError {
         reason: String,
     },
     /// The managers belong to a different cluster from the one that this profile signs for.
-    #[error("the server is of cluster {found}, this profile belongs to {expected}")]
+    #[error(
+        "the server is of cluster {found}, this profile belongs to {expected}: check the server's \
+         address, or use another --profile"
+    )]
     WrongCluster {
         /// The profile's cluster id.
         expected: String,
@@ -69,7 +72,7 @@ pub enum ManagerError {
         detail: String,
     },
     /// The reply does not follow the API's format.
-    #[error("the server's reply is malformed: {0}")]
+    #[error("the server's reply is malformed: {0}; if it happens again, tell its operator")]
     Malformed(String),
 }
 

@@ -44,7 +44,10 @@ impl Search {
     /// slower.
     pub(crate) async fn remember(&self, addresses: Vec<String>) {
         if let Err(error) = self.discovery.remember(&addresses).await {
-            tracing::warn!(target: LOG, %error, "failed to save the server's addresses");
+            tracing::warn!(
+                target: LOG, %error,
+                "failed to save the server's addresses; the next start may be slower"
+            );
         }
     }
 }
