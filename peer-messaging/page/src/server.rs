@@ -110,7 +110,7 @@ pub(super) async fn bind(
                 report(Event::PortTaken(port));
             }
             Err(error) => {
-                tracing::warn!(target: LOG, %error, port, "the page moves to another port")
+                tracing::warn!(target: LOG, %error, port, "moving the web UI to a free port")
             }
         }
     }

@@ -75,7 +75,7 @@ impl MessengerContext {
             }
             PinResult::KeyChanged { is_new_key: true, .. } => {
                 tracing::warn!(
-                    target: LOG, %username, "the directory names another key than the pinned one"
+                    target: LOG, %username, "the server reports a new key; the saved one stays"
                 );
                 self.progress.recheck();
                 self.events.send(&Event::ContactHeld { username, new_account_id: account_id });

@@ -66,7 +66,7 @@ fn available(context: &MessengerContext, row: u64, peer: u64) -> Result<Offer, S
 }
 
 fn unreadable(error: io::Error) -> Status {
-    tracing::warn!(%error, "an offered file cannot be read");
+    tracing::warn!(%error, "failed to read an offered file; offer it again");
     match error.kind() {
         ErrorKind::InvalidData | ErrorKind::NotFound => Status::data_loss("the file is damaged"),
         _ => not_now(),

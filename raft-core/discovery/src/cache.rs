@@ -30,7 +30,7 @@ pub(crate) fn read(path: &Path) -> Vec<String> {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Vec::new(),
         Err(error) => {
-            warn!(path = %path.display(), %error, "the address cache cannot be read");
+            warn!(path = %path.display(), %error, "ignoring an unreadable address cache");
             return Vec::new();
         }
     };

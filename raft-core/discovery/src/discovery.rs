@@ -192,7 +192,7 @@ impl Stages {
     async fn swept(&self) -> Vec<Candidate> {
         let Some(sweep) = &self.discovery.sweep else { return Vec::new() };
         if let Err(error) = sweep.validate() {
-            warn!(%error, "not sweeping");
+            warn!(%error, "skipping the network scan");
             return Vec::new();
         }
         sweep.run().await.unwrap_or_else(|error| {

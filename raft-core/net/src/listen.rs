@@ -71,7 +71,7 @@ where
                 // Logged once until it works again, because attackers can keep this state up
                 // indefinitely.
                 if !std::mem::replace(&mut is_reported, true) {
-                    tracing::warn!(%error, "cannot accept a connection");
+                    tracing::warn!(%error, "failed to accept a connection; will retry");
                 }
                 sleep(ACCEPT_PAUSE).await;
             }

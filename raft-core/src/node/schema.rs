@@ -64,7 +64,7 @@ pub(super) fn check(
     }
     report_unchecked(&types.own, observer);
     for flaw in types.types.flaws(true) {
-        tracing::warn!(%flaw, "some values of a type cannot be stored");
+        tracing::warn!(%flaw, "some values of a type cannot be stored; see the guide");
     }
     Ok((Arc::new(types), record))
 }

@@ -342,7 +342,7 @@ impl ManagerClient {
             }
             match Endpoint::new(address, &state.tls, self.distance()) {
                 Some(endpoint) => state.endpoints.push(Arc::new(endpoint)),
-                None => tracing::warn!(target: LOG, address, "not the address of a manager"),
+                None => tracing::warn!(target: LOG, address, "ignoring an invalid server address"),
             }
         }
         state.endpoints.len() > before

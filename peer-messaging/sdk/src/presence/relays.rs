@@ -114,7 +114,7 @@ impl PassKeeper {
         }
         if let Err(error) = profile.write(RELAYS, &serde_json::to_vec(&answer).unwrap_or_default())
         {
-            tracing::warn!(%error, "the pass for the relays was not saved");
+            tracing::warn!(%error, "failed to save the relay token; a restart fetches a new one");
         }
         self.held = Some(answer);
     }
