@@ -63,11 +63,13 @@ impl Roster {
         let keys = BTreeSet::from_iter(keys.filter(|it| PublicKey::from_slice(it).is_ok()));
         require(keys.len() == body.managers.len(), "each manager needs a key of its own")?;
         let authorities = certificates(&body.authorities);
-        require(authorities.len() <= MAX_AUTHORITIES, "it has more than 8 authorities")?;
+        require(authorities.len() <= MAX_AUTHORITIES, "it has more than 8 authorities (CAs)")?;
         let message = signed_bytes(&signed.body);
         let signer =
             authorities.iter().find(|it| verify(it, &message, &signed.signature).is_some());
-        let signer = signer.ok_or(RosterError("no authority with a P-256 key has signed it"))?;
+        let signer = signer.ok_or(RosterError(
+            "no authority with a P-256 key has signed it (no valid CA signature)",
+        ))?;
         Ok(Self { signer: fingerprint(signer), body, encoded: signed.encode_to_vec() })
     }
 

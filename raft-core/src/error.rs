@@ -70,14 +70,14 @@ pub enum StartError {
     },
     /// A file in the data directory is damaged, and acknowledged writes may be lost with it.
     /// Replace the node with a new one that starts from an empty directory.
-    #[error("damaged data: {0}")]
+    #[error("the node cannot start (see Corruption in the operations guide): damaged data: {0}")]
     Damaged(Box<dyn StdError + Send + Sync>),
     /// The log or the state contains commands that only a newer build of the application can read.
     /// Nothing is damaged or changed: start the newer build.
     #[error("{0}")]
     TooNew(Arc<dyn StdError + Send + Sync>),
     /// The TLS credentials are invalid.
-    #[error("TLS credentials: {0}")]
+    #[error("failed to load the TLS credentials: {0}")]
     Tls(#[from] TlsError),
     /// The node cannot listen at the configured address.
     #[error("cannot listen at {address}: {source}; free the port or use another address")]

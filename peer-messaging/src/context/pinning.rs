@@ -75,7 +75,9 @@ impl MessengerContext {
             }
             PinResult::KeyChanged { is_new_key: true, .. } => {
                 tracing::warn!(
-                    target: LOG, %username, "the server reports a new key; the saved one stays"
+                    target: LOG, %username,
+                    "the server reports a new key; the saved one stays, so check this user's key \
+                     with `telegraph verify`"
                 );
                 self.progress.recheck();
                 self.events.send(&Event::ContactHeld { username, new_account_id: account_id });

@@ -30,7 +30,7 @@ pub enum StoreError {
     )]
     Foreign,
     /// The contents are invalid. The disk or a program damaged them.
-    #[error("the message store is damaged: {0}")]
+    #[error("the message store is damaged: {0}; restore a backup into a new profile")]
     Damaged(&'static str),
     /// The disk operation failed, or the structure of the database file is damaged. The data to be
     /// written may or may not be present after a restart.

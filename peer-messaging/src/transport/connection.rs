@@ -41,10 +41,16 @@ pub(crate) enum ConnectError {
     #[error("failed to connect to the peer, who may be offline: nobody answers")]
     Unreachable(#[source] io::Error),
     /// The other end has another key.
-    #[error("a different account answers at the peer's address, so nothing is sent there")]
+    #[error(
+        "a different account answers at the peer's address, so nothing is sent there; no action \
+         is needed"
+    )]
     WrongKey,
     /// The other end does not speak the protocol between messengers.
-    #[error("the program at the peer's address is not Telegraph, so nothing is sent there")]
+    #[error(
+        "the program at the peer's address is not Telegraph, so nothing is sent there; no action \
+         is needed"
+    )]
     NotAMessenger(#[source] io::Error),
     /// A bug in this program.
     #[error("no connection is possible: TLS cannot be set up with this key or certificate")]

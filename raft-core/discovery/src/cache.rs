@@ -40,12 +40,17 @@ pub(crate) fn read(path: &Path) -> Vec<String> {
             warn!(
                 path = %path.display(),
                 version,
-                "ignoring an address cache of another format version"
+                "ignoring an address cache of another format version; discovery continues, so no \
+                 action is needed"
             );
             Vec::new()
         }
         Err(error) => {
-            warn!(path = %path.display(), %error, "the address cache is damaged, ignoring it");
+            warn!(
+                path = %path.display(), %error,
+                "the address cache is damaged, ignoring it; discovery continues, so no action is \
+                 needed"
+            );
             Vec::new()
         }
     }
@@ -77,7 +82,8 @@ fn sound(path: &Path, addresses: Vec<String>) -> Vec<String> {
         warn!(
             path = %path.display(),
             dropped = given - kept.len(),
-            "ignoring invalid entries in the address cache"
+            "ignoring invalid entries in the address cache; discovery continues, so no action is \
+             needed"
         );
     }
     kept

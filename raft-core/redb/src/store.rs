@@ -237,7 +237,8 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
             self.bad_wake_up.call_once(|| {
                 tracing::error!(
                     %why,
-                    "failed to encode a wake-up command; its timer will not fire"
+                    "failed to encode a wake-up command; its timer will not fire until \
+                     `next_wake_up` is corrected"
                 );
             });
         });

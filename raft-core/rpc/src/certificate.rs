@@ -67,7 +67,7 @@ fn explain(error: Error) -> String {
     match error {
         Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
-        ) => "the authority has not signed it".to_owned(),
+        ) => "the authority has not signed it (unknown CA)".to_owned(),
         Error::InvalidCertificate(CertificateError::ExpiredContext { time, not_after }) => {
             let ago = time.as_secs().saturating_sub(not_after.as_secs());
             format!("it expired {} ago: have a new one issued", in_words(Duration::from_secs(ago)))

@@ -85,7 +85,7 @@ impl MemberTls {
         let (roots, provider) = (Arc::clone(&parsed.roots), Arc::clone(&parsed.provider));
         let called = WebPkiServerVerifier::builder_with_provider(roots, provider)
             .build()
-            .map_err(unusable("the authority"))?;
+            .map_err(unusable("the authority (CA)"))?;
         let validity =
             Validity::judge(&parsed.chain, &parsed.name, called.as_ref(), callers.as_ref())
                 .map_err(unusable("the certificate"))?;
@@ -131,7 +131,7 @@ impl Parsed {
         let (roots, provider) = (Arc::clone(&self.roots), Arc::clone(&self.provider));
         WebPkiClientVerifier::builder_with_provider(roots, provider)
             .build()
-            .map_err(unusable("the authority"))
+            .map_err(unusable("the authority (CA)"))
     }
 
     fn caller(self) -> Result<CallerTls, TlsError> {
@@ -155,8 +155,8 @@ fn check_protocol(alpn: Option<&[u8]>) -> io::Result<()> {
 fn authority(tls: &Tls) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(&tls.ca_pem) {
-        let certificate = certificate.map_err(unusable("the authority"))?;
-        roots.add(certificate).map_err(unusable("the authority"))?;
+        let certificate = certificate.map_err(unusable("the authority (CA)"))?;
+        roots.add(certificate).map_err(unusable("the authority (CA)"))?;
     }
     if roots.is_empty() {
         return Err(TlsError("the CA file holds no certificate".to_owned()));

@@ -82,11 +82,17 @@ impl Shutdown {
         };
         let failure = match &reason {
             StopReason::Failed(cause) => {
-                tracing::error!(%cause, "the node stops");
+                tracing::error!(
+                    %cause,
+                    "the node stops after a failure; correct the cause and restart it"
+                );
                 Some(cause.to_string())
             }
             StopReason::Retired(why) => {
-                tracing::error!(why, "the node stops, and must not be started again");
+                tracing::error!(
+                    why,
+                    "the node stops, and must not be started again; replace it with a new node"
+                );
                 Some(why.clone())
             }
             _ => None,

@@ -183,7 +183,7 @@ impl Events {
                 );
             }
             Event::Stopping { failure: None } => info!("the node stops"),
-            Event::Stopping { failure: Some(why) } => error!(why, "the node stops"),
+            Event::Stopping { failure: Some(why) } => error!(why, "the node stops on a failure"),
             Event::Removed => warn!("this node was removed from the cluster; it stops permanently"),
             Event::SnapshotDelayed => {
                 warn!("snapshot postponed: not enough disk space; free some or enlarge the disk")

@@ -90,7 +90,8 @@ impl<M: StateMachine> Adapter<M> {
                     %position,
                     version = entry.version,
                     %error,
-                    "refused a command that cannot be decoded"
+                    "refused a command that cannot be decoded; check that its sender uses the \
+                     members' command type"
                 );
                 TypedReply::Undecodable
             }

@@ -67,7 +67,11 @@ impl TypedSupport {
         reply.encode_with(|reply| self.reply_variants.encode(reply)).unwrap_or_else(|error| {
             let flaw = format!("the reply `{}`: {error}", std::any::type_name::<R>());
             if self.flaw.set(flaw).is_ok() {
-                tracing::warn!(%error, "failed to encode a reply; its command was applied");
+                tracing::warn!(
+                    %error,
+                    "failed to encode a reply; its command was applied, so do not repeat it, and \
+                     correct the reply's type"
+                );
             }
             TypedReply::<R>::Unencodable.encode()
         })

@@ -141,7 +141,10 @@ pub fn have_same_outline(one: &impl Serialize, other: &impl Serialize) -> bool {
 /// nesting of commands and queries for you.
 pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Undecodable> {
     if intercept::<T>(bytes) {
-        return Err(Undecodable::new("raft-core only traces the type"));
+        return Err(Undecodable::new(
+            "raft-core only traces the type; this is an internal signal of its schema check and \
+             needs no action",
+        ));
     }
     match nesting::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),

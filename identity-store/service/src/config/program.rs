@@ -10,7 +10,9 @@ pub(crate) const PROGRAM: Program = Program {
     on_failed_rollback: |path, error| {
         tracing::warn!(
             target: "telegraph_manager::certs::writing",
-            path = %path.display(), %error, "only this file was replaced"
+            path = %path.display(), %error,
+            "failed to roll back a certificate update: only this file was replaced; check that the \
+             certificate and key files still match"
         );
     },
 };

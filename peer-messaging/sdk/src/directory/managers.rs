@@ -342,7 +342,10 @@ impl ManagerClient {
             }
             match Endpoint::new(address, &state.tls, self.distance()) {
                 Some(endpoint) => state.endpoints.push(Arc::new(endpoint)),
-                None => tracing::warn!(target: LOG, address, "ignoring an invalid server address"),
+                None => tracing::warn!(
+                    target: LOG, address,
+                    "ignoring an invalid server address; use HOST:PORT"
+                ),
             }
         }
         state.endpoints.len() > before

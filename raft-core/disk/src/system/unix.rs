@@ -115,7 +115,11 @@ pub(crate) fn copy_attributes(model: &Path, old: &Metadata, file: &File) -> io::
         keep("owner", fchown(file, Some(old.uid()), None));
     }
     if old.nlink() > 1 {
-        tracing::warn!(%path, "other hard links to this file keep the old content");
+        tracing::warn!(
+            %path,
+            "replacing a file: other hard links to this file keep the old content; link them again \
+             if they are in use"
+        );
     }
     Ok(())
 }

@@ -40,7 +40,10 @@ impl Files {
             self.replace(&[(&self.ca, &read(&next.ca)?)])?;
             remove(&next.ca).map(|()| RotationStep::Completed)
         } else {
-            Err(unfit(&next.ca_key, "it is missing: step 1 has put it beside the authority's key"))
+            Err(unfit(
+                &next.ca_key,
+                "it is missing: step 1 has put it beside the authority's key (CA key)",
+            ))
         }
     }
 

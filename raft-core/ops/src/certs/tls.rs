@@ -34,7 +34,7 @@ pub enum TlsError {
 pub fn server_config(credentials: &Tls) -> Result<ServerConfig, TlsError> {
     let mut chain = certificates("the server's certificate", &credentials.cert_pem)?;
     // Sent along for clients that know only the authority's fingerprint.
-    chain.extend(certificates("the authority's certificate", &credentials.ca_pem)?);
+    chain.extend(certificates("the authority's certificate (CA file)", &credentials.ca_pem)?);
     let key = PrivateKeyDer::from_pem_slice(&credentials.key_pem)
         .map_err(|source| TlsError::Pem { what: "the server's key", source })?;
     let mut config = ServerConfig::builder_with_provider(provider())
@@ -48,7 +48,7 @@ pub fn server_config(credentials: &Tls) -> Result<ServerConfig, TlsError> {
 /// Returns the configuration of a client that trusts only this authority.
 pub fn client_config(ca_pem: &[u8]) -> Result<ClientConfig, TlsError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates("the authority's certificate", ca_pem)? {
+    for certificate in certificates("the authority's certificate (CA file)", ca_pem)? {
         roots.add(certificate)?;
     }
     Ok(ClientConfig::builder_with_provider(provider())
@@ -61,7 +61,9 @@ pub fn client_config(ca_pem: &[u8]) -> Result<ClientConfig, TlsError> {
 pub fn is_trusted(credentials: &Tls) -> bool {
     let verify = || {
         let mut roots = RootCertStore::empty();
-        for certificate in certificates("the authority's certificate", &credentials.ca_pem).ok()? {
+        for certificate in
+            certificates("the authority's certificate (CA file)", &credentials.ca_pem).ok()?
+        {
             roots.add(certificate).ok()?;
         }
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider());

@@ -102,7 +102,8 @@ impl SnapshotDir {
                     tracing::error!(
                         path = %path.display(),
                         %error,
-                        "a snapshot is corrupt; renaming it to *.damaged"
+                        "a snapshot is corrupt; renaming it to *.damaged and looking for another, \
+                         check the disk"
                     );
                     self.disk.rename(&path, &aside)?;
                     self.disk.sync_dir(&self.path)?;

@@ -56,7 +56,10 @@ pub(super) fn crate_of(rust_type: &str) -> &str {
 
 /// Error that ends a run of `Deserialize`.
 #[derive(Debug, thiserror::Error)]
-#[error("raft-core only traces the type")]
+#[error(
+    "raft-core only traces the type; this is an internal signal of its schema check and needs no \
+     action"
+)]
 pub(super) struct Ended;
 
 impl de::Error for Ended {

@@ -20,7 +20,10 @@ pub(crate) fn difference<T: Serialize + ?Sized>(layout: &Layout, value: &T) -> O
 
 /// End of a check, with the difference if there is one.
 #[derive(Debug, thiserror::Error)]
-#[error("raft-core only checks the value")]
+#[error(
+    "raft-core only checks the value; this is an internal signal of its schema check and needs no \
+     action"
+)]
 struct Stop(Option<String>);
 
 impl Stop {
