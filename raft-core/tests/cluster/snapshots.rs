@@ -95,7 +95,10 @@ async fn of_large_entries_the_log_keeps_only_those_between_two_snapshots() {
     // A purge follows only a new snapshot.
     cluster.propose(leader, "small").await;
     cluster.node(leader).take_snapshot().await.unwrap();
-    wait("a purge of all but three large ones", || purged(&cluster, leader) == indexes[5]).await;
+    // An entry of the engine can lie between the sixth and the seventh.
+    let between = indexes[5]..indexes[6];
+    wait("a purge of all but three large ones", || between.contains(&purged(&cluster, leader)))
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
