@@ -36,9 +36,7 @@ pub enum Trust {
 #[derive(Debug, thiserror::Error)]
 pub enum TrustError {
     /// The file contains no certificate, or an invalid one.
-    #[error(
-        "the CA file holds no usable certificate: {0}; give --ca the server's CA in PEM format"
-    )]
+    #[error("the CA file holds no usable certificate: {0}")]
     Authority(String),
     /// The text is not 64 hexadecimal digits.
     #[error(

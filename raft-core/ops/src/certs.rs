@@ -99,10 +99,7 @@ impl Authority {
         let key = key.and_then(|key| KeyPair::try_from(&key).ok());
         let key = key.ok_or_else(|| unfit(&files.ca_key, "it holds no usable private key"))?;
         if !certificates(&files.ca)?.iter().any(|it| contains(it, key.public_key_raw())) {
-            let why = format!(
-                "wrong CA key: it is not the key of an authority in {}",
-                files.ca.display()
-            );
+            let why = format!("it is not the key of a CA in {}", files.ca.display());
             return Err(unfit(&files.ca_key, &why));
         }
         let cert_pem = String::from_utf8_lossy(&read(&files.ca)?).into_owned();

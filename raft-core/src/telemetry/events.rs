@@ -182,7 +182,7 @@ impl Events {
                      data directory"
                 );
             }
-            Event::Stopping { failure: None } => info!("the node stops"),
+            Event::Stopping { failure: None } => info!("the node stops on request"),
             Event::Stopping { failure: Some(why) } => error!(why, "the node stops on a failure"),
             Event::Removed => warn!("this node was removed from the cluster; it stops permanently"),
             Event::SnapshotDelayed => {

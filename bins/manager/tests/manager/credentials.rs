@@ -104,6 +104,22 @@ async fn try_all_credentials(route: &Route) {
         (reader.account(&id).unwrap(), reader.sessions_of(&id).unwrap())
     };
     let (before, is_open) = (alice(), route.access == Access::Open);
+    // Here the password is the credential, and the token names the login that is continued.
+    if route.path == "/login/resume" {
+        send("none", None, "unauthenticated").await;
+        send("invented", Some(&format!("tg_{}", "A".repeat(64))), "session-ended").await;
+        send("logged out", Some(&users.ended_token), "session-ended").await;
+        let mut guess = users.alice.login_body();
+        guess["password"] = "not her password".into();
+        for token in [&users.alice_token, &users.bob_token] {
+            let response =
+                server.send_request("POST", &path, Some(token), Some(guess.clone())).await;
+            assert_eq!(response.kind(), "wrong-credentials");
+        }
+        assert_eq!(alice(), before);
+        send("her own", Some(&users.alice_token), "").await;
+        return server.manager.shutdown().await.unwrap();
+    }
     for (name, token, kind) in &invalid {
         send(name, token.as_deref(), if is_open { "" } else { kind }).await;
     }

@@ -136,7 +136,12 @@ async fn replies_have_the_documented_fields() {
     let document = server.send_request("GET", "/openapi.json", None, None).await.body;
     for route in routes().iter().filter(|route| route.reply.starts_with(char::is_uppercase)) {
         let (path, body) = (path_of(route, &users), good_body(route, &users));
-        let reply = server.send_request(route.method, &path, Some(&users.alice_token), body).await;
+        let token = match route.path {
+            // Only the newest login can be resumed.
+            "/login/resume" => users.alice.login(&server).await,
+            _ => users.alice_token.clone(),
+        };
+        let reply = server.send_request(route.method, &path, Some(&token), body).await;
         let responses = &document["paths"][route.path][route.method.to_lowercase()]["responses"];
         let schema = &responses["200"]["content"]["application/json"]["schema"];
         assert!(schema.is_object(), "{path}");
