@@ -210,7 +210,7 @@ delete_data() {
 # for example `stopped_manager manager-1 restore FILE`. It can use files below the working directory,
 # and the scheduled backups of this host in /backups.
 stopped_manager() {
-  local name=$1 file
+  local name=$1 file attempt code
   local service=${stack}_${name%-*} volume=${stack}_$name settings=()
   shift
   while read -r setting; do
@@ -223,9 +223,17 @@ stopped_manager() {
     '{{range .Spec.TaskTemplate.ContainerSpec.Mounts}}{{if eq .Target "/backups"}}{{.Source}}:{{end}}{{end}}' "$service")/backups")
   # With the label, down.sh finds a new one.
   docker volume create --label "${of_stack#label=}" "$volume" >/dev/null
-  docker run --rm --user 0 --network "$stack" --hostname "$name" --volume "$volume:/data" \
-    --volume "$PWD:/files" --workdir /files "${settings[@]}" \
-    "$(current_image)" "$@"
+  # After the last manager of a host has stopped, Docker takes the network off that host, and cannot
+  # attach to it meanwhile. Its code 125 means that the command has not been started.
+  for attempt in 1 2 3; do
+    docker run --rm --user 0 --network "$stack" --hostname "$name" --volume "$volume:/data" \
+      --volume "$PWD:/files" --workdir /files "${settings[@]}" \
+      "$(current_image)" "$@" && return 0
+    code=$?
+    ((code == 125 && attempt < 3)) || return "$code"
+    echo "Docker could not start the container; retrying" >&2
+    sleep 3
+  done
 }
 
 # Whether there is a leader, and this many voters, which all answer: `has_voters 5`, `has_voters '*'`.
