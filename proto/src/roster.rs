@@ -36,7 +36,10 @@ pub struct Roster {
 
 /// Error of bytes that are no roster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not a valid roster: {0}")]
+#[error(
+    "not a valid roster: {0}; the operator must sign this list of servers again with \
+     `telegraph-manager roster sign`"
+)]
 pub struct RosterError(&'static str);
 
 impl Roster {

@@ -1,5 +1,7 @@
 //! Errors, one type for each kind of call.
 
+mod rejection;
+
 use std::error::Error as StdError;
 use std::io;
 use std::net::SocketAddr;
@@ -10,12 +12,14 @@ use std::time::Duration;
 pub use raft_core_rpc::tls::TlsError;
 pub use raft_core_types::answer::ReplyError;
 pub use raft_core_types::error::{CommandError, ProposeError};
-use raft_core_types::member::{Member, NodeId};
+use raft_core_types::member::Member;
 use raft_core_types::position::Position;
 pub use raft_core_types::schema::SchemaChange;
 pub use raft_core_types::stop_reason::StopReason;
 use thiserror::Error;
 
+pub(crate) use self::rejection::CallerRejected;
+pub use self::rejection::RejectionReason;
 pub use crate::config::ConfigError;
 pub use crate::runtime::applying::ApplyPanic;
 pub use crate::state_machine::MachineError;
@@ -53,7 +57,10 @@ pub enum StartError {
     /// This node was retired permanently ([`StopReason::Retired`]). Starting it again could lose
     /// writes that other members have acknowledged. Replace it with a new node that starts from an
     /// empty directory.
-    #[error("{} must not be started again: {why}", path.display())]
+    #[error(
+        "{} must not be started again: {why} (see Replacing a node in the operations guide)",
+        path.display()
+    )]
     Retired {
         /// Path of the data directory.
         path: PathBuf,
@@ -77,7 +84,7 @@ pub enum StartError {
     #[error("{0}")]
     TooNew(Arc<dyn StdError + Send + Sync>),
     /// The TLS credentials are invalid.
-    #[error("failed to load the TLS credentials: {0}")]
+    #[error("failed to load the TLS credentials: {0}; check the certificate, key and CA files")]
     Tls(#[from] TlsError),
     /// The node cannot listen at the configured address.
     #[error("cannot listen at {address}: {source}; free the port or use another address")]
@@ -92,10 +99,13 @@ pub enum StartError {
     #[error(transparent)]
     Machine(#[from] MachineError),
     /// The consensus engine did not start.
-    #[error("failed to start the consensus engine: {0}")]
+    #[error(
+        "failed to start the consensus engine: {0}; check the thread and memory limits, or else \
+         report this as a bug"
+    )]
     Engine(Box<dyn StdError + Send + Sync>),
     /// The types of this build cannot read the stored data, which is unchanged and not damaged.
-    #[error("the types differ from the stored data: {0}")]
+    #[error("cannot start this build, because the types differ from the stored data: {0}")]
     Schema(#[from] SchemaChange),
 }
 
@@ -113,7 +123,12 @@ impl StartError {
 #[non_exhaustive]
 pub enum BootstrapError {
     /// This node already belongs to a cluster with other members.
-    #[error("cannot bootstrap: already a member of a cluster of {} voters", members.len())]
+    #[error(
+        "cannot bootstrap: already a member of a cluster of {} voters, which differ from the \
+         configured members; correct the member list, or check that this is the right data \
+         directory",
+        members.len()
+    )]
     OtherMembers {
         /// Voters of that cluster.
         members: Vec<Member>,
@@ -187,7 +202,7 @@ pub enum SubscriptionError {
 #[non_exhaustive]
 pub enum OperatorError {
     /// This node is not the leader.
-    #[error("not the leader; the leader is {}", known(.leader))]
+    #[error("not the leader; the leader is {}. Retry at the leader", known(.leader))]
     NotLeader {
         /// Current leader, if known.
         leader: Option<Member>,
@@ -196,22 +211,34 @@ pub enum OperatorError {
     #[error("cannot take a snapshot: nothing was applied yet; retry after the first write")]
     NothingApplied,
     /// The snapshot was discarded; see [`Event::SnapshotUnreadable`](crate::Event).
-    #[error("the snapshot cannot be read back: {why}")]
+    #[error(
+        "the snapshot cannot be read back: {why} (see Unreadable snapshots in the operations \
+         guide)"
+    )]
     SnapshotUnreadable {
         /// Cause and remedy.
         why: String,
     },
     /// The requested successor is this node or no voter, or there is no other voter.
-    #[error("cannot transfer leadership: the target must be another voter")]
+    #[error(
+        "cannot transfer leadership: the target must be another voter; choose one, or add one \
+         first"
+    )]
     NoOtherVoter,
     /// The requested successor, or every other voter, has not answered this leader recently.
     #[error("cannot transfer leadership: no eligible voter has answered recently; retry later")]
     NoSuccessor,
     /// The members of this node are configured, so it has promised nothing.
-    #[error("releasing a formation promise is not available with a static member list")]
+    #[error(
+        "releasing a formation promise is not available with a static member list; such a node \
+         makes no promise to form a cluster, so no action is needed"
+    )]
     NotAssembled,
     /// A file of the data directory cannot be changed. The log line names the error.
-    #[error("failed to write to the data directory; see the node's log for the cause")]
+    #[error(
+        "failed to write to the data directory; see the node's log for the cause, check the disk \
+         and retry"
+    )]
     Storage,
     /// The request did not complete in time.
     #[error("the request timed out; it may still complete, so check before retrying")]
@@ -219,169 +246,6 @@ pub enum OperatorError {
     /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] StopReason),
-}
-
-/// Reason why this node rejects a call, or the answer to a call, from another node.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub(crate) enum CallerRejected {
-    /// The other node belongs to another cluster.
-    #[error("the caller belongs to another cluster; check the member addresses on both nodes")]
-    Cluster,
-    /// This node does not belong to a cluster yet.
-    #[error("this node belongs to no cluster yet")]
-    Homeless,
-    /// The call is addressed to another node id.
-    #[error("the call is for node {wanted}, this is node {here}; check the member addresses")]
-    Addressee {
-        /// Id to which the call is addressed.
-        wanted: NodeId,
-        /// Id of this node.
-        here: NodeId,
-    },
-    /// This node has called itself.
-    #[error(
-        "node {here} has called itself: the address under which it knows node {wanted} leads back \
-         to it; correct that address"
-    )]
-    Itself {
-        /// Id to which the call is addressed.
-        wanted: NodeId,
-        /// Id of this node, which is both caller and recipient.
-        here: NodeId,
-    },
-    /// The caller uses the id of this node.
-    #[error("the caller uses this node's id; each node needs its own")]
-    Myself,
-    /// The id belongs to a member that was removed.
-    #[error("node {0} was removed from the cluster, and is refused for ever")]
-    Removed(NodeId),
-    /// The id does not belong to a member.
-    #[error("node {0} is not a member; if this persists, add it or stop it")]
-    Unknown(NodeId),
-    /// The id belongs to a member, but the incarnation of the data directory differs.
-    #[error("node {0} has another incarnation than before: its data was wiped or cloned")]
-    Incarnation(NodeId),
-    /// The member does not remember a start of its data directory that this node has recorded.
-    #[error(
-        "node {id} runs from a copy of its data directory, or from one that was put back: its \
-         start number {start} does not follow {last}, the last one seen"
-    )]
-    Copy {
-        /// Id of the member.
-        id: NodeId,
-        /// Number of the start that called or answered.
-        start: u64,
-        /// Number of the last start that was recorded.
-        last: u64,
-    },
-    /// The caller uses a copy of a member's data directory while that member is running.
-    #[error(
-        "node {id} runs already: the caller's data directory is a copy of its own; stop the copy"
-    )]
-    Beside {
-        /// Id of the member.
-        id: NodeId,
-        /// Number of the start that is running.
-        number: u64,
-        /// Nonce of the start that is running.
-        nonce: [u8; 16],
-    },
-    /// The other node has recorded a start of this data directory that this node does not remember.
-    #[error("this node runs from a copy of its data directory, or from one that was put back")]
-    MyCopy,
-    /// The other node knows this node under a different incarnation.
-    #[error("the caller knows this node under another incarnation: data was wiped or cloned")]
-    MyIncarnation,
-    /// The other node cannot read the format in which this node would send.
-    #[error(
-        "the other node reads entries and snapshots of formats {oldest} to {newest}, this one \
-         sends format {sent}: one of the two runs a program too old or too new for the other"
-    )]
-    Formats {
-        /// Oldest format that the other node can read.
-        oldest: u32,
-        /// Newest format that the other node can read.
-        newest: u32,
-        /// Format in which this node sends.
-        sent: u32,
-    },
-    /// One of the two nodes would read the data of the other wrong.
-    #[error("the types of the two members differ: {0}")]
-    Types(#[from] SchemaChange),
-    /// The caller's incarnation could not be stored durably.
-    #[error("failed to persist the peer's incarnation; check the disk of the refusing node")]
-    Unremembered,
-    /// The caller's identity is incomplete or malformed.
-    #[error(
-        "the caller's identity is missing or invalid: {0}; check that the caller is a node of a \
-         compatible release"
-    )]
-    Anonymous(&'static str),
-}
-
-/// Kind of reason for which a caller is rejected ([`Event::CallerRejected`](crate::Event)), as
-/// counted in the metric `raft_refused_callers_total`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum RejectionReason {
-    /// This node belongs to no cluster yet. Expected while it waits to join one.
-    Joining,
-    /// The caller was removed. Expected until it learns of that.
-    Removed,
-    /// The caller is no member. Expected for a moment if other members have just added it.
-    Unknown,
-    /// The caller belongs to another cluster.
-    Cluster,
-    /// The data of the caller or of this node was wiped or copied.
-    Identity,
-    /// The call was meant for another node: an address leads to the wrong one.
-    Address,
-    /// The protocols do not match, the call is malformed, or the caller cannot be recorded.
-    Other,
-}
-
-impl RejectionReason {
-    /// Labels of all reasons in the metric.
-    pub(crate) const LABELS: [&str; 7] =
-        ["joining", "removed", "unknown", "cluster", "identity", "address", "other"];
-
-    /// Label of the reason in the metric.
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            RejectionReason::Joining => "joining",
-            RejectionReason::Removed => "removed",
-            RejectionReason::Unknown => "unknown",
-            RejectionReason::Cluster => "cluster",
-            RejectionReason::Identity => "identity",
-            RejectionReason::Address => "address",
-            RejectionReason::Other => "other",
-        }
-    }
-}
-
-impl CallerRejected {
-    /// Kind of the reason.
-    pub(crate) fn reason(&self) -> RejectionReason {
-        match self {
-            CallerRejected::Homeless => RejectionReason::Joining,
-            CallerRejected::Removed(_) => RejectionReason::Removed,
-            CallerRejected::Unknown(_) => RejectionReason::Unknown,
-            CallerRejected::Cluster => RejectionReason::Cluster,
-            CallerRejected::Myself
-            | CallerRejected::Incarnation(_)
-            | CallerRejected::Copy { .. }
-            | CallerRejected::Beside { .. }
-            | CallerRejected::MyCopy
-            | CallerRejected::MyIncarnation => RejectionReason::Identity,
-            CallerRejected::Addressee { .. } | CallerRejected::Itself { .. } => {
-                RejectionReason::Address
-            }
-            CallerRejected::Formats { .. }
-            | CallerRejected::Types(_)
-            | CallerRejected::Unremembered
-            | CallerRejected::Anonymous(_) => RejectionReason::Other,
-        }
-    }
 }
 
 fn confirmed(age: &Option<Duration>) -> String {

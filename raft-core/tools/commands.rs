@@ -21,9 +21,12 @@ use crate::line::Line;
 pub(crate) enum CommandError {
     #[error(transparent)]
     Offline(#[from] OfflineError),
-    #[error("{0} of the files are damaged")]
+    #[error(
+        "{0} of the files are damaged; the output lists these snapshots. Check the disk, and see \
+         Corruption in the operations guide"
+    )]
     Damaged(u64),
-    #[error("cannot write the output: {0}")]
+    #[error("cannot write the output: {0}; check the file or pipe that receives it")]
     Output(#[from] io::Error),
 }
 

@@ -66,7 +66,8 @@ impl Dialer {
                 current.refused = Some(found);
                 tracing::warn!(
                     %error,
-                    "failed to reload the TLS files; still using the old credentials"
+                    "failed to reload the TLS files; still using the old credentials, so check the \
+                     certificate, key and CA files"
                 );
             }
             Err(_) => {}

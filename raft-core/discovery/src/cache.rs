@@ -30,7 +30,11 @@ pub(crate) fn read(path: &Path) -> Vec<String> {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Vec::new(),
         Err(error) => {
-            warn!(path = %path.display(), %error, "ignoring an unreadable address cache");
+            warn!(
+                path = %path.display(), %error,
+                "ignoring an unreadable address cache; discovery continues, but check the file's \
+                 permissions"
+            );
             return Vec::new();
         }
     };

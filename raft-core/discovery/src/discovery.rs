@@ -192,13 +192,18 @@ impl Stages {
     async fn swept(&self) -> Vec<Candidate> {
         let Some(sweep) = &self.discovery.sweep else { return Vec::new() };
         if let Err(error) = sweep.validate() {
-            warn!(%error, "skipping the network scan");
+            warn!(
+                %error,
+                "skipping the network scan for other nodes, because its settings are invalid; \
+                 correct the setting that the error names"
+            );
             return Vec::new();
         }
         sweep.run().await.unwrap_or_else(|error| {
             warn!(
                 %error,
-                "failed to open a UDP socket for the discovery sweep; skipping this sweep"
+                "failed to open a UDP socket for the discovery sweep; skipping this sweep. If this \
+                 repeats, check the network and the open file limit"
             );
             Vec::new()
         })

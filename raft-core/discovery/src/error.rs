@@ -19,7 +19,7 @@ pub enum DiscoveryError {
         reason: &'static str,
     },
     /// An address range cannot be used for a sweep. Correct the configuration.
-    #[error("`{range}` is not a range to sweep: {reason}")]
+    #[error("`{range}` is not a valid IPv4 range for the discovery scan: {reason}")]
     Range {
         /// The invalid range.
         range: String,
@@ -35,7 +35,11 @@ pub enum DiscoveryError {
         reason: String,
     },
     /// The address cache could not be written. The search itself is not affected.
-    #[error("the address cache {} could not be written", path.display())]
+    #[error(
+        "the address cache {} could not be written; check its directory's permissions and free \
+         space",
+        path.display()
+    )]
     Cache {
         /// Path of the file, which is unchanged.
         path: PathBuf,

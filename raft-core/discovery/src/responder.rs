@@ -137,7 +137,11 @@ impl Actor {
                 Err(error) if concerns_one_datagram(&error) => {}
                 Err(error) => {
                     if !std::mem::replace(&mut is_reported, true) {
-                        warn!(%error, "failed to receive discovery requests; will retry");
+                        warn!(
+                            %error,
+                            "failed to receive discovery requests; will retry, check the network \
+                             interface if this repeats"
+                        );
                     }
                     tokio::time::sleep(ERROR_PAUSE).await;
                 }

@@ -80,7 +80,11 @@ pub(crate) async fn serve(
         if must_rejoin {
             let kept = block_in_place(|| rejoin::set_aside(data_dir, &MACHINE_FILES))?;
             let kept = kept.display();
-            tracing::warn!(%kept, "this node was replaced, and joins again without its old data");
+            tracing::warn!(
+                %kept,
+                "this node was replaced, and joins again without its old data; no action is \
+                 needed, and the old files are in the directory `kept`"
+            );
         }
         let server = tokio::select! {
             server = Box::pin(process.start()) => server?,
@@ -202,7 +206,7 @@ impl Server {
         if timeout(STOP_TIMEOUT, self.connections.wait()).await.is_err() {
             tracing::warn!(
                 "stopping the node: some requests have not ended in time, and are cut off; their \
-                 writes may still be applied"
+                 writes may still be applied, so their callers must check before retrying"
             );
             self.http.abort();
         }
@@ -254,7 +258,11 @@ async fn renew_certificate(node: Node, http: Listener) {
 
 async fn set_key_limits(node: Node, keys: u32, keep_for: Duration) {
     while let Err(error) = Box::pin(node.set_key_limits(keys, keep_for, KEY_LIMITS_TIMEOUT)).await {
-        tracing::warn!(%error, "failed to set the limits of idempotency keys; retrying");
+        tracing::warn!(
+            %error,
+            "failed to set the limits of idempotency keys; retrying, check that all members are \
+             running if this repeats"
+        );
         sleep(KEY_LIMITS_TIMEOUT).await;
     }
 }
@@ -264,7 +272,12 @@ fn report_backup(gateway: &Gateway, notice: Notice<'_>) {
         Notice::Newest(time) => gateway.last_backup.set(time),
         Notice::Made { path, last } => tracing::info!(?path, %last, "made a backup"),
         Notice::Failed { directory, error } => {
-            tracing::error!(?directory, error, "failed to make a backup; retrying every minute");
+            tracing::error!(
+                ?directory,
+                error,
+                "failed to make a backup; retrying every minute. If this repeats, check the \
+                 directory's permissions and free space"
+            );
         }
         Notice::Ignored { path, why } => tracing::warn!(
             ?path,

@@ -71,7 +71,11 @@ where
                 // Logged once until it works again, because attackers can keep this state up
                 // indefinitely.
                 if !std::mem::replace(&mut is_reported, true) {
-                    tracing::warn!(%error, "failed to accept a connection; will retry");
+                    tracing::warn!(
+                        %error,
+                        "failed to accept a connection; will retry, check the open file limit \
+                         (ulimit -n) if this repeats"
+                    );
                 }
                 sleep(ACCEPT_PAUSE).await;
             }

@@ -36,7 +36,10 @@ const CERTIFICATE_YEARS: i32 = 10;
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
     /// A host is neither a DNS name nor an IP address.
-    #[error("cannot issue the certificate: {0:?} is neither a host name nor an IP address")]
+    #[error(
+        "cannot issue the certificate: {0:?} is neither a host name nor an IP address; give one \
+         without a scheme or port"
+    )]
     Host(String),
     /// A file exists already. Authorities are never overwritten.
     #[error("{} exists already, and is never overwritten: choose another directory", .0.display())]
@@ -51,13 +54,18 @@ pub enum CertificateError {
     },
     /// The authority was made by another program. Certificates that this program signs with its key
     /// would not be trusted, because they name another issuer.
-    #[error("{} was made by another program: have that one issue the certificate", .0.display())]
+    #[error(
+        "the CA {} was made by another program: have that one issue the certificate",
+        .0.display()
+    )]
     Foreign(PathBuf),
     /// The input is not a PEM certificate.
     #[error("the input is not a PEM certificate; use a file with a BEGIN CERTIFICATE line")]
     NotACertificate,
     /// Generating or signing failed.
-    #[error("failed to generate or sign a certificate: {0}")]
+    #[error(
+        "failed to generate or sign a certificate: {0}; check the host names and the CA's key file"
+    )]
     Generate(#[from] rcgen::Error),
 }
 

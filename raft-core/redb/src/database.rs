@@ -39,7 +39,8 @@ pub(crate) fn open_database(
         tracing::error!(
             target: "raft_core_redb::file",
             path = %path.display(), %error,
-            "the database file is unreadable; renaming it to *.damaged and rebuilding the tables"
+            "the database file is unreadable; renaming it to *.damaged and rebuilding the tables \
+             from the snapshot and the log. Check the disk if this recurs"
         );
         disk.rename(path, &path.with_extension("damaged"))?;
         open()

@@ -83,7 +83,11 @@ impl Engine {
                     checks += 1;
                     continue;
                 };
-                tracing::warn!(?tried, to, "leadership transfer timed out; trying another voter");
+                tracing::warn!(
+                    ?tried,
+                    to,
+                    "leadership transfer timed out; trying another voter, so no action is needed"
+                );
                 if !self.ask_successor(to).await {
                     return;
                 }

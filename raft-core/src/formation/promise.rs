@@ -42,13 +42,21 @@ use crate::identity::text_file::{DataFiles, TextFile};
 #[derive(Debug, Error)]
 pub(crate) enum PromiseRefused {
     /// The node has already promised another formation.
-    #[error("this node has promised to form cluster {0}, so it refuses to form another")]
+    #[error(
+        "this node has promised to form cluster {0}, so it refuses to form another; if no cluster \
+         forms, check that all initial members are running"
+    )]
     Other(String),
     /// The node belongs to a cluster, or has seen one that it joins or waits for.
-    #[error("this node belongs to a cluster, or has seen one, so it refuses to form a new one")]
+    #[error(
+        "this node belongs to a cluster, or has seen one, so it refuses to form a new one; make \
+         that cluster's members reachable, so that the caller can join it"
+    )]
     Bound,
     /// The promise could not be stored durably.
-    #[error("failed to persist the promise to form a cluster: {0}")]
+    #[error(
+        "failed to persist the promise to form a cluster: {0}; check the disk of the refusing node"
+    )]
     Io(#[from] io::Error),
 }
 

@@ -31,7 +31,8 @@ impl SweepResponder {
             tracing::warn!(
                 error,
                 %listen,
-                "failed to start the discovery responder; sweeps will not find this node"
+                "failed to start the discovery responder; sweeps will not find this node. Check \
+                 that its UDP port is free, then restart the node"
             );
         }
         SweepResponder(started.ok())

@@ -94,7 +94,7 @@ impl KnownIncarnations {
             tracing::error!(
                 %error,
                 "failed to persist a member's incarnation; refusing that member until the disk \
-                 accepts the write"
+                 accepts the write, so check this node's disk"
             );
             CallerRejected::Unremembered
         })?;

@@ -70,8 +70,8 @@ impl Lineage {
         self.keep(said).map_err(|error| {
             tracing::error!(
                 %error,
-                "failed to persist the lineage id; refusing the peer until the disk accepts the \
-                 write"
+                "failed to persist the cluster's permanent id (lineage id); refusing the peer \
+                 until the disk accepts the write, so check this node's disk"
             );
             CallerRejected::Unremembered
         })?;

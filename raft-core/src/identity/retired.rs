@@ -51,7 +51,8 @@ impl Retirement {
             Err(error) => {
                 tracing::error!(
                     %error,
-                    "failed to persist this node's retirement; do not start it again"
+                    "failed to persist this node's retirement; do not start it again, but replace \
+                     it with a new node and check the disk"
                 );
             }
         }

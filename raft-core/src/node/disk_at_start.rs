@@ -47,7 +47,8 @@ pub(crate) fn check(config: &Config, disk: &dyn Disk, observer: &Observer) {
         Err(error) => {
             tracing::warn!(
                 %error,
-                "failed to measure disk latency at startup; starting without this check"
+                "failed to measure disk latency at startup; starting without this check. Check the \
+                 disk if this recurs"
             );
             return;
         }

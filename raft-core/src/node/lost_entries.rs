@@ -38,7 +38,10 @@ pub(crate) fn compare(
 /// Saves a lost vote again: a node must not vote twice in a term because the end of a file is
 /// missing.
 pub(crate) async fn save_again(log: &dyn LogStore, vote: Bytes) -> io::Result<()> {
-    tracing::warn!("the log has lost this node's last vote; restoring it");
+    tracing::warn!(
+        "the log has lost this node's last vote; restoring it from a second copy. Check the disk, \
+         which has lost a synced write"
+    );
     let (done, saved) = oneshot::channel();
     log.save_vote(vote, Box::new(move |result| drop(done.send(result))));
     saved.await.map_err(io::Error::other)?

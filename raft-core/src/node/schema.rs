@@ -64,7 +64,11 @@ pub(super) fn check(
     }
     report_unchecked(&types.own, observer);
     for flaw in types.types.flaws(true) {
-        tracing::warn!(%flaw, "some values of a type cannot be stored; see the guide");
+        tracing::warn!(
+            %flaw,
+            "some values of a type cannot be stored; change the type as `flaw` says (see \"Your \
+             types\" in raft-core's guide)"
+        );
     }
     Ok((Arc::new(types), record))
 }
@@ -95,7 +99,8 @@ fn report_unchecked(own: &Schema, observer: &Observer) {
             tracing::warn!(
                 %path,
                 "the schema check cannot inspect a type, so incompatible changes to it go \
-                 undetected"
+                 undetected; no action is needed now, but test that old data decodes whenever you \
+                 change that type"
             );
         } else if subject == Subject::State {
             observer.events.emit(Event::SnapshotUnreadable { why });
@@ -194,7 +199,8 @@ impl Stored<'_> {
         if skipped > 0 {
             tracing::warn!(
                 skipped,
-                "commands logged by an older release cannot be decoded; they are skipped"
+                "commands logged by an older release cannot be decoded; they are skipped. If that \
+                 release could decode them, stop this node and restore the earlier command type"
             );
         }
         self.sound = sound;

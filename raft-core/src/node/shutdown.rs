@@ -150,7 +150,8 @@ impl Shutdown {
         if in_order && let Err(error) = self.engine.save_gap(&self.directory.files).await {
             tracing::warn!(
                 %error,
-                "failed to persist the gap to log time at shutdown; check the disk"
+                "failed to persist the offset between the system clock and the cluster's clock at \
+                 shutdown; check the disk"
             );
         }
         let directory = self.directory;

@@ -44,9 +44,12 @@ pub(crate) struct TaskSet {
 /// Failure of a task that the node cannot run without.
 #[derive(Debug, Error)]
 enum TaskFailed {
-    #[error("a task of the node panicked: {0}")]
+    #[error("a task of the node panicked: {0}; restart the node, and report this as a bug")]
     Panicked(String),
-    #[error("{0} ended unexpectedly")]
+    #[error(
+        "{0} ended unexpectedly; restart the node, and report this as a bug if its log shows no \
+         cause"
+    )]
     Ended(&'static str),
 }
 
@@ -283,7 +286,7 @@ mod tests {
         tasks.failed().cancelled().await;
         assert_eq!(
             fatal_error.cause().unwrap().to_string(),
-            "a task of the node panicked: number 5"
+            "a task of the node panicked: number 5; restart the node, and report this as a bug"
         );
         tasks.end().await;
     }
@@ -298,7 +301,7 @@ mod tests {
         });
         tasks.failed().cancelled().await;
         let cause = fatal_error.cause().unwrap().to_string();
-        assert_eq!(cause, "a task of the node panicked: on another thread");
+        assert!(cause.starts_with("a task of the node panicked: on another thread;"), "{cause}");
         tasks.end().await;
     }
 
@@ -312,7 +315,8 @@ mod tests {
         assert!(tasks.failed().is_cancelled());
         assert_eq!(
             tasks.fatal_error.cause().unwrap().to_string(),
-            "the service ended unexpectedly"
+            "the service ended unexpectedly; restart the node, and report this as a bug if its \
+             log shows no cause"
         );
     }
 

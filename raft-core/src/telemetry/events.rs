@@ -103,7 +103,12 @@ impl Events {
                 info!(term, leader = self.who(*leader), "the leader is known");
             }
             Event::LeaderLost { term, leader } => {
-                warn!(term, leader = self.who(*leader), "lost the leader; waiting for an election");
+                warn!(
+                    term,
+                    leader = self.who(*leader),
+                    "lost the leader; waiting for an election. If none succeeds, check that a \
+                     quorum of voters is reachable"
+                );
             }
             Event::TermChanged { term } => debug!(term, "a later term has begun"),
             Event::RoleChanged { term, role } => info!(term, ?role, "the node's role has changed"),
@@ -131,7 +136,7 @@ impl Events {
                     %had,
                     %has,
                     "the log has lost entries: this node cannot become leader until they are \
-                     replicated to it again"
+                     replicated to it again. The leader resends them; check this node's disk"
                 );
             }
             Event::EntriesRegained { has } => info!(%has, "recovered the lost log entries"),
@@ -183,8 +188,15 @@ impl Events {
                 );
             }
             Event::Stopping { failure: None } => info!("the node stops on request"),
-            Event::Stopping { failure: Some(why) } => error!(why, "the node stops on a failure"),
-            Event::Removed => warn!("this node was removed from the cluster; it stops permanently"),
+            Event::Stopping { failure: Some(why) } => error!(
+                why,
+                "the node stops on a failure; keep its data, and see `why` for what to correct or \
+                 whether to replace the node"
+            ),
+            Event::Removed => warn!(
+                "this node was removed from the cluster; it stops permanently. To use this machine \
+                 again, add it as a new node with an empty data directory"
+            ),
             Event::SnapshotDelayed => {
                 warn!("snapshot postponed: not enough disk space; free some or enlarge the disk")
             }
@@ -315,7 +327,11 @@ fn log_settings(event: &Event) {
             info!(until_unix_s, "reloaded the TLS credentials");
         }
         Event::CertificateRefused { why } => {
-            error!(why, "failed to reload the TLS files; still using the old credentials");
+            error!(
+                why,
+                "failed to reload the TLS files; still using the old credentials, so check the \
+                 certificate, key and CA files"
+            );
         }
         Event::ListDiffers { why, members } => {
             let in_force = members.iter().map(|it| format!("{} at {}", it.id, it.address));

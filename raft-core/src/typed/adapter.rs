@@ -114,7 +114,11 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
         let encoded = self.support.encode_wake_up::<M>(&command);
         // Returned, the error would stop every member.
         if let (false, Err(why)) = (self.is_stuck.replace(encoded.is_err()), &encoded) {
-            tracing::error!(why, "no timer fires: `next_wake_up` must return another command");
+            tracing::error!(
+                why,
+                "no timer fires, because the command that `next_wake_up` returned cannot be \
+                 encoded; correct that method or the command's type in the state machine"
+            );
         }
         Ok(encoded.ok().map(|command| WakeUp::new(time_unix_ms, command)))
     }

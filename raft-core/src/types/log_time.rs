@@ -30,12 +30,14 @@ impl LogTime {
 #[non_exhaustive]
 pub enum AcceptClockError {
     /// This member runs a release before 0.1.1. Nothing was proposed.
-    #[error("cannot move log time: upgrade member {0} to 0.1.1 or later first")]
+    #[error(
+        "cannot move log time (the cluster's clock): upgrade member {0} to 0.1.1 or later first"
+    )]
     Outdated(NodeId),
     /// This member did not answer, so its release is unknown. Nothing was proposed.
     #[error(
-        "cannot move log time: member {0} does not answer, so its version is unknown; retry when \
-         it is back"
+        "cannot move log time (the cluster's clock): member {0} does not answer, so its version is \
+         unknown; retry when it is back"
     )]
     Unreachable(NodeId),
     /// The change was not proposed, or the outcome is unknown.

@@ -184,22 +184,25 @@ pub enum Unsuitable {
     #[error("is invalid: a node id must not be 0")]
     ZeroId,
     /// The node has no address at which the members could reach it.
-    #[error("has no address")]
+    #[error("has no address, so it cannot be added; give its host:port")]
     NoAddress,
     /// The node is not a member.
-    #[error("is not a member")]
+    #[error("is not a member of the cluster; check the id against the member list")]
     NotMember,
     /// The node is a voter, not a learner.
-    #[error("has a vote already")]
+    #[error("has a vote already; this membership change needs a learner, so check the id")]
     IsVoter,
     /// The node is a learner, not a voter.
-    #[error("has no vote")]
+    #[error("has no vote; this membership change needs a voter, so check the id")]
     IsLearner,
     /// The node would take its own place.
-    #[error("cannot replace itself")]
+    #[error("cannot replace itself; give the id of another node as the replacement")]
     ReplacesItself,
     /// The node was started with [`never_votes`](crate::NodeBuilder::never_votes).
-    #[error("is set never to vote")]
+    #[error(
+        "is set never to vote, so it cannot be promoted; choose another learner, or restart it \
+         without that setting"
+    )]
     NeverVotes,
 }
 
@@ -211,7 +214,10 @@ pub enum Unsuitable {
 #[non_exhaustive]
 pub enum ChangeError {
     /// This node is not the leader. Nothing was changed; ask the leader.
-    #[error("not the leader; the leader is {}", leader.as_ref().map_or("unknown".into(), name))]
+    #[error(
+        "not the leader; the leader is {}. Retry at the leader",
+        leader.as_ref().map_or("unknown".into(), name)
+    )]
     NotLeader {
         /// Current leader, if known.
         leader: Option<Member>,
@@ -272,8 +278,12 @@ pub enum ChangeError {
     /// The learner did not stay close enough to the leader's log for long enough. Nothing was
     /// changed.
     #[error("node {id} {}", match lag {
-        Some(lag) => format!("lacks {lag} entries; it must lack at most {limit} for {stable:?}"),
-        None => "does not answer: start it, or add it again if its address is wrong".into(),
+        Some(lag) => format!(
+            "lacks {lag} entries; it must lack at most {limit} for {stable:?} to become a voter, \
+             so retry when it has caught up"
+        ),
+        None => "does not answer: start it, or add it again if its address is wrong, then retry \
+                 promoting this learner to a voter".into(),
     })]
     Behind {
         /// Id of the learner.

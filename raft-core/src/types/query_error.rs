@@ -16,9 +16,11 @@ pub enum QueryError {
     #[error("the answer is larger than 4 MiB when encoded; ask for it in pages")]
     AnswerTooLarge,
     /// The state machine returned an error or panicked.
-    #[error("the query failed: {0}")]
+    #[error("the query failed (check it and the code that answers it): {0}")]
     Failed(String),
     /// This member cannot answer at that level now. Another one may.
-    #[error("this member cannot answer the query now: {0}")]
+    #[error(
+        "this member cannot answer the query now, but another member or a retry may succeed: {0}"
+    )]
     Unavailable(String),
 }

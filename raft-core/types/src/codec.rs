@@ -35,12 +35,18 @@ pub const REMEDY: &str = "store that part as JSON text with `codec::Json` (\"Sto
 /// Error of a value that cannot be encoded: its own `Serialize` failed, it contains a sequence of
 /// unknown length, or `skip_serializing_if` leaves out a field that other data follows.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("the value cannot be encoded by its `Serialize` implementation: {0}")]
+#[error(
+    "the value cannot be encoded by its `Serialize` implementation (see \"Your types\" in \
+     raft-core's guide): {0}"
+)]
 pub struct Unencodable(String);
 
 /// Error of bytes that do not decode to the requested type.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("the data cannot be decoded as the expected type: {0}")]
+#[error(
+    "the data cannot be decoded as the expected type (check that it was written with the same \
+     type): {0}"
+)]
 pub struct Undecodable(String);
 
 impl Undecodable {

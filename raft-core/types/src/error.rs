@@ -129,7 +129,7 @@ impl ProposeError {
 #[non_exhaustive]
 pub enum CommandError {
     /// The command could not be encoded. Nothing was proposed.
-    #[error("failed to propose the command: {0}")]
+    #[error("failed to propose the command, so correct its type or value before retrying: {0}")]
     Unencodable(#[from] Unencodable),
     /// The command is in the log but its reply is not available: the command could not be decoded
     /// there, or the reply could not be decoded here.
@@ -139,7 +139,7 @@ pub enum CommandError {
     #[error(transparent)]
     Propose(#[from] ProposeError),
     /// The command or its reply would be read wrong. Nothing was proposed.
-    #[error("the types differ from the members': {0}")]
+    #[error("the command was not proposed, because the types differ from the members': {0}")]
     Schema(#[from] Box<SchemaChange>),
 }
 

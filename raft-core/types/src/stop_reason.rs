@@ -24,7 +24,9 @@ pub enum StopReason {
     /// one, as shown by a member that has seen a later start of the node; or its log contradicts
     /// entries that the cluster has committed. The reason is stored in the data directory, and the
     /// next start fails with `StartError::Retired`.
-    #[error("this node must not be started again: {0}")]
+    #[error(
+        "this node must not be started again: {0} (see Replacing a node in the operations guide)"
+    )]
     Retired(String),
     /// A disk or the state machine failed. Acknowledged writes are safe on the other members.
     #[error("the node failed: {0}")]

@@ -17,13 +17,16 @@ pub enum QueryError {
         detail: String,
     },
     /// The query or its answer would be read wrong, or the answer cannot be read.
-    #[error("the types differ from the members': {what}. Use their types of query and answer")]
+    #[error(
+        "the types differ from the members': {what}. Build this client with the same query and \
+         answer types as the members"
+    )]
     Schema {
         /// Path and difference, such as `Query::Get.key: i64 is read as u64`.
         what: String,
     },
     /// The query could not be encoded.
-    #[error("failed to send the query: {0}")]
+    #[error("failed to send the query, so correct its type or value before retrying: {0}")]
     Unencodable(#[from] Unencodable),
     /// The query is too large, and was not sent.
     #[error("the query is too large: {bytes} bytes, and the limit is {limit}. Split it")]
@@ -44,7 +47,7 @@ pub enum QueryError {
         limit: usize,
     },
     /// The state machine returned an error or panicked. No other member was asked.
-    #[error("the query failed at {detail}")]
+    #[error("the query failed (check it and the code that answers it) at {detail}")]
     Failed {
         /// Member and cause, for a human.
         detail: String,

@@ -53,7 +53,10 @@ pub enum WalError {
         path: PathBuf,
     },
     /// A disk operation failed.
-    #[error("{}: cannot {operation}", path.display())]
+    #[error(
+        "{}: cannot {operation} (check the disk, its free space and the permissions)",
+        path.display()
+    )]
     Io {
         /// The operation, as a verb.
         operation: &'static str,

@@ -99,7 +99,8 @@ impl Writer {
             tracing::error!(
                 dir = %self.dir.display(),
                 %error,
-                "the log has failed and accepts no more writes; check the disk"
+                "the log has failed and accepts no more writes; check the disk, then restart the \
+                 node"
             );
             self.shared.fail(error);
         }

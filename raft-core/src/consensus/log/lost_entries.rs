@@ -51,7 +51,8 @@ impl Engine {
                     Err(error) if failures.passes(()) => {
                         tracing::warn!(
                             %error,
-                            "failed to persist the recovery of lost entries; will retry"
+                            "failed to persist the recovery of lost entries; will retry, check the \
+                             disk if this repeats"
                         );
                     }
                     Err(_) => {}

@@ -38,7 +38,11 @@ pub(crate) async fn send(
         return Err(CallError::from(Unreachable::from_string(why)).into());
     };
     let sent = transfer(peer, vote, file).await.inspect_err(|error| {
-        tracing::warn!(member = peer.id, %error, "failed to send a snapshot; will retry");
+        tracing::warn!(
+            member = peer.id, %error,
+            "failed to send a snapshot; will retry, check that member and the network if this \
+             repeats"
+        );
     })?;
     if sent.vote <= vote {
         sending.finish();

@@ -92,7 +92,8 @@ impl Compaction {
             // The removal is repeated after the next snapshot is built.
             tracing::warn!(
                 %error,
-                "an old snapshot could not be removed; will retry after the next snapshot"
+                "an old snapshot could not be removed; will retry after the next snapshot, check \
+                 the disk if this repeats"
             );
         }
     }

@@ -48,7 +48,9 @@ async fn wake(lead: Lead, mut wake_ups: WakeUps) {
             tracing::warn!(
                 time_unix_ms = due.time_unix_ms,
                 why,
-                "a wake-up has no effect on the state machine's timers; will retry"
+                "a timer is still due after its wake-up command was proposed; will retry. If this \
+                 persists, check that the cluster accepts writes and that `apply` removes or moves \
+                 due timers"
             );
         }
         pause = PAUSE_MAX.min(pause * 2);

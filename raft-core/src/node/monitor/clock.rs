@@ -21,15 +21,20 @@ pub(super) async fn watch(engine: Engine, files: DataFiles) {
         if has_gap && !had_gap {
             tracing::warn!(
                 gap_seconds = gap_ms / 1000,
-                "the system clock differs from log time; lifetimes are unaffected, but dates in \
-                 the log may be wrong"
+                "the system clock differs from log time (the cluster's clock); lifetimes are \
+                 unaffected, but dates in the log may be wrong. Correct the system clock, or see \
+                 `Node::accept_clock` if it is right and log time is behind"
             );
         }
         had_gap = has_gap;
         if let Err(error) = engine.save_gap(&files).await
             && failures.passes("clock")
         {
-            tracing::warn!(%error, "failed to persist the gap to log time; will retry");
+            tracing::warn!(
+                %error,
+                "failed to persist the offset between the system clock and the cluster's clock; \
+                 will retry, check the disk if this repeats"
+            );
         }
     }
 }

@@ -144,7 +144,7 @@ impl DiskWatch {
                     tracing::warn!(
                         %error,
                         "failed to create the reserve file that allows a start on a full disk; \
-                         will retry"
+                         will retry, check the free disk space if this repeats"
                     );
                 }
                 self.observer.record_space(space, marks);
@@ -154,7 +154,11 @@ impl DiskWatch {
                 self.tasks.fail(Arc::new(DirectoryGone(self.files.directory().to_owned())));
             }
             Err(error) if self.failures.passes("room") => {
-                tracing::warn!(%error, "failed to read the free disk space; will retry")
+                tracing::warn!(
+                    %error,
+                    "failed to read the free disk space; will retry, check the disk if this \
+                     repeats"
+                )
             }
             Err(_) => {}
         }
@@ -173,7 +177,11 @@ impl DiskWatch {
         match blocking(move || mark.record(&files)).await {
             Ok(()) => *last = reached,
             Err(error) if self.failures.passes("reached") => {
-                tracing::warn!(%error, "failed to persist the log's high-water mark; will retry");
+                tracing::warn!(
+                    %error,
+                    "failed to persist the log's high-water mark; will retry, check the disk if \
+                     this repeats"
+                );
             }
             Err(_) => {}
         }

@@ -14,7 +14,11 @@ use crate::error::{OperatorError, StartError};
 pub enum OfflineError {
     /// Bytes differ from what was written. Replace the file by an intact copy, or the node by a new
     /// one.
-    #[error("{}: damaged at byte {offset}: {why}", file.display())]
+    #[error(
+        "{}: damaged at byte {offset}: {why}. Use an intact backup, or replace the node that has \
+         this file",
+        file.display()
+    )]
     Damaged {
         /// The damaged or missing file.
         file: PathBuf,
