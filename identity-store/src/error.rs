@@ -14,13 +14,22 @@ pub enum StoreError {
     )]
     InUse(PathBuf),
     /// The directory cannot be created, locked or cleaned up.
-    #[error("failed to access the account database's directory: {0}")]
+    #[error(
+        "failed to access the account database's directory: {0}; check its permissions and free \
+         space"
+    )]
     Directory(#[source] io::Error),
     /// The view cannot be read or written. The next start sets it aside and rebuilds it.
-    #[error("failed to read or write the account database, which is rebuilt at startup: {0}")]
+    #[error(
+        "failed to read or write the account database, which is rebuilt at startup: {0}; check the \
+         disk if this repeats"
+    )]
     View(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The view is inconsistent. The next start sets it aside and rebuilds it.
-    #[error("the account database is damaged: {0}; it is rebuilt at startup")]
+    #[error(
+        "the account database is damaged: {0}; it is rebuilt at startup. Check the disk if this \
+         repeats"
+    )]
     Damaged(&'static str),
     /// A snapshot was rejected. The state is unchanged.
     #[error("the account snapshot is refused: {0}")]
@@ -41,7 +50,10 @@ pub enum StoreError {
     #[error("the account snapshot was superseded by a newer one; no action is needed")]
     Superseded,
     /// The store was closed, and with it its readers.
-    #[error("the account database is closed, because the manager is stopping or has stopped")]
+    #[error(
+        "the account database is closed, because the manager is stopping or has stopped; try again \
+         once it is running"
+    )]
     Closed,
 }
 

@@ -114,7 +114,7 @@ impl MessengerContext {
     pub(crate) async fn query_name(&self, name: &Username) -> Result<Contact, LookupError> {
         let contact = self.query(self.directory.lookup(name)).await?;
         if contact.username != *name {
-            return Err(invalid_answer("it answered about somebody else").into());
+            return Err(invalid_answer("the server answered about somebody else").into());
         }
         Ok(contact)
     }
@@ -132,7 +132,7 @@ impl MessengerContext {
     pub(crate) async fn query_account(&self, account: &AccountId) -> Result<Contact, LookupError> {
         let contact = self.query(self.directory.by_account(account)).await?;
         if contact.account_id != *account {
-            return Err(invalid_answer("it answered about somebody else").into());
+            return Err(invalid_answer("the server answered about somebody else").into());
         }
         Ok(contact)
     }
@@ -323,5 +323,5 @@ fn addresses_in(statement: &SignedStatement) -> Vec<String> {
 }
 
 fn invalid_answer(what: &str) -> DirectoryError {
-    DirectoryError::Unavailable(what.to_owned())
+    DirectoryError::Unavailable(format!("{what}; tell the server's operator"))
 }

@@ -97,7 +97,10 @@ pub(crate) async fn digests(cluster: &Cluster) -> Result<(u64, Vec<String>)> {
             return Ok((before[0], digests));
         }
         if Instant::now() > deadline {
-            bail!("the managers do not come to the same position: {before:?}");
+            bail!(
+                "timed out waiting for all managers to apply the same log index ({before:?}); run \
+                 the demo again, and report a bug if this repeats"
+            );
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

@@ -79,7 +79,11 @@ impl Person {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                bail!("{whom} did not become {}", if online { "online" } else { "offline" });
+                bail!(
+                    "timed out waiting for {whom} to be shown as {}; run the demo again, and \
+                     report a bug if this repeats",
+                    if online { "online" } else { "offline" }
+                );
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
@@ -96,7 +100,11 @@ impl Person {
     /// Waits until a message of this user has reached `stage`.
     pub(crate) async fn wait_for(&self, id: MessageId, stage: DeliveryStage) -> Result<()> {
         let reached = self.client.wait_for(id, stage.clone(), TIMEOUT).await?;
-        ensure!(reached >= stage, "the message is {reached:?}, not yet {stage:?}");
+        ensure!(
+            reached >= stage,
+            "timed out waiting for a message to be {stage:?}: it is {reached:?}; run the demo \
+             again, and report a bug if this repeats"
+        );
         Ok(())
     }
 

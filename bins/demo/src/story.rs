@@ -84,7 +84,10 @@ async fn talk(narrator: &mut Narrator, alice: &mut Person, bob: &Person) -> Resu
     let id = alice.send(&bob.name, text).await?;
     narrator.done("alice's message is accepted: it is on her disk");
     alice.wait_for(id, DeliveryStage::Delivered).await?;
-    ensure!(bob.copies(&alice.name, text).await? == 1, "bob has alice's message once");
+    ensure!(
+        bob.copies(&alice.name, text).await? == 1,
+        "bob did not get alice's message exactly once; report this as a bug"
+    );
     narrator.done("bob has it on his disk and says so: \"delivered\"");
     bob.accept(&alice.name).await?;
     bob.read_all().await?;
@@ -102,16 +105,25 @@ async fn away(narrator: &mut Narrator, alice: &mut Person, bob: &Person) -> Resu
     let text = "are you there?";
     let id = alice.send(&bob.name, text).await?;
     let stage = alice.stage_after(id, A_MOMENT).await?;
-    ensure!(stage < DeliveryStage::Delivered, "the message waits, it is {stage:?}");
+    ensure!(
+        stage < DeliveryStage::Delivered,
+        "a message to bob is {stage:?} although he is offline; report this as a bug"
+    );
     narrator.done("bob left; alice's message is pending");
     alice.sees(&bob.name, false).await?;
     let lease = LEASE.as_secs();
     narrator.done(&format!("after {lease} s without a heartbeat the managers call bob offline"));
     let after = bob.go_online().await?;
-    ensure!(before != after, "bob is back at another port");
+    ensure!(
+        before != after,
+        "bob got the same port again, but the demo needs a new one; run it again"
+    );
     narrator.done(&format!("bob is back, at another address: {after}"));
     alice.wait_for(id, DeliveryStage::Delivered).await?;
-    ensure!(bob.copies(&alice.name, text).await? == 1, "the message came exactly once");
+    ensure!(
+        bob.copies(&alice.name, text).await? == 1,
+        "bob did not get the pending message exactly once; report this as a bug"
+    );
     narrator.done("the message arrived, once and only once");
     bob.read_all().await?;
     Ok(())
@@ -148,7 +160,10 @@ async fn lose_the_leader(
         took,
     );
     let (leader, took) = elected?;
-    ensure!(leader != report.leader_before, "another manager leads");
+    ensure!(
+        leader != report.leader_before,
+        "the stopped manager is still reported as the leader; report this as a bug"
+    );
     narrator.done_in(&format!("manager {leader} was elected by those that are left"), took);
     (report.leader_after, report.failover_ms) = (leader, millis(took));
     let carol = Person::register(cluster, "carol").await?;
@@ -207,7 +222,7 @@ async fn behind_routers(
     alice.wait_for(id, DeliveryStage::Delivered).await?;
     bob.read_all().await?;
     alice.wait_for(id, DeliveryStage::Read).await?;
-    ensure!(carried() > before, "the relay has carried the message");
+    ensure!(carried() > before, "the message did not go through the relay; report this as a bug");
     narrator.done("alice's message and bob's receipt went through the relay");
     Ok(())
 }

@@ -456,7 +456,7 @@ mod tests {
     fn all_missing_settings_are_named_at_once() {
         let missing = |settings: Settings, flags: &str| {
             let error = settings.configure().unwrap_err().to_string();
-            assert!(error.starts_with(&format!("missing: {flags}. ")), "{error}");
+            assert!(error.contains(&format!("are missing: {flags}. ")), "{error}");
         };
         let files = "--data-dir, --ca, --cert, --key";
         missing(Settings::default(), &format!("--bootstrap-expect, {files}"));

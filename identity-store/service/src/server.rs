@@ -343,7 +343,8 @@ impl Manager {
         if drained.is_err() {
             tracing::warn!(
                 target: LOG,
-                "shutdown timed out waiting for requests in flight; closing their connections"
+                "shutdown timed out waiting for requests in flight; closing their connections. No \
+                 action is needed"
             );
             self.https.abort();
             let _ = tokio::time::timeout(TASK_STOP_TIMEOUT, self.edge.tracker.wait()).await;
@@ -381,7 +382,8 @@ impl Manager {
         if !self.tasks.end(TASK_STOP_TIMEOUT).await {
             tracing::warn!(
                 target: LOG,
-                "shutdown timed out waiting for background tasks; stopping without them"
+                "shutdown timed out waiting for background tasks; stopping without them. No action \
+                 is needed, but report it as a bug if it repeats"
             );
         }
     }

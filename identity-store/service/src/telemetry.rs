@@ -74,7 +74,10 @@ pub(crate) fn set_filter(filter: &str) -> anyhow::Result<()> {
     let filter = if filter == "default" { DEFAULT_FILTER } else { filter };
     let mut in_force = lock_filter();
     let Some((text, handle)) = &mut *in_force else {
-        anyhow::bail!("cannot change the log filter: the embedding program controls logging");
+        anyhow::bail!(
+            "cannot change the log filter: the embedding program controls logging, so change it in \
+             that program's settings"
+        );
     };
     // Any other word would be taken for the name of a crate, and silence all the rest.
     let is_clear = |part: &str| part.contains('=') || part.parse::<LevelFilter>().is_ok();

@@ -111,7 +111,9 @@ const REASONS: [(RejectionReason, WireReason); 13] = [
 
 /// Error of bytes that are not a reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("failed to decode the account store's result, which is not a reply: {0}")]
+#[error(
+    "failed to decode the account store's result, which is not a reply: {0}; report this as a bug"
+)]
 pub struct MalformedReply(&'static str);
 
 impl Reply {

@@ -65,7 +65,8 @@ fn set_aside(data_dir: &DataDir, why: &str) -> Result<(), StoreError> {
     let kept = path.display();
     tracing::error!(
         target: "identity_store::view", why, %kept,
-        "the account database is unusable and is set aside; it will be rebuilt"
+        "the account database is unusable and is set aside; it will be rebuilt automatically, so \
+         wait for the start to finish"
     );
     Ok(())
 }

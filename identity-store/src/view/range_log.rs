@@ -88,5 +88,9 @@ fn frame(parts: impl Iterator<Item = Part>) -> Vec<u8> {
 }
 
 fn warn(error: &io::Error) {
-    tracing::warn!(%error, "failed to save checksums: the next start may read all accounts");
+    tracing::warn!(
+        %error,
+        "failed to save checksums: the next start may read all accounts and take longer; check the \
+         disk's free space"
+    );
 }

@@ -9,7 +9,10 @@ use telegraph_proto::relay::Outcome;
 #[non_exhaustive]
 pub enum Error {
     /// The connection has failed, ended or timed out.
-    #[error("the relay does not answer, so no connection can go through it")]
+    #[error(
+        "the relay does not answer, so no connection can go through it: check your network, and \
+         tell the operator if this persists"
+    )]
     Unreachable(#[from] io::Error),
     /// The other end does not prove the relays' key.
     #[error("the relay's key does not match the server's: tell the operator")]

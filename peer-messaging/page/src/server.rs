@@ -110,7 +110,11 @@ pub(super) async fn bind(
                 report(Event::PortTaken(port));
             }
             Err(error) => {
-                tracing::warn!(target: LOG, %error, port, "moving the web UI to a free port")
+                tracing::warn!(
+                    target: LOG, %error, port,
+                    "failed to listen on the web UI's last port; moving the web UI to a free port, \
+                     so use the new link"
+                )
             }
         }
     }

@@ -48,7 +48,7 @@ pub struct RelayConfig {
 #[non_exhaustive]
 pub enum RelayError {
     /// A setting is out of range.
-    #[error("{field} must be {range}")]
+    #[error("invalid relay setting: {field} must be {range}")]
     Config {
         /// Name of the field.
         field: &'static str,
@@ -131,7 +131,7 @@ impl RelayConfig {
                 tracing::warn!(
                     files,
                     affordable,
-                    "fewer {name} than configured: raise `ulimit -n`"
+                    "the open file limit allows fewer {name} than configured: raise `ulimit -n`"
                 );
             }
         }

@@ -127,7 +127,8 @@ impl Client {
             if let Err(error) = kept.save_authority(pem, given.as_ref()) {
                 tracing::warn!(
                     target: LOG, %error,
-                    "failed to save the server's new CA; it is trusted until exit"
+                    "failed to save the server's new CA; it is trusted until exit. Check the \
+                     profile's free space and permissions"
                 );
             }
         };

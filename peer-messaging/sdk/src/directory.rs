@@ -1,6 +1,7 @@
 //! The managers as the messenger's address book: verified, confirmed at first contact, and cached.
 
 pub(crate) mod clock;
+mod comparison;
 mod confirmation;
 mod key_log;
 pub mod managers;
@@ -18,6 +19,7 @@ use telegraph_proto::rest;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
+use crate::directory::comparison::{ComparisonError, agreement};
 use crate::directory::key_log::KeyLog;
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
@@ -140,7 +142,11 @@ impl ManagerDirectory {
     pub(crate) fn refresh(&self, peer: &rest::Peer) -> Option<Person> {
         let person = Person::verify(peer, &self.cluster_id)
             .inspect_err(|error| {
-                tracing::warn!(target: LOG, %error, "ignored invalid record in a heartbeat reply");
+                tracing::warn!(
+                    target: LOG, %error,
+                    "ignored a user's address from the server, because it failed verification; if \
+                     this repeats, tell the server's operator"
+                );
             })
             .ok()?;
         let mut cache = self.cache();
@@ -256,7 +262,11 @@ impl ManagerDirectory {
         // Written synchronously: a separate thread would hold the profile after the client has
         // ended.
         if let Err(error) = profile.remember_voters(self.managers.voters()) {
-            tracing::warn!(target: LOG, %error, "failed to save the cluster size; kept until exit");
+            tracing::warn!(
+                target: LOG, %error,
+                "failed to save the number of servers; it is remembered until exit. Check the \
+                 profile's free space and permissions"
+            );
         }
     }
 
@@ -336,7 +346,11 @@ fn contact(found: Result<Person, LookupError>) -> Result<Contact, DirectoryError
         Err(LookupError::Unknown(_)) => Err(DirectoryError::Unknown),
         Err(error) => {
             if let LookupError::Verification(problem) = &error {
-                tracing::warn!(target: LOG, %problem, "server reply rejected: failed to verify");
+                tracing::warn!(
+                    target: LOG, %problem,
+                    "failed to look up a user, because the server's reply failed verification; if \
+                     this repeats, tell the server's operator"
+                );
             }
             Err(DirectoryError::Unavailable(error.to_string()))
         }
@@ -354,48 +368,6 @@ fn may_serve_stale(error: &ManagerError) -> bool {
             | ManagerError::TooMany { .. }
             | ManagerError::Malformed(_)
     )
-}
-
-#[derive(Debug)]
-enum ComparisonError {
-    /// Some managers know the user, others do not yet.
-    Lagging,
-    /// No manager knows the user.
-    Unknown,
-    /// An answer failed verification or could not be obtained, or the answers differ.
-    Failed(LookupError),
-}
-
-/// Returns the answer that all managers give, with the newest address among them.
-fn agreement(
-    username: &Username,
-    answers: impl Iterator<Item = Result<Person, LookupError>>,
-) -> Result<Person, ComparisonError> {
-    let mut agreed: Option<Person> = None;
-    let mut unknown = false;
-    for answer in answers {
-        match (answer, agreed.take()) {
-            (Err(LookupError::Unknown(_)), before) => {
-                unknown = true;
-                agreed = before;
-            }
-            (Err(error), _) => return Err(ComparisonError::Failed(error)),
-            (Ok(person), None) => agreed = Some(person),
-            (Ok(person), Some(before)) if before.register == person.register => {
-                let newer = person.address_sequence > before.address_sequence;
-                agreed = Some(if newer { person } else { before });
-            }
-            (Ok(_), Some(_)) => {
-                let conflict = VerificationError::ConflictingKeys(username.to_string());
-                return Err(ComparisonError::Failed(conflict.into()));
-            }
-        }
-    }
-    match agreed {
-        Some(person) if !unknown => Ok(person),
-        Some(_) => Err(ComparisonError::Lagging),
-        None => Err(ComparisonError::Unknown),
-    }
 }
 
 #[cfg(test)]

@@ -64,13 +64,13 @@ pub enum ClientError {
     #[error("the registration of {0} is not finished: run `telegraph register {0}` again")]
     Unconfirmed(String),
     /// The password has not been entered yet.
-    #[error("the profile is locked: its password is needed first")]
+    #[error("the profile is locked: its password is needed first, so unlock it or log in")]
     Locked,
     /// The password does not unlock the profile.
-    #[error("wrong password")]
+    #[error("wrong password for this profile: check it and try again")]
     WrongPassword,
     /// There is no session.
-    #[error("not logged in: `telegraph login`")]
+    #[error("not logged in: `telegraph login` starts a new session")]
     NotLoggedIn,
     /// The managers did not perform the request.
     #[error(transparent)]
@@ -83,8 +83,8 @@ pub enum ClientError {
     Compose(#[from] ComposeError),
     /// The message may or may not have been accepted.
     #[error(
-        "it may be sent: `telegraph status {id}` tells, and the same `send` with --id {id} sends \
-         it once"
+        "the message may be sent already: check with `telegraph status {id}`, or repeat the same \
+         `send` with --id {id}, which cannot send it twice"
     )]
     MaybeSent {
         /// Id of the message.
@@ -105,7 +105,7 @@ pub enum ClientError {
     #[error("failed to use the profile's secrets in vault.json")]
     Vault(#[from] VaultError),
     /// A file outside of the profile cannot be read or written.
-    #[error("cannot use {path}")]
+    #[error("cannot use {path} (check the path and its permissions)")]
     LocalFile {
         /// Path of the file.
         path: PathBuf,
@@ -122,13 +122,13 @@ pub enum ClientError {
     })]
     NotAFile(PathBuf),
     /// A request has a path that depends on the working directory.
-    #[error("a path in a request has to be absolute")]
+    #[error("a path in a request has to be absolute: give the full path")]
     RelativePath,
     /// The file cannot be drawn.
     #[error("not a PNG, JPEG, GIF or WebP picture, or too large to draw: use `files save`")]
     NotAPicture,
     /// The passphrase does not open the export or the backup.
-    #[error("wrong passphrase: it is the one that was chosen for this file")]
+    #[error("wrong passphrase: enter the one that was chosen for this file")]
     WrongPassphrase,
     /// The file is no complete export or backup that this program reads.
     #[error(
@@ -145,16 +145,22 @@ pub enum ClientError {
     )]
     OtherAccount(Username),
     /// The managers know no account with this name and recovery code.
-    #[error("wrong name or recovery code: each code works only once")]
+    #[error(
+        "wrong name or recovery code: each code works only once, so check the name and use your \
+         newest code"
+    )]
     WrongRecoveryCode,
     /// The user has a new key, which may not be the one whose number was compared.
     #[error(
-        "{0} has a new key, perhaps not the one that you saw: `telegraph verify {0}` shows it, and \
-         takes their digits with --number '…'"
+        "{0} has a new key, perhaps not the one that you saw: `telegraph verify {0}` shows its \
+         safety number. Ask them for their digits, and give those with --number '…'"
     )]
     NumberNeeded(String),
     /// The retention is so short that it is probably a mistake.
-    #[error("a retention is at least 1d; m means minutes, and half a year is 26w")]
+    #[error(
+        "the time to keep messages is too short: a retention is at least 1d; m means minutes, and \
+         half a year is 26w"
+    )]
     ShortRetention,
     /// A passphrase was given for a format without encryption.
     #[error("jsonl and html are not encrypted: leave out the passphrase, or use --format age")]
@@ -163,7 +169,7 @@ pub enum ClientError {
     #[error("a restore into this profile was interrupted: repeat `telegraph restore`")]
     Restoring,
     /// Printing or listening failed.
-    #[error("terminal input or output failed")]
+    #[error("terminal input or output failed (check that the terminal or pipe is still open)")]
     Output(#[source] std::io::Error),
     /// The process is ending.
     #[error("the client stopped before the request finished: start it again and check the result")]

@@ -118,7 +118,8 @@ impl Presence {
         if let Err(error) = self.task.await {
             tracing::error!(
                 target: LOG, %error,
-                "the heartbeat task failed; the server will show you as offline"
+                "the heartbeat task crashed, so the server may have shown you as offline; report \
+                 this as a bug"
             );
         }
     }

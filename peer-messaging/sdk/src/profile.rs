@@ -56,7 +56,9 @@ const FILE_MAX_BYTES: usize = 2 * text::MAX_BYTES;
 pub enum ProfileError {
     /// Another process holds the profile. While that process is `telegraph run`, commands go
     /// through its socket.
-    #[error("the profile {0} is in use by another process")]
+    #[error(
+        "the profile {0} is in use by another process: end that process, or use another --profile"
+    )]
     InUse(PathBuf),
     /// The operating system reported an error.
     #[error("cannot {doing} {path}")]

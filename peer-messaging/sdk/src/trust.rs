@@ -36,7 +36,7 @@ pub enum Trust {
 #[derive(Debug, thiserror::Error)]
 pub enum TrustError {
     /// The file contains no certificate, or an invalid one.
-    #[error("the CA file holds no usable certificate: {0}")]
+    #[error("the CA file holds no usable certificate: {0}; give --ca the server's ca.pem")]
     Authority(String),
     /// The text is not 64 hexadecimal digits.
     #[error(
@@ -44,7 +44,7 @@ pub enum TrustError {
     )]
     Fingerprint,
     /// The TLS library rejects the configuration.
-    #[error("no connection is possible: TLS cannot be set up with this key or certificate")]
+    #[error("failed to set up TLS for connections to the server, which is a bug to report")]
     Tls(#[source] TlsError),
 }
 

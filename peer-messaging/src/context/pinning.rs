@@ -30,7 +30,7 @@ impl MessengerContext {
             Ok((view.peer_named(&contact.username)?, view.peer_of(&contact.account_id)?))
         })?;
         if owner.is_some_and(|it| it.state.is_retired) {
-            return Err(invalid_answer("it names a key that its owner has replaced").into());
+            return Err(invalid_answer("the server names a key that its owner replaced").into());
         }
         let is_change = pinned.is_some_and(|it| it.account_id() != contact.account_id);
         let judgement = self.directory.confirm(&contact, is_change).await?;

@@ -17,7 +17,10 @@ pub(crate) type Key = Zeroizing<[u8; 32]>;
 pub(crate) enum CipherError {
     /// The key or the place is different, or the bytes were changed. The three cases cannot be
     /// distinguished.
-    #[error("decryption failed: wrong key or damaged data")]
+    #[error(
+        "decryption failed: wrong key or damaged data; use the key that encrypted it, or restore a \
+         backup"
+    )]
     Unopenable,
     /// The system provided no randomness.
     #[error("the system's random number generator failed: check that getrandom is allowed")]

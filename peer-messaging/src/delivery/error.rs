@@ -11,7 +11,7 @@ use crate::transport::connection::ConnectError;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DeliveryError {
     /// The peer was not reached at any address, or no address is known.
-    #[error("delivery failed: the peer was not reached")]
+    #[error("delivery failed and will be retried: the peer was not reached")]
     Unreachable(#[source] Option<ConnectError>),
     /// A call failed.
     #[error("delivery to the peer will be retried, because the call failed: {0}")]
@@ -25,8 +25,8 @@ pub(crate) enum DeliveryError {
     /// The other end has another message under one of our numbers: this store has lost newer
     /// messages.
     #[error(
-        "the profile may be an old copy: the other side has newer messages of this device than \
-         are here"
+        "the profile may be an old copy: the other side has newer messages of this device than are \
+         here; pending messages are renumbered and sent again automatically"
     )]
     Outdated(UsedSequence),
     /// The other end returned an invalid answer.

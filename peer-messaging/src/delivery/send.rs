@@ -108,7 +108,8 @@ impl DeliverySession {
             tracing::warn!(
                 %with,
                 "the peer has newer messages from this device than its store; the profile may be \
-                 an old copy, and pending messages were renumbered"
+                 an old copy, and pending messages were renumbered. This is expected after a \
+                 restore; otherwise, check that only one copy of the profile is in use"
             );
             context.events.send(&Event::ProfileOutdated { with });
         }

@@ -13,7 +13,7 @@ pub enum MessengerError {
     #[error("{0}")]
     Config(String),
     /// The address to listen at is not available.
-    #[error("cannot listen at {address}")]
+    #[error("cannot listen at {address} (choose another address with --listen)")]
     Listen {
         /// Address to listen at.
         address: std::net::SocketAddr,
@@ -22,7 +22,7 @@ pub enum MessengerError {
         source: std::io::Error,
     },
     /// The account's key cannot be used for TLS: a bug in this program.
-    #[error("no connection is possible: TLS cannot be set up with this key or certificate")]
+    #[error("failed to set up TLS with the account's key, which is a bug to report")]
     Tls(#[from] rustls::Error),
     /// No message has that id.
     #[error("there is no such message: `telegraph read` shows their numbers")]
@@ -43,14 +43,20 @@ pub enum MessengerError {
     #[error(transparent)]
     Amend(#[from] AmendError),
     /// The query has no word, or is too long.
-    #[error("a search needs a word, and has at most 512 bytes")]
+    #[error("invalid search text: a search needs a word, and has at most 512 bytes")]
     Query,
     /// The cursor is ahead of the journal, which ends at this one. It belongs to another profile,
     /// or this one was restored from a backup.
-    #[error("the events of this profile end at cursor {0}: read the history, and go on from there")]
+    #[error(
+        "the cursor is too high, as the events of this profile end at cursor {0}: read the \
+         history, and subscribe again after that cursor"
+    )]
     CursorAhead(u64),
     /// A compaction has dropped the updates up to this cursor.
-    #[error("the events up to cursor {0} are no longer kept: read the history, and go on from now")]
+    #[error(
+        "the events up to cursor {0} are no longer kept: read the history, and subscribe again \
+         with the cursor from `status`"
+    )]
     CursorExpired(u64),
     /// The request about a file cannot be performed.
     #[error(transparent)]
@@ -60,7 +66,8 @@ pub enum MessengerError {
     NotAnExport,
     /// The safety number is not the one that this device has for the user.
     #[error(
-        "the numbers differ: check all 60 digits; if you typed them right, send {0} nothing secret"
+        "the safety numbers differ: check all 60 digits; if you typed them right, send {0} nothing \
+         secret"
     )]
     SafetyNumberMismatch(String),
     /// The user is our own, who cannot be blocked or ignored.
@@ -73,7 +80,10 @@ pub enum MessengerError {
     #[error("the link is for a different server than that of this profile: use another --profile")]
     ForeignLink,
     /// The contact link has another key for the name than the pinned one.
-    #[error("the link has another key for {0} than the one known: ask {0} in another way")]
+    #[error(
+        "the link has another key for {0} than the one known: ask {0} in person or by phone which \
+         is right"
+    )]
     LinkMismatch(String),
     /// The store failed.
     #[error(transparent)]

@@ -47,19 +47,31 @@ pub enum Attachment {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ContentError {
     /// The text is empty, or contains only white space.
-    #[error("a message needs some text")]
+    #[error("a message needs some text: this one is empty, so type something")]
     Empty,
     /// The text is too long: it has this number of bytes.
-    #[error("a message has at most {MAX_TEXT_BYTES} bytes, this one has {0}")]
+    #[error(
+        "a message has at most {MAX_TEXT_BYTES} bytes, this one has {0}: shorten it, or send it as \
+         a file"
+    )]
     TooLong(usize),
     /// There are too many spans, or one is not a part of the text.
-    #[error("a message has at most {MAX_SPANS} formatted parts, all within its text")]
+    #[error(
+        "a message has at most {MAX_SPANS} formatted parts, all within its text: use less \
+         formatting"
+    )]
     Formatting,
     /// A name or a reaction is too long, or is not a single line.
-    #[error("a name or a reaction has at most {MAX_LABEL_BYTES} bytes, and no control character")]
+    #[error(
+        "a name or a reaction has at most {MAX_LABEL_BYTES} bytes, and no control character: use a \
+         shorter one, on one line"
+    )]
     Label,
     /// The bytes, an id or the description of a file do not have the defined format.
-    #[error("the message is rejected: the content is malformed")]
+    #[error(
+        "the message is rejected: the content is malformed; check its file name and the message \
+         ids that it refers to"
+    )]
     Malformed,
 }
 

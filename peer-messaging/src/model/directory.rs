@@ -77,7 +77,7 @@ pub enum DirectoryError {
     #[error("user lookup failed: nobody is called that; check the spelling")]
     Unknown,
     /// The directory cannot answer now, but may answer later.
-    #[error("the directory does not answer: {0}")]
+    #[error("failed to look up the user on the server: {0}")]
     Unavailable(String),
 }
 

@@ -114,7 +114,7 @@ pub enum FileError {
     #[error("the file has changed while it was read: send it again when it is complete")]
     Changed,
     /// Reading or writing has failed.
-    #[error("the file cannot be read or written")]
+    #[error("the file cannot be read or written (check its permissions and the free disk space)")]
     Io(#[from] io::Error),
 }
 

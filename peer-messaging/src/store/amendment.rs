@@ -45,13 +45,18 @@ pub enum AmendError {
     #[error("a deleted message, or one that sets the timer, cannot be changed: send a new one")]
     Unchangeable,
     /// The message is no longer pending.
-    #[error("the message is delivered already: you can delete it for both")]
+    #[error(
+        "the message is delivered already: you can delete it for both, but no longer cancel it"
+    )]
     Delivered,
     /// The other user is a stranger, or is blocked.
     #[error("nothing is sent to a stranger or to a blocked user: accept them first")]
     NotAContact,
     /// The message was exchanged with a key that one of the two no longer has.
-    #[error("the message belongs to a former key: you can delete it for yourself")]
+    #[error(
+        "the message belongs to a former key, and can no longer be changed or resent: you can \
+         delete it for yourself"
+    )]
     KeyReplaced,
 }
 

@@ -34,11 +34,16 @@ pub enum StoreError {
     Damaged(&'static str),
     /// The disk operation failed, or the structure of the database file is damaged. The data to be
     /// written may or may not be present after a restart.
-    #[error("the message store cannot be read or written")]
+    #[error(
+        "the message store cannot be read or written (check the profile's disk and permissions)"
+    )]
     Disk(#[source] Arc<dyn Error + Send + Sync>),
     /// The disk is full, or a quota or limit is reached. No data is lost: the caller keeps its data
     /// and has to retry. The store resumes by itself as soon as there is space.
-    #[error("there is no room for the message store to write, which needs at least 16 MiB free")]
+    #[error(
+        "there is no room for the message store to write, which needs at least 16 MiB free (free \
+         some disk space and try again)"
+    )]
     Full(#[source] Arc<dyn Error + Send + Sync>),
     /// The store was closed.
     #[error("the message store is closed: start the client again")]

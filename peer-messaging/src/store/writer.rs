@@ -180,7 +180,8 @@ impl Writer {
             Err(error) if error.is_of_file() => return Err(error),
             Err(error) => tracing::warn!(
                 %error,
-                "failed to update the search index; searches may be slower"
+                "failed to update the search index; searches may be slower. If this repeats, \
+                 report it as a bug"
             ),
             Ok(()) => {}
         }
@@ -239,7 +240,11 @@ impl Writer {
     /// Reopens the file and waits until it can be written. Breaks if the store is closed before
     /// that, or if a person has to repair the file.
     fn recover(&mut self, mut error: StoreError) -> ControlFlow<()> {
-        tracing::warn!(?error, "the message store failed: opening it anew");
+        tracing::warn!(
+            ?error,
+            "failed to read or write the message store; reopening it automatically. If this \
+             repeats, check the disk and its free space"
+        );
         self.health.send_replace(StoreHealth::Waiting(error.clone()));
         // Its work may rest on deferred commits, which are lost.
         self.indexer = Indexer::default();

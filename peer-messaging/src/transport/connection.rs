@@ -38,7 +38,7 @@ const KEEP_ALIVE_ANSWER: Duration = Duration::from_secs(10);
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConnectError {
     /// No answer, or not in time.
-    #[error("failed to connect to the peer, who may be offline: nobody answers")]
+    #[error("failed to connect to the peer, who may be offline: nobody answers (will retry)")]
     Unreachable(#[source] io::Error),
     /// The other end has another key.
     #[error(
@@ -53,7 +53,7 @@ pub(crate) enum ConnectError {
     )]
     NotAMessenger(#[source] io::Error),
     /// A bug in this program.
-    #[error("no connection is possible: TLS cannot be set up with this key or certificate")]
+    #[error("failed to set up TLS for a connection to a peer, which is a bug to report")]
     Tls(#[from] rustls::Error),
 }
 

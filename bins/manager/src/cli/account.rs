@@ -45,7 +45,7 @@ pub(crate) enum AccountCommand {
     },
     /// Print a code that allows one registration at managers with `--registration invite`.
     Invite {
-        /// Print a link for `telegraph web`, which also has the managers' address and authority.
+        /// Print a link for `telegraph web`, which also has the managers' address and CA.
         #[arg(long)]
         link: bool,
         /// Time for which the code is valid, from 1s to 400d.

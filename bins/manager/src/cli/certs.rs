@@ -102,13 +102,13 @@ pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
                 RotationStep::Switched => {
                     format!(
                         "step 2 of 3: copy {cert} and {key} to all managers, then call this \
-                         again, which leaves only the new authority in {ca}"
+                         again, which leaves only the new CA in {ca}"
                     )
                 }
                 RotationStep::Completed => {
                     format!(
                         "step 3 of 3: copy {ca} to all managers, and run `roster renew` if they \
-                         have a roster. The old authority is gone, and another call would begin \
+                         have a roster. The old CA is gone, and another call would begin \
                          the next rotation"
                     )
                 }

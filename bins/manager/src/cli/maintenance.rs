@@ -36,9 +36,10 @@ pub(crate) async fn compact(socket: &SocketArgs) -> anyhow::Result<ExitCode> {
 pub(crate) async fn accept_clock(yes: bool, socket: &SocketArgs) -> anyhow::Result<ExitCode> {
     anyhow::ensure!(
         yes,
-        "this ends the sessions and invitations, and erases the deleted accounts, whose time runs \
-         out within the gap. It also rules out a rollback to a release before 0.1.1. If the \
-         managers' clocks are right, repeat the command with --yes"
+        "nothing was done: `accept-clock` closes the gap between log time and the clocks, and this \
+         ends the sessions and invitations, and erases the deleted accounts, whose time runs out \
+         within the gap. It also rules out a rollback to a release before 0.1.1. If the managers' \
+         clocks are right, repeat the command with --yes"
     );
     let mut manager = connect_clock(&socket.data_dir()?).await?;
     manager.accept_clock(AcceptClockRequest {}).await.map_err(refusal)?;

@@ -44,11 +44,18 @@ pub(crate) struct ServeArgs {
 fn exit_eventually() {
     let watchdog = std::thread::Builder::new().spawn(|| {
         std::thread::sleep(EXIT_TIMEOUT);
-        tracing::error!("shutdown after a failure timed out; exiting without closing files");
+        tracing::error!(
+            "shutdown after a failure timed out; exiting without closing files. Correct the \
+             failure logged above, then start the manager again"
+        );
         std::process::exit(1);
     });
     if let Err(error) = watchdog {
-        tracing::warn!(%error, "failed to start the shutdown watchdog; shutdown may hang");
+        tracing::warn!(
+            %error,
+            "failed to start the shutdown watchdog; shutdown may hang, so kill the process if it \
+             does not exit"
+        );
     }
 }
 
@@ -80,11 +87,22 @@ fn abandon_start(config: &ManagerConfig, development: Option<Development>) -> ! 
     if let Err(error) = data_dir::abandon_start(&config.node.data_dir) {
         tracing::warn!(
             %error,
-            "failed to record a clean shutdown; the next start may rebuild the account database"
+            "failed to record a clean shutdown; the next start may rebuild the account database, \
+             which needs no action"
         );
     }
     drop(development);
     std::process::exit(0)
+}
+
+fn listen_in_socket_dir(manager: &Manager, settings: &Settings) {
+    if let Some(Err(error)) = settings.socket_dir.as_ref().map(|it| manager.listen_in(it)) {
+        tracing::warn!(
+            %error,
+            "failed to create the admin socket in --socket-dir; check that the directory \
+             exists and is writable, then restart the manager"
+        );
+    }
 }
 
 /// Runs a manager until SIGTERM, SIGINT or its own failure.
@@ -112,9 +130,7 @@ pub(crate) async fn run(args: ServeArgs) -> anyhow::Result<ExitCode> {
             () = signals.stop() => abandon_start(&config, development),
         };
         manager.node().set_leader_priority(leader_priority);
-        if let Some(Err(error)) = settings.socket_dir.as_ref().map(|it| manager.listen_in(it)) {
-            tracing::warn!(%error, "failed to create the admin socket in --socket-dir");
-        }
+        listen_in_socket_dir(&manager, &settings);
         relays.iter().for_each(|relays| manager.set_relays(relays.clone()));
         if let Some(development) = &development {
             development.print_instructions(&manager);

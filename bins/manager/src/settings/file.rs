@@ -10,7 +10,7 @@ use telegraph_service::certs::CertificateError;
 /// Error of settings that cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SettingsError {
-    #[error("missing: {}. {EXAMPLE}", .0.join(", "))]
+    #[error("required settings are missing: {}. {EXAMPLE}", .0.join(", "))]
     Missing(Vec<&'static str>),
     #[error(
         "--node-id and --member belong to a fixed list of managers; --name, --bootstrap-expect, \
@@ -18,9 +18,12 @@ pub(crate) enum SettingsError {
          one kind"
     )]
     ListAndSearch,
-    #[error("--backup-every and --backup-keep need --backup-dir: there would be no backups")]
+    #[error(
+        "--backup-every and --backup-keep need --backup-dir: there would be no backups without it, \
+         so add it"
+    )]
     NoBackupDirectory,
-    #[error("--web needs --data-dir or --config")]
+    #[error("--web needs --data-dir or --config to find the manager: add one of them")]
     NoDirectoryForPage,
     #[error("{} has no `data-dir`: add it, or give --data-dir", .0.display())]
     NoDataDirectory(PathBuf),

@@ -54,7 +54,8 @@ async fn an_account_is_disabled_enabled_and_deleted_at_a_follower_and_each_act_i
         assert!(act[0]["uid"].is_u64() && act[0]["reason"] == "a\nb", "{act:?}");
         format!("{} {}", act[1]["act"], act[1]["outcome"]).replace('"', "")
     });
-    let failed = "account enable failed: nobody has that name here";
+    let failed =
+        "account enable failed: nobody has that name here: check the spelling of the username";
     let expected = ["account disable done", "account enable done", "account delete done", failed];
     assert_eq!(outcomes.collect::<Vec<_>>(), expected);
 }

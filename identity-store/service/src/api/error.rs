@@ -45,7 +45,7 @@ pub(crate) enum ApiError {
     )]
     InvitationNeeded,
     /// No user has this name or account id.
-    #[error("nobody has that name here")]
+    #[error("nobody has that name here: check the spelling of the username")]
     UnknownUser,
     /// Another user has this name.
     #[error("the username is taken: choose another")]
@@ -81,7 +81,7 @@ pub(crate) enum ApiError {
     #[error("{0}")]
     NotFound(&'static str),
     /// There was no leader in time; nothing was done.
-    #[error("the managers have no leader just now; nothing was done, try again")]
+    #[error("the servers have no leader just now; nothing was done, try again")]
     NoLeader,
     /// The action may have been carried out, or may still be.
     #[error(
@@ -90,26 +90,29 @@ pub(crate) enum ApiError {
     )]
     OutcomeUnknown,
     /// The manager is overloaded; nothing was done.
-    #[error("the manager is overloaded; nothing was done, try again")]
+    #[error("the server is overloaded; nothing was done, try again")]
     Overloaded,
     /// The managers' disks are nearly full; nothing was done.
-    #[error("the managers are low on disk space; nothing was done, try again later")]
+    #[error("the servers are low on disk space; nothing was done, try again later")]
     LowDisk,
     /// Some managers do not support this command yet; nothing was done.
     #[error(
-        "the managers are being updated to a version that can do this; nothing was done, try \
-         again after the update"
+        "the servers are being updated to a version that can do this; nothing was done, try again \
+         after the update"
     )]
     Updating,
     /// The key log has not begun, or lacks older accounts; nothing was done.
-    #[error("the operator has yet to run `telegraph-manager upgrade finish`; nothing was done")]
+    #[error(
+        "the operator has yet to run `telegraph-manager upgrade finish`; nothing was done, so ask \
+         them to, then try again"
+    )]
     Unfinished,
     /// The view is closed or has failed, and the manager is about to stop. Of all actions, only a
     /// login reads the view after its change, and a login may be repeated.
-    #[error("this manager cannot read its accounts just now: ask another one")]
+    #[error("this server cannot read its accounts just now: ask another one, or try again later")]
     Unreadable(#[source] StoreError),
     /// Internal error. The source is logged, but not sent to the caller.
-    #[error("internal error")]
+    #[error("internal error on the server: try again, and tell its operator if this repeats")]
     Internal(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 

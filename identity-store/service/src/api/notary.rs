@@ -112,7 +112,8 @@ impl Notary {
             Err(error) => {
                 tracing::warn!(
                     target: LOG, %error,
-                    "failed to sign the key log's new entries; will retry"
+                    "failed to sign the key log's new entries; will retry. If this repeats, check \
+                     the data directory's disk"
                 )
             }
         }

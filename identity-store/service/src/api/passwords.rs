@@ -45,7 +45,10 @@ pub(crate) enum PasswordError {
 pub(crate) enum HashError {
     #[error("too many passwords are being checked at once; try again shortly")]
     Overloaded(#[from] QueueFull),
-    #[error("the password could not be hashed or checked, because bcrypt failed: {0}")]
+    #[error(
+        "the password could not be hashed or checked, because bcrypt failed: {0}; report this as a \
+         bug if it repeats"
+    )]
     Bcrypt(#[from] bcrypt::BcryptError),
     #[error("the hashing thread failed, so the password was not processed; try again")]
     Thread,

@@ -19,7 +19,10 @@ pub(crate) type TokenHash = [u8; 32];
 
 /// Error of the system's random number generator. No secret can be generated without it.
 #[derive(Debug, thiserror::Error)]
-#[error("failed to generate a secret, because the system gave no random bytes: {0}")]
+#[error(
+    "failed to generate a secret, because the system gave no random bytes: {0}; check that \
+     getrandom is allowed"
+)]
 pub(crate) struct RandomnessError(#[from] getrandom::Error);
 
 /// Token as a client presented it.

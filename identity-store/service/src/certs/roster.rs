@@ -33,7 +33,8 @@ impl Authority {
         // Otherwise a manager could use up all versions with one draft.
         ensure!(
             draft.version <= next || !is_future(draft.version, now),
-            "the draft is dated in the future: check the clock"
+            "cannot sign the roster, because the draft is dated in the future: check the clock of \
+             this machine"
         );
         draft.version = draft.version.max(next).max(now / 1000);
         draft.authorities = certificates_in(&String::from_utf8_lossy(self.ca_pem()));

@@ -223,7 +223,7 @@ impl From<ApiError> for Failure {
                 tracing::warn!(
                     target: LOG, %error,
                     "a request failed to read the account database; the client is told to ask \
-                     another manager"
+                     another manager. If this repeats, check the disk and restart this manager"
                 );
                 ProblemKind::Overloaded
             }
@@ -277,7 +277,10 @@ mod tests {
         let failure = Failure::from(ApiError::internal("the path of a file"));
         assert_eq!(
             (failure.kind, failure.detail.as_str()),
-            (ProblemKind::Internal, "internal error")
+            (
+                ProblemKind::Internal,
+                "internal error on the server: try again, and tell its operator if this repeats"
+            )
         );
     }
 }

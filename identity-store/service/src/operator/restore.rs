@@ -21,7 +21,10 @@ pub fn wanted(config: ManagerConfig, attempt: u64) -> Restore {
 /// Creates a manager's data directory from a backup. Blocks.
 pub fn from_backup(file: &Path, wanted: &Restore, warn: fn(&str)) -> anyhow::Result<Restored> {
     let shown = file.display();
-    anyhow::ensure!(!file.is_dir(), "{shown} is a directory: `backups {shown}` lists its files");
+    anyhow::ensure!(
+        !file.is_dir(),
+        "{shown} is a directory: `backups {shown}` lists its files; name one of them"
+    );
     let restored = restore(file, wanted)?;
     record(&wanted.data_dir, "restore", file.display().to_string(), warn);
     give_to_owner(&wanted.data_dir, &[])?;

@@ -48,7 +48,11 @@ pub async fn finish_upgrade(data_dir: &Path, limit: Duration) -> Result<()> {
 /// Returns the voters as one manager names them.
 pub async fn draft(data_dir: &Path, limit: Duration) -> Result<Draft> {
     let cluster = describe_cluster(data_dir, limit).await?;
-    ensure!(!cluster.cluster_id.is_empty(), "no cluster is formed yet: see `status`");
+    ensure!(
+        !cluster.cluster_id.is_empty(),
+        "cannot draft a roster, because no cluster is formed yet: see `status` for what is \
+         missing, then try again"
+    );
     let mut all = cluster.members.iter().flat_map(|it| &it.status);
     if all.any(|it| it.signing_key.is_empty()) || asks_for(&cluster, "upgrade") {
         return Err(Unfinished.into());

@@ -16,7 +16,9 @@ pub(super) enum PresenceError {
     Propose(#[from] raft_core::error::ProposeError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("the presence thread failed, so online status was not updated")]
+    #[error(
+        "the presence thread failed, so online status was not updated; this is a bug to report"
+    )]
     Thread(#[from] tokio::task::JoinError),
     #[error(transparent)]
     Forward(#[from] forward::ForwardError),
@@ -59,7 +61,8 @@ impl FailureReporter {
             self.is_reported = true;
             tracing::warn!(
                 target: LOG, %error,
-                "failed to update presence; online status may be stale until a retry succeeds"
+                "failed to update presence; online status may be stale until a retry succeeds. If \
+                 this lasts, run `telegraph-manager doctor`"
             );
         }
         tracing::debug!(target: LOG, %error, "a presence update failed; will retry");

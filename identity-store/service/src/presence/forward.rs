@@ -15,15 +15,20 @@ use crate::presence::inbox::PresenceUpdate;
 /// Error of a batch that did not arrive. The batch is kept and sent again.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ForwardError {
-    #[error("failed to forward presence to the leader: there is no channel to node {0}")]
+    #[error(
+        "failed to forward presence to the leader: there is no connection to node {0}; will retry"
+    )]
     NoChannel(NodeId),
     #[error(
-        "failed to forward presence: node {to} is not the leader; it reports {leader} as leader"
+        "failed to forward presence: node {to} is not the leader; it reports {leader} as leader; \
+         will retry"
     )]
     NotLeader { to: NodeId, leader: NodeId },
-    #[error("failed to forward presence to node {to}: {source}")]
+    #[error("failed to forward presence to node {to}: {source}; will retry")]
     Call { to: NodeId, source: Box<tonic::Status> },
-    #[error("failed to forward presence to the leader: node {0} did not answer in time")]
+    #[error(
+        "failed to forward presence to the leader: node {0} did not answer in time; will retry"
+    )]
     Timeout(NodeId),
 }
 

@@ -19,7 +19,8 @@ pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metri
         Notice::Failed { directory, error } => tracing::error!(
             target: LOG,
             directory = %directory.display(), error,
-            "the scheduled backup failed; will retry every minute"
+            "the scheduled backup failed; will retry every minute. Check the backup directory's \
+             free space and permissions"
         ),
         Notice::Ignored { path, why } => tracing::warn!(
             target: LOG,

@@ -21,7 +21,10 @@ pub enum ManagerError {
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// An address is not available.
-    #[error("cannot listen at {address} for {purpose}: {source}")]
+    #[error(
+        "cannot listen at {address} for {purpose}: {source}; stop the program that uses the port, \
+         or configure another address"
+    )]
     Bind {
         /// Purpose of the listener.
         purpose: &'static str,
@@ -34,7 +37,7 @@ pub enum ManagerError {
     #[error(transparent)]
     Discovery(#[from] DiscoveryError),
     /// The view cannot be opened.
-    #[error("the manager cannot run without its accounts: {0}")]
+    #[error("the manager cannot run, because its account database failed: {0}")]
     Store(#[from] StoreError),
     /// The node did not start.
     #[error(transparent)]

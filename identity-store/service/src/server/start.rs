@@ -80,7 +80,7 @@ pub(super) async fn bind_discovery(
     is_needed: bool,
 ) -> Result<Option<Responder>, ManagerError> {
     let Some(address) = config.discovery_listen else { return Ok(None) };
-    let purpose = "discovery (UDP); choose another port, or `off`";
+    let purpose = "discovery (UDP), which --discovery-listen can turn `off`";
     match Responder::bind(address, discovery_reply(rest_addr, node)?).await {
         Err(error) if !is_needed && error.kind() == io::ErrorKind::AddrInUse => {
             tracing::warn!(

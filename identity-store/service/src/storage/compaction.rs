@@ -46,7 +46,10 @@ pub(crate) enum CompactionError {
          run again"
     )]
     Interrupted,
-    #[error("compaction was not started: failed to read the free disk space: {0}")]
+    #[error(
+        "compaction was not started: failed to read the free disk space: {0}; check the data \
+         directory, then try again"
+    )]
     Space(#[from] io::Error),
     #[error(transparent)]
     Store(#[from] StoreError),

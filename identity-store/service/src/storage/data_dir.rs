@@ -29,8 +29,8 @@ pub fn set_aside(data_dir: &Path) -> Result<(), OfflineError> {
     tracing::warn!(
         target: LOG,
         kept = %kept.display(),
-        "another manager has had this name meanwhile: this one joins again, and its outdated data \
-         can be deleted"
+        "this manager was replaced by another of the same name, and now joins the cluster again; \
+         its outdated data was set aside and can be deleted"
     );
     Ok(())
 }

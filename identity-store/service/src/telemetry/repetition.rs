@@ -57,7 +57,8 @@ impl<S: Subscriber> Layer<S> for RepetitionLimit {
         SUPPRESSED.one();
         if self.warnings.take(&key.0, now).is_ok() {
             tracing::warn!(
-                target: LOG, line = key.1, "a log line repeats; limiting it to once a minute"
+                target: LOG, line = key.1,
+                "a log line repeats; limiting it to once a minute. This notice needs no action"
             );
         }
         false

@@ -75,10 +75,16 @@ enum Line {
 #[derive(Debug, thiserror::Error)]
 pub enum ControlError {
     /// No process is listening, so nothing was requested.
-    #[error("the profile is in use, but nobody answers for it on the control socket")]
+    #[error(
+        "the profile is in use, but nobody answers for it on the control socket (try again, or end \
+         the process that uses it)"
+    )]
     NotListening(#[source] io::Error),
     /// The request was sent, but no complete answer came. The request may have been performed.
-    #[error("another process took the request: it ended before it answered, and may have done it")]
+    #[error(
+        "another process took the request: it ended before it answered, and may have done it \
+         (check the result before you retry)"
+    )]
     NoResponse(#[source] io::Error),
 }
 

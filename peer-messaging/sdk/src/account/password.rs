@@ -35,7 +35,10 @@ pub enum PasswordError {
     )]
     NoTerminal(#[source] std::io::Error),
     /// The file cannot be read.
-    #[error("the password file {} cannot be read", path.display())]
+    #[error(
+        "the password file {} cannot be read (check its path and permissions)",
+        path.display()
+    )]
     File {
         /// The file.
         path: PathBuf,
@@ -44,8 +47,8 @@ pub enum PasswordError {
     },
     /// The password is empty, is too long, contains a NUL or is not text.
     #[error(
-        "a password is text of 1 to {MAX_PASSWORD_BYTES} bytes, without a NUL; a file in UTF-16 \
-         needs a byte order mark"
+        "invalid password: a password is text of 1 to {MAX_PASSWORD_BYTES} bytes, without a NUL; a \
+         file in UTF-16 needs a byte order mark"
     )]
     Invalid,
     /// The new password is too short, and could be guessed easily.

@@ -46,7 +46,8 @@ impl SessionOwner for Account {
         if let Err(error) = saved {
             tracing::warn!(
                 target: LOG, %error,
-                "failed to save the new session; it is used until exit"
+                "failed to save the new session; it is used until exit. Check the profile's free \
+                 space and permissions"
             );
         }
         true

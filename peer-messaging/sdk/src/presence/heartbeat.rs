@@ -204,7 +204,8 @@ impl HeartbeatTask {
         if let Err(error) = account.end_session(managers, why.to_string()) {
             tracing::warn!(
                 target: LOG, %error,
-                "failed to save that the session has ended; the next start may try it again"
+                "failed to save that the session has ended; the next start may try it again. Check \
+                 the profile's free space and permissions"
             );
         }
         if replaced {

@@ -34,13 +34,13 @@ pub struct Settings {
 #[derive(Debug, thiserror::Error)]
 pub enum SettingsError {
     /// The file is not TOML, or has an unknown or missing key.
-    #[error("profile.toml cannot be read: {0}")]
+    #[error("profile.toml cannot be read: {0}; correct the file, or restore it from a copy")]
     Syntax(String),
     /// The file was written by a newer program.
     #[error("profile.toml is of version {0}, this program reads {VERSION}: update Telegraph")]
     Version(u32),
     /// A name or id is invalid.
-    #[error("invalid account in profile.toml: {0}")]
+    #[error("invalid account in profile.toml: {0}; correct the file, or restore it from a copy")]
     Account(#[from] AccountError),
     /// The cluster id is invalid.
     #[error("invalid profile.toml: a cluster id has 32 hexadecimal digits; restore the file")]

@@ -32,8 +32,8 @@ pub enum VaultError {
     Version(u32),
     /// Every possible statement number was used.
     #[error(
-        "the sequence numbers for signed statements are exhausted, so this device cannot sign \
-         any more of them"
+        "the sequence numbers for signed statements are exhausted, so this device cannot sign any \
+         more of them; normal use cannot cause this, so report it as a bug"
     )]
     SequenceExhausted,
     /// The system provides no random bytes, or the cipher failed.

@@ -7,12 +7,15 @@ use crate::crypto::cipher::CipherError;
 pub enum KeyError {
     /// The password or recovery code is wrong, or the sealed key was changed. The two cases cannot
     /// be distinguished.
-    #[error("the account's key does not open: another password or recovery code, or changed bytes")]
+    #[error(
+        "cannot decrypt the account's key: the password or recovery code is wrong, or the key is \
+         damaged; check what you typed"
+    )]
     WrongKey,
     /// The input is not a sealed key of a supported version.
     #[error(
         "the key data is not a sealed account key that this program can read: it is damaged, or \
-         needs a newer Telegraph"
+         needs a newer Telegraph, so update and try again"
     )]
     Malformed,
     /// The text is not a recovery code. Typing errors are detected.

@@ -12,7 +12,7 @@ use super::browser::Browser;
 
 fn confirm_code(page: &Browser) -> String {
     let code = page.text("#code");
-    page.fill(&["nope"]).see(".outcome", "not the end of the code");
+    page.fill(&["nope"]).see(".outcome", "not the end of the recovery code");
     page.fill(&[code.rsplit('-').next().unwrap()]).see("#app", "");
     code
 }

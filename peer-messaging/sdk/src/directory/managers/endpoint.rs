@@ -107,7 +107,8 @@ impl Endpoint {
             .inspect_err(|error| {
                 tracing::warn!(
                     target: LOG, address, %error,
-                    "failed to create the HTTP client; this server address is skipped"
+                    "failed to create the HTTP client; this server address is skipped. Check \
+                     --proxy if you use one, or else report this as a bug"
                 );
             })
             .ok()?;

@@ -64,7 +64,7 @@ pub enum ManagerError {
         after: Duration,
     },
     /// The managers will never accept this.
-    #[error("refused ({kind}): {detail}")]
+    #[error("the request was refused ({kind}): {detail}")]
     Refused {
         /// The problem's kind, without `/problems/`.
         kind: String,

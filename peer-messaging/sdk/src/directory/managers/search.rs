@@ -46,7 +46,8 @@ impl Search {
         if let Err(error) = self.discovery.remember(&addresses).await {
             tracing::warn!(
                 target: LOG, %error,
-                "failed to save the server's addresses; the next start may be slower"
+                "failed to save the server's addresses; the next start may be slower. Check the \
+                 profile's free space and permissions"
             );
         }
     }
