@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use criterion::{Criterion, SamplingMode, Throughput};
-use identity_store::IdentityStore;
+use identity_store::{IdentityStore, Reply};
 use raft_core::error::MachineError;
 use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
 use telegraph_benches::{
@@ -50,6 +50,18 @@ fn main() -> Result<(), Box<dyn Error>> {
     let counts = reader.counts()?;
     assert_eq!(counts.accounts, PEOPLE + registered, "nobody was refused");
     assert!(counts.sessions > 0 || logins == 0, "people were let in");
+    drop(store);
+
+    // A new store, so that its size does not depend on the speed of the benches above.
+    let directory = tempfile::tempdir_in(DIRECTORY)?;
+    let (mut store, _) = IdentityStore::open(directory.path(), CLUSTER)?;
+    let people = if is_measured() { PEOPLE } else { 100 };
+    population.settle(&mut store, people)?;
+    apply(&mut store, &|person| population.log_in(person, person), &mut 0, 100, people / 100);
+    bench("address changes to accounts on disk", &mut store, &|number| {
+        population.change_address(number * 7919 % people, number / people)
+    });
+    drop(store);
     criterion.final_summary();
     logins_by_batch(&mut summary)?;
     Ok(summary.finish()?)
@@ -127,6 +139,9 @@ fn apply(
         let replies = machine.apply(&batch, &|_| Vec::new()).expect("nothing is refused or fails");
         let took = began.elapsed();
         assert_eq!(replies.len(), batch.len());
+        for reply in replies.iter().map(|reply| Reply::decode(reply)) {
+            assert!(!matches!(reply, Ok(Reply::Rejected(_))), "{reply:?}");
+        }
         elapsed += took;
         // Duration per command of a batch.
         each.extend(batch.iter().map(|_| took));

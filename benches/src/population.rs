@@ -93,9 +93,23 @@ impl Population {
     /// Returns a user's first statement after the registration, which names an address.
     #[must_use]
     pub fn address(&self, person: u64, address: &str) -> SignedStatement {
+        self.nth_address(person, address, 0)
+    }
+
+    /// Returns the command that changes the address of a user after `earlier` changes. The user
+    /// must have logged in with the user's number as that of the login.
+    #[must_use]
+    pub fn change_address(&self, person: u64, earlier: u64) -> Bytes {
+        let address = format!("192.0.2.{}:9000", earlier % 256);
+        let statement = self.nth_address(person, &address, earlier);
+        let token_hash = Sha256::digest(secret(person)).into();
+        Command::ChangeAddress { statement, token_hash }.encode()
+    }
+
+    fn nth_address(&self, person: u64, address: &str, earlier: u64) -> SignedStatement {
         let (addresses, device_id) = (vec![address.into()], device().as_bytes().into());
         let body = AddressBody { addresses, device_id, issued_unix_ms: 1 };
-        sign(&key(person), self.cluster_id, StatementKind::Address, 2, &body)
+        sign(&key(person), self.cluster_id, StatementKind::Address, 2 + earlier, &body)
     }
 
     /// Returns the account id of a user.
