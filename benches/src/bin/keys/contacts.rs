@@ -17,7 +17,7 @@ pub(crate) const CASES: [&str; 4] =
 /// Number of recipients that are online throughout: one for the cold profile, and the others.
 const HOSTS: usize = 4;
 
-const PASSWORD: &str = "a password for the bench 5c1e";
+pub(crate) const PASSWORD: &str = "a password for the bench 5c1e";
 
 pub(crate) struct People<'a> {
     site: &'a Site,
@@ -68,7 +68,7 @@ impl<'a> People<'a> {
     }
 }
 
-async fn register(site: &Site, name: &str) -> Result<Client> {
+pub(crate) async fn register(site: &Site, name: &str) -> Result<Client> {
     let client = Client::open(Options {
         managers: site.cluster.addresses(),
         trust: Some(Trust::Authority(site.cluster.ca_pem().into())),
@@ -90,7 +90,7 @@ async fn settle(site: &Site, client: &Client) -> Result<()> {
     site.await_online(&client.link().await?.username).await
 }
 
-async fn log_in(client: &Client) -> Result<()> {
+pub(crate) async fn log_in(client: &Client) -> Result<()> {
     Ok(Box::pin(client.login(None, &Password::new(PASSWORD)?)).await?)
 }
 

@@ -1,9 +1,11 @@
 //! Cost of the key log and the roster. `docs/contributing/benchmarks.md` explains the figures.
 //!
 //! Two clusters start from the same accounts (`site.rs`), and one of them finishes its upgrade.
-//! They take turns at first contacts (`contacts.rs`), and then at registrations.
+//! They take turns at first contacts (`contacts.rs`), and then at registrations. `--downloaded`
+//! compares two sizes of the log instead (`downloaded.rs`).
 
 mod contacts;
+mod downloaded;
 mod site;
 
 use std::io::{self, Write as _};
@@ -30,6 +32,11 @@ struct Options {
     /// Number of registrations in each turn, rounded up to hundreds; 0 leaves them out.
     #[arg(long, default_value = "3000", value_parser = value_parser!(u64).range(..=1_000_000))]
     registrations: u64,
+    /// Compares a client's start and lookups with downloaded key logs of two sizes instead, for
+    /// example 10000,1000000.
+    #[arg(long, value_delimiter = ',', value_parser = value_parser!(u64).range(100..=4_000_000))]
+    #[arg(value_name = "SIZE,SIZE", conflicts_with_all = ["accounts", "registrations"])]
+    downloaded: Vec<u64>,
 }
 
 /// One figure of each round: without the key log, and with it.
@@ -39,6 +46,10 @@ type Figures = [Vec<f64>; 2];
 async fn main() -> Result<()> {
     let options = Options::parse();
     let directory = tempfile::tempdir_in(data_folder(None)?)?;
+    if !options.downloaded.is_empty() {
+        let (sizes, parent) = (&options.downloaded, directory.path());
+        return Box::pin(downloaded::run(sizes, options.managers, options.rounds, parent)).await;
+    }
     let backup = Box::pin(site::backup_of(options.accounts, directory.path())).await?;
     let start = |has_log| Box::pin(Site::start(&backup, options.managers, has_log));
     let sites = [start(false).await?, start(true).await?];

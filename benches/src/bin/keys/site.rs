@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use raft_core::ReadLevel;
+use raft_core::error::StartError;
 use raft_core::offline::restore::{Restore, restore};
+use raft_core::{Config, Node, ReadLevel};
 use telegraph_benches::{Cluster, Plan, Population, propose, start_accounts};
 use telegraph_sdk::Username;
 use telegraph_service::{Manager, testing};
@@ -28,9 +29,19 @@ pub(crate) struct Site {
 
 /// Writes a backup with this number of accounts and no key log, and returns its path.
 pub(crate) async fn backup_of(accounts: u64, parent: &Path) -> Result<PathBuf> {
-    let (view, backup) = (tempfile::tempdir_in(parent)?, parent.join("backup"));
+    let view = tempfile::tempdir_in(parent)?;
+    let start = async |config| start_accounts(config, view.path(), accounts).await;
+    Box::pin(backup_with(parent, start)).await
+}
+
+/// Writes a backup of the member that `start` returns, and returns its path.
+pub(crate) async fn backup_with(
+    parent: &Path,
+    start: impl AsyncFn(Config) -> Result<Node, StartError>,
+) -> Result<PathBuf> {
+    let backup = parent.join("backup");
     let plan = Plan { members: 1, encrypted: false, snapshots: false };
-    let start = async |config, _| start_accounts(config, view.path(), accounts).await;
+    let start = async |config, _| Box::pin(start(config)).await;
     let cluster = Box::pin(Cluster::start_with(parent, plan, start)).await;
     let cluster = cluster.map_err(|error| anyhow!("{error}"))?;
     let node = cluster.leader();
