@@ -42,7 +42,7 @@ impl Program {
             line.split_whitespace().nth(1).unwrap().to_owned()
         };
         let address = printed("manager").replace("https://", "");
-        let mut tls = tls(&std::fs::read(printed("CA")).unwrap(), None);
+        let mut tls = tls(&std::fs::read(printed("authority")).unwrap(), None);
         tls.alpn_protocols = vec![b"h2".to_vec()];
         Self { child, address, tls: TlsConnector::from(Arc::new(tls)) }
     }

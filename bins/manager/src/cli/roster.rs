@@ -231,6 +231,6 @@ fn show(roster: &Roster, as_json: bool) {
         "signer": roster.signer(),
     });
     let mut text = describe(body);
-    text.extend(authorities.iter().map(|it| format!("\nCA        {it}")));
+    text.extend(authorities.iter().map(|it| format!("\nauthority {it}")));
     print::result(as_json, &json, &text);
 }

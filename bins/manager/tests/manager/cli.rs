@@ -64,7 +64,7 @@ impl Development {
         };
         let manager = printed("manager").replace("https://", "");
         let data = printed("data").into();
-        let (ca, fingerprint) = (printed("CA"), printed("fingerprint"));
+        let (ca, fingerprint) = (printed("authority"), printed("fingerprint"));
         Self { child, manager, ca, fingerprint, data }
     }
 

@@ -107,7 +107,7 @@ impl Development {
         let (ca, rest) = (self.files.ca.display(), manager.rest_addr());
         print::line(&format!("manager      https://{rest}"));
         print::line(&format!("data         {}", self.directory.display()));
-        print::line(&format!("CA           {ca}"));
+        print::line(&format!("authority    {ca}"));
         print::line(&format!("fingerprint  {}", self.fingerprint));
         print::line("try in another terminal:");
         print::line(&format!("  telegraph --profile bob --manager {rest} --ca {ca} web"));
