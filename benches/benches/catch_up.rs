@@ -32,9 +32,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     // With snapshots, the node would receive one instead of the log.
     let plan = Plan { snapshots: false, ..Plan::default() };
     let cluster = Box::pin(Cluster::start(Path::new(DIRECTORY), plan)).await?;
-    let mut disk = Disk::new(Path::new(DIRECTORY))?;
+    let mut disks = Disk::copies(Path::new(DIRECTORY), 3)?;
     let at_once_bytes = vec![7; COMMAND_BYTES * USERS as usize];
-    let alone = disk.append_each(&at_once_bytes, 2 * rounds.min(100))?;
+    let alone = Disk::append_copies(&mut disks, &at_once_bytes, 2 * rounds.min(100))?;
     let limit = alone.per_second() * USERS as f64;
     println!("{entries} entries are written");
     let command = Bytes::from(vec![7; COMMAND_BYTES]);
@@ -51,7 +51,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let reached = status.wait_for(|status| status.applied >= last);
     tokio::time::timeout(DEADLINE, reached).await??;
     let took = began.elapsed();
-    let pace = disk.bytes_per_second(entries * COMMAND_BYTES as u64)?;
+    let pace = disks[0].bytes_per_second(entries * COMMAND_BYTES as u64)?;
     let limit = Some(pace / COMMAND_BYTES as f64);
     summary.event("sent to an empty node, and applied there", entries, took, limit);
     let rate = entries as f64 / took.as_secs_f64();

@@ -1,5 +1,6 @@
 //! Cost of several Raft groups on the same three hosts, each with its own logs, ports and
 //! connections: idle processor time, and the writes of 1,024 users who are spread over all groups.
+//! That leaves few writes to share a sync, so it also measures 256 users in each group.
 //!
 //! Without cargo's `--bench`, there are at most two groups. An argument such as `"64 groups, as"`
 //! selects the cases whose names contain it.
@@ -19,6 +20,7 @@ use telegraph_benches::{
 };
 
 const USERS: u64 = 1024;
+const USERS_OF_EACH: u64 = 256;
 const MEMBERS: u64 = 3;
 /// Number of measurements of the writes, of which the median counts.
 const TURNS: usize = 5;
@@ -62,12 +64,21 @@ async fn main() -> Result<(), Box<dyn Error>> {
         let percent = (idle_cores(idle).await? - before) * 100.0 / MEMBERS as f64;
         let what = format!("{case}: idle, % of a core a host");
         summary.target(&what, percent, Bound::AtMost(5.0));
-        let mut shares = Vec::new();
-        for _ in 0..TURNS {
-            shares.push(writes(&groups, rounds).await / writes(&one, rounds).await);
+        let loads = [
+            ("1,024 users in all", USERS / count, USERS),
+            ("256 users each", USERS_OF_EACH, USERS_OF_EACH),
+        ];
+        for (name, of_each, of_one) in loads {
+            let (mut shares, fewer) =
+                (Vec::new(), (rounds * USERS / (count * of_each)).clamp(1, rounds));
+            for _ in 0..TURNS {
+                shares.push(
+                    writes(&groups, of_each, fewer).await / writes(&one, of_one, rounds).await,
+                );
+            }
+            let what = format!("{case}, {name}: writes, of one group's");
+            summary.ratio(&what, median(&shares).unwrap_or_default());
         }
-        let what = format!("{case}: writes, of one group's");
-        summary.target(&what, median(&shares).unwrap_or_default(), Bound::AtLeast(1.0));
         join_all(groups.into_iter().map(Cluster::shutdown)).await;
     }
     join_all(one.into_iter().map(Cluster::shutdown)).await;
@@ -103,9 +114,9 @@ async fn idle_cores(time: Duration) -> Result<f64, Box<dyn Error>> {
 }
 
 /// Returns the writes per second of all groups together.
-async fn writes(groups: &[Cluster], rounds: u64) -> f64 {
-    let (users, began) = (USERS / groups.len() as u64, Instant::now());
+async fn writes(groups: &[Cluster], users: u64, rounds: u64) -> f64 {
+    let began = Instant::now();
     let command = || Bytes::from_static(&[7; 256]);
     join_all(groups.iter().map(|group| propose(group.leader(), users, rounds, command))).await;
-    (USERS * rounds) as f64 / began.elapsed().as_secs_f64()
+    (groups.len() as u64 * users * rounds) as f64 / began.elapsed().as_secs_f64()
 }

@@ -2,7 +2,8 @@
 //! others are three members, 256 commands in progress, 256 bytes each, on disk, over TLS.
 //!
 //! The limit of the disk is measured in turn with each case. It is the maximum that group commit
-//! can reach: as many bytes as are in progress, written and synced at once.
+//! can reach: as many bytes as are in progress, written and synced at once, in one file for each
+//! member.
 //!
 //! With `KEYS_SECONDS=180`, only `propose_once` is measured, for that long and with a table of
 //! 1,500,000 keys.
@@ -54,7 +55,7 @@ struct Bench<'a> {
     criterion: &'a mut Criterion,
     summary: Summary,
     runtime: Runtime,
-    disk: Disk,
+    disks: Vec<Disk>,
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -63,7 +64,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         criterion: &mut criterion,
         summary: Summary::new("replication", Path::new(DIRECTORY)),
         runtime: Runtime::new()?,
-        disk: Disk::new(Path::new(DIRECTORY))?,
+        disks: Disk::copies(Path::new(DIRECTORY), 5)?,
     };
     if let Ok(seconds) = std::env::var("KEYS_SECONDS") {
         keys(&mut bench, Duration::from_secs(seconds.parse()?))?;
@@ -96,7 +97,7 @@ fn disk_alone(bench: &mut Bench<'_>) {
     group.sampling_mode(SamplingMode::Flat).sample_size(SAMPLES);
     group.warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(2));
     group.throughput(Throughput::Elements(1));
-    let (disk, mut all) = (&mut bench.disk, Samples::default());
+    let (disk, mut all) = (&mut bench.disks[0], Samples::default());
     group.bench_function("written and synced, without any of this", |bencher| {
         bencher.iter_custom(|rounds| {
             let timings = disk.append_each(&[7; COMMAND_BYTES], rounds);
@@ -149,7 +150,7 @@ fn memory(bench: &mut Bench<'_>) -> Result<(), Box<dyn Error>> {
             rates[place].push(timings.per_second());
             all[place].add(timings);
         }
-        alone.add(bench.disk.append_each(&at_once, ROUNDS)?);
+        alone.add(Disk::append_copies(&mut bench.disks[..3], &at_once, ROUNDS)?);
     }
     let limits = [Some(alone.per_second() * MANY as f64), None];
     for ((what, all), limit) in ["durable", "nowhere durable"].iter().zip(&all).zip(limits) {
@@ -174,7 +175,7 @@ fn one_writer(bench: &mut Bench<'_>, cluster: &Cluster, name: &str) -> Result<()
         let runtime = &bench.runtime;
         let proposing = propose(cluster.leader(), 1, COMMANDS, of(COMMAND_BYTES));
         add(&mut written, runtime.block_on(proposing));
-        add(&mut synced, bench.disk.append_each(&[7; COMMAND_BYTES], COMMANDS)?);
+        add(&mut synced, bench.disks[0].append_each(&[7; COMMAND_BYTES], COMMANDS)?);
         let calling = round_trips(channel.clone(), COMMAND_BYTES, COMMANDS);
         add(&mut called, runtime.block_on(calling)?);
     }
@@ -243,7 +244,7 @@ fn apart(bench: &mut Bench<'_>, round_trip: Duration) -> Result<(), Box<dyn Erro
     let mut bare = Vec::new();
     for _ in 0..TURNS {
         let there_and_back = Link::copy(round_trip, COMMAND_BYTES as u64)?;
-        bare.push(there_and_back + bench.disk.append_each(&[7; COMMAND_BYTES], 1)?.elapsed());
+        bare.push(there_and_back + bench.disks[0].append_each(&[7; COMMAND_BYTES], 1)?.elapsed());
     }
     let least = Timings::new(bare.iter().sum(), bare).p50();
     let mut group = bench.criterion.benchmark_group(format!("members {round_trip:?} apart"));
@@ -310,12 +311,12 @@ fn measure(bench: &mut Bench<'_>, leader: &Node, case: Case) {
     group.throughput(Throughput::Elements(case.users));
     let at_once = vec![7; case.bytes * case.users as usize];
     let (mut all, mut alone) = (Samples::default(), Samples::default());
-    let (runtime, disk) = (&bench.runtime, &mut bench.disk);
+    let (runtime, disks) = (&bench.runtime, &mut bench.disks[..leader.status().voters.len()]);
     group.bench_function(case.name, |bencher| {
         bencher.iter_custom(|rounds| {
             let timings = runtime.block_on(propose(leader, case.users, rounds, of(case.bytes)));
             if case.durable {
-                alone.add(disk.append_each(&at_once, rounds).expect("the disk has room"));
+                alone.add(Disk::append_copies(disks, &at_once, rounds).expect("the disk has room"));
             }
             all.add(timings)
         });
@@ -326,7 +327,9 @@ fn measure(bench: &mut Bench<'_>, leader: &Node, case: Case) {
     bench.summary.figure(&format!("{}: {}", case.group, case.name), &all, limit);
     if let Some(limit) = limit.filter(|limit| case.bytes > COMMAND_BYTES && *limit > 0.0) {
         let (what, share) = (format!("{}, of the limit", case.name), all.per_second() / limit);
-        bench.summary.target(&what, share, Bound::AtLeast(0.22));
+        bench.summary.target(&what, share, Bound::AtLeast(0.5));
+        let megabytes = all.per_second() * case.bytes as f64 / 1e6;
+        bench.summary.ratio(&format!("{}, MB/s of commands", case.name), megabytes);
     }
 }
 

@@ -1,4 +1,4 @@
-//! The physical limit: writes and syncs of a single file.
+//! The physical limit: writes and syncs of one file, or of one for each member.
 
 use std::fs::File;
 use std::io;
@@ -106,6 +106,30 @@ impl Disk {
             each.push(began.elapsed());
         }
         Ok(Timings::new(began.elapsed(), each))
+    }
+
+    /// Runs [`append_each`](Disk::append_each) on all files at once, as members that share a disk
+    /// do, and returns the timings of the slowest.
+    ///
+    /// # Errors
+    ///
+    /// The error of the operating system.
+    pub fn append_copies(files: &mut [Disk], bytes: &[u8], times: u64) -> io::Result<Timings> {
+        std::thread::scope(|scope| {
+            let writers = files.iter_mut().map(|it| scope.spawn(|| it.append_each(bytes, times)));
+            let all = Vec::from_iter(writers).into_iter().map(|it| it.join().expect("no panic"));
+            let all = all.collect::<io::Result<Vec<Timings>>>()?;
+            Ok(all.into_iter().max_by_key(Timings::elapsed).unwrap_or_default())
+        })
+    }
+
+    /// Creates a file for each of several members.
+    ///
+    /// # Errors
+    ///
+    /// The error of the operating system.
+    pub fn copies(directory: &Path, members: usize) -> io::Result<Vec<Disk>> {
+        (0..members).map(|_| Disk::new(directory)).collect()
     }
 }
 

@@ -8,7 +8,7 @@ use raft_core::Node;
 use tokio::time::timeout;
 
 use crate::keys::{Draw, KEY_BYTES, VALUE_BYTES};
-use crate::{etcd, kv_service};
+use crate::{etcd, gateway, host, kv_service};
 
 /// Timeout of a call, longer than any relevant duration.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -19,7 +19,16 @@ const BULK: u64 = 128;
 /// Operations of the callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mix {
+    /// Single writes through one client.
     Writes,
+    /// Single writes, for which each caller has its own client and connection.
+    Separate,
+    /// Single writes, each with its own HTTP/2 request.
+    Requests,
+    /// Single writes as JSON, for which each caller has its own connection.
+    Json,
+    /// The same with a new idempotency key for each.
+    JsonOnce,
     Reads,
     /// Nine reads per write.
     Mixed,
@@ -46,6 +55,8 @@ impl Mix {
 pub(crate) enum Client {
     Etcd(etcd::Client),
     KvService(kv_service::Client),
+    Host(host::Client),
+    Gateway(gateway::Client),
     /// A member in this process. It counts writes and stores nothing.
     Embedded(Node),
 }
@@ -65,11 +76,14 @@ impl Client {
             (Client::KvService(it), Mix::Packed) => {
                 it.put_packed((draw.key(), draw.value())).await?
             }
-            (Client::KvService(it), Mix::Bulk) => it.put_all(draw.pairs(BULK)).await?,
-            (Client::KvService(it), Mix::Batch) => it.put_batch(draw.pairs(BULK)).await?,
-            (Client::Etcd(it), Mix::Bulk | Mix::Batch) => {
-                timeout(TIMEOUT, it.put_all(turn, draw.pairs(BULK))).await??;
+            (Client::KvService(it), Mix::Requests) => {
+                timeout(TIMEOUT, it.put_by_request(turn, &draw.key(), draw.value())).await??;
             }
+            (Client::Gateway(it), Mix::JsonOnce) => {
+                timeout(TIMEOUT, it.put(&draw.key(), &draw.value(), true)).await??;
+            }
+            (Client::KvService(it), Mix::Batch) => it.put_batch(draw.pairs(BULK)).await?,
+            (_, Mix::Bulk | Mix::Batch) => self.put_all(turn, draw.pairs(BULK)).await?,
             _ if reads => self.get(turn, draw.key()).await?,
             _ => self.put(turn, draw.key(), draw.value()).await?,
         }
@@ -86,7 +100,23 @@ impl Client {
                 call.await.context("a write took too long")?
             }
             Client::KvService(client) => client.put(&key, &value).await,
+            Client::Host(client) => client.put(key, &value).await,
+            Client::Gateway(client) => timeout(TIMEOUT, client.put(&key, &value, false)).await?,
             Client::Embedded(node) => Ok(node.propose(value, TIMEOUT).await.map(drop)?),
+        }
+    }
+
+    /// Writes different keys in one transaction or command.
+    pub(crate) async fn put_all(
+        &self,
+        turn: usize,
+        pairs: Vec<(String, Bytes)>,
+    ) -> anyhow::Result<()> {
+        match self {
+            Client::Etcd(client) => timeout(TIMEOUT, client.put_all(turn, pairs)).await?,
+            Client::KvService(client) => client.put_all(pairs).await,
+            Client::Host(client) => client.put_all(pairs).await,
+            Client::Gateway(_) | Client::Embedded(_) => bail!("this client writes single values"),
         }
     }
 
@@ -96,7 +126,7 @@ impl Client {
             match self {
                 Client::Etcd(client) => client.get(turn, key).await,
                 Client::KvService(client) => client.get(turn, &key).await,
-                Client::Embedded(_) => bail!("what only counts has nothing to be read"),
+                _ => bail!("this client only writes"),
             }
         };
         found(timeout(TIMEOUT, call).await.context("a read took too long")??)
@@ -105,8 +135,8 @@ impl Client {
     /// Returns the number of user bytes in each write.
     pub(crate) fn bytes_a_write(&self) -> usize {
         match self {
-            Client::Etcd(_) | Client::KvService(_) => KEY_BYTES + VALUE_BYTES,
             Client::Embedded(_) => VALUE_BYTES,
+            _ => KEY_BYTES + VALUE_BYTES,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Three members of one system, as processes on this machine.
 
 use std::collections::HashSet;
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -12,9 +13,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::client::Client;
 use crate::credentials::Credentials;
+use crate::etcd;
 use crate::keys::Keys;
 use crate::options::Plan;
-use crate::system::{Program, Status};
+use crate::system::{Layout, Program, Status};
 use crate::ways::{MEMBERS, Ways};
 
 /// Maximum time until all members are up and have applied the same entries.
@@ -23,6 +25,11 @@ const READY_TIMEOUT: Duration = Duration::from_secs(120);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two status requests.
 const PAUSE: Duration = Duration::from_millis(20);
+
+/// Runs a program whose syncs take 2 ms longer. No other system call is stopped, and the program
+/// keeps the process id of the command.
+const SLOW_SYNCS: &str = "strace -D -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync \
+                          -e inject=fsync,fdatasync:delay_exit=2000";
 
 /// Programs, data and plan of all measurements.
 #[derive(Debug)]
@@ -61,33 +68,28 @@ impl Cluster {
     pub(crate) async fn start(
         setup: &Setup,
         program: Program,
-        tls: bool,
-    ) -> anyhow::Result<Cluster> {
-        Cluster::start_apart(setup, program, tls, Duration::ZERO).await
-    }
-
-    /// The same, with a round trip between the members.
-    pub(crate) async fn start_apart(
-        setup: &Setup,
-        program: Program,
-        tls: bool,
-        round_trip: Duration,
+        layout: Layout,
     ) -> anyhow::Result<Cluster> {
         // Writes of earlier members must not slow down the new ones.
         rustix::fs::sync();
-        let prefix = format!("{program}-");
-        let directory = tempfile::Builder::new().prefix(&prefix).tempdir_in(&setup.directory)?;
-        let credentials = tls.then(|| setup.credentials.clone());
-        let mut ways = Ways::new(program, credentials, setup.connections);
-        let _links = ways.move_apart(round_trip)?;
+        let directory = tempfile::tempdir_in(&setup.directory)?;
+        let mut ways = Ways::new(program, layout, setup.credentials.clone(), setup.connections);
+        if program == Program::Etcd && !etcd::has_http_port(&setup.etcd) {
+            ways.share_http_port();
+        }
+        let _links = ways.move_apart()?;
         let path = match program {
             Program::Etcd => &setup.etcd,
             Program::KvService => &setup.kv_service,
+            Program::HostInMemory | Program::HostOnTables => &std::env::current_exe()?,
         };
         let member = |index: usize| {
             let data = directory.path().join(index.to_string());
             let log = directory.path().join(format!("{index}.log"));
-            Process::unattended(path, ways.arguments(index, &data), log)
+            let wrapper = SLOW_SYNCS.split(' ').filter(|_| layout.slow_syncs).map(OsString::from);
+            let words =
+                Vec::from_iter(wrapper.chain([path.into()]).chain(ways.arguments(index, &data)));
+            Process::unattended(&words[0], &words[1..], log)
         };
         let members = (0..MEMBERS).map(member).collect();
         let mut cluster = Cluster { members, ways, _links, _directory: directory };
@@ -164,7 +166,11 @@ impl Cluster {
     async fn look(&self) -> anyhow::Result<(usize, Lead)> {
         let mut said = Vec::new();
         for index in 0..MEMBERS {
-            said.push(timeout(STATUS_TIMEOUT, self.ways.status(index)).await.context("a member")??);
+            said.push(
+                timeout(STATUS_TIMEOUT, Box::pin(self.ways.status(index)))
+                    .await
+                    .context("a member")??,
+            );
         }
         agreed(&said)
     }

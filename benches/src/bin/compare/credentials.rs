@@ -1,5 +1,6 @@
 //! Certificates for a run over TLS, created for the run and removed after it.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -10,10 +11,8 @@ use telegraph_service::certs::{self, Files, SERVER_NAME};
 use telegraph_service::testing::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint, Uri};
-
-/// ALPN protocol id of gRPC.
-const ALPN: &[u8] = b"h2";
 
 /// One certificate (P-256) for both members and clients, and the authority that signed it.
 #[derive(Clone, Debug)]
@@ -36,26 +35,27 @@ impl Credentials {
 
     /// Creates a channel that connects to `address` on first use, over mutual TLS.
     pub(crate) fn channel(&self, address: &str) -> anyhow::Result<Channel> {
-        let connector = self.connector();
-        let name = ServerName::try_from(SERVER_NAME)?;
-        let address: Arc<str> = address.into();
+        let (this, address) = (self.clone(), address.to_owned());
         let dial = tower::service_fn(move |_: Uri| {
-            let (connector, name) = (connector.clone(), name.clone());
-            let address = Arc::clone(&address);
-            async move {
-                let tcp = TcpStream::connect(&*address).await?;
-                tcp.set_nodelay(true)?;
-                connector.connect(name, tcp).await.map(TokioIo::new)
-            }
+            let (this, address) = (this.clone(), address.clone());
+            async move { this.connect(&address, b"h2").await }
         });
         Ok(Endpoint::from_static("http://member").connect_with_connector_lazy(dial))
     }
 
-    fn connector(&self) -> TlsConnector {
+    /// Opens a connection over mutual TLS, for the protocol with this ALPN id.
+    pub(crate) async fn connect(
+        &self,
+        address: &str,
+        protocol: &[u8],
+    ) -> io::Result<TokioIo<TlsStream<TcpStream>>> {
         let Tls { ca_pem, cert_pem, key_pem, .. } = self.tls.clone();
         let own = certs::Credentials { ca_pem, cert_pem, key_pem };
         let mut config = tls(&own.ca_pem, Some(&own));
-        config.alpn_protocols = vec![ALPN.to_vec()];
-        TlsConnector::from(Arc::new(config))
+        config.alpn_protocols = vec![protocol.to_vec()];
+        let name = ServerName::try_from(SERVER_NAME).map_err(io::Error::other)?;
+        let tcp = TcpStream::connect(address).await?;
+        tcp.set_nodelay(true)?;
+        TlsConnector::from(Arc::new(config)).connect(name, tcp).await.map(TokioIo::new)
     }
 }

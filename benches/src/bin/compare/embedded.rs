@@ -12,6 +12,7 @@ use crate::client::{Client, Mix};
 use crate::cluster::Setup;
 use crate::figures::Row;
 use crate::load::{self, Load};
+use crate::options::Part;
 use crate::report::{Report, progress};
 use crate::system::System;
 
@@ -29,20 +30,14 @@ pub(crate) async fn run(
     let threads = Threads::new()?;
     let directory = setup.directory.clone();
     let cluster = threads.run(async move { start(&directory, durable).await }).await?;
-    for (number, clients) in (1..).zip(&plan.embedded_clients) {
-        let load = Load {
-            mix: Mix::Writes,
-            clients: *clients,
-            warming: plan.warming,
-            window: plan.window,
-            number: u64::from(round) << 16 | number,
-        };
+    for clients in plan.clients(Part::Embedded) {
+        let load = Load::new(plan, Mix::Writes, clients);
         let (client, keys) = (Client::Embedded(cluster.leader().clone()), keys.clone());
         let this = [std::process::id()];
-        let running = async move { load::run(&client, &keys, &load, &this).await };
+        let running = async move { load::run(&[client], &keys, &load, &this).await };
         let measured = threads.run(running).await?;
         progress(&format!("round {round}, {system} x {clients} {:.0}/s", measured.ops_per_s));
-        let row = Row::new(system, "embedded", *clients, round).with(measured);
+        let row = Row::new(system, "embedded", clients, round).with(measured);
         // The memory includes that of the callers, and without a log, disk writes come from other
         // programs. These figures are therefore omitted.
         let disk_bytes_per_user_byte = row.disk_bytes_per_user_byte.filter(|_| durable);

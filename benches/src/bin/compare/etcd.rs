@@ -1,8 +1,7 @@
 //! Start of etcd members, and calls to them.
 //!
-//! etcd runs with default settings except for names, addresses and directories, and two others. The
-//! quota is larger, because etcd would reach its default of 2 GiB and refuse writes before the
-//! restart is measured. The log contains only errors, which saves etcd the time to write it.
+//! etcd runs as its makers advise for production; `docs/contributing/benchmarks.md` gives the
+//! reason for each setting that is not a default.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -13,7 +12,7 @@ use bytes::Bytes;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::credentials::Credentials;
-use crate::system::{Address, Status};
+use crate::system::{Address, Layout, SNAPSHOT_ENTRIES, Status};
 
 /// Code generated from `proto/etcd.proto`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, unused_qualifications, unreachable_pub)]
@@ -36,8 +35,7 @@ const QUOTA_BYTES: u64 = 16 << 30;
 pub(crate) fn version(program: &Path) -> anyhow::Result<String> {
     let found = Command::new(program).arg("--version").output().with_context(|| {
         format!(
-            "there is no etcd to compare with: {} does not run. Debian has it in the package \
-             etcd-server (apt-get install etcd-server); another one is named by --etcd PROGRAM",
+            "failed to run etcd as {}. Get it with benches/get-etcd.sh, and name it with --etcd",
             program.display()
         )
     })?;
@@ -48,12 +46,20 @@ pub(crate) fn version(program: &Path) -> anyhow::Result<String> {
     }
 }
 
+/// Returns whether etcd can serve HTTP on a port of its own, which it needs to be fast under TLS.
+pub(crate) fn has_http_port(program: &Path) -> bool {
+    let help = Command::new(program).arg("--help").output();
+    let help = help.map(|it| [it.stdout, it.stderr].concat()).unwrap_or_default();
+    String::from_utf8_lossy(&help).contains("--listen-client-http-urls")
+}
+
 /// Returns the arguments of member `index` with its data in `directory`.
 pub(crate) fn arguments(
     index: usize,
     all: &[Address],
     directory: &Path,
     credentials: Option<&Credentials>,
+    layout: Layout,
 ) -> Vec<OsString> {
     let scheme = if credentials.is_some() { "https" } else { "http" };
     let cluster: Vec<String> = all
@@ -71,12 +77,23 @@ pub(crate) fn arguments(
     flag("name", format!("member-{index}").into());
     flag("data-dir", directory.into());
     flag("listen-client-urls", client.clone().into());
+    // On a port that is shared with HTTP, gRPC over TLS is much slower (etcd-io/etcd#15402).
+    if all[index].http != all[index].client {
+        flag("listen-client-http-urls", format!("{scheme}://{}", all[index].http).into());
+    }
     flag("advertise-client-urls", client.into());
     flag("listen-peer-urls", peer.into());
     flag("initial-advertise-peer-urls", format!("{scheme}://{}", all[index].advertised).into());
     flag("initial-cluster", cluster.join(",").into());
     flag("initial-cluster-state", "new".into());
     flag("quota-backend-bytes", QUOTA_BYTES.to_string().into());
+    flag("auto-compaction-mode", "periodic".into());
+    flag("auto-compaction-retention", "5m".into());
+    flag("snapshot-count", SNAPSHOT_ENTRIES.to_string().into());
+    if layout.equal_timers {
+        flag("heartbeat-interval", "50".into());
+        flag("election-timeout", "400".into());
+    }
     flag("logger", "zap".into());
     flag("log-level", "error".into());
     if let Some(Credentials { ca, cert, key, .. }) = credentials {

@@ -28,7 +28,8 @@ pub(crate) struct Row {
     pub(crate) memory_bytes: Option<f64>,
     pub(crate) disk_bytes_per_user_byte: Option<f64>,
     pub(crate) time_ms: Option<f64>,
-    /// Leader before and after a long load.
+    pub(crate) elections: Option<f64>,
+    /// Leader before and after a load.
     pub(crate) lead_before: Option<Lead>,
     pub(crate) lead_after: Option<Lead>,
     pub(crate) failures: u64,
@@ -72,15 +73,17 @@ struct Figure {
     of: fn(&Row) -> Option<f64>,
 }
 
-const FIGURES: [Figure; 8] = [
+const FIGURES: [Figure; 10] = [
     Figure { name: "operations/s", of: |row| row.ops_per_s },
     Figure { name: "p50, us", of: |row| row.p50_us },
     Figure { name: "p99, us", of: |row| row.p99_us },
     Figure { name: "p999, us", of: |row| row.p999_us },
     Figure { name: "CPU s/1,000", of: |row| row.cpu_s_per_1000_ops },
+    Figure { name: "generator CPU", of: |row| row.generator_cpu_s_per_1000_ops },
     Figure { name: "memory, MiB", of: |row| row.memory_bytes.map(|bytes| bytes / MIB) },
     Figure { name: "disk B/user B", of: |row| row.disk_bytes_per_user_byte },
     Figure { name: "time, ms", of: |row| row.time_ms },
+    Figure { name: "elections", of: |row| row.elections },
 ];
 
 const MIB: f64 = (1 << 20) as f64;
@@ -103,11 +106,13 @@ pub(crate) struct Shape {
     pub(crate) clients: u32,
 }
 
-/// Median of all measurements of one system.
+/// Median and range of all measurements of one system.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Median {
     pub(crate) system: &'static str,
     pub(crate) value: f64,
+    pub(crate) min: f64,
+    pub(crate) max: f64,
 }
 
 /// Ratio of two systems' figures. It uses the medians of each round that both systems have.
@@ -168,7 +173,8 @@ fn summary(rows: &[Row], load: Shape, figure: &Figure) -> Option<Summary> {
     };
     let medians = System::ALL.into_iter().filter_map(|system| {
         let all: Vec<f64> = rounds(system).into_values().flatten().collect();
-        Some(Median { system: system.name(), value: median(&all)? })
+        let [min, max] = [f64::min, f64::max].map(|pick| all.iter().copied().reduce(pick));
+        Some(Median { system: system.name(), value: median(&all)?, min: min?, max: max? })
     });
     let ratios = System::RATIOS
         .into_iter()
@@ -218,7 +224,10 @@ mod tests {
         let found = summaries(&rows);
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].ratios, [ratio([0.75, 0.5, 1.0])]);
-        assert_eq!(found[0].medians[0], Median { system: "etcd", value: 400.0 });
+        assert_eq!(
+            found[0].medians[0],
+            Median { system: "etcd", value: 400.0, min: 100.0, max: 900.0 }
+        );
     }
 
     fn measured(ops_per_s: f64) -> Measured {
@@ -237,11 +246,12 @@ mod tests {
         let found = summaries(&rows);
         let first = &found[0];
         assert_eq!((first.figure, first.load.clients), ("operations/s", 64));
-        let median = |system, value| Median { system, value };
-        assert_eq!(first.medians, [median("etcd", 15.0), median("kv_service", 55.0)]);
+        let median =
+            |system, value, off: f64| Median { system, value, min: value - off, max: value + off };
+        assert_eq!(first.medians, [median("etcd", 15.0, 5.0), median("kv_service", 55.0, 5.0)]);
         assert_eq!(first.ratios, [ratio([4.0, 3.0, 5.0])]);
         let lone = found.iter().find(|summary| summary.load.clients == 1).unwrap();
-        assert_eq!((&lone.medians[..], lone.ratios.len()), (&[median("etcd", 1000.0)][..], 0));
+        assert_eq!((&lone.medians[..], lone.ratios.len()), (&[median("etcd", 1000.0, 0.0)][..], 0));
         assert!(found.iter().all(|summary| summary.figure != "time, ms"));
     }
 

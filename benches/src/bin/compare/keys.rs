@@ -8,8 +8,8 @@ pub(crate) const VALUE_BYTES: usize = 256;
 /// Size of a key, in bytes.
 pub(crate) const KEY_BYTES: usize = 16;
 
-/// Size of the buffer from which values are cut, in bytes. Its content is random, so that disks and
-/// systems cannot compress it.
+/// Size of the buffer from which values are cut, in bytes. It holds random letters, which
+/// need no escaping in JSON. Neither system compresses them.
 const POOL_BYTES: usize = 1 << 20;
 
 /// Source of keys and values, reproducible from its seed.
@@ -31,8 +31,8 @@ impl Keys {
     /// Creates a source of `count` keys, at least one.
     pub(crate) fn new(count: u64, seed: u64) -> Keys {
         let mut random = Random::new(seed);
-        let words = (0..POOL_BYTES / 8).flat_map(|_| random.number().to_le_bytes());
-        Keys { pool: words.collect::<Vec<u8>>().into(), count: count.max(1), seed }
+        let letters = (0..POOL_BYTES).map(|_| b'a' + random.below(26) as u8);
+        Keys { pool: letters.collect::<Vec<u8>>().into(), count: count.max(1), seed }
     }
 
     pub(crate) fn count(&self) -> u64 {

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use bytes::Bytes;
-use http::{Request, StatusCode};
-use http_body_util::{BodyExt as _, Empty};
+use http::{Method, Request, StatusCode};
+use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use raft_core_client::query::{QueryClient, ReadLevel};
@@ -23,7 +23,7 @@ use tokio::net::TcpStream;
 
 use crate::command::{KvCommand, Outcome, PACK_VERSION};
 use crate::credentials::Credentials;
-use crate::system::{Address, Status};
+use crate::system::{Address, Layout, SNAPSHOT_ENTRIES, Status};
 
 /// Timeout of a call, longer than any relevant duration.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -66,13 +66,13 @@ fn executable(line: &str) -> Option<PathBuf> {
     (artifact.target.name == "kv_service").then_some(artifact.executable)
 }
 
-/// Returns the arguments of member `index` with its data in `directory`. Except for addresses, all
-/// settings are defaults.
+/// Returns the arguments of member `index` with its data in `directory`.
 pub(crate) fn arguments(
     index: usize,
     all: &[Address],
     directory: &Path,
     credentials: Option<&Credentials>,
+    layout: Layout,
 ) -> Vec<OsString> {
     let members: Vec<String> = all
         .iter()
@@ -91,6 +91,9 @@ pub(crate) fn arguments(
         "--members".into(),
         members.join(",").into(),
     ];
+    if layout.equal_snapshots {
+        arguments.extend(["--snapshot-after".into(), SNAPSHOT_ENTRIES.to_string().into()]);
+    }
     match credentials {
         None => arguments.push("--plaintext".into()),
         Some(Credentials { ca, cert, key, .. }) => {
@@ -105,11 +108,11 @@ pub(crate) fn arguments(
 
 /// Requests the status of a member.
 pub(crate) async fn status(http: &str) -> anyhow::Result<Status> {
-    let (_, body) = fetch(&mut connect(http).await?, "/status").await?;
+    let (_, body) = fetch(&mut connect(http).await?, "/status", None).await?;
     Ok(serde_json::from_slice(&body)?)
 }
 
-type Connection = SendRequest<Empty<Bytes>>;
+type Connection = SendRequest<Full<Bytes>>;
 
 /// The remote client for writes, and connections for reads.
 #[derive(Clone, Debug)]
@@ -169,13 +172,7 @@ impl Client {
         all: &[Address],
         credentials: Option<&Credentials>,
     ) -> anyhow::Result<Client> {
-        let config = ClientConfig {
-            discovery: Discovery::fixed(all.iter().map(|address| address.peer.clone())),
-            tls: credentials.map(|credentials| credentials.tls.clone()),
-            allow_plaintext: credentials.is_none(),
-            ..ClientConfig::default()
-        };
-        let writes = raft_core_client::Client::connect(config, TIMEOUT).await?;
+        let writes = remote_client(all, credentials).await?;
         let queries = QueryClient::new(writes.clone());
         Ok(Client { writes, reads: Vec::new(), queries, packer: None })
     }
@@ -183,6 +180,19 @@ impl Client {
     pub(crate) async fn put(&self, key: &str, value: &[u8]) -> anyhow::Result<()> {
         let command = KvCommand::Put { key, value }.encode()?;
         understood(&self.writes.propose(command, TIMEOUT).await?.reply)
+    }
+
+    /// Writes with an HTTP/2 request of its own, on the connection selected by `turn`.
+    pub(crate) async fn put_by_request(
+        &self,
+        turn: usize,
+        key: &str,
+        value: Bytes,
+    ) -> anyhow::Result<()> {
+        let mut connection = self.reads[turn % self.reads.len()].clone();
+        let (status, body) = fetch(&mut connection, &format!("/kv/{key}"), Some(value)).await?;
+        ensure!(status.is_success(), "{status}: {}", String::from_utf8_lossy(&body));
+        Ok(())
     }
 
     /// Writes in one entry with other callers, exactly once.
@@ -217,13 +227,27 @@ impl Client {
     }
 }
 
+/// Connects raft-core's remote client to the members of any service.
+pub(crate) async fn remote_client(
+    all: &[Address],
+    credentials: Option<&Credentials>,
+) -> anyhow::Result<raft_core_client::Client> {
+    let config = ClientConfig {
+        discovery: Discovery::fixed(all.iter().map(|address| address.peer.clone())),
+        tls: credentials.map(|credentials| credentials.tls.clone()),
+        allow_plaintext: credentials.is_none(),
+        ..ClientConfig::default()
+    };
+    Ok(Box::pin(raft_core_client::Client::connect(config, TIMEOUT)).await?)
+}
+
 /// Reads linearizably from one member over a new connection.
 pub(crate) async fn get_once(http: &str, key: &str) -> anyhow::Result<Option<Bytes>> {
     read(&mut connect(http).await?, key).await
 }
 
 async fn read(connection: &mut Connection, key: &str) -> anyhow::Result<Option<Bytes>> {
-    match fetch(connection, &format!("/kv/{key}")).await? {
+    match fetch(connection, &format!("/kv/{key}"), None).await? {
         (StatusCode::OK, body) => Ok(Some(body)),
         (StatusCode::NOT_FOUND, _) => Ok(None),
         (status, body) => bail!("{status}: {}", String::from_utf8_lossy(&body)),
@@ -239,9 +263,16 @@ async fn connect(http: &str) -> anyhow::Result<Connection> {
     Ok(sender)
 }
 
-async fn fetch(connection: &mut Connection, path: &str) -> anyhow::Result<(StatusCode, Bytes)> {
+/// Sends a GET, or a PUT if there is a body.
+async fn fetch(
+    connection: &mut Connection,
+    path: &str,
+    body: Option<Bytes>,
+) -> anyhow::Result<(StatusCode, Bytes)> {
     connection.ready().await?;
-    let request = Request::get(format!("http://member{path}")).body(Empty::new())?;
+    let method = if body.is_some() { Method::PUT } else { Method::GET };
+    let request = Request::builder().method(method).uri(format!("http://member{path}"));
+    let request = request.body(body.unwrap_or_default().into())?;
     let response = connection.send_request(request).await?;
     let status = response.status();
     Ok((status, response.into_body().collect().await?.to_bytes()))

@@ -1,4 +1,4 @@
-//! Load generator: callers that wait for each reply before the next call.
+//! Load generator: callers that wait for each reply, or calls that begin at a fixed rate.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -13,9 +13,13 @@ use tokio::time::{Instant, sleep_until};
 use crate::client::{Client, Mix};
 use crate::disk;
 use crate::keys::{Draw, Keys, key};
+use crate::options::Plan;
 
 /// Number of callers that fill a cluster: enough for the full speed of both systems.
 const FILLERS: u64 = 512;
+
+/// Number of measurements so far. Each draws other keys.
+static MEASUREMENTS: AtomicU64 = AtomicU64::new(0);
 
 /// Parameters of one measurement.
 #[derive(Clone, Copy, Debug)]
@@ -25,8 +29,14 @@ pub(crate) struct Load {
     /// Duration of the load before the measurement.
     pub(crate) warming: Duration,
     pub(crate) window: Duration,
-    /// Number of the measurement. It determines the keys of the callers.
-    pub(crate) number: u64,
+    /// Calls per second that begin whether or not earlier ones have ended. It replaces `clients`.
+    pub(crate) rate: Option<f64>,
+}
+
+impl Load {
+    pub(crate) fn new(plan: &Plan, mix: Mix, clients: u32) -> Load {
+        Load { mix, clients, warming: plan.warming, window: plan.window, rate: None }
+    }
 }
 
 /// Results of a measurement.
@@ -74,7 +84,7 @@ struct LoadCounts {
 ///
 /// If no operation succeeded, or the members' processes cannot be inspected.
 pub(crate) async fn run(
-    client: &Client,
+    clients: &[Client],
     keys: &Keys,
     load: &Load,
     processes: &[u32],
@@ -84,10 +94,24 @@ pub(crate) async fn run(
     let until = from + load.window;
     let counts = Arc::new(LoadCounts::new(from, until));
     let mut callers = JoinSet::new();
-    for caller in 0..load.clients {
-        let draw = keys.draw(load.number, caller);
-        let (client, counts) = (client.clone(), Arc::clone(&counts));
-        callers.spawn(call(client, draw, load.mix, caller as usize, counts));
+    let number = MEASUREMENTS.fetch_add(1, Relaxed);
+    if let Some(rate) = load.rate {
+        let (client, keys, counts) = (clients[0].clone(), keys.clone(), Arc::clone(&counts));
+        let (mix, client) = (load.mix, Arc::new(client));
+        callers.spawn(at_rate(rate, until, move |turn, due| {
+            let (client, counts) = (Arc::clone(&client), Arc::clone(&counts));
+            let mut draw = keys.draw(number, turn);
+            async move {
+                let outcome = client.call(mix, turn as usize, &mut draw).await;
+                // A call that is still waiting at the end must count too.
+                counts.note_at(due, due, matches!(outcome, Ok(true)), outcome.map(drop));
+            }
+        }));
+    } else {
+        for (caller, client) in (0..load.clients).zip(clients.iter().cloned().cycle()) {
+            let draw = keys.draw(number, caller);
+            callers.spawn(call(client, draw, load.mix, caller as usize, Arc::clone(&counts)));
+        }
     }
     sleep_until(from).await;
     forget_peak(processes)?;
@@ -107,7 +131,7 @@ pub(crate) async fn run(
     measured.writes *= in_a_call;
     measured.ops_per_s *= in_a_call as f64;
     measured.all_writes = counts.all_writes.load(Relaxed) * in_a_call;
-    let user_bytes = measured.all_writes as f64 * client.bytes_a_write() as f64;
+    let user_bytes = measured.all_writes as f64 * clients[0].bytes_a_write() as f64;
     measured.disk_bytes_per_user_byte = disk_before
         .zip(disk::written_bytes()?)
         .filter(|_| user_bytes > 0.0)
@@ -126,6 +150,29 @@ async fn call(client: Client, mut draw: Draw, mix: Mix, turn: usize, counts: Arc
     }
 }
 
+/// Begins calls on a schedule, and waits for them. Each learns its number and when it was due, so
+/// that its latency includes any delay of the generator.
+async fn at_rate<F: Future<Output = ()> + Send + 'static>(
+    rate: f64,
+    until: Instant,
+    call: impl Fn(u32, Instant) -> F + Send + 'static,
+) {
+    let began = Instant::now();
+    let schedule = (0..)
+        .map(move |turn| (turn, began + Duration::from_secs(1).mul_f64(f64::from(turn) / rate)));
+    // tokio's timers would add up to a millisecond to every call.
+    let calling = tokio::task::spawn_blocking(move || {
+        let mut calls = JoinSet::new();
+        for (turn, due) in schedule.take_while(|(_, due)| *due < until) {
+            std::thread::sleep(due.saturating_duration_since(Instant::now()));
+            calls.spawn(call(turn, due));
+            while calls.try_join_next().is_some() {}
+        }
+        calls
+    });
+    calling.await.expect("the schedule does not panic").join_all().await;
+}
+
 impl LoadCounts {
     fn new(from: Instant, until: Instant) -> LoadCounts {
         LoadCounts {
@@ -142,16 +189,20 @@ impl LoadCounts {
     /// Counts an operation if it ended within the measurement. An operation that started earlier
     /// counts with its full duration.
     fn note(&self, started: Instant, writes: bool, outcome: anyhow::Result<()>) {
-        let now = Instant::now();
+        self.note_at(Instant::now(), started, writes, outcome);
+    }
+
+    /// Counts an operation that ends now, if the time `at` is within the measurement.
+    fn note_at(&self, at: Instant, started: Instant, writes: bool, outcome: anyhow::Result<()>) {
         if writes && outcome.is_ok() {
             self.all_writes.fetch_add(1, Relaxed);
         }
-        if now < self.from || now > self.until {
+        if at < self.from || at > self.until {
             return;
         }
         match outcome {
             Ok(()) => {
-                self.histogram.record(now - started);
+                self.histogram.record(started.elapsed());
                 self.writes.fetch_add(u64::from(writes), Relaxed);
             }
             Err(error) => {
@@ -184,24 +235,30 @@ impl LoadCounts {
     }
 }
 
-/// Writes the first `count` keys, each once.
+/// Writes the first `count` keys, each once: singly, or with `Mix::Bulk` many in a call.
 ///
 /// # Errors
 ///
 /// If a write is not acknowledged.
-pub(crate) async fn fill(client: &Client, keys: &Keys, count: u64) -> anyhow::Result<()> {
-    let next = Arc::new(AtomicU64::new(0));
+pub(crate) async fn fill(client: &Client, keys: &Keys, count: u64, mix: Mix) -> anyhow::Result<()> {
+    let (next, step) = (Arc::new(AtomicU64::new(0)), mix.operations());
     let mut callers = JoinSet::new();
-    for caller in 0..FILLERS.min(count) {
+    for caller in 0..(FILLERS / step).max(16) {
         let (client, next) = (client.clone(), Arc::clone(&next));
         let mut draw = keys.draw(u64::MAX, caller as u32);
         callers.spawn(async move {
             loop {
-                let number = next.fetch_add(1, Relaxed);
+                let number = next.fetch_add(step, Relaxed);
                 if number >= count {
                     return anyhow::Ok(());
                 }
-                client.put(caller as usize, key(number), draw.value()).await?;
+                if step == 1 {
+                    client.put(caller as usize, key(number), draw.value()).await?;
+                } else {
+                    let pairs =
+                        (number..count.min(number + step)).map(|it| (key(it), draw.value()));
+                    client.put_all(caller as usize, pairs.collect()).await?;
+                }
             }
         });
     }
@@ -214,6 +271,21 @@ pub(crate) async fn fill(client: &Client, keys: &Keys, count: u64) -> anyhow::Re
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn calls_at_a_fixed_rate_do_not_wait_for_each_other() {
+        let (begun, until) =
+            (tokio::sync::watch::Sender::new(0), Instant::now() + Duration::from_secs(2));
+        let seen = begun.subscribe();
+        at_rate(1000.0, until, move |_, due| {
+            assert!(due <= Instant::now());
+            begun.send_modify(|count| *count += 1);
+            let mut seen = begun.subscribe();
+            async move { drop(seen.wait_for(|count| *count >= 10).await) }
+        })
+        .await;
+        assert!((10..=2000).contains(&*seen.borrow()));
+    }
 
     #[tokio::test]
     async fn what_ends_outside_the_window_is_not_counted() {

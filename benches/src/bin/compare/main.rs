@@ -1,14 +1,14 @@
-//! Comparison of raft-core's kv_service with etcd: the same load on three processes of each, in
+//! Comparison of services on raft-core with etcd: the same load on three processes of each, in
 //! turn. `docs/contributing/benchmarks.md` explains the figures.
 //!
 //! # The life of a comparison
 //!
 //! 1. `options.rs` determines the extent of the measurements, `kv_service.rs` builds our side, and
 //!    `etcd.rs` checks that the other side is installed.
-//! 2. In each round (`round.rs`), the two systems run one after the other, each alone on the
-//!    machine. A new cluster (`cluster.rs`) of three processes is started, filled, put under load
-//!    (`load.rs`) and observed from outside (`disk.rs`, `trace.rs`).
-//! 3. Then etcd alternates with members in this process (`embedded.rs`).
+//! 2. Each part (`parts.rs`) starts and fills a cluster (`cluster.rs`) of etcd, and one of the
+//!    example kv_service or of a hosted service (`hosted.rs`).
+//! 3. The two take turns (`pair.rs`) under each load (`load.rs`), and are observed from outside
+//!    (`disk.rs`, `trace.rs`).
 //! 4. Then leaders are killed and all members restarted, alternating between both systems
 //!    (`torn.rs`, `probe.rs`).
 //! 5. `figures.rs` compares the results round by round, and `report.rs` prints them.
@@ -23,19 +23,24 @@ mod disk;
 mod embedded;
 mod etcd;
 mod figures;
+mod gateway;
+mod host;
+mod hosted;
 mod keys;
 mod kv_service;
 mod load;
 mod options;
+mod pair;
+mod parts;
 mod probe;
 mod report;
-mod round;
 mod system;
 mod torn;
 mod trace;
 mod ways;
 
 use std::io;
+use std::process::ExitCode;
 use std::time::Instant;
 
 use clap::Parser as _;
@@ -46,15 +51,21 @@ use crate::credentials::Credentials;
 use crate::keys::Keys;
 use crate::options::{Options, Part};
 use crate::report::Report;
-use crate::system::Program;
 
 /// Number of threads of the load generator. It shares the machine with the members' processes, and
 /// is the same for both sides.
 const WORKERS: usize = 2;
 
-fn main() -> anyhow::Result<()> {
+fn main() -> anyhow::Result<ExitCode> {
+    hosted::run_if_asked().map_or_else(|| compare().map(|()| ExitCode::SUCCESS), Ok)
+}
+
+fn compare() -> anyhow::Result<()> {
     let options = Options::parse();
     let etcd = etcd::version(&options.etcd)?;
+    if !etcd::has_http_port(&options.etcd) {
+        report::progress("this etcd is slow under TLS; get a newer one with benches/get-etcd.sh");
+    }
     let kv_service = options.kv_service.clone().map_or_else(kv_service::build, Ok)?;
     let data = telegraph_benches::data_folder(options.data.clone())?;
     let directory = tempfile::Builder::new().prefix("compare-").tempdir_in(data)?;
@@ -96,35 +107,12 @@ fn main() -> anyhow::Result<()> {
 
 async fn measure(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let plan = &setup.plan;
-    let plain =
-        [Part::Write, Part::Read, Part::Mixed, Part::Idle, Part::Query, Part::Packed, Part::Bulk];
-    let plain = plain.into_iter().any(|part| plan.has(part));
-    for round in (1..=plan.rounds).filter(|_| plain) {
-        for program in Program::BOTH {
-            round::plain(setup, program, round, report).await?;
-        }
-    }
-    for round in (1..=plan.rounds).filter(|_| plan.has(Part::Tls)) {
-        for program in Program::BOTH {
-            round::over_tls(setup, program, round, report).await?;
-        }
-    }
-    for round in (1..=plan.rounds).filter(|_| plan.has(Part::Embedded)) {
-        round::beside_embedded(setup, round, report).await?;
-        for durable in [true, false] {
-            embedded::run(setup, durable, round, report).await?;
-        }
-    }
-    for round in (1..=plan.rounds).filter(|_| plan.has(Part::Distance)) {
-        round::apart(setup, round, report).await?;
-    }
-    for round in (1..=plan.steady_rounds).filter(|_| plan.has(Part::Steady)) {
-        for program in Program::BOTH {
-            round::steady(setup, program, round, report).await?;
-        }
-    }
+    Box::pin(parts::measure(setup, report)).await?;
     for part in [Part::Failover, Part::Freeze].into_iter().filter(|part| plan.has(*part)) {
         torn::kills(setup, part, report).await?;
+    }
+    if plan.has(Part::Pause) {
+        torn::pauses(setup, report).await?;
     }
     if plan.has(Part::Restart) {
         torn::restarts(setup, report).await?;

@@ -9,10 +9,10 @@ use telegraph_benches::{Circumstances, Machine, commit};
 
 use crate::keys::{KEY_BYTES, VALUE_BYTES};
 
-/// Compares three processes of etcd with three of raft-core's kv_service under the same load.
+/// Compares three processes of etcd with three of a service on raft-core under the same load.
 #[derive(Clone, Debug, Parser)]
 pub(crate) struct Options {
-    /// Finish within a minute, with fewer clients, rounds, kills and entries.
+    /// Finish within a few minutes, with fewer clients, rounds, kills and entries.
     #[arg(long)]
     pub(crate) quick: bool,
     /// Write all figures to this file, as JSON.
@@ -21,15 +21,17 @@ pub(crate) struct Options {
     /// Measure only these parts [default: all except `steady`].
     #[arg(long, value_enum, value_delimiter = ',', value_name = "PARTS")]
     pub(crate) only: Vec<Part>,
-    /// Number of turns of each system [default: 3, or 1 with --quick and for `steady`].
+    /// Number of turns of each system [default: 4; 3 for `tables` and `fixed-rate`; 1 with
+    /// --quick and for `steady`].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub(crate) rounds: Option<u32>,
     /// Numbers of callers that each wait for a reply. There is one measurement for each number;
-    /// `bulk` takes those up to 64, and `distance` the least and the greatest.
+    /// `bulk` takes those up to 64, and `distance` the least and the greatest [default: depends
+    /// on the part].
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) clients: Vec<u32>,
-    /// Duration of each measurement after its warm-up, in seconds [default: 3, or 0.5 with --quick;
-    /// for `steady` 600, or 2 with --quick].
+    /// Duration of each measurement after its warm-up, in seconds [default: 5, or 0.5 with --quick;
+    /// for `tables` 60 and for `steady` 600, or 2 with --quick].
     #[arg(long, value_parser = seconds)]
     pub(crate) seconds: Option<Duration>,
     /// Number of connections to the leader, shared by the callers of etcd and by the readers of
@@ -67,8 +69,20 @@ pub(crate) struct Options {
 /// Part of the measurements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Part {
-    /// Single writes.
+    /// Single writes by the concurrent callers of one client.
     Write,
+    /// Single writes by callers that each have their own client and connection.
+    Separate,
+    /// Single writes with an HTTP/2 request for each.
+    Request,
+    /// Like `separate`, while every sync takes 2 ms longer. It needs strace.
+    SlowSync,
+    /// Single writes as JSON over HTTPS, without and with idempotency keys.
+    Gateway,
+    /// Single writes to a typed redb table with two million keys, also beside a slow query.
+    Tables,
+    /// Latency of writes that arrive at half of etcd's highest rate, across snapshots.
+    FixedRate,
     /// Linearizable reads.
     Read,
     /// Linearizable reads; those of kv_service as typed queries on one stream.
@@ -87,6 +101,8 @@ pub(crate) enum Part {
     Failover,
     /// Time from the suspension of the leader, which closes no connection, to the next read.
     Freeze,
+    /// Elections after short suspensions of the leader.
+    Pause,
     /// Time from the start of all members to the first reply.
     Restart,
     /// Memory of idle members.
@@ -102,14 +118,14 @@ pub(crate) enum Part {
 pub(crate) struct Plan {
     pub(crate) parts: Vec<Part>,
     pub(crate) rounds: u32,
-    pub(crate) write_clients: Vec<u32>,
-    pub(crate) read_clients: Vec<u32>,
-    pub(crate) mixed_clients: Vec<u32>,
-    pub(crate) bulk_clients: Vec<u32>,
-    pub(crate) distant_clients: Vec<u32>,
-    pub(crate) tls_clients: Vec<u32>,
-    pub(crate) embedded_clients: Vec<u32>,
-    pub(crate) steady_clients: Vec<u32>,
+    pub(crate) quick: bool,
+    /// Numbers of callers that were asked for.
+    clients: Vec<u32>,
+    /// Number of turns of each system in `tables` and `fixed-rate`.
+    pub(crate) long_rounds: u32,
+    /// Duration of a measurement in `tables`.
+    pub(crate) long_window: Duration,
+    pub(crate) table_keys: u64,
     /// Number of turns of each system under a long load.
     pub(crate) steady_rounds: u32,
     /// Duration of the long load.
@@ -130,22 +146,10 @@ pub(crate) struct Plan {
     pub(crate) seed: u64,
 }
 
-/// Default numbers of callers.
-const CLIENTS: [u32; 5] = [1, 16, 64, 256, 1024];
-
-/// Number of callers for measurements that use only one: the full load.
-const MANY: [u32; 1] = [1024];
-
 impl Options {
     /// Returns the plan of measurements.
     pub(crate) fn plan(&self) -> Plan {
         let quick = self.quick;
-        let clients = |quick_ones: &[u32]| match (self.clients.is_empty(), quick) {
-            (false, _) => self.clients.clone(),
-            (true, true) => quick_ones.to_vec(),
-            (true, false) => CLIENTS.to_vec(),
-        };
-        let many = || if self.clients.is_empty() { MANY.to_vec() } else { self.clients.clone() };
         let parts = match self.only.is_empty() {
             true => Part::every_time().collect(),
             false => self.only.clone(),
@@ -156,20 +160,16 @@ impl Options {
         };
         Plan {
             parts,
-            rounds: self.rounds.unwrap_or(if quick { 1 } else { 3 }),
-            write_clients: clients(&[1, 64, 256]),
-            read_clients: clients(&[64]),
-            mixed_clients: clients(&[64]),
-            // More would exceed the commands that a leader admits.
-            bulk_clients: clients(&[1]).into_iter().filter(|clients| *clients <= 64).collect(),
-            distant_clients: ends(clients(&[64])),
-            tls_clients: clients(&[64]),
-            embedded_clients: many(),
-            steady_clients: many(),
+            rounds: self.rounds.unwrap_or(if quick { 1 } else { 4 }),
+            quick,
+            clients: self.clients.clone(),
+            long_rounds: self.rounds.unwrap_or(if quick { 1 } else { 3 }),
+            long_window: self.seconds.unwrap_or(millis(2000, 60_000)),
+            table_keys: if quick { 20_000 } else { 2_000_000 },
             steady_rounds: self.rounds.unwrap_or(1),
             steady: self.seconds.unwrap_or(millis(2000, 600_000)),
-            warming: millis(150, 700),
-            window: self.seconds.unwrap_or(millis(500, 3000)),
+            warming: millis(150, 500),
+            window: self.seconds.unwrap_or(millis(500, 5000)),
             idle: millis(300, 3000),
             keys: if quick { 10_000 } else { 100_000 },
             kills: self.kills.unwrap_or(if quick { 1 } else { 20 }),
@@ -208,6 +208,20 @@ impl Part {
 impl Plan {
     pub(crate) fn has(&self, part: Part) -> bool {
         self.parts.contains(&part)
+    }
+
+    /// Returns the numbers of callers with which a part is measured.
+    pub(crate) fn clients(&self, part: Part) -> Vec<u32> {
+        let mut all = match part {
+            _ if !self.clients.is_empty() => self.clients.clone(),
+            Part::Write | Part::Read | Part::Distance => vec![1, 64, 1024],
+            Part::Request | Part::Gateway | Part::Tables => vec![256],
+            Part::Packed | Part::Embedded | Part::Steady => vec![1024],
+            _ => vec![64],
+        };
+        // More would exceed the commands that a leader admits.
+        all.retain(|clients| part != Part::Bulk || *clients <= 64);
+        if part == Part::Distance { ends(all) } else { all }
     }
 
     /// Returns the number of kills of a system in each round. Every round has at least one, and the
@@ -253,13 +267,16 @@ mod tests {
         let thorough = plan(&[]);
         assert_eq!(thorough.parts.len(), Part::value_variants().len() - 1);
         assert!(!thorough.has(Part::Steady));
-        assert_eq!(thorough.write_clients, CLIENTS);
-        assert_eq!(thorough.embedded_clients, MANY);
+        assert_eq!(thorough.clients(Part::Write), [1, 64, 1024]);
+        assert_eq!(thorough.clients(Part::Distance), [1, 1024]);
         assert!(thorough.kills >= 20 && thorough.entries == 1_000_000);
         let named = plan(&["--only", "write,failover", "--clients", "8", "--seconds", "0.5"]);
         assert!(named.has(Part::Failover) && !named.has(Part::Read));
-        assert_eq!((named.write_clients, named.window), (vec![8], Duration::from_millis(500)));
-        assert_eq!(named.embedded_clients, [8]);
+        assert_eq!(
+            (named.clients(Part::Write), named.window),
+            (vec![8], Duration::from_millis(500))
+        );
+        assert_eq!(named.clients(Part::Embedded), [8]);
         assert!(plan(&["--quick"]).window < thorough.window);
     }
 
@@ -269,7 +286,7 @@ mod tests {
         assert!(steady.has(Part::Steady) && !steady.has(Part::Write));
         assert_eq!((steady.steady, steady.steady_rounds), (Duration::from_secs(60), 1));
         assert_eq!(plan(&["--only", "steady"]).steady, Duration::from_secs(600));
-        assert_eq!(steady.steady_clients, MANY);
+        assert_eq!(steady.clients(Part::Steady), [1024]);
     }
 
     #[test]

@@ -89,11 +89,14 @@ impl Report {
         Ok(())
     }
 
-    /// Prints for every long load whether there was an election.
+    /// Prints for every steady load whether there was an election, and for others if there was.
     fn print_leads(&self, to: &mut impl Write) -> io::Result<()> {
-        let mut heading = "\nfull load for long, and who led\n";
+        let mut heading = "\nwho led under load\n";
         for row in &self.rows {
             let Some((before, after)) = row.lead_before.zip(row.lead_after) else { continue };
+            if before == after && row.workload != "steady" {
+                continue;
+            }
             let (term, leader) = (before.term, before.leader);
             let seen = match before == after {
                 true => format!("no election: term {term}, and {leader:x} leads, as before"),
@@ -106,7 +109,11 @@ impl Report {
             let rate = row.ops_per_s.map(number).unwrap_or_default();
             let slowest = row.max_us.map(|us| number(us / 1e3)).unwrap_or_default();
             let (system, clients, round) = (row.system, row.clients, row.round);
-            write!(to, "{heading}  round {round}, {system} x {clients}: {seen}; ")?;
+            write!(
+                to,
+                "{heading}  round {round}, {system}, {} x {clients}: {seen}; ",
+                row.workload
+            )?;
             writeln!(to, "{rate} writes/s, the slowest {slowest} ms, {} failed", row.failures)?;
             heading = "";
         }
@@ -115,7 +122,7 @@ impl Report {
 
     fn print_traces(&self, to: &mut impl Write) -> io::Result<()> {
         if !self.traces.is_empty() {
-            writeln!(to, "\nsyncs of the disk, in a sample of each turn with 64 writers")?;
+            writeln!(to, "\nsyncs of the disk, in a separate turn with 64 writers")?;
         }
         for trace in &self.traces {
             let tls = if trace.tls { " over TLS" } else { "" };
@@ -153,13 +160,14 @@ fn title(load: &Shape, about: &Circumstances) -> String {
     match (load.workload, load.clients) {
         ("failover", _) => "kill -9 of the leader to the next acknowledged write".to_owned(),
         ("freeze", _) => "SIGSTOP of the leader to the next linearizable read".to_owned(),
+        ("pause", _) => "five pauses of the leader, of 350 to 650 ms".to_owned(),
         ("idle", _) => "idle".to_owned(),
         (workload, 1) if workload.starts_with("restart") => {
             format!("{workload}, {} entries", about.entries)
         }
         ("embedded", clients) => format!("writes, three members in one process, {clients} callers"),
-        (workload, 1) => format!("{workload}, 1 client{tls}"),
-        (workload, clients) => format!("{workload}, {clients} clients{tls}"),
+        (workload, 1) => format!("{workload}, 1 caller{tls}"),
+        (workload, clients) => format!("{workload}, {clients} callers{tls}"),
     }
 }
 
@@ -262,7 +270,7 @@ mod tests {
         let line = shown.lines().find(|line| line.contains("operations/s")).unwrap();
         let words: Vec<&str> = line.split_whitespace().collect();
         assert_eq!(words, ["operations/s", "8000", "44000", "5.50", "[5.00", "..", "6.00]"]);
-        assert!(shown.contains("not seen: strace is away") && shown.contains("64 clients"));
+        assert!(shown.contains("not seen: strace is away") && shown.contains("64 callers"));
         assert!(!shown.contains("failed"));
         assert!(shown.ends_with("\n90.5 s in all\n"), "{shown}");
     }

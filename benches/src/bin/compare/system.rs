@@ -1,8 +1,12 @@
 //! The compared systems, and what their members have in common.
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::Deserialize;
+
+/// Number of entries after which etcd 3.5 takes a snapshot by default.
+pub(crate) const SNAPSHOT_ENTRIES: u32 = 100_000;
 
 /// A system that runs as three processes. The first one is the reference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,6 +15,43 @@ pub(crate) enum Program {
     Etcd,
     /// Example service of raft-core.
     KvService,
+    /// A typed map in memory, on `raft-core-host`. It always uses TLS.
+    HostInMemory,
+    /// The same with a typed table of `raft-core-redb`.
+    HostOnTables,
+}
+
+/// Conditions under which both systems run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Layout {
+    pub(crate) tls: bool,
+    /// Round trip between the members.
+    pub(crate) round_trip: Duration,
+    /// Whether every sync takes 2 ms longer.
+    pub(crate) slow_syncs: bool,
+    /// Whether etcd's election timeout is shortened to about that of raft-core.
+    pub(crate) equal_timers: bool,
+    /// Whether kv_service takes snapshots as often as etcd does.
+    pub(crate) equal_snapshots: bool,
+}
+
+impl Layout {
+    pub(crate) const USUAL: Layout = Layout {
+        tls: false,
+        round_trip: Duration::ZERO,
+        slow_syncs: false,
+        equal_timers: false,
+        equal_snapshots: false,
+    };
+}
+
+/// Returns the order of the turns in a round, which counts from 1. Two rounds give A, B, B, A, so
+/// that a machine that slowly changes its speed favours neither side.
+pub(crate) fn in_turn<T, const N: usize>(mut sides: [T; N], round: u32) -> [T; N] {
+    if round.is_multiple_of(2) {
+        sides.reverse();
+    }
+    sides
 }
 
 /// A system with figures.
@@ -18,6 +59,10 @@ pub(crate) enum Program {
 pub(crate) enum System {
     Etcd,
     KvService,
+    HostInMemory,
+    HostOnTables,
+    /// The same while a query reads all rows.
+    BesideScan,
     /// Three members of raft-core in this process, with a state machine that counts commands.
     Embedded,
     /// The same with a log that stores nothing.
@@ -28,6 +73,8 @@ pub(crate) enum System {
 #[derive(Clone, Debug)]
 pub(crate) struct Address {
     pub(crate) client: String,
+    /// Address of the JSON gateway.
+    pub(crate) http: String,
     pub(crate) peer: String,
     /// Address at which the other members reach `peer`.
     pub(crate) advertised: String,
@@ -46,17 +93,27 @@ pub(crate) struct Status {
 }
 
 impl Program {
-    /// Both programs, in the order in which they take turns.
+    /// The programs whose members are killed and restarted.
     pub(crate) const BOTH: [Program; 2] = [Program::Etcd, Program::KvService];
 }
 
 impl System {
     /// All systems, in the order of the tables.
-    pub(crate) const ALL: [System; 4] =
-        [System::Etcd, System::KvService, System::Embedded, System::EmbeddedMemory];
+    pub(crate) const ALL: [System; 7] = [
+        System::Etcd,
+        System::KvService,
+        System::HostInMemory,
+        System::HostOnTables,
+        System::BesideScan,
+        System::Embedded,
+        System::EmbeddedMemory,
+    ];
 
     /// Pairs of systems whose figures are divided, if both were measured under the same load.
-    pub(crate) const RATIOS: [(System, System); 3] = [
+    pub(crate) const RATIOS: [(System, System); 6] = [
+        (System::HostInMemory, System::Etcd),
+        (System::HostOnTables, System::Etcd),
+        (System::BesideScan, System::HostOnTables),
         (System::KvService, System::Etcd),
         (System::Embedded, System::Etcd),
         (System::Embedded, System::EmbeddedMemory),
@@ -67,6 +124,9 @@ impl System {
         match self {
             System::Etcd => "etcd",
             System::KvService => "kv_service",
+            System::HostInMemory => "host in memory",
+            System::HostOnTables => "host on tables",
+            System::BesideScan => "beside a scan",
             System::Embedded => "embedded",
             System::EmbeddedMemory => "embedded, memory log",
         }
@@ -78,6 +138,8 @@ impl From<Program> for System {
         match program {
             Program::Etcd => System::Etcd,
             Program::KvService => System::KvService,
+            Program::HostInMemory => System::HostInMemory,
+            Program::HostOnTables => System::HostOnTables,
         }
     }
 }

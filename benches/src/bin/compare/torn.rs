@@ -5,13 +5,13 @@ use std::time::Duration;
 use telegraph_benches::signal;
 use tokio::time::{Instant, sleep};
 
-use crate::client::{Client, found};
+use crate::client::{Client, Mix, found};
 use crate::cluster::{Cluster, Setup};
 use crate::figures::Row;
 use crate::keys::{Draw, Keys, key};
 use crate::options::Part;
 use crate::report::{Report, progress};
-use crate::system::Program;
+use crate::system::{Layout, Program, in_turn};
 use crate::{load, probe};
 
 /// Number of writes before a kill, so that only the effect of the kill is measured.
@@ -19,14 +19,19 @@ const SETTLING_WRITES: u64 = 50;
 /// Pause after the restart of a member.
 const SETTLING: Duration = Duration::from_millis(300);
 
+const EQUAL_TIMERS: Layout = Layout { equal_timers: true, ..Layout::USUAL };
+
+/// Lengths of the pauses after which a leader runs again, in milliseconds.
+const PAUSES_MS: [u64; 5] = [350, 425, 500, 575, 650];
+
 /// Kills or freezes leaders: in each round, several of a new cluster of one system, then as many of
 /// the other.
 pub(crate) async fn kills(setup: &Setup, part: Part, report: &mut Report) -> anyhow::Result<()> {
     let workload = if part == Part::Freeze { "freeze" } else { "failover" };
     let mut before = 0;
     for (round, kills) in (1..).zip(setup.plan.kills_of_rounds()) {
-        for program in Program::BOTH {
-            let mut cluster = Cluster::start(setup, program, false).await?;
+        for program in in_turn(Program::BOTH, round) {
+            let mut cluster = Cluster::start(setup, program, EQUAL_TIMERS).await?;
             let client = cluster.ways().roaming_client().await?;
             for kill in before + 1..=before + kills {
                 let taken =
@@ -40,6 +45,30 @@ pub(crate) async fn kills(setup: &Setup, part: Part, report: &mut Report) -> any
     Ok(())
 }
 
+/// Counts the needless elections that are the price of a quick failover: those after a mere pause.
+pub(crate) async fn pauses(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
+    let mut draw = setup.keys.draw(0, 0);
+    for round in 1..=setup.plan.kill_rounds {
+        for program in in_turn(Program::BOTH, round) {
+            let mut cluster = Cluster::start(setup, program, EQUAL_TIMERS).await?;
+            let mut elections = 0.0;
+            for pause in PAUSES_MS {
+                cluster.client().await?.put(0, draw.key(), draw.value()).await?;
+                let (before, leader) = (cluster.lead().await?, cluster.ready().await?);
+                signal("STOP", cluster.processes()[leader])?;
+                sleep(Duration::from_millis(pause)).await;
+                signal("CONT", cluster.processes()[leader])?;
+                sleep(SETTLING).await;
+                elections += f64::from(cluster.lead().await? != before);
+            }
+            progress(&format!("pauses {round}, {program:10} {elections} elections"));
+            let row = Row::new(program, "pause", 1, round);
+            report.rows.push(Row { elections: Some(elections), ..row });
+        }
+    }
+    Ok(())
+}
+
 /// Fills a cluster of each system and stops it, then restarts them in turn.
 pub(crate) async fn restarts(setup: &Setup, report: &mut Report) -> anyhow::Result<()> {
     let mut filled = Vec::new();
@@ -47,8 +76,8 @@ pub(crate) async fn restarts(setup: &Setup, report: &mut Report) -> anyhow::Resu
         filled.push((program, fill(setup, program).await?));
     }
     for round in 1..=setup.plan.restarts {
-        for (program, cluster) in &mut filled {
-            let program = *program;
+        for side in in_turn([0, 1], round) {
+            let (program, ref mut cluster) = filled[side];
             // The first restart is not measured. It reads the files into the cache, from which the
             // other system's turn may have displaced them.
             cluster.start_all()?;
@@ -70,10 +99,10 @@ fn timed(program: Program, workload: &'static str, round: u32, taken: Duration) 
 
 /// Creates a cluster with all entries, and stops it.
 async fn fill(setup: &Setup, program: Program) -> anyhow::Result<Cluster> {
-    let mut cluster = Cluster::start(setup, program, false).await?;
+    let mut cluster = Cluster::start(setup, program, EQUAL_TIMERS).await?;
     let started = Instant::now();
     let client = cluster.client().await?;
-    load::fill(&client, &setup.keys, setup.plan.entries).await?;
+    load::fill(&client, &setup.keys, setup.plan.entries, Mix::Writes).await?;
     drop(client);
     cluster.ready().await?;
     let entries = setup.plan.entries;

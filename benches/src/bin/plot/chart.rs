@@ -73,7 +73,7 @@ impl Chart {
     ///
     /// If a required figure was not measured.
     pub(crate) fn throughput(figures: &Figures) -> anyhow::Result<Chart> {
-        let title = "Throughput by number of clients".to_owned();
+        let title = "Throughput by number of concurrent calls".to_owned();
         Chart::new(figures, title, "operations per second", &RATE)
     }
 
@@ -81,7 +81,7 @@ impl Chart {
     ///
     /// If a required figure was not measured.
     pub(crate) fn latency(figures: &Figures) -> anyhow::Result<Chart> {
-        let title = "Latency by number of clients".to_owned();
+        let title = "Latency by number of concurrent calls".to_owned();
         Chart::new(figures, title, "latency, ms", &WAITS)
     }
 
@@ -93,7 +93,8 @@ impl Chart {
     ) -> anyhow::Result<Chart> {
         let mut panels = Vec::new();
         let mut workloads = WORKLOADS;
-        if !figures.curve("etcd", "query", |row| row.ops_per_s)?.is_empty() {
+        let points = |workload| figures.curve("etcd", workload, |row| row.ops_per_s);
+        if points("read")?.is_empty() && !points("query")?.is_empty() {
             workloads[1] = ("query", "linearizable reads (typed queries)");
         }
         for (workload, title) in workloads {

@@ -113,7 +113,7 @@ fn draw_panel(
         .axis_style(INK.stroke_width(THIN))
         .label_style(text(NOTE))
         .axis_desc_style(text(LABEL))
-        .x_desc("clients")
+        .x_desc("concurrent calls")
         .y_desc(quantity)
         .x_label_formatter(&|value| number(*value))
         .y_label_formatter(&|value| number(*value))
@@ -273,7 +273,7 @@ mod tests {
             assert!(background.contains(r##"fill="#FFFFFF""##), "{background}");
             let opened = svg.matches("<text").count();
             assert_eq!(opened, svg.matches("</text>").count());
-            for shown in ["etcd", "kv_service", "writes", "reads", "clients", chart.quantity] {
+            for shown in ["etcd", "kv_service", "writes", "reads", "concurrent calls", chart.quantity] {
                 assert!(svg.contains(shown), "{shown}");
             }
             assert!(!svg.contains("NaN") && !svg.contains("inf"), "{svg}");

@@ -1,7 +1,5 @@
 //! Tables of the performance page.
 
-use std::collections::BTreeSet;
-
 use anyhow::{Context as _, ensure};
 use serde::Deserialize;
 use telegraph_benches::Circumstances;
@@ -10,24 +8,42 @@ const BEGIN: &str = "<!-- compare -->";
 const END: &str = "<!-- end -->";
 const RATE: &str = "operations/s";
 
-/// Rows by number of clients: label, workload, use of TLS, and figure. No row has TLS, because
-/// `compare` does not set etcd up for it as its makers advise.
-const LOADS: [(&str, &str, bool, &str); 15] = [
-    ("writes/s", "write", false, RATE),
-    ("their p99, µs", "write", false, "p99, us"),
-    ("their CPU, s per 1,000", "write", false, "CPU s/1,000"),
-    ("their bytes to disk per byte", "write", false, "disk B/user B"),
-    ("writes/s through a `Packer`", "packed", false, RATE),
-    ("writes/s, 128 in a command or transaction", "bulk", false, RATE),
-    ("the same by `propose_batch`", "batch", false, RATE),
-    ("writes/s of embedded nodes that only count", "embedded", false, RATE),
-    ("writes/s, members 2 ms apart", "2 ms apart", false, RATE),
-    ("20 ms apart", "20 ms apart", false, RATE),
-    ("100 ms apart", "100 ms apart", false, RATE),
-    ("linearizable reads/s as typed queries", "query", false, RATE),
-    ("their p99, µs", "query", false, "p99, us"),
-    ("linearizable reads/s over HTTP/2", "read", false, RATE),
-    ("operations/s with nine of those per write", "mixed", false, RATE),
+/// Rows of throughput: workload, use of TLS, and label.
+const LOADS: [(&str, bool, &str); 19] = [
+    ("separate", false, "writes, with a client and connection for each caller"),
+    ("slow sync", false, "the same, while each sync takes 2 ms longer"),
+    ("request", false, "writes, with an HTTP/2 request for each"),
+    ("write", false, "writes through one client †"),
+    ("write", true, "writes through one client, with TLS †"),
+    ("tables", true, "writes to two million keys in typed redb tables, with TLS †"),
+    ("gateway", true, "writes as JSON over HTTPS, with our state in memory"),
+    ("gateway, keys", true, "the same with idempotency keys, which etcd does not have"),
+    ("bulk", false, "writes, 128 in each transaction or command"),
+    ("batch", false, "the same, but ours are 128 commands in a `propose_batch`"),
+    ("packed", false, "our writes through a `Packer`, against single puts †"),
+    ("embedded", false, "our embedded nodes that only count, against remote puts"),
+    ("steady", false, "writes for a long time †"),
+    ("2 ms apart", false, "writes, with members 2 ms apart †"),
+    ("20 ms apart", false, "writes, with members 20 ms apart †"),
+    ("100 ms apart", false, "writes, with members 100 ms apart †"),
+    ("read", false, "linearizable reads, with an HTTP/2 request for each"),
+    ("query", false, "linearizable reads through one client †"),
+    ("mixed", false, "nine reads for each write †"),
+];
+
+/// Rows in which less is better: workload, figure, and label.
+const COSTS: [(&str, &str, &str); 11] = [
+    ("fixed rate", "p50, us", "median latency of a write at the fixed rate, µs †"),
+    ("fixed rate", "p99, us", "p99 latency at the fixed rate, µs †"),
+    ("fixed rate", "p999, us", "p99.9 latency at the fixed rate, µs †"),
+    ("tables", "memory, MiB", "peak memory of three members with two million keys, MiB"),
+    ("tables", "disk B/user B", "their bytes to disk for each byte of key and value"),
+    ("idle", "memory, MiB", "memory of three empty members, MiB"),
+    ("failover", "time, ms", "from `kill -9` of the leader to the next write, ms"),
+    ("freeze", "time, ms", "from a hang of the leader to the next read, ms"),
+    ("pause", "elections", "elections in five pauses of the leader, of 350 to 650 ms"),
+    ("restart, read", "time, ms", "from a restart of all members to the first read, ms"),
+    ("restart, write", "time, ms", "from a restart of all members to the first write, ms"),
 ];
 
 #[derive(Deserialize)]
@@ -43,85 +59,127 @@ struct Summary {
     tls: bool,
     clients: u32,
     figure: String,
-    medians: Vec<Median>,
-    ratios: Vec<Ratio>,
+    /// The reference first.
+    medians: Vec<Spread>,
+    ratios: Vec<Spread>,
 }
 
+/// Files of older versions lack the range of a system's own figures.
 #[derive(Deserialize)]
-struct Median {
-    system: String,
+struct Spread {
+    #[serde(alias = "median")]
     value: f64,
-}
-
-#[derive(Deserialize)]
-struct Ratio {
-    of: String,
-    by: String,
-    median: f64,
+    min: Option<f64>,
+    max: Option<f64>,
 }
 
 /// Returns a page with the tables of the run that `compare --json` has written.
 pub(crate) fn updated(page: &str, json: &str) -> anyhow::Result<String> {
-    let Run { circumstances: about, summaries, rows } = serde_json::from_str(json)?;
-    ensure!(!about.quick, "the figures of `--quick` are not for quoting");
+    let run: Run = serde_json::from_str(json)?;
+    ensure!(!run.circumstances.quick, "the figures of `--quick` are not for quoting");
     let parts =
         page.split_once(BEGIN).and_then(|(head, rest)| Some((head, rest.split_once(END)?.1)));
     let (head, tail) = parts.with_context(|| format!("it needs the lines {BEGIN} and {END}"))?;
-    let etcd = about.etcd.replace(" Version:", "");
-    let failed: u64 = rows.iter().filter_map(|row| row["failures"].as_u64()).sum();
-    let source = format!("Measured against {etcd}; {}. Failed calls: {failed}.", about.machine);
-    let (loads, events) = (loads(&summaries), events(&summaries));
-    Ok(format!("{head}{BEGIN}\n{source}\n\n{loads}\n{events}{END}{tail}"))
+    let text = [run.source(), run.loads(), run.costs(), run.notes()].join("\n");
+    Ok(format!("{head}{BEGIN}\n{text}{END}{tail}"))
 }
 
-fn loads(all: &[Summary]) -> String {
-    let columns =
-        BTreeSet::from_iter(all.iter().filter(|it| it.figure == RATE).map(|it| it.clients));
-    let heading: String =
-        columns.iter().map(|it| format!(" {} |", grouped(u64::from(*it)))).collect();
-    let mut table = format!("| clients |{heading}\n|---|{}\n", "--:|".repeat(columns.len()));
-    for (label, workload, tls, figure) in LOADS {
-        let row =
-            all.iter().filter(|it| (&*it.workload, it.tls, &*it.figure) == (workload, tls, figure));
-        let cell_at = |clients: &u32| row.clone().find(|it| it.clients == *clients).and_then(cell);
-        let cells = Vec::from_iter(columns.iter().map(cell_at).map(Option::unwrap_or_default));
-        if !cells.concat().is_empty() {
-            table += &format!("| {label} | {} |\n", cells.join(" | "));
+impl Run {
+    fn find<'a>(&'a self, workload: &'a str, figure: &'a str) -> impl Iterator<Item = &'a Summary> {
+        self.summaries.iter().filter(move |it| it.workload == workload && it.figure == figure)
+    }
+
+    fn source(&self) -> String {
+        let Circumstances { etcd, machine, .. } = &self.circumstances;
+        let failed: u64 = self.rows.iter().filter_map(|row| row["failures"].as_u64()).sum();
+        let elected = self.rows.iter().filter(|row| row["lead_before"] != row["lead_after"]);
+        let (theirs, ours): (Vec<_>, Vec<_>) = elected.partition(|row| row["system"] == "etcd");
+        format!(
+            "This run compares with {} on {machine}.\nFailed calls: {failed}. Turns under load with \
+             an election: {} of etcd, {} of raft-core.\n",
+            etcd.replace(" Version:", ""),
+            theirs.len(),
+            ours.len(),
+        )
+    }
+
+    fn loads(&self) -> String {
+        let mut table = "| operations per second | callers | etcd | raft-core | ratio | \
+                         generator's CPU per operation for each, µs |\n|---|--:|--:|--:|--:|--:|\n"
+            .to_owned();
+        for (workload, tls, label) in LOADS {
+            for rate in self.find(workload, RATE).filter(|it| it.tls == tls) {
+                let all = self.find(workload, "generator CPU");
+                let cpu = all.filter(|it| (it.tls, it.clients) == (tls, rate.clients));
+                let cpu = cpu.flat_map(|it| &it.medians).map(|it| number(it.value * 1e3));
+                let (cpu, callers) =
+                    (Vec::from_iter(cpu).join(" / "), grouped(rate.clients.into()));
+                table +=
+                    &format!("| {label} | {callers} | {} | {cpu} |\n", rate.cells().join(" | "));
+            }
+        }
+        table
+    }
+
+    fn costs(&self) -> String {
+        let mut table =
+            "| less is better | etcd | raft-core | ratio |\n|---|--:|--:|--:|\n".to_owned();
+        for (workload, figure, label) in COSTS {
+            for cost in self.find(workload, figure) {
+                table += &format!("| {label} | {} |\n", cost.cells().join(" | "));
+            }
+        }
+        table
+    }
+
+    fn notes(&self) -> String {
+        let mut notes = String::new();
+        for rate in self.find("fixed rate", RATE).filter_map(|it| it.medians.first()) {
+            let rate = number(rate.value);
+            notes +=
+                &format!("The fixed rate is {rate} writes a second, half of etcd's highest.\n");
+        }
+        if self.find("restart, read", "time, ms").next().is_some() {
+            let keys = grouped(self.circumstances.entries);
+            notes += &format!("The restarted members have {keys} keys.\n");
+        }
+        let slow = |figure| self.find("slow query", figure).map(Summary::cells);
+        for ([.., p50], [.., p99]) in slow("p50, us").zip(slow("p99, us")) {
+            notes += &format!(
+                "While a query scans the redb tables, a single writer's median latency is {p50} \
+                 times the usual,\nand its p99 latency {p99} times.\n"
+            );
+        }
+        notes
+    }
+}
+
+impl Summary {
+    /// Returns the reference's figure, ours, and their ratio.
+    fn cells(&self) -> [String; 3] {
+        let all = [self.medians.first(), self.medians.get(1), self.ratios.first()];
+        all.map(|it| it.map(Spread::text).unwrap_or_default())
+    }
+}
+
+impl Spread {
+    fn text(&self) -> String {
+        match self.min.map(number).zip(self.max.map(number)) {
+            Some((min, max)) if min != max => format!("{} ({min}–{max})", number(self.value)),
+            _ => number(self.value),
         }
     }
-    table
 }
 
-fn events(all: &[Summary]) -> String {
-    let row = |summary: &Summary| {
-        let label = match (&*summary.workload, &*summary.figure) {
-            ("idle", _) => "memory of three idle nodes, MiB",
-            ("failover", _) => "`kill -9` of the leader to the next write, ms",
-            ("freeze", _) => "`SIGSTOP` of the leader to the next read, ms",
-            (workload, "time, ms") => &format!("{workload}, ms"),
-            _ => return None,
-        };
-        let cell = cell(summary)?;
-        // etcd runs with longer election timeouts, so a ratio of times would compare settings.
-        let shown = if summary.workload == "idle" { &cell } else { cell.split(' ').next()? };
-        Some(format!("| {label} | {shown} |\n"))
-    };
-    format!("| | median |\n|---|--:|\n{}", String::from_iter(all.iter().filter_map(row)))
-}
-
-/// Returns our figure, and its ratio to etcd's.
-fn cell(summary: &Summary) -> Option<String> {
-    let ratio = summary.ratios.iter().find(|ratio| ratio.by == "etcd")?;
-    let ours = summary.medians.iter().find(|median| median.system == ratio.of)?;
-    Some(format!("{} ({}×)", number(ours.value), number(ratio.median)))
-}
-
+/// Rounds to two significant digits, which is all that the rounds support.
 fn number(value: f64) -> String {
-    match value {
-        ..0.1 => format!("{value:.3}"),
-        ..2.0 => format!("{value:.2}"),
-        ..20.0 => format!("{value:.1}"),
-        _ => grouped(value.round() as u64),
+    let rounded = format!("{value:.1e}").parse().unwrap_or(value);
+    match rounded {
+        0.0 => "0".to_owned(),
+        ..0.1 => format!("{rounded:.3}"),
+        ..1.0 => format!("{rounded:.2}"),
+        ..10.0 => format!("{rounded:.1}"),
+        _ => grouped(rounded as u64),
     }
 }
 
@@ -141,11 +199,15 @@ mod tests {
         let mut run = crate::figures::example();
         run["summaries"] = serde_json::json!([{
             "workload": "write", "tls": false, "clients": 1024, "figure": RATE,
-            "medians": [{"system": "etcd", "value": 9.0}, {"system": "kv", "value": 50_012.0}],
-            "ratios": [{"of": "kv", "by": "etcd", "median": 5.51}],
+            "medians": [{"value": 9096.0}, {"value": 50_012.0, "min": 48_700.0, "max": 99_600.0}],
+            "ratios": [{"median": 5.51, "min": 0.871, "max": 9.97}],
+        }, {
+            "workload": "write", "tls": false, "clients": 1024, "figure": "generator CPU",
+            "medians": [{"value": 0.031}, {"value": 0.0042}], "ratios": [],
         }]);
         let page = updated(&format!("a\n{BEGIN}\nformer\n{END}\nz"), &run.to_string()).unwrap();
-        assert!(page.contains("| 1,024 |\n|---|--:|\n| writes/s | 50,012 (5.5×) |\n\n"), "{page}");
+        let row = "| 1,024 | 9,100 | 50,000 (49,000–100,000) | 5.5 (0.87–10) | 31 / 4.2 |\n\n";
+        assert!(page.contains(row), "{page}");
         assert!(page.starts_with('a') && page.ends_with('z') && !page.contains("former"));
         assert_eq!(updated(&page, &run.to_string()).unwrap(), page);
         assert!(updated("no marks", &run.to_string()).is_err());

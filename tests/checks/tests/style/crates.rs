@@ -221,7 +221,7 @@ const RULES: &[Rule] = &[
         name: "telegraph-benches",
         uses: "raft-core raft-core-client raft-core-discovery raft-core-metrics raft-core-net \
                identity-store peer-messaging telegraph-proto telegraph-service telegraph-sdk \
-               telegraph-circuit telegraph-relay",
+               telegraph-circuit telegraph-relay raft-core-host raft-core-redb",
         not_itself: "openraft sled redb",
         not_at_all: "",
     },

@@ -1,0 +1,69 @@
+//! JSON over HTTPS: one HTTP/1.1 connection to the gateway of etcd, or to that of the host.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use anyhow::ensure;
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
+use http::header::{CONTENT_TYPE, HOST};
+use http::{Request, request};
+use http_body_util::{BodyExt as _, Full};
+use hyper::client::conn::http1::{self, SendRequest};
+use tokio::sync::Mutex;
+
+use crate::credentials::Credentials;
+use crate::system::{Program, Status};
+
+static NEXT_IDEMPOTENCY_KEY: AtomicU64 = AtomicU64::new(0);
+
+#[derive(Clone, Debug)]
+pub(crate) struct Client {
+    program: Program,
+    connection: Arc<Mutex<SendRequest<Full<Bytes>>>>,
+}
+
+impl Client {
+    pub(crate) async fn connect(
+        program: Program,
+        address: &str,
+        credentials: &Credentials,
+    ) -> anyhow::Result<Client> {
+        let stream = credentials.connect(address, b"http/1.1").await?;
+        let (sender, connection) = http1::handshake(stream).await?;
+        tokio::spawn(connection);
+        Ok(Client { program, connection: Arc::new(sender.into()) })
+    }
+
+    /// Writes a value. etcd has no idempotency keys, and so ignores `once`.
+    pub(crate) async fn put(&self, key: &str, value: &[u8], once: bool) -> anyhow::Result<()> {
+        let (request, body) = if self.program == Program::Etcd {
+            let [key, value] = [key.as_bytes(), value].map(|it| BASE64_STANDARD.encode(it));
+            (Request::post("/v3/kv/put"), format!(r#"{{"key":"{key}","value":"{value}"}}"#))
+        } else {
+            let (mut request, value) = (Request::post("/v1/commands"), str::from_utf8(value)?);
+            if once {
+                let number = NEXT_IDEMPOTENCY_KEY.fetch_add(1, Ordering::Relaxed);
+                request = request.header("idempotency-key", number);
+            }
+            (request, format!(r#"{{"Put":{{"key":"{key}","value":"{value}"}}}}"#))
+        };
+        self.send(request.header(CONTENT_TYPE, "application/json"), body).await.map(drop)
+    }
+
+    /// Requests the status of a hosted member.
+    pub(crate) async fn status(&self) -> anyhow::Result<Status> {
+        Ok(serde_json::from_slice(&self.send(Request::get("/status"), String::new()).await?)?)
+    }
+
+    async fn send(&self, request: request::Builder, body: String) -> anyhow::Result<Bytes> {
+        let mut connection = self.connection.lock().await;
+        connection.ready().await?;
+        let request = request.header(HOST, "localhost").body(body.into())?;
+        let (head, body) = connection.send_request(request).await?.into_parts();
+        let body = body.collect().await?.to_bytes();
+        ensure!(head.status.is_success(), "{}: {}", head.status, String::from_utf8_lossy(&body));
+        Ok(body)
+    }
+}

@@ -1,0 +1,114 @@
+//! A key-value service on `raft-core-host`, written as a user would write it. This program runs
+//! itself with the first argument [`IN_MEMORY`] or [`ON_TABLES`] to be one of its members.
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+
+use raft_core::query::Queries;
+use raft_core::{Context, StateMachine};
+use raft_core_host::axum::Router;
+use raft_core_host::axum::routing::get;
+use raft_core_host::{Host, HostBuilder, Service};
+use raft_core_redb::{MachineError, RedbMachine, RedbQueries, Table};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use telegraph_service::certs::SERVER_NAME;
+
+pub(crate) const IN_MEMORY: &str = "member-in-memory";
+pub(crate) const ON_TABLES: &str = "member-on-tables";
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Command {
+    Put { key: String, value: String },
+    PutAll(Vec<(String, String)>),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Reply {
+    Stored,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Query {
+    /// Adds up the lengths of all values, which reads every row.
+    TotalBytes,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct InMemory {
+    pairs: BTreeMap<String, String>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct OnTables {
+    pairs: Table<String, String>,
+}
+
+impl StateMachine for InMemory {
+    type Command = Command;
+    type Reply = Reply;
+
+    fn apply(&mut self, command: Command, _: &Context) -> Reply {
+        match command {
+            Command::Put { key, value } => drop(self.pairs.insert(key, value)),
+            Command::PutAll(pairs) => self.pairs.extend(pairs),
+        }
+        Reply::Stored
+    }
+}
+
+impl Queries for InMemory {
+    type Query = Query;
+    type Found = usize;
+
+    fn query(&self, Query::TotalBytes: Query) -> usize {
+        self.pairs.values().map(String::len).sum()
+    }
+}
+
+impl RedbMachine for OnTables {
+    type Command = Command;
+    type Reply = Reply;
+
+    fn apply(&mut self, command: Command, _: &Context) -> Result<Reply, MachineError> {
+        let mut put = |(key, value)| self.pairs.insert(&key, &value).map(drop);
+        match command {
+            Command::Put { key, value } => put((key, value))?,
+            Command::PutAll(pairs) => pairs.into_iter().try_for_each(put)?,
+        }
+        Ok(Reply::Stored)
+    }
+}
+
+impl RedbQueries for OnTables {
+    type Query = Query;
+    type Found = usize;
+
+    fn query(&self, Query::TotalBytes: Query) -> Result<usize, MachineError> {
+        self.pairs.iter().map(|row| Ok(row?.1.len())).sum()
+    }
+}
+
+/// Runs a member if the arguments of the process ask for one.
+pub(crate) fn run_if_asked() -> Option<ExitCode> {
+    // A host expects its own name in the certificates.
+    match std::env::args_os().nth(1)?.to_str()? {
+        IN_MEMORY => Some(run(Host::memory::<InMemory>(SERVER_NAME))),
+        ON_TABLES => Some(run(Host::tables::<OnTables>(SERVER_NAME))),
+        _ => None,
+    }
+}
+
+fn run<S: Service>(host: HostBuilder<S>) -> ExitCode {
+    let with_status = host.public_routes(|node, _| {
+        let status = move || {
+            let it = node.node().status();
+            let (id, applied) = (it.node_id, it.applied.index);
+            let status =
+                json!({"id": id, "leader": it.leader, "term": it.term, "applied": applied});
+            std::future::ready(status.to_string())
+        };
+        Router::new().route("/status", get(status))
+    });
+    with_status.run_with(std::env::args_os().skip(2))
+}
