@@ -71,7 +71,7 @@ pub enum SnapshotError {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The data is not a snapshot, or is inconsistent.
-    #[error("{0}")]
+    #[error("{0}, so this copy of the snapshot is unusable; use another")]
     Malformed(&'static str),
     /// Written by a later version of this program.
     #[error(

@@ -43,7 +43,7 @@ impl Handover {
                 issued_unix_ms: body.issued_unix_ms,
             })
         };
-        let claimed = read().ok_or(StatementError::Malformed("it is not a key handover"))?;
+        let claimed = read().ok_or(StatementError::Malformed("it is no handover"))?;
         statement::verify::<()>(signed, cluster_id, StatementKind::Key, &claimed.old_key)?;
         Ok(claimed)
     }

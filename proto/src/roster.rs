@@ -37,8 +37,8 @@ pub struct Roster {
 /// Error of bytes that are no roster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "not a valid roster: {0}; the operator must sign this list of servers again with \
-     `telegraph-manager roster sign`"
+    "not a valid roster: {0}; get an intact copy of this list of servers, or have the operator \
+     correct it and run `telegraph-manager roster sign`"
 )]
 pub struct RosterError(&'static str);
 

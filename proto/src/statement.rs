@@ -24,13 +24,22 @@ pub const CLUSTER_ID_BYTES: usize = 16;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StatementError {
     /// A part is missing or has the wrong size.
-    #[error("statement is malformed: {0}")]
+    #[error(
+        "the signed account data (statement) is malformed: {0}; report this as a bug in the \
+         program that sent it"
+    )]
     Malformed(&'static str),
     /// The statement was signed for another cluster.
-    #[error("statement was signed for another cluster")]
+    #[error(
+        "the account data (statement) was signed for another cluster; the sender must check the \
+         server's address, or use a profile registered at this server"
+    )]
     WrongCluster,
     /// The statement was signed as another kind.
-    #[error("statement is of kind {found}, expected {expected}")]
+    #[error(
+        "the account data (statement) was signed for another operation (kind {found}, expected \
+         {expected}); report this as a bug in the program that sent it"
+    )]
     WrongKind {
         /// Kind that the recipient requires.
         expected: i32,
@@ -38,11 +47,33 @@ pub enum StatementError {
         found: i32,
     },
     /// The statement names an account that does not belong to the key.
-    #[error("statement names an account that is not the key's")]
+    #[error(
+        "the signed account data (statement) names an account that does not match the key; the \
+         sender must use the id and key of the same account"
+    )]
     WrongAccount,
     /// The signature is invalid under strict verification (RFC 8032 with the small-order checks).
-    #[error("signature does not verify")]
+    #[error(
+        "the signature of the account data (statement) does not verify, so the data is refused; \
+         the sender must sign it again with the account's key"
+    )]
     BadSignature,
+}
+
+impl StatementError {
+    /// Returns the cause without advice. Replicated replies contain this text, so it must be the
+    /// same in every release.
+    pub fn stable_text(&self) -> String {
+        match self {
+            Self::Malformed(what) => format!("statement is malformed: {what}"),
+            Self::WrongCluster => "statement was signed for another cluster".into(),
+            Self::WrongKind { expected, found } => {
+                format!("statement is of kind {found}, expected {expected}")
+            }
+            Self::WrongAccount => "statement names an account that is not the key's".into(),
+            Self::BadSignature => "signature does not verify".into(),
+        }
+    }
 }
 
 /// Signs `body` for `cluster_id` as the owner of `key`.
@@ -138,6 +169,7 @@ fn signed_bytes(statement: &SignedStatement) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::handover::Handover;
     use crate::identity::{AddressBody, DeleteBody};
 
     const CLUSTER: [u8; 16] = [3; 16];
@@ -192,6 +224,21 @@ mod tests {
         let other: Result<AddressBody, _> =
             verify(&good, &CLUSTER, StatementKind::Address, &public(2));
         assert_eq!(other, Err(StatementError::WrongAccount));
+    }
+
+    #[test]
+    fn the_texts_in_replicated_replies_stay_as_released() {
+        let no_handover = Handover::verify(&SignedStatement::default(), &CLUSTER).err();
+        let wrong_kind = StatementError::WrongKind { expected: 2, found: 4 };
+        for (error, text) in [
+            (no_handover.unwrap(), "statement is malformed: it is no handover"),
+            (StatementError::WrongCluster, "statement was signed for another cluster"),
+            (wrong_kind, "statement is of kind 4, expected 2"),
+            (StatementError::WrongAccount, "statement names an account that is not the key's"),
+            (StatementError::BadSignature, "signature does not verify"),
+        ] {
+            assert_eq!(error.stable_text(), text);
+        }
     }
 
     fn sealed(by_password: &[u8], by_recovery_code: &[u8]) -> SealedKeys {

@@ -179,8 +179,7 @@ impl Service {
             .encode_to_vec(),
             _ => Vec::new(),
         };
-        let why = rejection.to_string();
-        Status::with_details(Code::FailedPrecondition, why, details.into())
+        Status::with_details(Code::FailedPrecondition, rejection.wire_text(), details.into())
     }
 }
 

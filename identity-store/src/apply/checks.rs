@@ -41,7 +41,7 @@ impl From<MalformedCommand> for ApplyError {
 
 impl From<StatementError> for ApplyError {
     fn from(error: StatementError) -> ApplyError {
-        ApplyError::Rejected(Rejection::new(RejectionReason::BadStatement, error.to_string()))
+        ApplyError::Rejected(Rejection::new(RejectionReason::BadStatement, error.stable_text()))
     }
 }
 

@@ -163,7 +163,10 @@ pub struct PresenceTransition {
 
 /// Error of bytes that are not a command, or a command with a field out of bounds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not a command: {0}")]
+#[error(
+    "failed to decode a command for the account store: {0}; it changes nothing, so report this as \
+     a bug in the program that proposed it"
+)]
 pub struct MalformedCommand(pub(crate) &'static str);
 
 impl Command {

@@ -57,7 +57,8 @@ impl Rejection {
 
 impl From<MalformedCommand> for Rejection {
     fn from(error: MalformedCommand) -> Rejection {
-        Rejection::new(RejectionReason::Malformed, error.to_string())
+        // The reply is replicated, so its text must be the same in every release.
+        Rejection::new(RejectionReason::Malformed, format!("not a command: {}", error.0))
     }
 }
 

@@ -153,7 +153,8 @@ impl Tree {
             tracing::warn!(
                 target: LOG, %error,
                 "aborted the compaction of the account database after a failed write; the current \
-                 database stays in use"
+                 database stays in use, and automatic compaction is retried later. Check the disk \
+                 and its free space"
             );
             *compaction = None;
         }

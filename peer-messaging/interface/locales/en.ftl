@@ -201,7 +201,7 @@ error-command = there is no command { $name }: `help` lists them
 error-argument = { $flag } is not expected here: see --help
 error-missing = { $flag } is missing: see --help
 error-value = { $flag } cannot be "{ $value }": see --help
-error-usage = invalid arguments: see --help
+error-usage = invalid arguments: their number or form does not fit this command. Run it with --help to see what it takes
 
 ## Events
 
@@ -846,7 +846,8 @@ error-key-split = The server has signed different directories, so new contacts c
 error-key-forged = A server names a key that the signed directory does not support, perhaps an impostor's: ask that person for their contact link, and tell the person who runs your server.
 error-key-strict = Too few servers confirm who that is: try again later, or ask that person for their contact link.
 error-same-password = The old password would open the new key too: choose one that you have never used.
-error-other-password = The server has lost your last change of key: repeat it with the password that opens this profile as the new one.
+error-other-password = The server has lost your last change of key: run `telegraph recover --new-key` again, and enter this profile's current password as the new password.
+page-error-other-password = The server has lost your last change of key: to repeat it, enter this profile's current password as the new password.
 error-no-key-log = Your server cannot change a key yet: reset only the password for now, and ask the person who runs it to finish its upgrade.
 error-roster-withheld = The server does not show the signed list of servers that this link names: try again later, and tell the person who invited you.
 error-confirm-conversation = nothing was deleted. This would remove all messages and files with { $who } from this device for ever, with the draft and what is not sent yet. To confirm, repeat the command with --yes

@@ -305,7 +305,7 @@ error-command = no existe el comando { $name }: `help` los lista
 error-argument = aquí no se espera { $flag }: mira --help
 error-missing = falta { $flag }: mira --help
 error-value = { $flag } no puede ser "{ $value }": mira --help
-error-usage = argumentos no válidos: mira --help
+error-usage = argumentos no válidos: su número o su forma no corresponde a este comando. Ejecútalo con --help para ver cuáles admite
 
 ## Events
 
@@ -1182,7 +1182,8 @@ error-key-split = El servidor ha firmado directorios distintos, así que no se c
 error-key-forged = Un servidor da una clave que el directorio firmado no respalda, quizá de un impostor: pide a esa persona su enlace de contacto y avisa a quien administra tu servidor.
 error-key-strict = Muy pocos servidores confirman quién es: inténtalo más tarde o pide a esa persona su enlace de contacto.
 error-same-password = La contraseña anterior abriría también la clave nueva: elige una que no hayas usado nunca.
-error-other-password = El servidor ha perdido tu último cambio de clave: repítelo usando como contraseña nueva la que abre este perfil.
+error-other-password = El servidor ha perdido tu último cambio de clave: ejecuta otra vez `telegraph recover --new-key` y usa como contraseña nueva la que abre este perfil.
+page-error-other-password = El servidor ha perdido tu último cambio de clave: repítelo usando como contraseña nueva la que abre este perfil.
 error-no-key-log = Tu servidor aún no puede cambiar una clave: restablece por ahora solo la contraseña y pide a quien administra el servidor que termine de actualizarlo.
 error-roster-withheld = El servidor no muestra la lista firmada de servidores que indica este enlace: inténtalo más tarde y avisa a quien te invitó.
 error-confirm-conversation = no se ha eliminado nada. Se borrarían para siempre de este dispositivo todos los mensajes y archivos con { $who }, el borrador y lo que aún no se ha enviado. Para confirmar, repite el comando con --yes

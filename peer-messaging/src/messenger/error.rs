@@ -54,8 +54,8 @@ pub enum MessengerError {
     CursorAhead(u64),
     /// A compaction has dropped the updates up to this cursor.
     #[error(
-        "the events up to cursor {0} are no longer kept: read the history, and subscribe again \
-         with the cursor from `status`"
+        "the events up to cursor {0} are no longer kept: take the current cursor from `status`, \
+         then read the history, and subscribe again after that cursor"
     )]
     CursorExpired(u64),
     /// The request about a file cannot be performed.

@@ -36,8 +36,8 @@ pub(crate) fn serve(
         return Err(Status::resource_exhausted("too many files at a time"));
     }
     let Offer { file, description, .. } = &reporter.offer;
-    let mut blob =
-        context.store.blobs().open(&file.key, description.size_bytes).map_err(unreadable)?;
+    let opened = context.store.blobs().open(&file.key, description.size_bytes);
+    let mut blob = opened.map_err(|error| unreadable(&reporter.offer, &error))?;
     blob.next = request.first_chunk;
     let chunks = stream::try_unfold((blob, reporter), move |(mut blob, mut reporter)| async move {
         if blob.next_length() == 0 {
@@ -46,7 +46,7 @@ pub(crate) fn serve(
         available(&reporter.context, row, reporter.offer.peer.number)?;
         let (data, blob) =
             spawn_blocking(move || (blob.read(), blob)).await.map_err(|_| not_now())?;
-        let data = data.map_err(unreadable)?.into();
+        let data = data.map_err(|error| unreadable(&reporter.offer, &error))?.into();
         reporter.report(TransferState::Transferring, blob.done_bytes()).await;
         Ok(Some((Chunk { data }, (blob, reporter))))
     });
@@ -65,8 +65,12 @@ fn available(context: &MessengerContext, row: u64, peer: u64) -> Result<Offer, S
     }
 }
 
-fn unreadable(error: io::Error) -> Status {
-    tracing::warn!(%error, "failed to read an offered file; offer it again");
+fn unreadable(offer: &Offer, error: &io::Error) -> Status {
+    tracing::warn!(
+        message_id = %offer.id, %error,
+        "failed to read an offered file; check the profile's disk, and send the file of this \
+         message again if its transfer fails"
+    );
     match error.kind() {
         ErrorKind::InvalidData | ErrorKind::NotFound => Status::data_loss("the file is damaged"),
         _ => not_now(),

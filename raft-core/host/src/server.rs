@@ -83,7 +83,7 @@ pub(crate) async fn serve(
             tracing::warn!(
                 %kept,
                 "this node was replaced, and joins again without its old data; no action is \
-                 needed, and the old files are in the directory `kept`"
+                 needed, and the field `kept` names the directory with the old files"
             );
         }
         let server = tokio::select! {

@@ -132,7 +132,8 @@ pub(crate) fn add(
         let is_taken = lines.iter().any(|line| is_named(line, name));
         ensure!(
             may_exist || !is_taken,
-            "`{name}` already has a token; to change it, add --another"
+            "`{name}` already has a token; add --another to create a second one. The old one stays \
+             valid until you run `token revoke {name} --older`"
         );
         lines.push(format!("{name} {scopes} {hash}"));
         Ok(())

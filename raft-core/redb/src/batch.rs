@@ -89,8 +89,10 @@ fn apply_one<M: RedbMachine>(
     if let Some(why) = refusal.filter(|_| view.transaction.failure.get().is_none()) {
         tracing::warn!(
             target: TARGET, %position, why,
-            "refused a command: failed to store a row. A corrected build must still refuse it; \
-             see \"Your types\" in raft-core's guide"
+            "refused a command: failed to store a row, so nothing changed. Correct the row's type \
+             as `why` says, raise VERSION and propose it again. Keep refusing such commands of the \
+             old version, or a replay of the log would apply them; see \"Your types\" in \
+             raft-core's guide"
         );
         let _ = support.flaw.set(why);
         *tables = view.tables()?;

@@ -10,8 +10,11 @@ pub(crate) enum CallerRejected {
     /// The other node belongs to another cluster.
     #[error("the caller belongs to another cluster; check the member addresses on both nodes")]
     Cluster,
-    /// This node does not belong to a cluster yet. Released nodes compare this text exactly.
-    #[error("this node belongs to no cluster yet")]
+    /// This node does not belong to a cluster yet.
+    #[error(
+        "this node belongs to no cluster yet, so it refuses calls from members until it has \
+         joined; if this persists, check that it can reach the other members"
+    )]
     Homeless,
     /// The call is addressed to another node id.
     #[error("the call is for node {wanted}, this is node {here}; check the member addresses")]
@@ -50,7 +53,7 @@ pub(crate) enum CallerRejected {
     /// The id belongs to a member, but the incarnation of the data directory differs.
     #[error(
         "node {0} has another incarnation than before: its data was wiped or cloned, so it is \
-         refused; replace it with a new node that has an empty data directory"
+         refused; stop it, and replace it with a new node unless the original still runs"
     )]
     Incarnation(NodeId),
     /// The member does not remember a start of its data directory that this node has recorded.
@@ -87,8 +90,8 @@ pub(crate) enum CallerRejected {
     MyCopy,
     /// The other node knows this node under a different incarnation.
     #[error(
-        "the caller knows this node under another incarnation: data was wiped or cloned; replace \
-         the called node with a new one that has an empty data directory"
+        "the caller knows this node under another incarnation: data was wiped or cloned; stop the \
+         node with that data, and replace it with a new node unless the original still runs"
     )]
     MyIncarnation,
     /// The other node cannot read the format in which this node would send.
@@ -106,7 +109,10 @@ pub(crate) enum CallerRejected {
         sent: u32,
     },
     /// One of the two nodes would read the data of the other wrong.
-    #[error("the call is refused, because the types of the two members differ: {0}")]
+    #[error(
+        "the call is refused, because the command, reply or state types of the two members differ: \
+         {0}"
+    )]
     Types(#[from] SchemaChange),
     /// The caller's incarnation could not be stored durably.
     #[error(
@@ -163,6 +169,14 @@ impl RejectionReason {
 }
 
 impl CallerRejected {
+    /// Text for the gRPC status. Released nodes compare that of `Homeless` exactly.
+    pub(crate) fn wire_text(&self) -> String {
+        match self {
+            CallerRejected::Homeless => "this node belongs to no cluster yet".to_owned(),
+            _ => self.to_string(),
+        }
+    }
+
     /// Kind of the reason.
     pub(crate) fn reason(&self) -> RejectionReason {
         match self {
@@ -184,5 +198,15 @@ impl CallerRejected {
             | CallerRejected::Unremembered
             | CallerRejected::Anonymous(_) => RejectionReason::Other,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_joining_node_refuses_with_the_text_that_released_nodes_compare() {
+        assert_eq!(CallerRejected::Homeless.wire_text(), "this node belongs to no cluster yet");
     }
 }

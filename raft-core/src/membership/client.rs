@@ -159,7 +159,7 @@ impl MemberClient {
                 Ok(reply)
             }
             Ok(Err(stranger)) => {
-                let why = stranger.to_string();
+                let why = stranger.wire_text();
                 self.refusals.record(id, &why);
                 Err(Status::failed_precondition(why))
             }

@@ -32,7 +32,7 @@ impl Refusals {
     /// directory.
     pub(crate) fn refused(&self, by: NodeId, refusal: &Status) {
         // Members adopt a new cluster one after the other, so this is part of every formation.
-        if refusal.message() == CallerRejected::Homeless.to_string() {
+        if refusal.message() == CallerRejected::Homeless.wire_text() {
             return self.clear(by);
         }
         self.record(by, refusal.message());

@@ -46,7 +46,10 @@ pub enum VerificationError {
         found: String,
     },
     /// A signature is missing or wrong, or belongs to another cluster.
-    #[error("the server's answer is not signed by the person it is about: {0}; tell the operator")]
+    #[error(
+        "the server's answer is not signed by the person it is about: {}; tell the operator",
+        .0.stable_text()
+    )]
     Signature(#[from] StatementError),
     /// Managers name different keys for the same user.
     #[error("servers disagree about the key of {0}: tell their operator")]

@@ -3,11 +3,13 @@
 use telegraph_proto::account::Username;
 
 /// Reason of a `DirectoryUnavailable` after [`KeyWarning::Split`].
-pub const REFUSED_SPLIT: &str = "the server has signed different directories";
+pub const REFUSED_SPLIT: &str = "the server has signed different directories; tell its operator";
 /// Reason of a `DirectoryUnavailable` for a key that the log does not give that name.
-pub const REFUSED_FORGED: &str = "a server names a key that the signed directory does not support";
+pub const REFUSED_FORGED: &str =
+    "a server names a key that the signed directory does not support; tell its operator";
 /// Reason of a `DirectoryUnavailable` under a strict roster.
-pub const REFUSED_STRICT: &str = "too few servers confirm the key, and the roster is strict";
+pub const REFUSED_STRICT: &str =
+    "too few servers confirm the key, and the roster is strict; try again later";
 
 /// State of the confirmation of keys.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

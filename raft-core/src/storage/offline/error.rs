@@ -15,8 +15,8 @@ pub enum OfflineError {
     /// Bytes differ from what was written. Replace the file by an intact copy, or the node by a new
     /// one.
     #[error(
-        "{}: damaged at byte {offset}: {why}. Use an intact backup, or replace the node that has \
-         this file",
+        "{}: damaged at byte {offset}: {why}. If this is a backup, use another one; in a data \
+         directory, do not put back a copy, but see Corruption in the operations guide",
         file.display()
     )]
     Damaged {

@@ -56,7 +56,10 @@ pub enum ManagerError {
     #[error("{0}")]
     StaleCredential(String),
     /// There were too many requests. Wait before the next one.
-    #[error("{detail} (again in {} s)", after.as_secs())]
+    #[error(
+        "the server refused the request after too many attempts; try again in {} s",
+        after.as_secs()
+    )]
     TooMany {
         /// Explanation by the manager.
         detail: String,
