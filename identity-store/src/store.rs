@@ -24,7 +24,7 @@ use crate::reader::IdentityReader;
 use crate::snapshot;
 use crate::store::snapshot_view::SnapshotView;
 use crate::tables::invitations::Invitations;
-use crate::tables::key_values::{KeyValues as _, WriteBatch};
+use crate::tables::key_values::{KeyValues as _, ReadSet, WriteBatch};
 use crate::tables::keys::{self, Range};
 use crate::tables::lookup::Clock;
 use crate::view::View;
@@ -45,6 +45,14 @@ pub struct IdentityStore {
     view: Arc<View>,
     cluster_id: [u8; 16],
     tick: Option<(u64, raft_core::Command)>,
+}
+
+/// Outcome of a batch that is not committed yet.
+struct Evaluated {
+    changes: WriteBatch,
+    read: ReadSet,
+    replies: Vec<Bytes>,
+    clock: Option<Clock>,
 }
 
 impl IdentityStore {
@@ -119,7 +127,7 @@ impl IdentityStore {
         &self,
         entries: &[Entry],
         invitations: &mut Option<Invitations>,
-    ) -> Result<(WriteBatch, Vec<Bytes>, Option<Clock>), StoreError> {
+    ) -> Result<Evaluated, StoreError> {
         self.view.read(|tree| {
             let mut accounts = AccountWriter::new(tree);
             accounts.invitations = invitations.take();
@@ -133,7 +141,8 @@ impl IdentityStore {
                 false => Some(accounts.lookup().clock()?),
             };
             *invitations = accounts.invitations.take();
-            Ok((accounts.into_changes(), replies, clock))
+            let (changes, read) = accounts.into_changes();
+            Ok(Evaluated { changes, read, replies, clock })
         })
     }
 }
@@ -159,10 +168,10 @@ impl OnDiskStateMachine for IdentityStore {
         records: RecordChanges<'_>,
     ) -> Result<Vec<Bytes>, MachineError> {
         let mut invitations = self.view.invitations().take();
-        let (mut changes, replies, clock) =
+        let Evaluated { mut changes, read, replies, clock } =
             self.evaluate(entries, &mut invitations).map_err(MachineError::new)?;
         put_records(&mut changes, &records(&replies));
-        self.view.commit(changes, clock).map_err(MachineError::new)?;
+        self.view.commit(changes, read, clock).map_err(MachineError::new)?;
         *self.view.invitations() = invitations;
         Ok(replies)
     }

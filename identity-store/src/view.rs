@@ -19,7 +19,7 @@ use raft_core_disk::FileLock;
 
 use crate::error::StoreError;
 use crate::tables::invitations::Invitations;
-use crate::tables::key_values::WriteBatch;
+use crate::tables::key_values::{ReadSet, WriteBatch};
 use crate::tables::lookup::{Clock, Lookup};
 use crate::view::compaction::Compaction;
 use crate::view::data_dir::DataDir;
@@ -101,17 +101,18 @@ impl View {
         self.with_tree(|tree| read(tree.snapshot(number)?))
     }
 
-    /// Commits changes, after which the state is at `clock`.
+    /// Commits changes, after which the state is at `clock`. See [`Tree::commit_and`] for `read`.
     pub(crate) fn commit(
         &self,
         changes: WriteBatch,
+        read: ReadSet,
         clock: Option<Clock>,
     ) -> Result<(), StoreError> {
         self.with_tree(|tree| {
             // First, so that a reader of the new state finds the change in the feed.
             self.presence().record(&changes);
             let affected = SessionCache::affected_by(&changes);
-            tree.commit_and(changes, || {
+            tree.commit_and(changes, read, || {
                 self.sessions().remove(&affected);
                 self.set_clock(clock);
             })

@@ -6,7 +6,7 @@ use crate::error::StoreError;
 use crate::model::account::{Account, AccountRecord, Tombstone};
 use crate::model::session::{MAX_STORED_SESSIONS, Session};
 use crate::tables::invitations::Invitations;
-use crate::tables::key_values::{KeyValues, WriteBatch};
+use crate::tables::key_values::{KeyValues, ReadSet, WriteBatch};
 use crate::tables::keys::{self, Range};
 use crate::tables::lookup::{Clock, Counts, Lookup, encode_clock, encode_counts};
 use crate::tables::overlay::Overlay;
@@ -61,8 +61,8 @@ impl<'a> AccountWriter<'a> {
         self.invited.clear();
     }
 
-    /// Returns the accepted changes.
-    pub(crate) fn into_changes(self) -> WriteBatch {
+    /// Returns the accepted changes, and what was read from the state before them.
+    pub(crate) fn into_changes(self) -> (WriteBatch, ReadSet) {
         self.overlay.into_changes()
     }
 

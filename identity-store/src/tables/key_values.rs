@@ -15,6 +15,9 @@ pub(crate) type Sink<'a> = &'a mut dyn FnMut(Pair) -> Result<(), StoreError>;
 /// iteration order of a hash map.
 pub(crate) type WriteBatch = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
+/// Values that were read from a state, with `None` for a key that was absent.
+pub(crate) type ReadSet = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
+
 /// An ordered key-value store.
 pub(crate) trait KeyValues {
     /// Returns the value of a key. Fails when the storage cannot be read.

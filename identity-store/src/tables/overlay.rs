@@ -1,23 +1,32 @@
 //! Uncommitted changes of a batch: each command sees the changes of earlier ones.
 
+use std::cell::RefCell;
+
 use crate::error::StoreError;
-use crate::tables::key_values::{KeyValues, Pair, WriteBatch};
+use crate::tables::key_values::{KeyValues, Pair, ReadSet, WriteBatch};
 use crate::tables::keys::Range;
 
 /// Changes on top of an unchanged base.
 ///
 /// - Reads see pending changes. [`discard`](Overlay::discard) drops them.
 /// - Accepted changes are final.
+/// - `get` asks the base at most once for each key.
 /// - Reading a range copies all changes in it, even beyond the limit: keep ranges narrow.
 pub(crate) struct Overlay<'a> {
     base: &'a dyn KeyValues,
+    read: RefCell<ReadSet>,
     accepted: WriteBatch,
     pending: WriteBatch,
 }
 
 impl<'a> Overlay<'a> {
     pub(crate) fn new(base: &'a dyn KeyValues) -> Overlay<'a> {
-        Overlay { base, accepted: WriteBatch::new(), pending: WriteBatch::new() }
+        Overlay {
+            base,
+            read: RefCell::default(),
+            accepted: WriteBatch::new(),
+            pending: WriteBatch::new(),
+        }
     }
 
     pub(crate) fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
@@ -39,18 +48,22 @@ impl<'a> Overlay<'a> {
         self.pending.clear();
     }
 
-    /// Returns the accepted changes, without the pending ones.
-    pub(crate) fn into_changes(self) -> WriteBatch {
-        self.accepted
+    /// Returns the accepted changes, without the pending ones, and what was read from the base.
+    pub(crate) fn into_changes(self) -> (WriteBatch, ReadSet) {
+        (self.accepted, self.read.into_inner())
     }
 }
 
 impl KeyValues for Overlay<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        match self.pending.get(key).or_else(|| self.accepted.get(key)) {
-            Some(changed) => Ok(changed.clone()),
-            None => self.base.get(key),
+        let mut read = self.read.borrow_mut();
+        let changed = self.pending.get(key).or_else(|| self.accepted.get(key));
+        if let Some(known) = changed.or_else(|| read.get(key)) {
+            return Ok(known.clone());
         }
+        let value = self.base.get(key)?;
+        read.insert(key.to_vec(), value.clone());
+        Ok(value)
     }
 
     fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
@@ -103,6 +116,24 @@ mod tests {
     }
 
     #[test]
+    fn the_read_set_has_the_values_of_the_base_whatever_was_written() {
+        let base = base();
+        let mut overlay = Overlay::new(&base);
+        for key in [[1, 0], [1, 99]] {
+            let before = overlay.get(&key).unwrap();
+            overlay.put(key.to_vec(), vec![7]);
+            assert_eq!(overlay.get(&key).unwrap(), Some(vec![7]));
+            overlay.discard();
+            assert_eq!(overlay.get(&key).unwrap(), before);
+            overlay.put(key.to_vec(), vec![8]);
+            overlay.accept();
+            assert_eq!(overlay.get(&key).unwrap(), Some(vec![8]));
+        }
+        let expected = ReadSet::from([(vec![1, 0], Some(vec![0])), (vec![1, 99], None)]);
+        assert_eq!(overlay.into_changes().1, expected);
+    }
+
+    #[test]
     fn what_was_accepted_can_be_changed_again() {
         let base = base();
         let mut overlay = Overlay::new(&base);
@@ -111,6 +142,6 @@ mod tests {
         overlay.put(vec![1, 0], vec![7]);
         assert_eq!(overlay.get(&[1, 0]).unwrap(), Some(vec![7]));
         overlay.accept();
-        assert_eq!(overlay.into_changes(), WriteBatch::from([(vec![1, 0], Some(vec![7]))]));
+        assert_eq!(overlay.into_changes().0, WriteBatch::from([(vec![1, 0], Some(vec![7]))]));
     }
 }

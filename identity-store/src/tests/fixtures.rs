@@ -154,7 +154,7 @@ pub(crate) fn apply_batch(twin: &mut MemoryState, entries: &[Entry]) -> Vec<Repl
     let mut accounts = AccountWriter::new(&*twin);
     let replies: Vec<Reply> =
         entries.iter().map(|entry| apply(entry, &CLUSTER, &mut accounts).unwrap()).collect();
-    let changes = accounts.into_changes();
+    let (changes, _) = accounts.into_changes();
     crate::database::memory::write(twin, changes);
     replies
 }

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use crate::database::{Database, Table};
 use crate::error::StoreError;
 use crate::tables::checksum::{Checksum, LOST, stored_hash};
-use crate::tables::key_values::{KeyValues, Pair, WriteBatch};
+use crate::tables::key_values::{KeyValues, Pair, ReadSet, WriteBatch};
 use crate::tables::keys::Range;
 use crate::tables::ranges::Ranges;
 use crate::view::compaction::Compaction;
@@ -121,10 +121,12 @@ impl Tree {
     }
 
     /// Commits changes atomically: after a crash, all or none of them are there. For one writer.
-    /// Calls `committed` before a reader can see them.
+    /// Calls `committed` before a reader can see them. `read` has values that this tree has
+    /// returned since the last commit. They are not read again.
     pub(crate) fn commit_and(
         &self,
         mut changes: WriteBatch,
+        mut read: ReadSet,
         committed: impl FnOnce(),
     ) -> Result<(), StoreError> {
         let snapshot =
@@ -133,7 +135,11 @@ impl Tree {
         let (mut to_disk, mut differences) = (WriteBatch::new(), Vec::new());
         let mut total = ranges.total();
         for (key, value) in &changes {
-            let before = self.get(key)?;
+            let known = read.remove(key);
+            if let Some(known) = &known {
+                debug_assert!(*known == self.get(key)?, "a remembered value is the stored one");
+            }
+            let before = known.map_or_else(|| self.get(key), Ok)?;
             if let Some(snapshot) = snapshot {
                 snapshot.save_pre_image(key, before.as_deref(), &mut to_disk)?;
             }
@@ -176,7 +182,7 @@ impl Tree {
 
     #[cfg(test)]
     pub(crate) fn commit(&self, changes: WriteBatch) -> Result<(), StoreError> {
-        self.commit_and(changes, || {})
+        self.commit_and(changes, ReadSet::new(), || {})
     }
 
     /// Opens a snapshot view of the current state and returns its number. Releases an earlier one.

@@ -1,6 +1,6 @@
 //! Ranges that have not been verified since the view was opened.
 //!
-//! A range is verified before its first read, and a commit reads each key that it changes. So the
+//! A range is verified before its first read, and each key is read before it is changed. So the
 //! checks together see exactly the state that was opened, in any order and while commits continue.
 
 use std::collections::BTreeMap;

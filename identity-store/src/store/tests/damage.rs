@@ -108,7 +108,7 @@ fn a_view_that_contradicts_itself_is_set_aside() {
     ];
     for (key, value) in contradictions {
         let (dir, store, _reader) = inhabited();
-        store.view.commit(WriteBatch::from([(key.clone(), value)]), None).unwrap();
+        store.view.commit(WriteBatch::from([(key.clone(), value)]), [].into(), None).unwrap();
         drop(store);
         let (store, reader) = open(dir.path());
         assert_eq!(reader.rebuilds(), 1, "{}", hex::encode(key));
@@ -123,7 +123,7 @@ fn damage_met_while_running_rebuilds_the_view_at_the_next_start() {
     let (dir, mut store, reader) = inhabited();
     let bob = Person::named("bob");
     let garbage = WriteBatch::from([(keys::account(&bob.id()), Some(vec![0xff]))]);
-    store.view.commit(garbage, None).unwrap();
+    store.view.commit(garbage, [].into(), None).unwrap();
     assert!(reader.account(&bob.id()).is_err());
     assert!(
         store.apply(&[entry(9, 9000, bob.login("phone", "b2").encode())], &|_| Vec::new()).is_err()

@@ -75,7 +75,8 @@ fn a_lost_or_outdated_pair_reaches_no_reader_no_command_and_no_snapshot() {
 #[test]
 fn indexes_that_contradict_the_records_are_found_at_the_end() {
     let (dir, store) = crowded();
-    store.view.commit([(keys::username(&person(7).username()), None)].into(), None).unwrap();
+    let changes = [(keys::username(&person(7).username()), None)].into();
+    store.view.commit(changes, [].into(), None).unwrap();
     drop(store);
     let (_store, reader) = lazily(&dir);
     assert!(matches!(reader.verify(|| true), Err(StoreError::Damaged("its indexes"))));
