@@ -4,13 +4,13 @@ mod trust;
 
 use crate::error::StoreError;
 use crate::model::account::{Account, AccountRecord, Tombstone};
-use crate::model::session::{MAX_STORED_SESSIONS, Session};
+use crate::model::session::Session;
 use crate::tables::invitations::Invitations;
 use crate::tables::key_values::{KeyValues, ReadSet, WriteBatch};
 use crate::tables::keys::{self, Range};
 use crate::tables::lookup::{Clock, Counts, Lookup, encode_clock, encode_counts};
 use crate::tables::overlay::Overlay;
-use crate::tables::record::{encode_account_record, encode_session};
+use crate::tables::record::{encode_account, encode_account_record, encode_session};
 
 /// All accounts and sessions, with the changes that are not stored yet.
 ///
@@ -74,7 +74,6 @@ impl<'a> AccountWriter<'a> {
     pub(crate) fn put_account(&mut self, account: &Account) -> Result<(), StoreError> {
         let id = account.account_id;
         assert!(id == account.public_key.account_id(), "an account is the hash of its key");
-        let mut counts = self.lookup().counts()?;
         let before = self.lookup().account(&id)?;
         if let Some(before) = &before {
             assert!(before.username == account.username, "an account keeps its name");
@@ -82,10 +81,33 @@ impl<'a> AccountWriter<'a> {
             let owner = self.lookup().id_by_name(&account.username)?;
             assert!(owner.is_none_or(|owner| owner == id), "a name is given out once");
             self.overlay.put(keys::username(&account.username), id.as_bytes().to_vec());
+            let mut counts = self.lookup().counts()?;
             counts.accounts = counts.accounts.saturating_add(1);
+            self.set_counts(counts);
         }
-        let was_online = before.is_some_and(|before| before.is_online());
+        self.write_account(account, before.is_some_and(|before| before.is_online()))
+    }
+
+    /// Sets an account online and replaces its record, without decoding the stored one again. The
+    /// caller has read the account, and has changed neither its key, its name nor its presence.
+    pub(crate) fn put_online(
+        &mut self,
+        mut account: Account,
+        now_unix_ms: u64,
+    ) -> Result<(), StoreError> {
+        let was_online = account.is_online();
+        debug_assert_eq!(
+            self.lookup().account(&account.account_id)?.map(|it| (it.is_online(), it.username)),
+            Some((was_online, account.username.clone()))
+        );
+        account.set_online(now_unix_ms);
+        self.write_account(&account, was_online)
+    }
+
+    fn write_account(&mut self, account: &Account, was_online: bool) -> Result<(), StoreError> {
+        let id = account.account_id;
         if was_online != account.is_online() {
+            let mut counts = self.lookup().counts()?;
             let online = keys::online(&account.username);
             if account.is_online() {
                 self.overlay.put(online, id.as_bytes().to_vec());
@@ -94,10 +116,9 @@ impl<'a> AccountWriter<'a> {
                 self.overlay.remove(online);
                 counts.online = counts.online.saturating_sub(1);
             }
+            self.set_counts(counts);
         }
-        let record = encode_account_record(&AccountRecord::Account(Box::new(account.clone())));
-        self.overlay.put(keys::account(&id), record);
-        self.set_counts(counts);
+        self.overlay.put(keys::account(&id), encode_account(account));
         Ok(())
     }
 
@@ -136,7 +157,7 @@ impl<'a> AccountWriter<'a> {
             .put(keys::account(&id), encode_account_record(&AccountRecord::Tombstone(tombstone)));
     }
 
-    /// Inserts a session, or replaces its record.
+    /// Inserts a session, or replaces its record. The caller must have made room for a new one.
     pub(crate) fn put_session(&mut self, session: &Session) -> Result<(), StoreError> {
         let (id, token_hash) = (&session.account_id, &session.token_hash);
         if let Some(before) = self.lookup().session(token_hash)? {
@@ -145,8 +166,6 @@ impl<'a> AccountWriter<'a> {
             assert!(same, "a session keeps its account, its name and its expiry");
             assert!(before.ended.is_none_or(|end| session.ended == Some(end)), "it stays ended");
         } else {
-            let stored = self.overlay.range(&Range::sessions_of(id), MAX_STORED_SESSIONS)?.len();
-            assert!(stored < MAX_STORED_SESSIONS, "sessions of an account are bounded");
             self.overlay.put(keys::account_session(id, &session.session_id), token_hash.to_vec());
             self.overlay.put(keys::expiry(session.expires_unix_ms, token_hash), Vec::new());
             let mut counts = self.lookup().counts()?;

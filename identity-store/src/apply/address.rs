@@ -25,8 +25,7 @@ pub(super) fn change(
     let mut account = account_of_statement(accounts, &statement)?;
     let session = live_session(accounts, &account.account_id, token_hash, now_unix_ms)?;
     accept(context, &mut account, statement, session.device_id)?;
-    account.set_online(now_unix_ms);
-    accounts.put_account(&account)?;
+    accounts.put_online(account, now_unix_ms)?;
     Ok(Reply::Done)
 }
 

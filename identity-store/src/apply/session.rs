@@ -60,8 +60,7 @@ pub(super) fn create(
     let expires_unix_ms = now_unix_ms.saturating_add(login.lifetime_ms);
     account.active_device_id = Some(login.device_id);
     account.add_device(login.device_id, &login.device_name, now_unix_ms);
-    account.set_online(now_unix_ms);
-    accounts.put_account(&account)?;
+    accounts.put_online(account, now_unix_ms)?;
     accounts.put_session(&Session {
         session_id: login.session_id,
         token_hash: login.token_hash,
@@ -127,6 +126,7 @@ fn remove_ended_sessions(
     if live.len() >= MAX_LIVE_SESSIONS {
         return Err(rejected(RejectionReason::TooManySessions, "the account has 32 live sessions"));
     }
+    assert!(surplus <= over.len(), "sessions of an account are bounded");
     over.sort_by_key(|session| (session.created_unix_ms, session.session_id));
     for session in over.iter().take(surplus) {
         accounts.remove_session(session)?;

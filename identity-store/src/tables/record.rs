@@ -27,12 +27,13 @@ pub(crate) fn encode_account_record(record: &AccountRecord) -> Vec<u8> {
             deleted_unix_ms: tombstone.deleted_unix_ms,
             is_replaced: tombstone.is_replaced,
             ..proto::AccountRecord::default()
-        },
+        }
+        .encode_to_vec(),
     }
-    .encode_to_vec()
 }
 
-fn encode_account(account: &Account) -> proto::AccountRecord {
+/// Encodes the record of an account that is not deleted.
+pub(crate) fn encode_account(account: &Account) -> Vec<u8> {
     let devices = account.devices.iter().map(|device| proto::Device {
         device_id: device.device_id.as_bytes().to_vec(),
         name: device.name.clone(),
@@ -64,6 +65,7 @@ fn encode_account(account: &Account) -> proto::AccountRecord {
         is_replaced: false,
         is_disabled: account.is_disabled,
     }
+    .encode_to_vec()
 }
 
 /// Decodes the output of [`encode_account_record`]. Fails with [`StoreError::Damaged`].

@@ -12,7 +12,7 @@ use crate::model::password_hash::PasswordHash;
 use crate::model::trust_command::RECOVERABLE_MS;
 use crate::tables::key_values::KeyValues as _;
 use crate::tables::keys::{self, Range};
-use crate::tables::record::{decode_account_record, encode_account_record};
+use crate::tables::record::{decode_account_record, encode_account};
 use crate::tables::trust::PAGE_ENTRIES;
 
 /// Number of older accounts that one command enters.
@@ -90,7 +90,7 @@ impl AccountWriter<'_> {
             ..account
         };
         let key = keys::recoverable(at_unix_ms.max(1), &kept.account_id);
-        self.overlay.put(key, encode_account_record(&AccountRecord::Account(Box::new(kept))));
+        self.overlay.put(key, encode_account(&kept));
         self.next_erasure_unix_ms = 0;
         Ok(())
     }
