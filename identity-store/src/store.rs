@@ -4,6 +4,7 @@ pub(crate) mod snapshot_view;
 
 use std::fmt;
 use std::io::Read;
+use std::mem;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,10 +24,10 @@ use crate::model::command::Command;
 use crate::reader::IdentityReader;
 use crate::snapshot;
 use crate::store::snapshot_view::SnapshotView;
-use crate::tables::invitations::Invitations;
 use crate::tables::key_values::{KeyValues as _, ReadSet, WriteBatch};
 use crate::tables::keys::{self, Range};
 use crate::tables::lookup::Clock;
+use crate::tables::remembered::Remembered;
 use crate::view::View;
 use crate::view::data_dir::DataDir;
 use crate::view::generation::Replacement;
@@ -126,11 +127,12 @@ impl IdentityStore {
     fn evaluate(
         &self,
         entries: &[Entry],
-        invitations: &mut Option<Invitations>,
+        remembered: &mut Remembered,
     ) -> Result<Evaluated, StoreError> {
         self.view.read(|tree| {
+            debug_assert!(remembered.times_hold(tree)?, "nothing is due earlier than remembered");
             let mut accounts = AccountWriter::new(tree);
-            accounts.invitations = invitations.take();
+            accounts.remembered = mem::take(remembered);
             let replies = entries
                 .iter()
                 .map(|entry| Ok(apply(entry, &self.cluster_id, &mut accounts)?.encode()))
@@ -140,7 +142,7 @@ impl IdentityStore {
                 true => None,
                 false => Some(accounts.lookup().clock()?),
             };
-            *invitations = accounts.invitations.take();
+            *remembered = mem::take(&mut accounts.remembered);
             let (changes, read) = accounts.into_changes();
             Ok(Evaluated { changes, read, replies, clock })
         })
@@ -167,12 +169,13 @@ impl OnDiskStateMachine for IdentityStore {
         entries: &[Entry],
         records: RecordChanges<'_>,
     ) -> Result<Vec<Bytes>, MachineError> {
-        let mut invitations = self.view.invitations().take();
+        // Taken, so that a batch that fails leaves nothing of its own behind.
+        let mut remembered = mem::take(&mut *self.view.remembered());
         let Evaluated { mut changes, read, replies, clock } =
-            self.evaluate(entries, &mut invitations).map_err(MachineError::new)?;
+            self.evaluate(entries, &mut remembered).map_err(MachineError::new)?;
         put_records(&mut changes, &records(&replies));
         self.view.commit(changes, read, clock).map_err(MachineError::new)?;
-        *self.view.invitations() = invitations;
+        *self.view.remembered() = remembered;
         Ok(replies)
     }
 

@@ -10,4 +10,5 @@ pub(crate) mod lookup;
 pub(crate) mod overlay;
 pub(crate) mod ranges;
 pub(crate) mod record;
+pub(crate) mod remembered;
 pub(crate) mod trust;

@@ -18,9 +18,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use raft_core_disk::FileLock;
 
 use crate::error::StoreError;
-use crate::tables::invitations::Invitations;
 use crate::tables::key_values::{ReadSet, WriteBatch};
 use crate::tables::lookup::{Clock, Lookup};
+use crate::tables::remembered::Remembered;
 use crate::view::compaction::Compaction;
 use crate::view::data_dir::DataDir;
 use crate::view::generation::Replacement;
@@ -42,7 +42,7 @@ pub(crate) struct View {
     /// Filled only within [`View::read`], so that no commit can overtake an insertion.
     sessions: Mutex<SessionCache>,
     /// Kept for the writer from one batch to the next.
-    invitations: Mutex<Option<Invitations>>,
+    remembered: Mutex<Remembered>,
     /// Held for a whole compaction.
     compacting: Mutex<()>,
     clock: Mutex<Clock>,
@@ -73,7 +73,7 @@ impl View {
             open_tree,
             presence: Mutex::default(),
             sessions: Mutex::default(),
-            invitations: Mutex::default(),
+            remembered: Mutex::default(),
             compacting: Mutex::default(),
             clock,
             rebuilds: 0,
@@ -158,7 +158,7 @@ impl View {
         records: WriteBatch,
     ) -> Result<(), StoreError> {
         let next = replacement.finish(records)?;
-        *self.invitations() = None;
+        *self.remembered() = Remembered::default();
         let clock = Lookup(next.0.state()).clock()?;
         // Leaves little to flush while readers wait.
         next.0.tables.flush()?;
@@ -233,8 +233,8 @@ impl View {
         self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn invitations(&self) -> MutexGuard<'_, Option<Invitations>> {
-        self.invitations.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn remembered(&self) -> MutexGuard<'_, Remembered> {
+        self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Opens a snapshot view of the current state and returns its number.

@@ -11,6 +11,11 @@ use crate::tables::keys::{self, Range};
 use crate::tables::lookup::{Clock, Counts, Lookup, encode_clock, encode_counts};
 use crate::tables::overlay::Overlay;
 use crate::tables::record::{encode_account, encode_account_record, encode_session};
+use crate::tables::remembered::Remembered;
+
+/// How far a scan for expired sessions looks ahead for the next expiry, in milliseconds. Without a
+/// bound, it would copy all new sessions of the batch.
+const LOOKAHEAD_MS: u64 = 1000;
 
 /// All accounts and sessions, with the changes that are not stored yet.
 ///
@@ -23,12 +28,9 @@ pub(crate) struct AccountWriter<'a> {
     /// Rest of the expiry index: this batch has removed the sessions before it, and new sessions
     /// expire later.
     unexpired: Range,
-    /// Invitations after the accepted changes; read when they are first needed.
-    pub(crate) invitations: Option<Invitations>,
+    pub(crate) remembered: Remembered,
     /// Pending changes of invitations: keys and expiries.
     invited: Vec<(Vec<u8>, Option<u64>)>,
-    /// Log time before which no deleted account is due to be erased; 0 if unknown.
-    next_erasure_unix_ms: u64,
 }
 
 impl<'a> AccountWriter<'a> {
@@ -36,9 +38,8 @@ impl<'a> AccountWriter<'a> {
         AccountWriter {
             overlay: Overlay::new(base),
             unexpired: Range::of(keys::EXPIRY),
-            invitations: None,
+            remembered: Remembered::default(),
             invited: Vec::new(),
-            next_erasure_unix_ms: 0,
         }
     }
 
@@ -50,7 +51,7 @@ impl<'a> AccountWriter<'a> {
     pub(crate) fn accept(&mut self) {
         self.overlay.accept();
         let changed = self.invited.drain(..);
-        if let Some(invitations) = &mut self.invitations {
+        if let Some(invitations) = &mut self.remembered.invitations {
             changed.for_each(|(key, expiry)| invitations.set(key, expiry));
         }
     }
@@ -168,6 +169,8 @@ impl<'a> AccountWriter<'a> {
         } else {
             self.overlay.put(keys::account_session(id, &session.session_id), token_hash.to_vec());
             self.overlay.put(keys::expiry(session.expires_unix_ms, token_hash), Vec::new());
+            let next = &mut self.remembered.next_expiry_unix_ms;
+            *next = session.expires_unix_ms.min(*next);
             let mut counts = self.lookup().counts()?;
             counts.sessions = counts.sessions.saturating_add(1);
             self.set_counts(counts);
@@ -188,16 +191,26 @@ impl<'a> AccountWriter<'a> {
         Ok(())
     }
 
-    /// Deletes up to `limit` expired sessions, in order of their expiry.
+    /// Deletes up to `limit` expired sessions, in order of their expiry. The caller must accept
+    /// the changes.
     pub(crate) fn remove_expired_sessions(
         &mut self,
         now_unix_ms: u64,
         limit: usize,
     ) -> Result<(), StoreError> {
-        let expired = self.unexpired.through(&keys::expiry(now_unix_ms, &[0xff; 32]));
-        for (key, _) in self.overlay.range(&expired, limit)? {
+        if now_unix_ms < self.remembered.next_expiry_unix_ms {
+            return Ok(());
+        }
+        let horizon = now_unix_ms.saturating_add(LOOKAHEAD_MS);
+        let soon = self.unexpired.through(&keys::expiry(horizon, &[0xff; 32]));
+        self.remembered.next_expiry_unix_ms = horizon;
+        for (key, _) in self.overlay.range(&soon, limit)? {
             let damaged = || StoreError::Damaged("the index of expiries");
-            let token_hash = keys::token_hash_of_expiry(&key).ok_or_else(damaged)?;
+            let (expires_unix_ms, token_hash) = keys::parts_of_expiry(&key).ok_or_else(damaged)?;
+            self.remembered.next_expiry_unix_ms = expires_unix_ms;
+            if now_unix_ms < expires_unix_ms {
+                break;
+            }
             let session = self.lookup().session(&token_hash)?.ok_or_else(damaged)?;
             self.remove_session(&session)?;
             self.unexpired = self.unexpired.after(&key);
@@ -221,8 +234,9 @@ impl<'a> AccountWriter<'a> {
         now_unix_ms: u64,
     ) -> Result<usize, StoreError> {
         assert!(self.invited.is_empty(), "a command does this first");
-        let all = self.invitations.take().map_or_else(|| Invitations::read(&self.overlay), Ok)?;
-        let (expired, open) = self.invitations.insert(all).expired(now_unix_ms);
+        let known = self.remembered.invitations.take();
+        let all = known.map_or_else(|| Invitations::read(&self.overlay), Ok)?;
+        let (expired, open) = self.remembered.invitations.insert(all).expired(now_unix_ms);
         for key in expired {
             self.overlay.remove(key.clone());
             self.invited.push((key, None));

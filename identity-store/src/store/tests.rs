@@ -8,6 +8,7 @@ mod damage;
 mod failed_commit;
 mod lazy;
 mod machine_suite;
+mod remembered;
 mod snapshot_view;
 
 use raft_core::Position;

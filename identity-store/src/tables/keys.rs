@@ -155,9 +155,10 @@ pub(crate) fn expiry(expires_unix_ms: u64, token_hash: &[u8; 32]) -> Vec<u8> {
     concat(EXPIRY, &[&expires_unix_ms.to_be_bytes(), token_hash])
 }
 
-/// Returns the token hash of a key made by [`expiry`]; `None` for any other key.
-pub(crate) fn token_hash_of_expiry(key: &[u8]) -> Option<[u8; 32]> {
-    key.strip_prefix(&[EXPIRY])?.get(size_of::<u64>()..)?.try_into().ok()
+/// Returns the parts of a key made by [`expiry`]; `None` for any other key.
+pub(crate) fn parts_of_expiry(key: &[u8]) -> Option<(u64, [u8; 32])> {
+    let (time, token_hash) = key.strip_prefix(&[EXPIRY])?.split_first_chunk()?;
+    Some((u64::from_be_bytes(*time), token_hash.try_into().ok()?))
 }
 
 pub(crate) fn counts() -> Vec<u8> {

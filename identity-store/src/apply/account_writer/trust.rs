@@ -91,7 +91,7 @@ impl AccountWriter<'_> {
         };
         let key = keys::recoverable(at_unix_ms.max(1), &kept.account_id);
         self.overlay.put(key, encode_account(&kept));
-        self.next_erasure_unix_ms = 0;
+        self.remembered.next_erasure_unix_ms = 0;
         Ok(())
     }
 
@@ -115,17 +115,17 @@ impl AccountWriter<'_> {
         limit: usize,
     ) -> Result<(), StoreError> {
         for _ in 0..limit {
-            if now_unix_ms < self.next_erasure_unix_ms {
+            if now_unix_ms < self.remembered.next_erasure_unix_ms {
                 break;
             }
             let Some((key, _)) = self.overlay.range(&Range::of(keys::RECOVERABLE), 1)?.pop() else {
-                self.next_erasure_unix_ms = u64::MAX;
+                self.remembered.next_erasure_unix_ms = u64::MAX;
                 break;
             };
             let parts = keys::parts_of_recoverable(&key);
             let (deleted, id) = parts.ok_or(StoreError::Damaged("a deleted account"))?;
-            self.next_erasure_unix_ms = deleted.saturating_add(RECOVERABLE_MS);
-            if self.next_erasure_unix_ms <= now_unix_ms {
+            self.remembered.next_erasure_unix_ms = deleted.saturating_add(RECOVERABLE_MS);
+            if self.remembered.next_erasure_unix_ms <= now_unix_ms {
                 self.overlay.remove(key);
                 self.overlay.remove(keys::handovers(&id));
             }

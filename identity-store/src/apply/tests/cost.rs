@@ -3,9 +3,10 @@
 use std::cell::RefCell;
 
 use super::*;
+use crate::model::command::{AdminAction, Command};
 use crate::tables::key_values::{KeyValues, Pair};
 use crate::tables::keys::{self, Range};
-use crate::tests::fixtures::entries;
+use crate::tests::fixtures::{entries, token};
 
 /// A state that records the prefix of each key whose value it returns.
 struct Recording(MemoryState, RefCell<Vec<u8>>);
@@ -37,7 +38,6 @@ fn a_login_reads_each_session_once_and_no_future_expiry() {
 
 #[test]
 fn only_the_first_invitation_reads_the_others() {
-    use crate::model::command::{AdminAction, Command};
     for open in [1000, 9900_u16] {
         let key = |n: u16| keys::invitation(&[n.to_be_bytes(); 16].concat().try_into().unwrap());
         let stored = (0..open).map(|n| (key(n), (u64::from(n) * 100).to_be_bytes().to_vec()));
@@ -49,4 +49,56 @@ fn only_the_first_invitation_reads_the_others() {
         }
         assert_eq!(state.1.borrow().len(), usize::from(open));
     }
+}
+
+/// A state that records the prefix of each `get` and each scan, even if it finds nothing.
+#[derive(Default)]
+struct Calls {
+    state: MemoryState,
+    gets: RefCell<Vec<u8>>,
+    scans: RefCell<Vec<u8>>,
+}
+
+impl KeyValues for Calls {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        self.gets.borrow_mut().push(key[0]);
+        KeyValues::get(&self.state, key)
+    }
+
+    fn range(&self, range: &Range, limit: usize) -> Result<Vec<Pair>, StoreError> {
+        self.scans.borrow_mut().push(range.from[0]);
+        KeyValues::range(&self.state, range, limit)
+    }
+}
+
+/// Returns the prefixes that a command gets, scans and writes, just after another entry.
+fn cost(earlier: &[Command], command: &Command) -> [Vec<u8>; 3] {
+    let mut calls = Calls::default();
+    apply_batch(&mut calls.state, &entries(earlier));
+    let mut accounts = AccountWriter::new(&calls);
+    apply(&entry(8, 9000, Bytes::new()), &CLUSTER, &mut accounts).unwrap();
+    assert_eq!(calls.scans.take(), [keys::EXPIRY, keys::RECOVERABLE]);
+    let reply = apply(&entry(9, 9001, command.encode()), &CLUSTER, &mut accounts).unwrap();
+    assert!(!matches!(reply, Reply::Rejected(_)), "{reply:?}");
+    let writes = accounts.into_changes().0.keys().map(|key| key[0]).collect();
+    [calls.gets.take(), calls.scans.take(), writes]
+}
+
+#[test]
+fn a_first_login_gets_no_key_twice_and_scans_once() {
+    let alice = Person::named("alice");
+    let [gets, scans, _] = cost(&[alice.register()], &alice.login("phone", "1"));
+    assert_eq!(gets, [keys::ACCOUNT, keys::SESSION, keys::ACCOUNT_SESSION, keys::COUNTS]);
+    assert_eq!(scans, [keys::ACCOUNT_SESSION]);
+}
+
+#[test]
+fn an_address_change_gets_two_keys_and_writes_no_index() {
+    let alice = Person::named("alice");
+    let statement = alice.address(2, "phone", &["127.0.0.1:9000"]);
+    let change = Command::ChangeAddress { statement, token_hash: token("1") };
+    let [gets, scans, writes] = cost(&[alice.register(), alice.login("phone", "1")], &change);
+    assert_eq!(gets, [keys::ACCOUNT, keys::SESSION]);
+    assert!(scans.is_empty(), "{scans:?}");
+    assert_eq!(writes, [keys::CLOCK, keys::ACCOUNT]);
 }

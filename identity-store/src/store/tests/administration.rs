@@ -122,7 +122,7 @@ fn the_index_of_invitations_follows_batches_refusals_and_restores() {
             && let Some((image, earlier)) = saved.replace((image_of(&mut store), twin.clone()))
         {
             let loaded = store.snapshot_loader().unwrap()(&mut image.as_slice()).unwrap();
-            assert!(store.view.invitations().is_some());
+            assert!(store.view.remembered().invitations.is_some());
             loaded(&[]).unwrap();
             twin = earlier;
         }
