@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use identity_store::IdentityStore;
 use raft_core::{Config, Event};
@@ -69,7 +69,7 @@ async fn join(cluster: &Cluster, view: &Path, accounts: u64) -> Result<Figures, 
     let (mut events, last) = (newcomer.events(), cluster.leader().applied());
     let this = [std::process::id()];
     forget_peak(&this)?;
-    let step = Step::begin()?;
+    let (step, began) = (Step::begin()?, Instant::now());
     cluster.leader().add_learner(member, DEADLINE).await?;
     let (bytes, took) = loop {
         if let Event::SnapshotInstalled { bytes, took, .. } =
@@ -78,7 +78,9 @@ async fn join(cluster: &Cluster, view: &Path, accounts: u64) -> Result<Figures, 
             break (bytes, took);
         }
     };
+    let snapshot = began.elapsed();
     timeout(DEADLINE, newcomer.watch_status().wait_for(|status| status.applied >= last)).await??;
+    let logins = began.elapsed().saturating_sub(snapshot);
     let caught_up = step.end("empty node caught up")?;
     assert_eq!(reader.counts()?.accounts, accounts, "the snapshot has all accounts");
     newcomer.halt().await;
@@ -87,5 +89,9 @@ async fn join(cluster: &Cluster, view: &Path, accounts: u64) -> Result<Figures, 
         ("snapshot installed, s".into(), took.as_secs_f64()),
         ("peak memory of both members, MB".into(), Usage::of(&this)?.peak_bytes as f64 / 1e6),
     ];
-    Ok([installed, caught_up].concat())
+    let parts = vec![
+        ("catching up: the snapshot, s".into(), snapshot.as_secs_f64()),
+        ("catching up: the logins after it, s".into(), logins.as_secs_f64()),
+    ];
+    Ok([installed, caught_up, parts].concat())
 }

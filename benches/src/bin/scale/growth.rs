@@ -86,7 +86,9 @@ impl Growth {
         let linear = vec![(sizes.start, 0.005), (sizes.end, 0.005 * sizes.end / sizes.start)];
         let times =
             self.curves().filter_map(|(name, curve)| Some((name.strip_suffix(", s")?, curve)));
-        let colours = [BLUE, RED, GREEN, MAGENTA, CYAN, RGBColor(255, 140, 0)].into_iter().cycle();
+        let (orange, brown, grey) =
+            (RGBColor(255, 140, 0), RGBColor(140, 80, 20), RGBColor(128, 128, 128));
+        let colours = [BLUE, RED, GREEN, MAGENTA, CYAN, orange, brown, grey].into_iter().cycle();
         for ((name, curve), colour) in
             times.zip(colours).chain([(("linear growth", linear), BLACK)])
         {
