@@ -44,3 +44,14 @@ fn a_failed_batch_does_not_postpone_an_expiry() {
     store.apply(&[entry(9, 64_000, Bytes::new()), newer], &|_| Vec::new()).unwrap_err();
     assert_eq!(sessions_at(&mut store, &reader, 64_000), 2);
 }
+
+#[test]
+fn sessions_beyond_the_limit_of_one_command_are_removed_by_the_next_batch() {
+    let (_dir, mut store, reader) = inhabited();
+    let bob = Person::named("bob");
+    let login = |index: u64| entry(index, 70_000, bob.login("phone", &index.to_string()).encode());
+    store.apply(&Vec::from_iter((10..30).map(login)), &|_| Vec::new()).unwrap();
+    for (unix_ms, sessions) in [(129_999, 20), (130_000, 4), (130_001, 0)] {
+        assert_eq!(sessions_at(&mut store, &reader, unix_ms), sessions, "{unix_ms}");
+    }
+}
