@@ -18,9 +18,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use raft_core_disk::FileLock;
 
 use crate::error::StoreError;
-use crate::tables::invitations::Invitations;
-use crate::tables::key_values::WriteBatch;
+use crate::tables::key_values::{ReadSet, WriteBatch};
 use crate::tables::lookup::{Clock, Lookup};
+use crate::tables::remembered::Remembered;
 use crate::view::compaction::Compaction;
 use crate::view::data_dir::DataDir;
 use crate::view::generation::Replacement;
@@ -42,7 +42,7 @@ pub(crate) struct View {
     /// Filled only within [`View::read`], so that no commit can overtake an insertion.
     sessions: Mutex<SessionCache>,
     /// Kept for the writer from one batch to the next.
-    invitations: Mutex<Option<Invitations>>,
+    remembered: Mutex<Remembered>,
     /// Held for a whole compaction.
     compacting: Mutex<()>,
     clock: Mutex<Clock>,
@@ -73,7 +73,7 @@ impl View {
             open_tree,
             presence: Mutex::default(),
             sessions: Mutex::default(),
-            invitations: Mutex::default(),
+            remembered: Mutex::default(),
             compacting: Mutex::default(),
             clock,
             rebuilds: 0,
@@ -101,17 +101,18 @@ impl View {
         self.with_tree(|tree| read(tree.snapshot(number)?))
     }
 
-    /// Commits changes, after which the state is at `clock`.
+    /// Commits changes, after which the state is at `clock`. See [`Tree::commit_and`] for `read`.
     pub(crate) fn commit(
         &self,
         changes: WriteBatch,
+        read: ReadSet,
         clock: Option<Clock>,
     ) -> Result<(), StoreError> {
         self.with_tree(|tree| {
             // First, so that a reader of the new state finds the change in the feed.
             self.presence().record(&changes);
             let affected = SessionCache::affected_by(&changes);
-            tree.commit_and(changes, || {
+            tree.commit_and(changes, read, || {
                 self.sessions().remove(&affected);
                 self.set_clock(clock);
             })
@@ -157,7 +158,7 @@ impl View {
         records: WriteBatch,
     ) -> Result<(), StoreError> {
         let next = replacement.finish(records)?;
-        *self.invitations() = None;
+        *self.remembered() = Remembered::default();
         let clock = Lookup(next.0.state()).clock()?;
         // Leaves little to flush while readers wait.
         next.0.tables.flush()?;
@@ -232,8 +233,8 @@ impl View {
         self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn invitations(&self) -> MutexGuard<'_, Option<Invitations>> {
-        self.invitations.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn remembered(&self) -> MutexGuard<'_, Remembered> {
+        self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Opens a snapshot view of the current state and returns its number.

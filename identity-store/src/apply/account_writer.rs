@@ -4,13 +4,18 @@ mod trust;
 
 use crate::error::StoreError;
 use crate::model::account::{Account, AccountRecord, Tombstone};
-use crate::model::session::{MAX_STORED_SESSIONS, Session};
+use crate::model::session::Session;
 use crate::tables::invitations::Invitations;
-use crate::tables::key_values::{KeyValues, WriteBatch};
+use crate::tables::key_values::{KeyValues, ReadSet, WriteBatch};
 use crate::tables::keys::{self, Range};
 use crate::tables::lookup::{Clock, Counts, Lookup, encode_clock, encode_counts};
 use crate::tables::overlay::Overlay;
-use crate::tables::record::{encode_account_record, encode_session};
+use crate::tables::record::{encode_account, encode_account_record, encode_session};
+use crate::tables::remembered::Remembered;
+
+/// How far a scan for expired sessions looks ahead for the next expiry, in milliseconds. Without a
+/// bound, it would copy all new sessions of the batch.
+const LOOKAHEAD_MS: u64 = 1000;
 
 /// All accounts and sessions, with the changes that are not stored yet.
 ///
@@ -23,12 +28,9 @@ pub(crate) struct AccountWriter<'a> {
     /// Rest of the expiry index: this batch has removed the sessions before it, and new sessions
     /// expire later.
     unexpired: Range,
-    /// Invitations after the accepted changes; read when they are first needed.
-    pub(crate) invitations: Option<Invitations>,
+    pub(crate) remembered: Remembered,
     /// Pending changes of invitations: keys and expiries.
     invited: Vec<(Vec<u8>, Option<u64>)>,
-    /// Log time before which no deleted account is due to be erased; 0 if unknown.
-    next_erasure_unix_ms: u64,
 }
 
 impl<'a> AccountWriter<'a> {
@@ -36,9 +38,8 @@ impl<'a> AccountWriter<'a> {
         AccountWriter {
             overlay: Overlay::new(base),
             unexpired: Range::of(keys::EXPIRY),
-            invitations: None,
+            remembered: Remembered::default(),
             invited: Vec::new(),
-            next_erasure_unix_ms: 0,
         }
     }
 
@@ -50,7 +51,7 @@ impl<'a> AccountWriter<'a> {
     pub(crate) fn accept(&mut self) {
         self.overlay.accept();
         let changed = self.invited.drain(..);
-        if let Some(invitations) = &mut self.invitations {
+        if let Some(invitations) = &mut self.remembered.invitations {
             changed.for_each(|(key, expiry)| invitations.set(key, expiry));
         }
     }
@@ -61,8 +62,8 @@ impl<'a> AccountWriter<'a> {
         self.invited.clear();
     }
 
-    /// Returns the accepted changes.
-    pub(crate) fn into_changes(self) -> WriteBatch {
+    /// Returns the accepted changes, and what was read from the state before them.
+    pub(crate) fn into_changes(self) -> (WriteBatch, ReadSet) {
         self.overlay.into_changes()
     }
 
@@ -74,7 +75,6 @@ impl<'a> AccountWriter<'a> {
     pub(crate) fn put_account(&mut self, account: &Account) -> Result<(), StoreError> {
         let id = account.account_id;
         assert!(id == account.public_key.account_id(), "an account is the hash of its key");
-        let mut counts = self.lookup().counts()?;
         let before = self.lookup().account(&id)?;
         if let Some(before) = &before {
             assert!(before.username == account.username, "an account keeps its name");
@@ -82,10 +82,33 @@ impl<'a> AccountWriter<'a> {
             let owner = self.lookup().id_by_name(&account.username)?;
             assert!(owner.is_none_or(|owner| owner == id), "a name is given out once");
             self.overlay.put(keys::username(&account.username), id.as_bytes().to_vec());
+            let mut counts = self.lookup().counts()?;
             counts.accounts = counts.accounts.saturating_add(1);
+            self.set_counts(counts);
         }
-        let was_online = before.is_some_and(|before| before.is_online());
+        self.write_account(account, before.is_some_and(|before| before.is_online()))
+    }
+
+    /// Sets an account online and replaces its record, without decoding the stored one again. The
+    /// caller has read the account, and has changed neither its key, its name nor its presence.
+    pub(crate) fn put_online(
+        &mut self,
+        mut account: Account,
+        now_unix_ms: u64,
+    ) -> Result<(), StoreError> {
+        let was_online = account.is_online();
+        debug_assert_eq!(
+            self.lookup().account(&account.account_id)?.map(|it| (it.is_online(), it.username)),
+            Some((was_online, account.username.clone()))
+        );
+        account.set_online(now_unix_ms);
+        self.write_account(&account, was_online)
+    }
+
+    fn write_account(&mut self, account: &Account, was_online: bool) -> Result<(), StoreError> {
+        let id = account.account_id;
         if was_online != account.is_online() {
+            let mut counts = self.lookup().counts()?;
             let online = keys::online(&account.username);
             if account.is_online() {
                 self.overlay.put(online, id.as_bytes().to_vec());
@@ -94,10 +117,9 @@ impl<'a> AccountWriter<'a> {
                 self.overlay.remove(online);
                 counts.online = counts.online.saturating_sub(1);
             }
+            self.set_counts(counts);
         }
-        let record = encode_account_record(&AccountRecord::Account(Box::new(account.clone())));
-        self.overlay.put(keys::account(&id), record);
-        self.set_counts(counts);
+        self.overlay.put(keys::account(&id), encode_account(account));
         Ok(())
     }
 
@@ -136,7 +158,7 @@ impl<'a> AccountWriter<'a> {
             .put(keys::account(&id), encode_account_record(&AccountRecord::Tombstone(tombstone)));
     }
 
-    /// Inserts a session, or replaces its record.
+    /// Inserts a session, or replaces its record. The caller must have made room for a new one.
     pub(crate) fn put_session(&mut self, session: &Session) -> Result<(), StoreError> {
         let (id, token_hash) = (&session.account_id, &session.token_hash);
         if let Some(before) = self.lookup().session(token_hash)? {
@@ -145,10 +167,10 @@ impl<'a> AccountWriter<'a> {
             assert!(same, "a session keeps its account, its name and its expiry");
             assert!(before.ended.is_none_or(|end| session.ended == Some(end)), "it stays ended");
         } else {
-            let stored = self.overlay.range(&Range::sessions_of(id), MAX_STORED_SESSIONS)?.len();
-            assert!(stored < MAX_STORED_SESSIONS, "sessions of an account are bounded");
             self.overlay.put(keys::account_session(id, &session.session_id), token_hash.to_vec());
             self.overlay.put(keys::expiry(session.expires_unix_ms, token_hash), Vec::new());
+            let next = &mut self.remembered.next_expiry_unix_ms;
+            *next = session.expires_unix_ms.min(*next);
             let mut counts = self.lookup().counts()?;
             counts.sessions = counts.sessions.saturating_add(1);
             self.set_counts(counts);
@@ -169,16 +191,26 @@ impl<'a> AccountWriter<'a> {
         Ok(())
     }
 
-    /// Deletes up to `limit` expired sessions, in order of their expiry.
+    /// Deletes up to `limit` expired sessions, in order of their expiry. The caller must accept
+    /// the changes.
     pub(crate) fn remove_expired_sessions(
         &mut self,
         now_unix_ms: u64,
         limit: usize,
     ) -> Result<(), StoreError> {
-        let expired = self.unexpired.through(&keys::expiry(now_unix_ms, &[0xff; 32]));
-        for (key, _) in self.overlay.range(&expired, limit)? {
+        if now_unix_ms < self.remembered.next_expiry_unix_ms {
+            return Ok(());
+        }
+        let horizon = now_unix_ms.saturating_add(LOOKAHEAD_MS);
+        let soon = self.unexpired.through(&keys::expiry(horizon, &[0xff; 32]));
+        self.remembered.next_expiry_unix_ms = horizon;
+        for (key, _) in self.overlay.range(&soon, limit)? {
             let damaged = || StoreError::Damaged("the index of expiries");
-            let token_hash = keys::token_hash_of_expiry(&key).ok_or_else(damaged)?;
+            let (expires_unix_ms, token_hash) = keys::parts_of_expiry(&key).ok_or_else(damaged)?;
+            self.remembered.next_expiry_unix_ms = expires_unix_ms;
+            if now_unix_ms < expires_unix_ms {
+                break;
+            }
             let session = self.lookup().session(&token_hash)?.ok_or_else(damaged)?;
             self.remove_session(&session)?;
             self.unexpired = self.unexpired.after(&key);
@@ -202,8 +234,9 @@ impl<'a> AccountWriter<'a> {
         now_unix_ms: u64,
     ) -> Result<usize, StoreError> {
         assert!(self.invited.is_empty(), "a command does this first");
-        let all = self.invitations.take().map_or_else(|| Invitations::read(&self.overlay), Ok)?;
-        let (expired, open) = self.invitations.insert(all).expired(now_unix_ms);
+        let known = self.remembered.invitations.take();
+        let all = known.map_or_else(|| Invitations::read(&self.overlay), Ok)?;
+        let (expired, open) = self.remembered.invitations.insert(all).expired(now_unix_ms);
         for key in expired {
             self.overlay.remove(key.clone());
             self.invited.push((key, None));

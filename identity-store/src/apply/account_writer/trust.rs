@@ -12,7 +12,7 @@ use crate::model::password_hash::PasswordHash;
 use crate::model::trust_command::RECOVERABLE_MS;
 use crate::tables::key_values::KeyValues as _;
 use crate::tables::keys::{self, Range};
-use crate::tables::record::{decode_account_record, encode_account_record};
+use crate::tables::record::{decode_account_record, encode_account};
 use crate::tables::trust::PAGE_ENTRIES;
 
 /// Number of older accounts that one command enters.
@@ -90,8 +90,8 @@ impl AccountWriter<'_> {
             ..account
         };
         let key = keys::recoverable(at_unix_ms.max(1), &kept.account_id);
-        self.overlay.put(key, encode_account_record(&AccountRecord::Account(Box::new(kept))));
-        self.next_erasure_unix_ms = 0;
+        self.overlay.put(key, encode_account(&kept));
+        self.remembered.next_erasure_unix_ms = 0;
         Ok(())
     }
 
@@ -115,17 +115,17 @@ impl AccountWriter<'_> {
         limit: usize,
     ) -> Result<(), StoreError> {
         for _ in 0..limit {
-            if now_unix_ms < self.next_erasure_unix_ms {
+            if now_unix_ms < self.remembered.next_erasure_unix_ms {
                 break;
             }
             let Some((key, _)) = self.overlay.range(&Range::of(keys::RECOVERABLE), 1)?.pop() else {
-                self.next_erasure_unix_ms = u64::MAX;
+                self.remembered.next_erasure_unix_ms = u64::MAX;
                 break;
             };
             let parts = keys::parts_of_recoverable(&key);
             let (deleted, id) = parts.ok_or(StoreError::Damaged("a deleted account"))?;
-            self.next_erasure_unix_ms = deleted.saturating_add(RECOVERABLE_MS);
-            if self.next_erasure_unix_ms <= now_unix_ms {
+            self.remembered.next_erasure_unix_ms = deleted.saturating_add(RECOVERABLE_MS);
+            if self.remembered.next_erasure_unix_ms <= now_unix_ms {
                 self.overlay.remove(key);
                 self.overlay.remove(keys::handovers(&id));
             }
