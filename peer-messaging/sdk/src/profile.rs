@@ -36,6 +36,7 @@ pub(crate) const HANDOVERS: &str = "handovers";
 /// Names of the files of the key log (`directory/key_log/files.rs`, `directory/watch.rs`).
 pub(crate) const KEY_LOG: &str = "key-log";
 pub(crate) const KEY_SIGNATURES: &str = "key-log.signed";
+pub(crate) const KEY_INDEX: &str = "key-log.index";
 pub(crate) const KEY_EVIDENCE: &str = "key-log.evidence";
 pub(crate) const KEY_DOWNLOAD: &str = "key-log.download";
 pub(crate) const KEY_CURSOR: &str = "key-log.cursor";
@@ -281,7 +282,8 @@ impl Profile {
     #[doc(hidden)]
     pub fn remove_secrets(&self) -> Result<(), ProfileError> {
         let store = [STORE, "messages.redb.wal", "messages.redb.new"];
-        let keys = [HANDOVERS, KEY_LOG, KEY_SIGNATURES, KEY_EVIDENCE, KEY_CURSOR, KEY_DOWNLOAD];
+        let keys =
+            [HANDOVERS, KEY_LOG, KEY_INDEX, KEY_SIGNATURES, KEY_EVIDENCE, KEY_CURSOR, KEY_DOWNLOAD];
         for name in store.into_iter().chain(keys).chain([self.code_file(), RELAYS, "vault.json"]) {
             self.remove(name)?;
             self.remove(&format!("{name}.{}", Replacement::EXTENSION))?;

@@ -35,14 +35,14 @@ struct History {
     signers: usize,
     age_ms: u64,
     is_split: bool,
+    is_lost: bool,
 }
 
 impl History {
-    fn of(name: &Tag, chain: &Chain, roster: &Roster) -> Self {
+    fn of(name: &Tag, chain: &mut Chain, roster: &Roster) -> Self {
         let mut seen = HashSet::new();
-        let found =
-            (0..).zip(chain.entries()).filter(|(_, it)| it.starts_with(name) && seen.insert(**it));
-        let (places, keys): (Vec<u64>, _) = found.map(|(at, entry)| (at, tags(entry).1)).unzip();
+        let found = chain.find(&[*name]).into_iter().filter(|it| seen.insert(it.1));
+        let (places, keys): (Vec<u64>, _) = found.map(|(at, entry)| (at, tags(&entry).1)).unzip();
         let (confirmed, now) = (chain.confirmed(roster), unix_ms());
         let recent = chain.signed().filter(|it| now.saturating_sub(it.unix_ms) < STALE_MS);
         Self {
@@ -51,6 +51,7 @@ impl History {
             signers: recent.filter(|it| places.last().is_some_and(|at| *at < it.head.size)).count(),
             age_ms: now.saturating_sub(chain.signed_unix_ms(roster)),
             is_split: chain.contradiction.is_some(),
+            is_lost: chain.is_lost,
         }
     }
 
@@ -75,6 +76,10 @@ impl ManagerDirectory {
         else {
             return self.judge_without_roster(contact, is_change).await;
         };
+        if history.is_lost {
+            let why = "this profile's key log is damaged, and could not be downloaded again yet";
+            return Err(LookupError::Managers(ManagerError::Unavailable(why.into())));
+        }
         let is_confirmed = history.confirmed_key() == Some(key);
         if history.is_split && !(is_change && is_confirmed) {
             return Err(LookupError::Refused(REFUSED_SPLIT));
@@ -177,8 +182,9 @@ impl ManagerDirectory {
             return Some(known);
         }
         let name = name_tag(&self.cluster_id, username);
-        let is_enough =
-            |chain: &Chain, roster: &Roster| History::of(&name, chain, roster).is_settled_on(key);
+        let is_enough = |chain: &mut Chain, roster: &Roster| {
+            History::of(&name, chain, roster).is_settled_on(key)
+        };
         let asking = async {
             for _ in 0..AGREEMENT_ROUNDS {
                 // A majority that answers may not have applied a very recent entry yet.

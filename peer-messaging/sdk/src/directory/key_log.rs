@@ -4,6 +4,7 @@
 pub(super) mod chain;
 mod download;
 mod files;
+mod index;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -85,14 +86,14 @@ impl KeyLog {
             self.change_roster(held, &roster);
         }
         let result = work(&mut held.chain, &roster);
+        let index = held.chain.next_index();
         let now = summary(&held.chain, &roster, held.roster_version);
-        if now != held.saved
+        if (now != held.saved || index.is_some())
             && let Some(profile) = self.profile.upgrade()
         {
             held.saved = now;
-            match files::save(&profile, &held.chain, &roster) {
-                Ok(()) => held.chain.written = held.chain.size(),
-                Err(error) => tracing::debug!(%error, "the key log was not saved"),
+            if let Err(error) = files::save(&profile, &mut held.chain, &roster, index) {
+                tracing::debug!(%error, "the key log was not saved");
             }
         }
         if let Some((_, witness)) = &held.chain.contradiction {
@@ -119,7 +120,10 @@ impl KeyLog {
 
     /// Reads the managers' checkpoints until a majority has signed and `is_enough` holds, or none
     /// is left. Returns whether a majority has signed.
-    pub(super) async fn ask_majority(&self, is_enough: impl Fn(&Chain, &Roster) -> bool) -> bool {
+    pub(super) async fn ask_majority(
+        &self,
+        is_enough: impl Fn(&mut Chain, &Roster) -> bool,
+    ) -> bool {
         let (mut answers, mut signers) =
             (self.managers.get_each(&["keys", "checkpoint"]), BTreeSet::new());
         let mut direct = BTreeSet::new();

@@ -1,3 +1,4 @@
+mod key_index;
 mod key_log;
 mod rosters;
 mod sessions;

@@ -125,9 +125,10 @@ impl KeyWatch {
         let keys = &self.directory.keys;
         let age_ms =
             |chain: &Chain, roster: &Roster| unix_ms().saturating_sub(chain.signed_unix_ms(roster));
-        let is_settled = |chain: &Chain, roster: &Roster| {
-            let open = &chain.entries()[chain.confirmed(roster) as usize..];
-            !open.iter().any(|it| pins.contains_key(&tags(it).0))
+        let names = Vec::from_iter(pins.keys().copied());
+        let is_settled = |chain: &mut Chain, roster: &Roster| {
+            let last = chain.find(&names).into_iter().map(|it| it.0).max();
+            !chain.is_lost && last.is_none_or(|at| at < chain.confirmed(roster))
         };
         let is_current = keys.with(|chain, roster| {
             is_settled(chain, roster)
@@ -138,14 +139,13 @@ impl KeyWatch {
             keys.ask_majority(is_settled).await;
         }
         let (newest, mut is_done) = keys.with(|chain, roster| {
+            let (found, confirmed) = (chain.find(&names), chain.confirmed(roster));
             // A roster's version is the second of its signature.
             let roster_age_ms = unix_ms().abs_diff(roster.body().version.saturating_mul(1000));
             keys.warn(KeyWarning::Stale, age_ms(chain, roster).min(roster_age_ms) >= STALE_MS);
-            (
-                newest(&chain.entries()[..chain.confirmed(roster) as usize], pins),
-                is_settled(chain, roster),
-            )
-        })?;
+            let signed = Vec::from_iter(found.iter().filter(|it| it.0 < confirmed).map(|it| it.1));
+            (!chain.is_lost).then(|| (newest(&signed, pins), signed.len() == found.len()))
+        })??;
         let own = newest.get(&self.tag(&self.username));
         keys.warn(KeyWarning::OwnName, own.is_some_and(|key| !self.is_own(key)));
         for (name, key) in &newest {

@@ -3,11 +3,12 @@
 //! | file | content |
 //! |---|---|
 //! | `key-log` | the entries; not synced, because the checkpoints reveal any damage |
+//! | `key-log.index` | an [`Index`] of a long log; rebuilt if it is missing or does not fit |
 //! | `key-log.signed` | [`Saved`] |
 //! | `key-log.evidence` | a `Testimony` that ends with the checkpoint which contradicts it |
 
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read as _};
+use std::io;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 
 use prost::Message as _;
@@ -15,8 +16,9 @@ use telegraph_proto::identity::Testimony;
 use telegraph_proto::key_log::{Checkpoint, Entry, MAX_ENTRIES};
 use telegraph_proto::roster::Roster;
 
-use crate::directory::key_log::chain::Chain;
-use crate::profile::{KEY_EVIDENCE, KEY_LOG, KEY_SIGNATURES, Profile};
+use crate::directory::key_log::chain::{Chain, MAX_UNINDEXED};
+use crate::directory::key_log::index::{Index, read_entries};
+use crate::profile::{KEY_EVIDENCE, KEY_INDEX, KEY_LOG, KEY_SIGNATURES, Profile};
 
 const ENTRY_BYTES: u64 = size_of::<Entry>() as u64;
 
@@ -42,24 +44,30 @@ pub(super) fn load(profile: &Profile) -> Option<(Chain, u64)> {
     let saved = Saved::decode(&profile.read(KEY_SIGNATURES).ok()??[..]).ok()?;
     let checkpoints =
         Vec::from_iter(saved.checkpoints.iter().filter_map(|it| Checkpoint::verify(it)));
-    let (mut chain, mut bytes) = (Chain::default(), Vec::new());
-    if let Some(last) = checkpoints.iter().find(|it| it.head.size == saved.size)
-        && let Ok(file) = File::open(profile.directory().join(KEY_LOG))
-        && file.take(saved.size.min(MAX_ENTRIES) * ENTRY_BYTES).read_to_end(&mut bytes).is_ok()
-    {
-        chain.extend(bytes.as_chunks().0, *last);
-    }
+    let complete = |mut chain: Chain| {
+        let last = checkpoints.iter().find(|it| it.head.size == saved.size)?;
+        let file = File::open(profile.directory().join(KEY_LOG)).ok()?;
+        let rest = read_entries(&file, chain.size(), saved.size.min(MAX_ENTRIES))?;
+        chain.extend(&rest, *last).then_some(chain)
+    };
+    let indexed = Index::open(profile).map(Chain::indexed).and_then(complete);
+    let mut chain = indexed.or_else(|| complete(Chain::default())).unwrap_or_default();
+    chain.written = chain.size();
     chain.contradiction =
         Checkpoint::verify(&saved.contradiction).map(|it| (it, saved.witness.parse().ok()));
     for checkpoint in checkpoints {
         chain.compare(checkpoint, None);
     }
-    chain.written = chain.size();
     Some((chain, saved.roster_version))
 }
 
-/// Saves a chain.
-pub(super) fn save(profile: &Profile, chain: &Chain, roster: &Roster) -> io::Result<()> {
+/// Saves a chain, and the result of [`Chain::next_index`].
+pub(super) fn save(
+    profile: &Profile,
+    chain: &mut Chain,
+    roster: &Roster,
+    index: Option<Vec<u8>>,
+) -> io::Result<()> {
     let mut saved = Saved {
         roster_version: roster.body().version,
         size: chain.size(),
@@ -73,13 +81,22 @@ pub(super) fn save(profile: &Profile, chain: &Chain, roster: &Roster) -> io::Res
         evidence.checkpoints.push(odd.encode());
         profile.write(KEY_EVIDENCE, &evidence.encode_to_vec()).map_err(io::Error::other)?;
     }
-    let written = chain.written;
     let path = profile.directory().join(KEY_LOG);
     let file =
         OpenOptions::new().create(true).write(true).truncate(false).mode(0o600).open(path)?;
-    file.write_all_at(chain.entries()[written as usize..].as_flattened(), written * ENTRY_BYTES)?;
+    file.write_all_at(chain.unwritten().as_flattened(), chain.written * ENTRY_BYTES)?;
     file.set_len(chain.size() * ENTRY_BYTES)?;
-    profile.write(KEY_SIGNATURES, &saved.encode_to_vec()).map_err(io::Error::other)
+    profile.write(KEY_SIGNATURES, &saved.encode_to_vec()).map_err(io::Error::other)?;
+    chain.written = chain.size();
+    if let Some(bytes) = index {
+        profile.write(KEY_INDEX, &bytes).map_err(io::Error::other)?;
+        if let Some((index, _)) = Index::open(profile) {
+            chain.use_index(index);
+        }
+    } else if chain.size() < MAX_UNINDEXED {
+        profile.remove(KEY_INDEX).map_err(io::Error::other)?;
+    }
+    Ok(())
 }
 
 pub(super) fn testimony(chain: &Chain, roster: &Roster) -> Testimony {
