@@ -51,7 +51,7 @@ impl History {
             signers: recent.filter(|it| places.last().is_some_and(|at| *at < it.head.size)).count(),
             age_ms: now.saturating_sub(chain.signed_unix_ms(roster)),
             is_split: chain.contradiction.is_some(),
-            is_lost: chain.is_lost,
+            is_lost: chain.is_lost(roster),
         }
     }
 

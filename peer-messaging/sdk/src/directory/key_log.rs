@@ -148,9 +148,7 @@ impl KeyLog {
             }
             // One manager may pass on old checkpoints to hide a change of key, so those do not end
             // the wait for the others' own answers.
-            if is_majority(&direct)
-                && self.with(|chain, roster| is_enough(chain, roster)) == Some(true)
-            {
+            if is_majority(&direct) && self.with(&is_enough) == Some(true) {
                 break;
             }
         }

@@ -128,7 +128,7 @@ impl KeyWatch {
         let names = Vec::from_iter(pins.keys().copied());
         let is_settled = |chain: &mut Chain, roster: &Roster| {
             let last = chain.find(&names).into_iter().map(|it| it.0).max();
-            !chain.is_lost && last.is_none_or(|at| at < chain.confirmed(roster))
+            !chain.is_lost(roster) && last.is_none_or(|at| at < chain.confirmed(roster))
         };
         let is_current = keys.with(|chain, roster| {
             is_settled(chain, roster)
@@ -144,7 +144,7 @@ impl KeyWatch {
             let roster_age_ms = unix_ms().abs_diff(roster.body().version.saturating_mul(1000));
             keys.warn(KeyWarning::Stale, age_ms(chain, roster).min(roster_age_ms) >= STALE_MS);
             let signed = Vec::from_iter(found.iter().filter(|it| it.0 < confirmed).map(|it| it.1));
-            (!chain.is_lost).then(|| (newest(&signed, pins), signed.len() == found.len()))
+            (!chain.is_lost(roster)).then(|| (newest(&signed, pins), signed.len() == found.len()))
         })??;
         let own = newest.get(&self.tag(&self.username));
         keys.warn(KeyWarning::OwnName, own.is_some_and(|key| !self.is_own(key)));

@@ -21,7 +21,7 @@ pub(crate) type Witnessed = (Checkpoint, Option<Username>);
 /// - The entries end with the head of a checkpoint in `signed`.
 /// - All checkpoints in `signed` are heads of these entries.
 /// - A method that finds the index or the log's file damaged takes the entries from the other one.
-///   If both are damaged, the chain becomes empty, and its checkpoints move to `ahead`.
+///   If both are damaged, the chain becomes empty, and its checkpoints move to `lost`.
 #[derive(Default)]
 pub(crate) struct Chain {
     /// The first pages, which are not in memory.
@@ -40,8 +40,9 @@ pub(crate) struct Chain {
     pub(super) written: u64,
     /// Size of the index, or of the one that could not be written.
     index_attempt: u64,
-    /// Whether damage has emptied the chain while it was in use, and no download has followed.
-    pub(crate) is_lost: bool,
+    /// Checkpoints that the entries had reached before damage emptied the chain, and have not
+    /// reached again. In `ahead` alone, a nearer checkpoint would replace them.
+    lost: BTreeMap<[u8; 32], Checkpoint>,
 }
 
 impl Chain {
@@ -136,11 +137,11 @@ impl Chain {
             self.truncate(before);
             return false;
         }
-        self.is_lost = false;
         self.signed.insert(to.signer, to);
         for (waiting, witness) in std::mem::take(&mut self.ahead).into_values() {
             self.compare(waiting, witness);
         }
+        self.compare_lost();
         true
     }
 
@@ -167,12 +168,18 @@ impl Chain {
     pub(crate) fn restrict_to(&mut self, roster: &Roster) {
         self.signed.retain(|_, it| roster.covers(it));
         self.ahead.retain(|_, it| roster.covers(&it.0));
+        self.lost.retain(|_, it| roster.covers(it));
         self.truncate(self.signed().map(|it| it.head.size).max().unwrap_or(0));
     }
 
     /// Returns the number of entries that a majority has signed.
     pub(crate) fn confirmed(&self, roster: &Roster) -> u64 {
         self.of_majority(roster, |it| it.head.size)
+    }
+
+    /// Returns `true` while entries that a majority had signed are missing because of damage.
+    pub(crate) fn is_lost(&self, roster: &Roster) -> bool {
+        self.lost.len() >= roster.majority()
     }
 
     /// Returns the time since which a majority has signed; 0 if none has.
@@ -221,11 +228,19 @@ impl Chain {
             self.entries = entries;
             return;
         }
-        self.is_lost = true;
         self.truncate(0);
-        for signed in std::mem::take(&mut self.signed).into_values() {
-            self.compare(signed, None);
+        for (signer, signed) in std::mem::take(&mut self.signed) {
+            self.lost.entry(signer).or_insert(signed);
         }
+        self.compare_lost();
+    }
+
+    fn compare_lost(&mut self) {
+        for lost in self.lost.clone().into_values() {
+            self.compare(lost, None);
+        }
+        let size = self.size();
+        self.lost.retain(|_, it| it.head.size > size);
     }
 
     fn truncate(&mut self, size: u64) {

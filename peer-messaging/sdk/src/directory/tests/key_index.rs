@@ -47,6 +47,16 @@ fn without_bob(stage: &Stage, seat: &Seat, name: &str) -> Vec<u8> {
     bytes
 }
 
+/// Damages bob's entry in both files, while no manager serves the log.
+async fn lose_bob(stage: &Stage, seat: &Seat) {
+    for name in [KEY_LOG, KEY_INDEX] {
+        write(seat, name, &without_bob(stage, seat, name));
+    }
+    stage.all(|it| it.cut = Some(0));
+    assert!(seat.meet("bob").await.unwrap_err().contains("key log is damaged"));
+    stage.all(|it| it.cut = None);
+}
+
 #[tokio::test]
 async fn a_missing_or_damaged_index_is_rebuilt_without_a_download() {
     let (stage, alice) = indexed().await;
@@ -107,18 +117,35 @@ async fn an_indexed_page_is_read_only_for_a_checkpoint_in_it_and_repaired_from_t
 async fn no_key_is_accepted_until_entries_that_both_files_have_lost_are_downloaded_again() {
     for (has_other_past, refusal) in [(false, REFUSED_FORGED), (true, REFUSED_SPLIT)] {
         let ((stage, alice), forged) = (indexed().await, User::new("bob"));
-        for name in [KEY_LOG, KEY_INDEX] {
-            write(&alice, name, &without_bob(&stage, &alice, name));
-        }
         stage.all(|it| it.name(&forged));
-        stage.all(|it| it.cut = Some(0));
+        lose_bob(&stage, &alice).await;
+        // A log that ends before bob's entry does not make up for the loss.
+        let mut rest = Vec::new();
+        stage.all(|it| rest = it.log.split_off(1));
         assert!(alice.meet("bob").await.unwrap_err().contains("key log is damaged"));
-        stage.all(|it| it.cut = None);
         if has_other_past {
-            stage.all(|it| it.log.reverse());
+            rest.reverse();
         }
+        stage.all(|it| it.log.extend(&rest));
         assert_eq!(alice.meet("bob").await, Err(refusal.into()));
     }
+}
+
+#[tokio::test]
+async fn lost_entries_are_not_awaited_once_their_signers_have_left_the_roster() {
+    let (stage, alice) = indexed().await;
+    lose_bob(&stage, &alice).await;
+    stage.all(|it| {
+        it.log.truncate(2);
+        it.signer = Some(9);
+    });
+    let signer = stage.at(1).checkpoint().unwrap().signer;
+    stage.show(&roster(&stage.authority, 11, |it| {
+        it.managers.truncate(1);
+        it.managers[0].public_key = signer.into();
+    }));
+    assert_eq!(alice.check().await.0, 2);
+    assert!(!alice.meet("bob").await.unwrap().is_unconfirmed);
 }
 
 #[tokio::test]
