@@ -10,6 +10,7 @@ use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use identity_store::IdentityStore;
 use telegraph_service::testing::{PATIENCE, Process, text, wait_until};
 use telegraph_system_tests::registrar::register_until;
 use telegraph_system_tests::views;
@@ -157,7 +158,15 @@ fn managers_are_upgraded_one_by_one_under_load() {
             }
         }
         site.play("alice offline \n bob offline");
+        accounts.extend(["alice", "bob"].map(String::from));
         views::check(&mut site.system, &accounts);
+        // The views are equal and lack nothing, so the counts of one show any surplus.
+        let (_store, view) =
+            IdentityStore::open(&site.system.data(1).join("view"), [0; 16]).unwrap();
+        assert_eq!(view.usernames(None, accounts.len() + 1).unwrap().len(), accounts.len());
+        if Old.has_key_log() {
+            assert_eq!(view.key_log(0, 0).unwrap().unwrap().size, accounts.len() as u64);
+        }
     });
 }
 
@@ -221,24 +230,31 @@ fn with_contacts(managers: Programs, [alice, bob]: [Programs; 2], case: impl Fn(
     case(&mut site);
 }
 
-/// Registers accounts without pause during `work`. Returns the names that were acknowledged, with
-/// those that `work` returns.
+/// Registers accounts without pause, from before `work` until after it. Every registration must be
+/// acknowledged. Returns their names, with those that `work` returns.
 fn under_load(site: &Site, prefix: &str, work: impl FnOnce() -> Vec<String>) -> Vec<String> {
-    let stop = AtomicBool::new(false);
+    let [has_begun, is_done, has_failed] = [false; 3].map(AtomicBool::new);
     std::thread::scope(|scope| {
-        let load = scope.spawn(|| register_until(&site.system, prefix, u64::MAX, &stop));
+        let load = scope.spawn(|| {
+            let (mut acknowledged, mut is_last) = (Vec::<String>::new(), false);
+            while !is_last {
+                is_last = is_done.load(Ordering::Relaxed);
+                let prefix = format!("{prefix}-{}", acknowledged.len());
+                let names = register_until(&site.system, &prefix, 10, &has_failed);
+                has_begun.store(true, Ordering::Relaxed);
+                assert_eq!(names.len(), 10, "no registration fails: {names:?}");
+                acknowledged.extend(names);
+            }
+            acknowledged
+        });
         let worked = catch_unwind(AssertUnwindSafe(|| {
-            let is_registered = || site.ask("operator account list").to_string().contains(prefix);
-            wait_until("the load has begun", PATIENCE, is_registered);
+            wait_until("the load has begun", PATIENCE, || has_begun.load(Ordering::Relaxed));
             work()
         }));
-        stop.store(true, Ordering::Relaxed);
+        has_failed.store(worked.is_err(), Ordering::Relaxed);
+        is_done.store(true, Ordering::Relaxed);
         let worked = worked.unwrap_or_else(|panic| resume_unwind(panic));
-        let acknowledged = load.join().unwrap();
-        for (number, name) in acknowledged.iter().enumerate() {
-            assert_eq!(*name, format!("{prefix}-{number}"), "no registration fails");
-        }
-        [worked, acknowledged].concat()
+        [worked, load.join().unwrap()].concat()
     })
 }
 
