@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # A test of one package does not rebuild the programs of others.
-cargo build --locked --bins --example upgrade-build-1 --test compatibility
+cargo build --locked --bins --example upgrade-build-1 --example kv_service --example job_queue --test compatibility
 for commit in ${RELEASE:-4261216 9dc68c5}; do
   release=$(tests/compatibility/build-release.sh "$commit")
   RELEASE_PROGRAMS=$release/programs cargo test --locked --test compatibility -- --ignored mixed:: "$@"

@@ -4,6 +4,7 @@
 
 mod keys;
 mod reach;
+mod tables;
 mod typed;
 
 use std::fs;

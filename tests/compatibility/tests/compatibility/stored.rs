@@ -9,7 +9,7 @@ mod keys;
 pub(crate) mod members;
 mod record;
 mod records;
-mod remote;
+pub(crate) mod remote;
 mod story;
 
 use std::fs;

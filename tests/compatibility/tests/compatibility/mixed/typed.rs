@@ -97,11 +97,11 @@ fn a_release_applies_the_entries_that_bridge_an_outage_like_the_present_code() {
     let root = tempfile::tempdir().unwrap();
     let mut members = Members::prepare(root.path(), Kind::Kv, New);
     members.programs[0] = Old;
-    members.hours_ago = 100;
+    members.hours_ahead = -100;
     members.start(NEVER);
     members.ask("1 PUT /kv/colour grey");
     members.ask("2 GET /kv/colour");
-    members.hours_ago = 0;
+    members.hours_ahead = 0;
     members.start(NEVER);
     members.processes[0].kill();
     let mut old = members.processes.remove(0);

@@ -1,10 +1,10 @@
 //! The programs of one build.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use serde_json::Value;
-use telegraph_service::testing::{built, run, shown, text};
+use telegraph_service::testing::{Process, built, run, shown, text};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Programs {
@@ -27,6 +27,26 @@ impl Programs {
 
     pub(crate) fn run(self, name: &str, arguments: &[impl AsRef<str>]) -> Output {
         run(&self.path(name), &arguments.iter().map(AsRef::as_ref).collect::<Vec<_>>())
+    }
+
+    /// Prepares a process. Unless `hours_ahead` is 0, libfaketime shifts the real date for it.
+    pub(crate) fn process(
+        self,
+        name: &str,
+        arguments: Vec<String>,
+        log: PathBuf,
+        hours_ahead: i32,
+    ) -> Process {
+        if hours_ahead == 0 {
+            return Process::new(&self.path(name), arguments, log);
+        }
+        let line = vec![
+            format!("FAKETIME={hours_ahead:+}h"),
+            "FAKETIME_DONT_FAKE_MONOTONIC=1".into(),
+            "LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1".into(),
+            self.path(name),
+        ];
+        Process::new("/usr/bin/env", [line, arguments].concat(), log)
     }
 
     /// Returns `true` for 25291cc, which has only the basic commands.

@@ -52,8 +52,8 @@ pub(crate) struct Members {
     pub(crate) programs: [Programs; 3],
     pub(crate) raft: Vec<String>,
     http: Vec<String>,
-    /// Hours by which libfaketime sets the clocks back at the next start.
-    pub(crate) hours_ago: u32,
+    /// Hours by which libfaketime sets the clocks ahead at the next start.
+    pub(crate) hours_ahead: i32,
 }
 
 impl Members {
@@ -66,7 +66,7 @@ impl Members {
             programs: [programs; 3],
             raft: free(),
             http: free(),
-            hours_ago: 0,
+            hours_ahead: 0,
         }
     }
 
@@ -74,38 +74,51 @@ impl Members {
     pub(crate) fn start(&mut self, snapshot_after: &str) {
         self.processes.clear();
         for id in self.kind.ids() {
-            let (program, arguments) = if self.kind == Kind::Typed {
-                let own = [id.to_string(), text(&self.data(id)).into()];
-                ("examples/upgrade-build-1", [&own, &self.raft[..]].concat())
-            } else if self.kind == Kind::Tables {
-                let (all, data) = (self.raft.join(","), self.data(id));
-                let words =
-                    ["--members", &all, "member", &id.to_string(), text(&data), "127.0.0.1:0"];
-                ("examples/job_queue", words.map(String::from).into())
-            } else {
-                let arguments = vec![
-                    format!("--id={id}"),
-                    format!("--data={}/{id}", text(&self.root)),
-                    format!("--http={}", self.http[id - 1]),
-                    format!("--members={}", self.list().join(",")),
-                    format!("--snapshot-after={snapshot_after}"),
-                    "--plaintext".into(),
-                ];
-                ("examples/kv_service", arguments)
-            };
-            let log = self.root.join(format!("{id}.stderr"));
-            let mut line = Vec::new();
-            if self.hours_ago > 0 {
-                line.push(format!("FAKETIME=-{}h", self.hours_ago));
-                line.push("FAKETIME_DONT_FAKE_MONOTONIC=1".into());
-                line.push("LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1".into());
-            }
-            line.push(self.programs[id - 1].path(program));
-            let mut process = Process::new("/usr/bin/env", [line, arguments].concat(), log);
-            process.screen = self.root.join(format!("{id}.stdout"));
-            process.start();
-            self.processes.push(process);
+            self.processes.push(self.start_one(id, snapshot_after));
         }
+    }
+
+    pub(crate) fn start_one(&self, id: usize, snapshot_after: &str) -> Process {
+        let (program, arguments) = if self.kind == Kind::Typed {
+            let own = [id.to_string(), text(&self.data(id)).into()];
+            ("examples/upgrade-build-1", [&own, &self.raft[..]].concat())
+        } else if self.kind == Kind::Tables {
+            let (all, data) = (self.raft.join(","), self.data(id));
+            let words =
+                ["--members", &all, "member", &id.to_string(), text(&data), &self.http[id - 1]];
+            ("examples/job_queue", words.map(String::from).into())
+        } else {
+            let arguments = vec![
+                format!("--id={id}"),
+                format!("--data={}/{id}", text(&self.root)),
+                format!("--http={}", self.http[id - 1]),
+                format!("--members={}", self.list().join(",")),
+                format!("--snapshot-after={snapshot_after}"),
+                "--plaintext".into(),
+            ];
+            ("examples/kv_service", arguments)
+        };
+        let log = self.root.join(format!("{id}.stderr"));
+        let mut process = self.programs[id - 1].process(program, arguments, log, self.hours_ahead);
+        process.screen = self.root.join(format!("{id}.stdout"));
+        process.start();
+        process
+    }
+
+    /// Stops a member of the queue in good order.
+    pub(crate) fn interrupt(&mut self, id: usize) {
+        let mut child = self.processes[id - 1].child.take().unwrap();
+        child.signal("INT");
+        assert!(child.wait_for_exit().success(), "member {id} stops cleanly");
+    }
+
+    /// Returns a metric of a member of the queue.
+    pub(crate) fn metric(&self, id: usize, name: &str) -> u64 {
+        eventually(name, || {
+            let page = call(&self.http[id - 1], "GET /metrics")?;
+            let mut lines = page[1].as_str()?.lines();
+            lines.find_map(|it| it.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
+        })
     }
 
     pub(super) fn data(&self, id: usize) -> PathBuf {

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
+use telegraph_proto::raft::{KeyLimits, Session};
 use telegraph_service::testing::{PATIENCE, Process, free_port, text, wait_until};
 use telegraph_system_tests::registration::registration;
 
@@ -207,9 +208,8 @@ fn record_members(records: &Records, kind: Kind) {
 fn limit_keys_and_pack(members: &mut Members, first: u32) {
     // This read waits for the election.
     members.ask("1 GET /kv/0");
-    let status = members.ask("1 GET /status");
-    let status: Value = serde_json::from_str(status[1].as_str().unwrap()).unwrap();
-    remote::set_key_limits(&members.raft[0], status["cluster"].as_str().unwrap(), first * 100);
+    let key_limits = Some(KeyLimits { keys: first * 100, keep_seconds: 86_400 });
+    remote::tell_engine(&members.raft, Session { key_limits, ..Session::default() });
     let puts = [first, first + 1].map(|key| (0_u8, key.to_string(), "packed"));
     remote::propose(&members.raft, 2, &puts.to_vec());
     assert_eq!(members.ask(&format!("1 DELETE /kv/{first}"))[0], 204);
@@ -232,11 +232,7 @@ fn record_tables(records: &Records) {
         }
         members.assert_all_have(3);
         members.processes.pop().unwrap().kill();
-        for process in &mut members.processes {
-            let mut child = process.child.take().unwrap();
-            child.signal("INT");
-            assert!(child.wait_for_exit().success());
-        }
+        (1..=2).for_each(|id| members.interrupt(id));
         let backup = members.root.join("members.backup");
         back_up(&members.data(1), &backup);
         if oldest == "1" {

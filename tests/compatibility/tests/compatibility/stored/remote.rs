@@ -1,6 +1,6 @@
 //! Commands that the examples accept only from a remote client.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use raft_core_client::{Client, ClientConfig, Command, Position, ProposeError, codec};
 use raft_core_discovery::Discovery;
@@ -10,11 +10,15 @@ use telegraph_proto::raft::{self, propose_reply};
 use telegraph_service::testing::PATIENCE;
 use tonic::transport::Endpoint;
 
-#[tokio::main(flavor = "current_thread")]
-pub(super) async fn propose(members: &[String], version: u32, value: &impl Serialize) -> Position {
+pub(crate) async fn connect(members: &[String]) -> Client {
     let discovery = Discovery::fixed(members.to_vec());
     let config = ClientConfig { discovery, allow_plaintext: true, ..ClientConfig::default() };
-    let client = Client::connect(config, PATIENCE).await.unwrap();
+    Client::connect(config, PATIENCE).await.unwrap()
+}
+
+#[tokio::main(flavor = "current_thread")]
+pub(super) async fn propose(members: &[String], version: u32, value: &impl Serialize) -> Position {
+    let client = connect(members).await;
     let command = Command::new(codec::encode(value).unwrap()).with_version(version);
     let began = Instant::now();
     loop {
@@ -26,19 +30,29 @@ pub(super) async fn propose(members: &[String], version: u32, value: &impl Seria
     }
 }
 
-/// Sends the command of `Node::set_key_limits` to member 1, which must lead. No example calls it.
+/// Sends the entry of `Node::set_key_limits`, `accept_clock` or `enable_strict_mode`, which no
+/// example calls. It tries the members in turn until one leads.
 #[tokio::main(flavor = "current_thread")]
 #[allow(deprecated, reason = "a single call is enough")]
-pub(super) async fn set_key_limits(address: &str, cluster: &str, keys: u32) {
-    let cluster_id = hex::decode(cluster).unwrap().into();
-    let caller =
-        raft::Caller { cluster_id, to_node_id: 1, protocol_version: 1, ..Default::default() };
-    let key_limits = Some(raft::KeyLimits { keys, keep_seconds: 86_400 });
-    let session = raft::Session { client_id: vec![0; 16].into(), key_limits, ..Default::default() };
+pub(crate) async fn tell_engine(members: &[String], session: raft::Session) {
+    let cluster = connect(members).await.cluster_id().unwrap();
+    let session = raft::Session { client_id: vec![0; 16].into(), ..session };
     let command = raft::Command { version: 1, session: Some(session), ..Default::default() };
-    let request =
-        raft::ProposeRequest { caller: Some(caller), command: Some(command), deadline_ms: 60_000 };
-    let channel = Endpoint::from_shared(format!("http://{address}")).unwrap().connect_lazy();
-    let reply = RaftServiceClient::new(channel).propose(request).await.unwrap().into_inner();
-    assert!(matches!(reply.result, Some(propose_reply::Result::Applied(_))), "{reply:?}");
+    let began = Instant::now();
+    for (to_node_id, address) in (1..).zip(members).cycle() {
+        let cluster_id = cluster.as_bytes().to_vec().into();
+        let caller =
+            raft::Caller { cluster_id, to_node_id, protocol_version: 1, ..Default::default() };
+        let (caller, command) = (Some(caller), Some(command.clone()));
+        let request = raft::ProposeRequest { caller, command, deadline_ms: 60_000 };
+        let channel = Endpoint::from_shared(format!("http://{address}")).unwrap().connect_lazy();
+        let reply = RaftServiceClient::new(channel).propose(request).await;
+        match reply.map(|it| it.into_inner().result) {
+            Ok(Some(propose_reply::Result::Applied(applied))) => {
+                return assert!(applied.reply.is_empty(), "it was refused: {applied:?}");
+            }
+            other => assert!(began.elapsed() < PATIENCE, "{other:?}"),
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
 }
