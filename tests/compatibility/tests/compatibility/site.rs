@@ -9,6 +9,7 @@
 //! | `! STEP` | a command that must fail |
 //! | `STEP => TEXT` | a command that is repeated until its JSON contains the text |
 //! | `alice online`, `alice offline`, `alice killed` | `telegraph run --peek`, SIGTERM, SIGKILL |
+//! | `alice paused`, `alice resumed` | SIGSTOP, SIGCONT |
 //! | `alice unreachable` | like `online`, but the announced address has no listener |
 //!
 //! `~/` is the directory of the site, and `#word` the newest message that contains the word. The
@@ -34,15 +35,18 @@ pub(crate) struct Site {
     pub(crate) system: System,
     /// Programs of the users that differ from those of the site.
     pub(crate) clients: BTreeMap<&'static str, Programs>,
-    programs: Programs,
+    pub(crate) programs: Programs,
+    /// Hours by which libfaketime sets the clock ahead for managers and online users that start.
+    pub(crate) hours_ahead: i32,
     online: BTreeMap<String, Process>,
 }
 
 impl Site {
     /// Makes certificates and chooses ports, and starts nothing.
     pub(crate) fn prepare(root: &Path, programs: Programs) -> Self {
-        let (clients, online) = Default::default();
-        Self { root: root.into(), system: System::prepare(root, 3), clients, programs, online }
+        let (clients, hours_ahead, online) = Default::default();
+        let system = System::prepare(root, 3);
+        Self { root: root.into(), system, clients, programs, hours_ahead, online }
     }
 
     /// Starts all managers and waits for them. `settings` replace or add flags of `serve`.
@@ -61,7 +65,7 @@ impl Site {
         arguments.retain(|it| it.split_once('=').is_none_or(|(flag, _)| !dropped.contains(&flag)));
         arguments.extend(settings.iter().map(|setting| setting.join("=")));
         let log = self.system.log(&format!("manager-{number}"));
-        Process::new(&of.path("telegraph-manager"), arguments, log)
+        of.process("telegraph-manager", arguments, log, self.hours_ahead)
     }
 
     /// Starts a relay with the managers' key, and returns it with its address.
@@ -87,6 +91,8 @@ impl Site {
                     assert!(self.online.remove(name).unwrap().terminate().success(), "{step}");
                 }
                 (name, "killed") => self.online.remove(name).unwrap().kill(),
+                (name, "paused") => self.online[name].child.as_ref().unwrap().signal("STOP"),
+                (name, "resumed") => self.online[name].child.as_ref().unwrap().signal("CONT"),
                 _ => drop(self.ask(step)),
             }
         }
@@ -155,9 +161,9 @@ impl Site {
             address.set_ip([127, 0, 0, 2].into());
             arguments.push(format!("--advertise={address}"));
         }
-        let program = self.programs_of(name).path("telegraph");
         let profile = name.replace('/', "-");
-        let mut process = Process::new(&program, arguments, self.system.log(&profile));
+        let (programs, log) = (self.programs_of(name), self.system.log(&profile));
+        let mut process = programs.process("telegraph", arguments, log, self.hours_ahead);
         // An earlier command would take the profile for itself.
         let socket = self.system.profile(&profile).join("control.sock");
         process.start();
@@ -169,7 +175,7 @@ impl Site {
         self.play(&format!("{name} peers => {address}"));
     }
 
-    fn arguments(&self, device: &str) -> Vec<String> {
+    pub(crate) fn arguments(&self, device: &str) -> Vec<String> {
         let (user, profile) = (device.split('/').next().unwrap(), device.replace('/', "-"));
         if !self.system.password_file(user).exists() {
             self.system.write_password(user);

@@ -4,6 +4,7 @@
 //! gave to questions about it. The present programs get a copy, new ports, new certificates and the
 //! same questions. The data is dated a century ahead, so its sessions and timers are still running.
 
+mod browser;
 mod formats;
 mod keys;
 pub(crate) mod members;
@@ -21,7 +22,7 @@ use telegraph_client::profile::Profile;
 use telegraph_proto::account::Username;
 use telegraph_proto::key_log::entry;
 use telegraph_proto::rest::Base64;
-use telegraph_service::testing::shown;
+use telegraph_service::testing::{PATIENCE, shown, wait_until};
 
 use crate::site::Site;
 use crate::site::programs::Programs::New;
@@ -36,6 +37,9 @@ fn managers_profiles_and_archives_open_whole() {
         site.start(&[]);
         records.compare("profiles", |question| answer(site, question));
         check_accounts(records, site);
+        if records.has_clocks() {
+            check_saved_clock(site);
+        }
         site.finish_upgrade();
         site.play(
             r#"bob online
@@ -115,6 +119,36 @@ fn a_member_without_its_store_reads_snapshot_and_log() {
     }
 }
 
+#[test]
+fn log_time_and_strict_mode_are_kept_replayed_and_restored() {
+    let without_tables = |it: &Members| fs::remove_file(it.data(1).join("tables.redb")).unwrap();
+    let changes: [fn(&Members); 3] = [|_| {}, without_tables, Members::restore];
+    for_each_release(|records| {
+        for change in changes.iter().filter(|_| records.has_clocks()) {
+            let root = records.unpack("clock");
+            let mut members = Members::prepare(root.path(), Kind::Tables, New);
+            change(&members);
+            members.start(members::NEVER);
+            records.compare("clock", |question| members.ask(question));
+            members.write(1_000_000);
+            members.assert_all_have(1_000_000);
+            members.interrupt(1);
+            assert!(formats::is_strict(&members.data(1)));
+        }
+    });
+}
+
+/// Only the saved clock tells bob's client that its timer of four weeks began under a future date.
+fn check_saved_clock(site: &Site) {
+    wait_until("the timer has started again", PATIENCE, || {
+        let history = site.ask("bob read alice --peek");
+        let mut messages = history["messages"].as_array().unwrap().iter();
+        let message = messages.find(|it| it["text"] == "disappearing").unwrap();
+        let end = message["expires_unix_ms"].as_u64().unwrap();
+        end.abs_diff(telegraph_sdk::unix_ms() + 28 * 86_400_000) < 86_400_000
+    });
+}
+
 fn with_each_site(test: impl Fn(&Records, &mut Site)) {
     for_each_release(|records| {
         let root = records.unpack("messenger");
@@ -132,7 +166,7 @@ fn restore_managers(site: &Site) {
         let mut arguments = site.system.manager_arguments(number);
         let backup = site.root.join("managers.backup").display().to_string();
         arguments.splice(..1, ["restore".into(), backup]);
-        let restored = New.run("telegraph-manager", &arguments);
+        let restored = site.programs.run("telegraph-manager", &arguments);
         assert!(restored.status.success(), "{}", shown(&restored));
     }
 }

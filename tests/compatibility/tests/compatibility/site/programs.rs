@@ -58,6 +58,11 @@ impl Programs {
     pub(crate) fn has_key_log(self) -> bool {
         self.run("telegraph-manager", &["help", "roster"]).status.success()
     }
+
+    /// Returns `true` from 0.1.1 on, which also brought strict tables and paired browsers.
+    pub(crate) fn saves_clocks(self) -> bool {
+        self.run("telegraph-manager", &["help", "accept-clock"]).status.success()
+    }
 }
 
 /// Returns what a successful program has printed: one JSON value, or a list of several.

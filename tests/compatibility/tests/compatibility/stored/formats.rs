@@ -89,6 +89,16 @@ fn behind_snapshot(data: &Path) -> Vec<u32> {
     versions
 }
 
+/// Returns whether the tables of a stopped member are in strict mode. Opens only a copy.
+pub(super) fn is_strict(data: &Path) -> bool {
+    let copy = tempfile::NamedTempFile::new().unwrap();
+    fs::copy(data.join("tables.redb"), &copy).unwrap();
+    let database = Database::open(&copy).unwrap();
+    let about = TableDefinition::<&[u8], &[u8]>::new("about");
+    let about = database.begin_read().unwrap().open_table(about).unwrap();
+    about.get(&b"head 2"[..]).unwrap().is_some()
+}
+
 fn store_version(file: &Path) -> u32 {
     let database = Database::open(file).unwrap();
     let meta = TableDefinition::<&[u8], &[u8]>::new("meta");

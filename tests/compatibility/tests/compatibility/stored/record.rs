@@ -14,11 +14,14 @@ use crate::site::programs::printed;
 use crate::site::{Site, steps};
 use crate::stored::members::{Kind, Members, NEVER};
 use crate::stored::records::{Records, remove};
-use crate::stored::{answer, formats, keys, remote, story};
+use crate::stored::{answer, browser, formats, keys, remote, restore_managers, story};
 
 /// Keys whose values are not stored: wording, and the circumstances of one run.
 const NOT_STORED: [&str; 6] =
     ["message", "reason", "managers", "path", "next_attempt_unix_ms", "recovery_code"];
+
+/// Length of libfaketime's year. The recording runs 100 of them ahead.
+const YEAR_HOURS: i32 = 365 * 24;
 
 /// Packs a directory. The reserve of disk space is random bytes, which a node makes anew.
 const PACK: &str = "cp -a --sparse=always \"$1/.\" . && find . -type s -delete &&
@@ -35,6 +38,10 @@ fn a_release_is_recorded() {
         record_members(&records, Kind::Packed);
         record_tables(&records);
         record_keys(&records);
+    }
+    if Old.saves_clocks() {
+        record_clock(&records);
+        record_browser(&records);
     }
     record_messenger(&records);
     record_members(&records, Kind::Typed);
@@ -79,10 +86,18 @@ fn record_messenger(records: &Records) {
     pack(records, "messenger", &site.root);
 
     site.start(&[]);
-    note(records, "profiles", &script(story::PROFILE_QUESTIONS), |it| answer(&site, it));
+    let of_profile = |question: &str| {
+        let mut found = answer(&site, question);
+        // A client that sees its clock go back by a century starts its timers again.
+        if Old.saves_clocks() {
+            remove(&mut found, &["expires_unix_ms"]);
+        }
+        found
+    };
+    note(records, "profiles", &script(story::PROFILE_QUESTIONS), of_profile);
     note(records, "accounts", &accounts, |it| answer(&site, it));
     if !Old.is_first_release() {
-        note(records, "archives", story::ARCHIVE_QUESTIONS, |it| answer(&site, it));
+        note(records, "archives", story::ARCHIVE_QUESTIONS, of_profile);
     }
 }
 
@@ -114,6 +129,10 @@ fn record_keys(records: &Records) {
             site.play("bob register bob \n carol register carol");
             site.play(&story::RELAYED.replace('%', round));
         } else {
+            if Old.saves_clocks() {
+                lose_a_device(&mut site);
+                questions += story::LOSS_QUESTIONS;
+            }
             site.play("operator backup ~/managers.backup");
         }
         stop(&mut site.system.managers);
@@ -121,6 +140,80 @@ fn record_keys(records: &Records) {
     pack(records, "keys", &site.root);
     site.start(&[]);
     note(records, "keys", &questions, |it| answer(&site, it));
+}
+
+/// Lets a replaced key take a message. The managers then bridge an outage of two hours.
+fn lose_a_device(site: &mut Site) {
+    site.save_code("lost register lost");
+    site.play(story::LOSS);
+    stop(&mut site.system.managers);
+    site.play(story::MISDELIVERY);
+    site.hours_ahead = 100 * YEAR_HOURS + 2;
+    site.start(&[["--snapshot-after", NEVER]]);
+    site.play(story::DISCOVERY);
+    site.hours_ahead = 0;
+}
+
+/// Records a profile that has seen a restore of the managers, and has a paired browser.
+fn record_browser(records: &Records) {
+    let root = tempfile::tempdir().unwrap();
+    let mut site = Site::prepare(root.path(), Old);
+    site.start(&[]);
+    site.play("alice register alice \n operator backup ~/managers.backup");
+    stop(&mut site.system.managers);
+    restore_managers(&site);
+    site.start(&[]);
+    site.play("alice login \n alice online");
+    let agreed = site.system.profile("alice").join("account-instance");
+    wait_until("the profile has noted the restore", PATIENCE, || agreed.exists());
+    site.play("alice offline");
+    browser::pair(&site);
+    stop(&mut site.system.managers);
+    pack(records, "browser", &site.root);
+    site.start(&[]);
+    note(records, "browser", "alice browsers list \n alice whoami", |it| answer(&site, it));
+}
+
+/// Records a queue whose log has the switch to strict mode, an accepted clock and a bridged outage,
+/// and whose members have saved a gap. The end of each lease shows the log time of its command.
+fn record_clock(records: &Records) {
+    let root = tempfile::tempdir().unwrap();
+    let mut members = Members::prepare(root.path(), Kind::Tables, Old);
+    // An outage of a year is taken for a wrong date, and one of five hours is believed.
+    for (job, hours) in [(1, 0), (2, YEAR_HOURS), (3, YEAR_HOURS + 5), (4, 2 * YEAR_HOURS)] {
+        members.hours_ahead = 100 * YEAR_HOURS + hours;
+        members.start(NEVER);
+        members.write(job);
+        let entry = Session {
+            enables_strict_mode: job == 1,
+            accepts_clock: job == 2,
+            ..Session::default()
+        };
+        if job <= 2 {
+            remote::tell_engine(&members.raft, entry);
+        }
+        if job >= 2 {
+            // This is the example's `Take`.
+            remote::propose(&members.raft, 1, &(1_u8, u32::MAX));
+        }
+        members.assert_all_have(job);
+        wait_until("only the last gap is saved", PATIENCE, || {
+            (1..=3).all(|id| has_saved_a_gap(&members.data(id)) == (job == 4))
+        });
+        (1..=3).for_each(|id| members.interrupt(id));
+    }
+    back_up(&members.data(1), &members.root.join("members.backup"));
+    pack(records, "clock", &members.root);
+    members.start(NEVER);
+    let questions = (1..=3).flat_map(|id| [1, 2, 3, 4].map(|job| format!("{id} show {job}\n")));
+    note(records, "clock", &String::from_iter(questions), |it| members.ask(it));
+}
+
+/// Returns `true` if a member's file `clock` has a gap of more than a day.
+fn has_saved_a_gap(data: &Path) -> bool {
+    let file = fs::read_to_string(data.join("clock")).unwrap_or_default();
+    file.lines()
+        .any(|it| it.strip_prefix("gap ").and_then(|ms| ms.parse::<i64>().ok()) > Some(86_400_000))
 }
 
 /// Plays one round of changes, and returns the questions about it.
@@ -241,6 +334,7 @@ fn record_tables(records: &Records) {
             fs::remove_file(backup).unwrap();
         }
     }
+    assert_eq!(formats::is_strict(&members.data(1)), Old.saves_clocks());
     pack(records, Kind::Tables.name(), &members.root);
     members.start(NEVER);
     let jobs = ["", "1", "2", "3", "4", "5", "6", "7"];

@@ -21,6 +21,11 @@ impl Records {
         self.0.join(format!("{name}.tar.gz"))
     }
 
+    /// Returns `true` from 0.1.1 on.
+    pub(super) fn has_clocks(&self) -> bool {
+        self.archive("clock").exists()
+    }
+
     pub(super) fn answers(&self, name: &str) -> PathBuf {
         self.0.join(format!("{name}.jsonl"))
     }

@@ -172,6 +172,40 @@ pub(super) const KEY_QUESTIONS: &str = "
     ! regretful%/other login regretful%
     regretful%/new recover regretful% --code-file ~/regretful%.code --new-password-file ~/secret";
 
+/// A key is replaced, and neither the lost device nor its contact can learn of it. From 0.1.1 on.
+pub(super) const LOSS: &str = "
+    sender register sender
+    lost online
+    sender online
+    sender send lost 'before the loss'
+    lost send sender noted
+    sender paused
+    lost paused
+    lost/new recover lost --new-key --code-file ~/lost.code --new-password-file ~/secret
+    lost/new passwd --password-file ~/secret --new-password-file ~/private/lost";
+
+/// The lost device takes a message while the managers are away.
+pub(super) const MISDELIVERY: &str = r#"
+    lost resumed
+    sender resumed
+    sender send lost astray
+    sender status #astray => "stage":"delivered"
+    sender offline
+    lost killed"#;
+
+/// The sender learns of the new key too late to repeat the message, and marks it.
+pub(super) const DISCOVERY: &str = "
+    lost/new online
+    sender online
+    lost/new send sender 'from the successor'
+    sender read --peek => taken-by-old-key
+    lost/new offline
+    sender offline";
+
+pub(super) const LOSS_QUESTIONS: &str = "
+    sender read --peek
+    sender verify lost";
+
 /// A conversation that only the relay can carry. `%` makes its text unique.
 pub(super) const RELAYED: &str = r#"
     bob unreachable
