@@ -1,10 +1,10 @@
 //! The programs of one build.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use serde_json::Value;
-use telegraph_service::testing::{built, run, shown, text};
+use telegraph_service::testing::{Process, built, run, shown, text};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Programs {
@@ -29,6 +29,26 @@ impl Programs {
         run(&self.path(name), &arguments.iter().map(AsRef::as_ref).collect::<Vec<_>>())
     }
 
+    /// Prepares a process. Unless `hours_ahead` is 0, libfaketime shifts the real date for it.
+    pub(crate) fn process(
+        self,
+        name: &str,
+        arguments: Vec<String>,
+        log: PathBuf,
+        hours_ahead: i32,
+    ) -> Process {
+        if hours_ahead == 0 {
+            return Process::new(&self.path(name), arguments, log);
+        }
+        let line = vec![
+            format!("FAKETIME={hours_ahead:+}h"),
+            "FAKETIME_DONT_FAKE_MONOTONIC=1".into(),
+            "LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1".into(),
+            self.path(name),
+        ];
+        Process::new("/usr/bin/env", [line, arguments].concat(), log)
+    }
+
     /// Returns `true` for 25291cc, which has only the basic commands.
     pub(crate) fn is_first_release(self) -> bool {
         self == Self::Old && !self.run("telegraph", &["help", "backup"]).status.success()
@@ -37,6 +57,11 @@ impl Programs {
     /// Returns `true` from 4261216 on, which also brought the relay, tables, packs and key limits.
     pub(crate) fn has_key_log(self) -> bool {
         self.run("telegraph-manager", &["help", "roster"]).status.success()
+    }
+
+    /// Returns `true` from 0.1.1 on, which also brought strict tables and paired browsers.
+    pub(crate) fn saves_clocks(self) -> bool {
+        self.run("telegraph-manager", &["help", "accept-clock"]).status.success()
     }
 }
 
