@@ -2,10 +2,13 @@
 
 use std::collections::HashSet;
 use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, BufReader};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use rustix::fs::{Advice, fadvise};
 use serde::Serialize;
 use telegraph_benches::{Link, Process, signal};
 use tempfile::TempDir;
@@ -60,7 +63,7 @@ pub(crate) struct Cluster {
     ways: Ways,
     _links: Vec<Link>,
     /// Removes the data when dropped, after the members.
-    _directory: TempDir,
+    directory: TempDir,
 }
 
 impl Cluster {
@@ -92,7 +95,7 @@ impl Cluster {
             Process::unattended(&words[0], &words[1..], log)
         };
         let members = (0..MEMBERS).map(member).collect();
-        let mut cluster = Cluster { members, ways, _links, _directory: directory };
+        let mut cluster = Cluster { members, ways, _links, directory };
         cluster.start_all()?;
         cluster.ready().await?;
         Ok(cluster)
@@ -125,6 +128,20 @@ impl Cluster {
     /// Returns the ids of the running processes.
     pub(crate) fn processes(&self) -> Vec<u32> {
         self.members.iter().filter_map(Process::id).collect()
+    }
+
+    /// Reads the members' databases. A virtual machine may drop them from the page cache while the
+    /// other system has its turn, although there is enough memory.
+    pub(crate) fn warm_page_cache(&self) -> io::Result<()> {
+        for member in (0..MEMBERS).map(|index| self.directory.path().join(index.to_string())) {
+            let paths = ["member/snap/db", "pairs.redb", "tables.redb"].map(|it| member.join(it));
+            for file in paths.iter().flat_map(File::open) {
+                // Read-ahead would create large folios, which slow down every small write.
+                fadvise(&file, 0, None, Advice::Random)?;
+                io::copy(&mut BufReader::with_capacity(1 << 20, file), &mut io::sink())?;
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn ways(&self) -> &Ways {

@@ -123,6 +123,7 @@ impl<'a> Pair<'a> {
 
     async fn run(&mut self, side: usize, load: Load) -> anyhow::Result<Measured> {
         let cluster = &mut self.clusters[side];
+        cluster.warm_page_cache()?;
         let leader = cluster.ready().await?;
         let clients = cluster.ways().clients(leader, load.mix, load.clients).await?;
         load::run(&clients, &self.keys, &load, &cluster.processes()).await

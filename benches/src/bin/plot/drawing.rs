@@ -273,7 +273,9 @@ mod tests {
             assert!(background.contains(r##"fill="#FFFFFF""##), "{background}");
             let opened = svg.matches("<text").count();
             assert_eq!(opened, svg.matches("</text>").count());
-            for shown in ["etcd", "kv_service", "writes", "reads", "concurrent calls", chart.quantity] {
+            for shown in
+                ["etcd", "kv_service", "writes", "reads", "concurrent calls", chart.quantity]
+            {
                 assert!(svg.contains(shown), "{shown}");
             }
             assert!(!svg.contains("NaN") && !svg.contains("inf"), "{svg}");
