@@ -22,8 +22,8 @@ pub struct WalConfig {
     /// so that syncs of the following groups change no metadata. The log runs out of disk space
     /// earlier by this amount, and reads this much more after a crash.
     pub preallocate_bytes: u64,
-    /// Usual group size above which no zeros are written ahead (6 KiB). They would last for only a
-    /// few groups, and cost more disk time than they save.
+    /// Usual group size above which no zeros are written ahead (32 KiB). They would last for only
+    /// a few groups, and cost more disk time than they save.
     pub preallocate_group_max_bytes: usize,
     /// Maximum number of purged segments whose files are kept and written again (8; 0 for none).
     /// Recycled segments have format version 2.
@@ -43,7 +43,7 @@ impl Default for WalConfig {
             room_bytes: 8 << 20,
             backlog_max_bytes: 64 << 20,
             preallocate_bytes: 256 << 10,
-            preallocate_group_max_bytes: 6 << 10,
+            preallocate_group_max_bytes: 32 << 10,
             spare_segments: 8,
             spare_min_free_bytes: 2 << 30,
             page_bytes: 4 << 10,
