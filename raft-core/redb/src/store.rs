@@ -133,8 +133,8 @@ impl<M: RedbMachine> Store<M> {
                 for flaw in find_flaws.into_iter().flat_map(outside_apply) {
                     tracing::warn!(
                         %flaw,
-                        "some values of a type cannot be stored; see \"Your types\" in \
-                         raft-core's guide"
+                        "some values of a type cannot be stored; change the type as `flaw` says \
+                         (see \"Your types\" in raft-core's guide)"
                     );
                     let _ = support.flaw.set(flaw);
                 }
