@@ -57,8 +57,8 @@ pub struct Config {
     /// `election_timeout_max` if it is longer, so that one lost packet does not hide the leader.
     pub heartbeat_interval: Duration,
     /// Minimum election timeout, on top of the leader lease of `election_timeout_max`. The lease
-    /// protects a leader that is merely slow. A wider range between minimum and maximum lets the
-    /// first candidate start sooner and makes split votes rarer. Default 120 ms.
+    /// protects a leader that is merely slow. One follower campaigns after this time, and the
+    /// others after a random time up to the maximum. Default 120 ms.
     pub election_timeout_min: Duration,
     /// Maximum election timeout, and the length of the leader lease; default 350 ms.
     pub election_timeout_max: Duration,

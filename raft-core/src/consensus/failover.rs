@@ -1,4 +1,4 @@
-//! Election without a timeout after the leader's process has ended.
+//! Elections that do not wait for a random timeout.
 //!
 //! Silence cannot distinguish a dead leader from a slow one, so followers wait for the lease and an
 //! election timeout. But when a process ends, its host closes its connections and refuses new ones.
@@ -17,6 +17,7 @@ use raft_core_types::member::NodeId;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::consensus::Engine;
+use crate::consensus::leader_contact::Contact;
 use crate::consensus::types::{TypeConfig, Vote};
 use crate::transport::channels::Channels;
 
@@ -48,6 +49,28 @@ impl Engine {
             );
             if self.log_scope.wrap(self.replace_leader(vote, broken, turn)).await.is_err() {
                 return;
+            }
+        }
+    }
+
+    /// Lets the follower with the lowest id campaign after the shortest election timeout, whenever
+    /// the leader falls silent. Only the others need random timeouts to avoid a split vote.
+    pub(crate) async fn campaign_first(&self, timeout_min: Duration) {
+        let (mut heard, lease) = (self.inbound.heard.subscribe(), self.inbound.heard.silence);
+        while heard.changed().await.is_ok() {
+            let last = heard.borrow().filter(|last| last.at.elapsed() >= lease);
+            let Some(Contact { leader, at, .. }) = last else { continue };
+            sleep_until(at + lease + timeout_min).await;
+            // After a pause of this process, messages of the leader may be waiting for it.
+            let is_on_time = at.elapsed() < lease + timeout_min * 5 / 4;
+            let is_silent = heard.borrow().is_some_and(|last| last.at == at && last.has_lease);
+            let seen = self.view.seen();
+            let follows = seen.vote.committed && seen.vote.leader_id.voted_for == leader;
+            let first = seen.voters().into_iter().map(|voter| voter.id).find(|id| *id != leader);
+            let may_lead = first == Some(self.view.us()) && self.lost.had().is_none();
+            if is_on_time && is_silent && follows && may_lead {
+                // This fails only if consensus has stopped.
+                let _ = self.log_scope.wrap(self.raft.trigger().elect(true)).await;
             }
         }
     }

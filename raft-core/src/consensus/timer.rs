@@ -10,7 +10,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 
 use crate::config::Config;
 use crate::consensus::Engine;
@@ -31,7 +31,8 @@ impl Engine {
                 }
             }
         };
-        tokio::join!(self.inbound.heard.report_silence(), leading);
+        let campaigning = self.campaign_first(config.election_timeout_min);
+        tokio::join!(self.inbound.heard.report_silence(), leading, campaigning);
     }
 
     /// Follows the answers of the quorum for as long as this node leads `term`.
@@ -40,10 +41,11 @@ impl Engine {
         // On one network, the next heartbeat is answered long before that age.
         let (late, step) = (lease * 3 / 5, lease / CHECKS_PER_LEASE);
         let (mut answered, mut last_stamp, mut was_late) = (Instant::now(), None, true);
+        let mut paused = Duration::ZERO;
         while self.view.is_leader_of(term) {
             let stamp = self.view.lease_start();
             if let Some(sent) = stamp.filter(|_| stamp > last_stamp) {
-                answered = if was_late { Instant::now() } else { sent };
+                answered = if was_late { Instant::now() } else { sent + paused };
                 last_stamp = stamp;
             }
             let lost_for = answered.elapsed().checked_sub(lease);
@@ -56,7 +58,11 @@ impl Engine {
             if was_late && lost_for.is_none() && self.raft.trigger().heartbeat().await.is_err() {
                 return;
             }
-            sleep(left.max(step)).await;
+            let due = Instant::now() + left.max(step);
+            sleep_until(due).await;
+            // While this process was paused, it has asked for no answers.
+            paused = due.elapsed().saturating_sub(step);
+            answered += paused;
         }
     }
 }

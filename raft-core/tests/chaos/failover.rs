@@ -1,4 +1,4 @@
-//! Elections after the leader's process has ended, and none without. The tests run in virtual time.
+//! Elections after the leader has failed, and none without. The tests run in virtual time.
 
 use std::time::Duration;
 
@@ -15,7 +15,13 @@ use super::partitions::propose;
 async fn running(size: u64) -> (Cluster, NodeId, Vec<NodeId>) {
     simulate_on_this_thread();
     let ledgers = Ledgers::default();
-    let plan = Cluster::of(size).log(LogKind::Simulated);
+    let plan = Cluster::of(size).log(LogKind::Simulated).configure(|_, config| {
+        let usual = Config::default();
+        config.heartbeat_interval = usual.heartbeat_interval;
+        config.election_timeout_min = usual.election_timeout_min;
+        config.election_timeout_max = usual.election_timeout_max;
+        config.quorum_loss_probe_interval = usual.quorum_loss_probe_interval;
+    });
     let cluster = plan.start(move |id, _| ledgers.open(id)).await;
     let leader = cluster.leader().await;
     propose(&cluster, leader, "before").await;
@@ -104,4 +110,37 @@ async fn a_leader_whose_host_fails_keeps_its_lease() {
     cluster.power_off(leader, Crash::PowerNothing).await;
     cluster.leader_of(&others).await;
     assert!(began.elapsed() > lease_left(), "{:?}", began.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_leader_is_replaced_after_the_shortest_timeout() {
+    let config = Config::default();
+    let shortest = config.election_timeout_max + config.election_timeout_min;
+    let mut times = Vec::new();
+    for _ in 0..15 {
+        let (cluster, leader, others) = running(3).await;
+        let began = Instant::now();
+        others.iter().for_each(|id| cluster.cut_one_way(leader, *id));
+        let leads = |id: &NodeId| cluster.node(*id).status().leader == Some(*id);
+        cluster.wait("a new leader", || others.iter().any(leads)).await;
+        times.push(began.elapsed());
+    }
+    times.sort();
+    assert!(times[0] > shortest - config.heartbeat_interval, "{times:?}");
+    // The random timeout of the other follower may split a vote now and then.
+    assert!(times[10] < shortest + Duration::from_millis(25), "{times:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_that_the_followers_tolerate_does_not_silence_the_leader() {
+    let (cluster, leader, _) = running(3).await;
+    let term = cluster.node(leader).status().term;
+    for pause_ms in (300..=430).step_by(10) {
+        propose(&cluster, leader, "renews the lease").await;
+        cluster.agree().await;
+        // No task runs meanwhile, as in a paused virtual machine.
+        tokio::time::advance(Duration::from_millis(pause_ms)).await;
+        sleep(Duration::from_secs(2)).await;
+        assert_eq!(cluster.node(leader).status().term, term, "after {pause_ms} ms");
+    }
 }
