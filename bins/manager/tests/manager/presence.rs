@@ -93,8 +93,13 @@ async fn a_session_that_expires_while_nothing_is_written_is_over_and_says_so() {
     })
     .await;
     assert!(detail.contains("it expired at 20"), "{detail}");
-    let forgotten = server.send_request("GET", "/account", Some(&token), None).await;
-    assert!(forgotten.body["detail"].as_str().unwrap().contains("has expired"), "{forgotten:?}");
+    // If it has expired in the middle of that request, the next one removes it.
+    wait_until("it is forgotten", async || {
+        let response = server.send_request("GET", "/account", Some(&token), None).await;
+        assert_eq!(response.status, 401);
+        response.body["detail"].as_str().unwrap().contains("has expired")
+    })
+    .await;
     server.manager.shutdown().await.unwrap();
 }
 
