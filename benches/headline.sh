@@ -1,27 +1,74 @@
 #!/usr/bin/env bash
-# Measures the headline figures, and writes the tables of docs/embedding/performance.md and the plots in
-# benches/results. Arguments go to `compare`. PROFILE names cargo's profile (dist); PROGRAMS names a
-# directory with that build instead.
+# Measures every figure of docs/embedding/performance.md, and writes that page and benches/results.
+# Arguments go to `compare`. PROFILE names cargo's profile (dist); PROGRAMS names a directory with
+# that build instead, in which a part is skipped if its program is missing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-profile=${PROFILE:-dist} page=docs/embedding/performance.md
-programs=${PROGRAMS:-${CARGO_TARGET_DIR:-target}/$profile}
-for table in compare scale; do
-  [[ $(sed -n "/^<!-- $table -->/,/^<!-- end -->/p" "$page") == *'<!-- end -->' ]] ||
-    { echo "$page lacks the lines around the table of $table" >&2; exit 1; }
-done
-[[ -v PROGRAMS ]] || cargo build --locked --profile "$profile" --package={raft-core,telegraph-benches} \
-  --example kv_service --bin={compare,plot,scale}
+profile=${PROFILE:-dist} page=docs/embedding/performance.md target=${CARGO_TARGET_DIR:-target}
+programs=${PROGRAMS:-$target/$profile} command="PROFILE=$profile benches/headline.sh${*:+ $*}"
 run=$programs/headline
-mkdir -p "$run"
 
+for part in command compare peers suite scale typed keys; do
+  [[ $(sed -n "/^<!-- $part -->/,/^<!-- end -->/p" "$page") == *'<!-- end -->' ]] ||
+    { echo "$page lacks the lines around its part '$part'" >&2; exit 1; }
+done
+[[ $* == *--etcd* ]] || set -- "$@" --etcd "$(benches/get-etcd.sh || echo etcd)"
+[[ $* == *--entries* ]] || set -- "$@" --entries 200000
+[[ $* == *--only* ]] || set -- "$@" --only=separate,slow-sync,request,write,tls,tables,gateway,bulk,read,query \
+  --only=fixed-rate,idle,failover,freeze,pause,restart
+
+# Criterion's benches always unwind. If the programs do too, all libraries are compiled only once.
+cargo=(cargo --config "profile.$profile.panic='unwind'")
+if [[ ! -v PROGRAMS ]]; then
+  command -v protoc >/dev/null || { echo "the other libraries need protoc: install protobuf-compiler" >&2; exit 1; }
+  "${cargo[@]}" build --locked --profile "$profile" --example kv_service --bin={compare,keys,plot,scale} \
+    --bench={apply,deliver,replication}
+  peers=(--config "profile.$profile.inherits='release'")
+  [[ $profile != release ]] || peers=(--config=profile.release.{lto=false,codegen-units=16})
+  "${cargo[@]}" "${peers[@]}" build --locked --profile "$profile" --target-dir "$target" \
+    --manifest-path benches/peers/Cargo.toml
+fi
+
+# The page is replaced only after a whole run, so that it never mixes the figures of two.
+mkdir -p "$run"
+cp "$page" "$run/page.md"
+
+# Replaces a part of the page with standard input.
+insert() {
+  tee "$run/part"
+  sed -i -e "/^<!-- $1 -->/r $run/part" -e "/^<!-- $1 -->/,/^<!-- end -->/{/^<!--/!d}" "$run/page.md"
+}
+
+optional() {
+  if [[ -x $programs/$1 ]]; then "$programs/$1" "${@:2}"; else echo "This was not measured."; fi
+}
+
+# Runs the cases of a bench that match a filter, and prints the lines of its summary that match a pattern.
+bench() {
+  [[ ! -v PROGRAMS ]] || { echo "$1 was not measured."; return; }
+  "${cargo[@]}" bench --locked --profile "$profile" --bench "$1" -- --noplot "$2" >&2
+  printf '\n%s\n' "$1"
+  sed -E '1d; s/^target: (.*[0-9]), wanted.*/\1/' "$target/criterion/summary/$1" | grep -E "$3"
+}
+
+printf '%s\n' '```sh' "$command" '```' | insert command
+{
+  printf '%s\n%58s %11s %10s %12s %6s\n' '```text' '' 'a second' p50 limit 'of it'
+  bench replication 'KiB|on three members/from each of (64|1,024)' 'on three members|KiB( |, MB)|^1 user:'
+  bench apply '(registrations|changes) to accounts on disk/64' 'batches of 64'
+  bench deliver '' '^a message'
+  echo '```'
+} | insert suite
+optional keys --downloaded 10000,1000000 --managers 1 | insert keys
+"$programs/scale" --typed 100 | insert typed
+# The page names a turn that has failed.
+optional telegraph-peers --seconds 3 >"$run/peers.txt" || grep FAILED "$run/peers.txt"
+sed -E '/^Syncs /,${/^FAILED/!d}; s/\|[^|]*\|$/|/' "$run/peers.txt" | insert peers
+"$programs/scale" --only-recovery --svg "$run/scale.svg" >"$run/scale.txt"
+grep -vE '^\| (.* for that|from the disk),' "$run/scale.txt" | insert scale
 "$programs/compare" --kv-service "$programs/examples/kv_service" --json "$run/compare.json" "$@" |
   tee "$run/compare.txt"
-"$programs/plot" "$run/compare.json" "$run" --page "$page"
-cp "$run"/{compare.txt,latency.svg,throughput.svg} benches/results
+"$programs/plot" "$run/compare.json" "$run" --page "$run/page.md"
 
-"$programs/scale" --only-recovery --svg "$run/scale.svg" | tee "$run/scale.txt"
-cp "$run"/scale.{svg,txt} benches/results
-# The page leaves out what each step computes and reads.
-grep -vE '^\| (.* for that|from the disk),' "$run/scale.txt" >"$run/table"
-sed -i -e "/^<!-- scale -->/r $run/table" -e '/^<!-- scale -->/,/^<!-- end -->/{/^<!--/!d}' "$page"
+cp "$run"/{compare.txt,latency.svg,peers.txt,scale.svg,scale.txt,throughput.svg} benches/results
+cp "$run/page.md" "$page"

@@ -49,7 +49,7 @@ pub use figures::timings::{Timings, at_once};
 pub use people::{Person, Town};
 pub use population::{Population, entries, registration, start_accounts};
 pub use telegraph_service::testing::{Process, signal};
-pub use usage::{Usage, bytes_fetched, bytes_read, forget_peak};
+pub use usage::{Usage, anonymous_bytes, bytes_fetched, bytes_read, forget_peak};
 
 /// Allocator of the managers, used by all benches and programs here.
 #[global_allocator]

@@ -66,6 +66,19 @@ impl Usage {
     }
 }
 
+/// Returns the resident memory of processes without mapped files, in bytes.
+///
+/// # Errors
+///
+/// If one of the processes has ended.
+pub fn anonymous_bytes(processes: &[u32]) -> anyhow::Result<u64> {
+    let of = |process| {
+        let path = format!("/proc/{process}/status");
+        Ok(field(&fs::read_to_string(&path)?, "RssAnon:").context(path)? * 1024)
+    };
+    processes.iter().map(of).sum()
+}
+
 /// Resets the peak memory to the current value.
 ///
 /// # Errors

@@ -30,8 +30,10 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Runs a program whose syncs take 2 ms longer. No other system call is stopped, and the program
-/// keeps the process id of the command.
-const SLOW_SYNCS: &str = "strace -D -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync \
+/// keeps the process id of the command. strace stops all calls of a new thread until its first
+/// traced one, so the calls with which threads begin are traced too.
+const SLOW_SYNCS: &str = "strace -D -f --seccomp-bpf -o /dev/null \
+                          -e trace=fsync,fdatasync,set_robust_list,sigaltstack \
                           -e inject=fsync,fdatasync:delay_exit=2000";
 
 /// Programs, data and plan of all measurements.

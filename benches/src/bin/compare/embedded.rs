@@ -42,7 +42,7 @@ pub(crate) async fn run(
         // programs. These figures are therefore omitted.
         let disk_bytes_per_user_byte = row.disk_bytes_per_user_byte.filter(|_| durable);
         let row = Row { generator_cpu_s_per_1000_ops: None, memory_bytes: None, ..row };
-        report.rows.push(Row { disk_bytes_per_user_byte, ..row });
+        report.rows.push(Row { anonymous_bytes: None, disk_bytes_per_user_byte, ..row });
     }
     let stopping = async move {
         cluster.shutdown().await;

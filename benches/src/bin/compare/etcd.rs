@@ -22,7 +22,9 @@ mod generated {
 
 use generated::kv_client::KvClient;
 use generated::maintenance_client::MaintenanceClient;
-use generated::{PutRequest, RangeRequest, RequestOp, StatusRequest, TxnRequest};
+use generated::{
+    CompactionRequest, PutRequest, RangeRequest, RequestOp, StatusRequest, TxnRequest,
+};
 
 /// Quota in bytes: room for a million entries with all their older versions.
 const QUOTA_BYTES: u64 = 16 << 30;
@@ -116,6 +118,17 @@ pub(crate) async fn status(channel: &Channel) -> anyhow::Result<Status> {
     let id = said.header.context("no header")?.member_id;
     let leader = (said.leader != 0).then_some(said.leader);
     Ok(Status { id, leader, term: said.raft_term, applied: said.raft_applied_index })
+}
+
+/// Removes all old versions of the keys.
+pub(crate) async fn compact(channel: Channel) -> anyhow::Result<()> {
+    let status = MaintenanceClient::new(channel.clone()).status(StatusRequest {}).await?;
+    let revision = status.into_inner().header.context("no header")?.revision;
+    match KvClient::new(channel).compact(CompactionRequest { revision, physical: true }).await {
+        // This code means that nothing was written since the last compaction.
+        Err(error) if error.code() != tonic::Code::OutOfRange => Err(error.into()),
+        _ => Ok(()),
+    }
 }
 
 /// Creates a channel to a member that connects on first use.

@@ -26,6 +26,7 @@ pub(crate) struct Row {
     pub(crate) cpu_s_per_1000_ops: Option<f64>,
     pub(crate) generator_cpu_s_per_1000_ops: Option<f64>,
     pub(crate) memory_bytes: Option<f64>,
+    pub(crate) anonymous_bytes: Option<f64>,
     pub(crate) disk_bytes_per_user_byte: Option<f64>,
     pub(crate) time_ms: Option<f64>,
     pub(crate) elections: Option<f64>,
@@ -59,6 +60,7 @@ impl Row {
             cpu_s_per_1000_ops: per_1000(measured.cpu_s),
             generator_cpu_s_per_1000_ops: per_1000(measured.generator_cpu_s),
             memory_bytes: Some(measured.peak_bytes as f64),
+            anonymous_bytes: Some(measured.anonymous_bytes as f64),
             disk_bytes_per_user_byte: measured.disk_bytes_per_user_byte,
             failures: measured.failures,
             first_failure: measured.first_failure,
@@ -73,7 +75,7 @@ struct Figure {
     of: fn(&Row) -> Option<f64>,
 }
 
-const FIGURES: [Figure; 10] = [
+const FIGURES: [Figure; 11] = [
     Figure { name: "operations/s", of: |row| row.ops_per_s },
     Figure { name: "p50, us", of: |row| row.p50_us },
     Figure { name: "p99, us", of: |row| row.p99_us },
@@ -81,6 +83,7 @@ const FIGURES: [Figure; 10] = [
     Figure { name: "CPU s/1,000", of: |row| row.cpu_s_per_1000_ops },
     Figure { name: "generator CPU", of: |row| row.generator_cpu_s_per_1000_ops },
     Figure { name: "memory, MiB", of: |row| row.memory_bytes.map(|bytes| bytes / MIB) },
+    Figure { name: "anonymous, MiB", of: |row| row.anonymous_bytes.map(|bytes| bytes / MIB) },
     Figure { name: "disk B/user B", of: |row| row.disk_bytes_per_user_byte },
     Figure { name: "time, ms", of: |row| row.time_ms },
     Figure { name: "elections", of: |row| row.elections },
@@ -178,6 +181,8 @@ fn summary(rows: &[Row], load: Shape, figure: &Figure) -> Option<Summary> {
     });
     let ratios = System::RATIOS
         .into_iter()
+        // A ratio of small counts would leave out the rounds in which the divisor is 0.
+        .filter(|_| figure.name != "elections")
         .filter_map(|(of, by)| Ratio::of([of, by], [&rounds(of), &rounds(by)]));
     let (medians, ratios): (Vec<Median>, Vec<Ratio>) = (medians.collect(), ratios.collect());
     let figure = figure.name;

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use telegraph_benches::{Histogram, Usage, forget_peak};
+use telegraph_benches::{Histogram, Usage, anonymous_bytes, forget_peak};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
@@ -60,6 +60,8 @@ pub(crate) struct Measured {
     pub(crate) generator_cpu_s: f64,
     /// Sum of the members' peak memory, in bytes.
     pub(crate) peak_bytes: u64,
+    /// Sum of their memory without mapped files at the end, in bytes.
+    pub(crate) anonymous_bytes: u64,
     /// Bytes written to the disks per byte of key and value, including the time before the
     /// measurement. `None` without writes.
     pub(crate) disk_bytes_per_user_byte: Option<f64>,
@@ -126,6 +128,7 @@ pub(crate) async fn run(
     measured.cpu_s = after.cpu_s - before.cpu_s;
     measured.generator_cpu_s = own_after.cpu_s - own_before.cpu_s;
     measured.peak_bytes = after.peak_bytes;
+    measured.anonymous_bytes = anonymous_bytes(processes)?;
     let in_a_call = load.mix.operations();
     measured.operations *= in_a_call;
     measured.writes *= in_a_call;

@@ -62,6 +62,9 @@ impl<'a> Pair<'a> {
                 self.settle().await?;
                 report.rows.push(self.turn(side, workload, load, round).await?);
             }
+            if round == 1 {
+                self.clusters[0].ways().compact().await?;
+            }
         }
         Ok(())
     }

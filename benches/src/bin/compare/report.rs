@@ -161,6 +161,7 @@ fn title(load: &Shape, about: &Circumstances) -> String {
         ("failover", _) => "kill -9 of the leader to the next acknowledged write".to_owned(),
         ("freeze", _) => "SIGSTOP of the leader to the next linearizable read".to_owned(),
         ("pause", _) => "five pauses of the leader, of 350 to 650 ms".to_owned(),
+        ("fixed rate", _) => "writes at a fixed rate".to_owned(),
         ("idle", _) => "idle".to_owned(),
         (workload, 1) if workload.starts_with("restart") => {
             format!("{workload}, {} entries", about.entries)

@@ -82,6 +82,11 @@ impl Ways {
         }
     }
 
+    /// Compacts a cluster of etcd.
+    pub(crate) async fn compact(&self) -> anyhow::Result<()> {
+        etcd::compact(etcd::channel(&self.addresses[0].client, self.tls())?).await
+    }
+
     /// Creates a load client that sends all calls to the leader.
     pub(crate) async fn client(&self, leader: usize) -> anyhow::Result<Client> {
         let (all, tls) = (&self.addresses, self.tls());

@@ -36,7 +36,7 @@ const COSTS: [(&str, &str, &str); 11] = [
     ("fixed rate", "p50, us", "median latency of a write at the fixed rate, µs †"),
     ("fixed rate", "p99, us", "p99 latency at the fixed rate, µs †"),
     ("fixed rate", "p999, us", "p99.9 latency at the fixed rate, µs †"),
-    ("tables", "memory, MiB", "peak memory of three members with two million keys, MiB"),
+    ("tables", "anonymous, MiB", "memory of three members with two million keys, MiB"),
     ("tables", "disk B/user B", "their bytes to disk for each byte of key and value"),
     ("idle", "memory, MiB", "memory of three empty members, MiB"),
     ("failover", "time, ms", "from `kill -9` of the leader to the next write, ms"),
@@ -95,8 +95,8 @@ impl Run {
         let elected = self.rows.iter().filter(|row| row["lead_before"] != row["lead_after"]);
         let (theirs, ours): (Vec<_>, Vec<_>) = elected.partition(|row| row["system"] == "etcd");
         format!(
-            "This run compares with {} on {machine}.\nFailed calls: {failed}. Turns under load with \
-             an election: {} of etcd, {} of raft-core.\n",
+            "This run compares with {} on {machine}.\nFailed calls: {failed}. Turns under load \
+             with an election: {} of etcd, {} of raft-core.\n",
             etcd.replace(" Version:", ""),
             theirs.len(),
             ours.len(),
@@ -144,10 +144,11 @@ impl Run {
             notes += &format!("The restarted members have {keys} keys.\n");
         }
         let slow = |figure| self.find("slow query", figure).map(Summary::cells);
-        for ([.., p50], [.., p99]) in slow("p50, us").zip(slow("p99, us")) {
+        let ratios = [RATE, "p50, us", "p99, us"].map(|it| slow(it).next());
+        if let [Some([.., rate]), Some([.., p50]), Some([.., p99])] = ratios {
             notes += &format!(
-                "While a query scans the redb tables, a single writer's median latency is {p50} \
-                 times the usual,\nand its p99 latency {p99} times.\n"
+                "While a query scans the redb tables, a single writer keeps {rate} of its rate.\n\
+                 Its median latency is {p50} times the usual, and its p99 latency {p99} times.\n"
             );
         }
         notes
