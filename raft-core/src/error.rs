@@ -1,7 +1,5 @@
 //! Errors, one type for each kind of call.
 
-mod rejection;
-
 use std::error::Error as StdError;
 use std::io;
 use std::net::SocketAddr;
@@ -18,14 +16,14 @@ pub use raft_core_types::schema::SchemaChange;
 pub use raft_core_types::stop_reason::StopReason;
 use thiserror::Error;
 
-pub(crate) use self::rejection::CallerRejected;
-pub use self::rejection::RejectionReason;
 pub use crate::config::ConfigError;
 pub use crate::runtime::applying::ApplyPanic;
 pub use crate::state_machine::MachineError;
 pub use crate::types::key_limits::KeyLimitsError;
 pub use crate::types::log_time::AcceptClockError;
 pub use crate::types::membership::{ChangeError, Unsuitable};
+pub(crate) use crate::types::rejection::CallerRejected;
+pub use crate::types::rejection::RejectionReason;
 pub use crate::types::strict_mode::StrictModeError;
 
 /// Error of starting a node.

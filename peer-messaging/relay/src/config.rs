@@ -48,7 +48,7 @@ pub struct RelayConfig {
 #[non_exhaustive]
 pub enum RelayError {
     /// A setting is out of range.
-    #[error("invalid relay setting: {field} must be {range}")]
+    #[error("{field} must be {range}")]
     Config {
         /// Name of the field.
         field: &'static str,

@@ -3,6 +3,7 @@
 pub(crate) mod clock;
 mod comparison;
 mod confirmation;
+mod error;
 mod key_log;
 pub mod managers;
 pub mod person;
@@ -20,6 +21,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use crate::directory::comparison::{ComparisonError, agreement};
+pub(crate) use crate::directory::error::LookupError;
 use crate::directory::key_log::KeyLog;
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::error::ManagerError;
@@ -60,23 +62,6 @@ pub(crate) struct ManagerDirectory {
     pub(crate) keys: Arc<KeyLog>,
     /// Notified when an unknown key calls.
     strangers: Arc<Notify>,
-}
-
-/// Reason why a user was not found.
-#[derive(Debug, Clone, thiserror::Error)]
-pub(crate) enum LookupError {
-    /// No account has that name.
-    #[error("nobody here is called {0}: check the spelling of the username")]
-    Unknown(String),
-    /// No manager answers, and no earlier answer is cached.
-    #[error(transparent)]
-    Managers(ManagerError),
-    /// The answer failed verification.
-    #[error(transparent)]
-    Verification(#[from] VerificationError),
-    /// The key log does not bear the answer out.
-    #[error("{0}")]
-    Refused(&'static str),
 }
 
 impl ManagerDirectory {

@@ -36,7 +36,7 @@ pub enum Trust {
 #[derive(Debug, thiserror::Error)]
 pub enum TrustError {
     /// The file contains no certificate, or an invalid one.
-    #[error("the CA file holds no usable certificate: {0}; give --ca the server's ca.pem")]
+    #[error("the CA file holds no usable certificate (it should be the server's ca.pem): {0}")]
     Authority(String),
     /// The text is not 64 hexadecimal digits.
     #[error(

@@ -148,8 +148,9 @@ pub fn have_same_outline(one: &impl Serialize, other: &impl Serialize) -> bool {
 pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Undecodable> {
     if intercept::<T>(bytes) {
         return Err(Undecodable::new(
-            "raft-core only traces the type; this is an internal signal of its schema check and \
-             needs no action",
+            "raft-core only traces the type: it calls your decoding code with input that fails \
+             on purpose, to learn the type's fields. No data is affected. Return this error \
+             with `?` instead of unwrapping or logging it; it needs no other action",
         ));
     }
     match nesting::take_from_bytes(bytes) {

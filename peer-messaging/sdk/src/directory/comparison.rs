@@ -2,7 +2,7 @@
 
 use telegraph_proto::account::Username;
 
-use crate::directory::LookupError;
+use crate::directory::error::LookupError;
 use crate::directory::person::{Person, VerificationError};
 
 #[derive(Debug)]

@@ -15,7 +15,8 @@ pub enum KeyError {
     /// The input is not a sealed key of a supported version.
     #[error(
         "the key data is not a sealed account key that this program can read: it is damaged, or \
-         needs a newer Telegraph, so update and try again"
+         needs a newer Telegraph, so update and try again. If that does not help, tell the \
+         server's operator"
     )]
     Malformed,
     /// The text is not a recovery code. Typing errors are detected.

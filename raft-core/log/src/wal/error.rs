@@ -66,6 +66,6 @@ pub enum WalError {
         source: io::Error,
     },
     /// A setting is out of bounds.
-    #[error("invalid log configuration: {0}")]
+    #[error("invalid log configuration; correct this setting of the Raft log: {0}")]
     Config(String),
 }

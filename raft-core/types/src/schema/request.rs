@@ -57,8 +57,9 @@ pub(super) fn crate_of(rust_type: &str) -> &str {
 /// Error that ends a run of `Deserialize`.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "raft-core only traces the type; this is an internal signal of its schema check and needs no \
-     action"
+    "raft-core only traces the type: it calls your decoding code with input that fails \
+     on purpose, to learn the type's fields. No data is affected. Return this error \
+     with `?` instead of unwrapping or logging it; it needs no other action"
 )]
 pub(super) struct Ended;
 

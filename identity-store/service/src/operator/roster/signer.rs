@@ -70,7 +70,8 @@ impl Signer {
         if let Some(why) = self.objection(&body, drafts, known) {
             bail!(
                 "nothing is signed, because {why}. Compare each key with what `status` prints on \
-                 that manager itself; if all are right, use --force\n{}",
+                 that manager itself; if all are right, use --force. If one differs, do not sign \
+                 this roster, and find out who runs that manager\n{}",
                 describe(&body)
             );
         }
