@@ -276,6 +276,25 @@ async fn a_backup_by_command_counts_as_the_last_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_backup_to_a_wrong_destination_is_not_audited() {
+    let environment = TestEnvironment::new(1, LONG);
+    let (server, data) = (environment.start(1).await, environment.data_dir(1));
+    server.wait_until_ready().await;
+    let backs_up = |file: &str| {
+        let mut backup = Command::new(env!("CARGO_BIN_EXE_telegraph-manager"));
+        backup.current_dir(&data).args(["backup", file, "--data-dir"]).arg(&data);
+        backup.output().unwrap().status.success()
+    };
+    let audited = || fs::read_to_string(data.join("audit.log")).unwrap();
+    assert!(backs_up("copy"));
+    let before = audited();
+    for file in ["copy", "missing/copy", "copy/copy"] {
+        assert!(!backs_up(file), "{file}");
+        assert_eq!(audited(), before, "{file}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "mounts a file system: run it under `unshare --mount`"]
 async fn a_full_disk_is_answered_with_503_and_its_cause() {
     let environment = TestEnvironment::new(1, LONG);

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use raft_core::offline::backup::{BackupSummary, Tail, backup, backup_newest_snapshot};
+use raft_core::offline::error::OfflineError;
 use raft_core::offline::identity::identity;
 use telegraph_proto::admin::TakeSnapshotRequest;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
@@ -42,6 +43,7 @@ pub async fn back_up(
             return Ok(spawn_blocking(move || backup(&data_dir, &file, tail)).await??);
         }
     };
+    check_destination(&file)?;
     let taken = admin.take_snapshot(TakeSnapshotRequest {}).await?.into_inner();
     if !taken.is_current {
         warn(&format!("no leader answers this {noun}: the backup may lack the latest changes"));
@@ -60,6 +62,16 @@ pub async fn back_up(
         Ok(summary)
     });
     copying.await?
+}
+
+/// Fails if the file exists or its directory does not, before the node logs a backup as done.
+fn check_destination(file: &Path) -> Result<(), OfflineError> {
+    let path = file.to_owned();
+    if file.exists() {
+        return Err(OfflineError::Refused { path, why: "exists already".into() });
+    }
+    let directory = file.with_file_name(".");
+    fs::metadata(directory).map(drop).map_err(|source| OfflineError::Io { path, source })
 }
 
 /// Returns `true` if the lock shows that no node runs, for a user who may only read its files.
