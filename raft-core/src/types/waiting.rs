@@ -142,7 +142,12 @@ impl fmt::Display for BlockReason {
         match self {
             BlockReason::TwoClusters(clusters) => {
                 let clusters: Vec<String> = clusters.iter().map(ClusterId::to_string).collect();
-                write!(f, "nodes of several clusters answer: {}", clusters.join(", "))
+                write!(
+                    f,
+                    "nodes of several clusters answer: {}; stop the nodes of the wrong cluster, \
+                     such as those with data from before a restore or recovery",
+                    clusters.join(", ")
+                )
             }
             BlockReason::Foreign { cluster, promised } => write!(
                 f,

@@ -88,9 +88,10 @@ impl Administration {
             CallerKind::Manager if !is_manager() && is_removed() => {
                 Err(Status::failed_precondition(WAS_REMOVED))
             }
-            CallerKind::Manager if !is_manager() => {
-                Err(Status::failed_precondition("the caller is not a manager of this cluster"))
-            }
+            CallerKind::Manager if !is_manager() => Err(Status::failed_precondition(
+                "the caller is not a manager of this cluster; if the caller's data is from before \
+                 a `restore` or `recover`, stop it and do not run `recover` on it",
+            )),
             _ => Ok(parts),
         }
     }
