@@ -282,7 +282,8 @@ fn report_backup(gateway: &Gateway, notice: Notice<'_>) {
         Notice::Ignored { path, why } => tracing::warn!(
             ?path,
             why,
-            "ignoring a backup file that failed its check; do not rely on it for a restore"
+            "the backup schedule neither counts nor deletes this file. If it is of another \
+             cluster, as after a restore, it may be intact; otherwise do not rely on it"
         ),
     }
 }

@@ -25,8 +25,8 @@ pub(super) async fn run(schedule: BackupSchedule, node: Node, metrics: Arc<Metri
         Notice::Ignored { path, why } => tracing::warn!(
             target: LOG,
             path = %path.display(), why,
-            "ignoring an unusable file in the backup directory; check it with `telegraph-manager \
-             backups`"
+            "the backup schedule neither counts nor deletes this file. It may be an intact backup \
+             from before a restore or recovery; check it with `telegraph-manager backups PATH`"
         ),
     };
     schedule::run(schedule, node, "telegraph", report).await;
