@@ -15,8 +15,9 @@ pub enum OfflineError {
     /// Bytes differ from what was written. Replace the file by an intact copy, or the node by a new
     /// one.
     #[error(
-        "{}: damaged at byte {offset}: {why}. If this is a backup, use another one; in a data \
-         directory, do not put back a copy, but see Corruption in the operations guide",
+        "{}: damaged at byte {offset}: {why}. If this is part of a data directory, do not put \
+         back a copy (see Corruption in raft-core/docs/operations.md). If this is a backup, copy \
+         it again from its source, or use another one",
         file.display()
     )]
     Damaged {
