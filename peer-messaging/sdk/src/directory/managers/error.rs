@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use telegraph_proto::diagnosis::OTHER_AUTHORITY;
 use telegraph_proto::rest::{EndReason, Problem};
 
 /// Reason why the managers did not perform a request.
@@ -16,7 +17,7 @@ pub enum ManagerError {
     #[error("the server's answer was lost, so the outcome is unknown: check before you retry")]
     OutcomeUnknown,
     /// The server that answered cannot prove to be a manager of the trusted authority.
-    #[error("{address} {reason}")]
+    #[error("{address} {reason}{}", advice_on_trust(reason))]
     Untrusted {
         /// Address of that server.
         address: String,
@@ -77,6 +78,16 @@ pub enum ManagerError {
     /// The reply does not follow the API's format.
     #[error("the server's reply is malformed: {0}; if it happens again, tell its operator")]
     Malformed(String),
+}
+
+/// Returns advice to print after a reason. It is not part of the reason, which programs compare.
+fn advice_on_trust(reason: &str) -> &'static str {
+    if reason == OTHER_AUTHORITY {
+        ". If the CA has changed, get its file from the operator and run `telegraph --ca FILE \
+         login`"
+    } else {
+        ""
+    }
 }
 
 /// Text in the managers' reason for a session that was replaced by one of another device.
