@@ -94,7 +94,7 @@ impl MemberTls {
             .map_err(unusable("TLS 1.3"))?
             .with_client_cert_verifier(callers)
             .with_single_cert(parsed.chain.clone(), parsed.key.clone_key())
-            .map_err(unusable("the certificate"))?;
+            .map_err(unusable_pair)?;
         server.alpn_protocols = vec![ALPN.to_vec()];
         Ok(MemberTls { caller: parsed.caller()?, server: Arc::new(server), validity })
     }
@@ -140,7 +140,7 @@ impl Parsed {
             .map_err(unusable("TLS 1.3"))?
             .with_root_certificates(self.roots)
             .with_client_auth_cert(self.chain, self.key)
-            .map_err(unusable("the certificate"))?;
+            .map_err(unusable_pair)?;
         config.alpn_protocols = vec![ALPN.to_vec()];
         Ok(CallerTls { config: Arc::new(config), name: self.name })
     }
@@ -176,6 +176,16 @@ fn provider() -> CryptoProvider {
         ],
         kx_groups: vec![kx_group::X25519MLKEM768],
         ..aws_lc_rs::default_provider()
+    }
+}
+
+fn unusable_pair(error: rustls::Error) -> TlsError {
+    match error {
+        rustls::Error::InconsistentKeys(rustls::InconsistentKeys::KeyMismatch) => {
+            let why = "it does not match the private key; use the key that was issued with it";
+            unusable("the certificate")(why)
+        }
+        other => unusable("the certificate")(other),
     }
 }
 

@@ -151,7 +151,8 @@ impl Events {
                  operations guide"
             ),
             Event::MachineRebuilt => warn!(
-                "rebuilding the state machine to match the log; check the disk if this recurs"
+                "rebuilding the state machine to match the log. This is expected after a restore \
+                 or recovery; otherwise check the disk if this recurs"
             ),
             others => self.log_health(others),
         }

@@ -136,8 +136,8 @@ pub(crate) async fn recover(
     } else {
         tracing::warn!(
             why = misfit,
-            "the state machine is rebuilt from snapshot and log; startup may take longer. No \
-             action is needed, but check the disk if this recurs"
+            "the state machine is rebuilt from snapshot and log; startup may take longer. This \
+             is expected after a restore or recovery; otherwise check the disk if this recurs"
         );
     }
     let purged = log.state().purged.map(id_of);

@@ -67,7 +67,10 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
 
 fn print_roster(cluster: &ClusterStatus) {
     if let Some(count) = confirmation(cluster) {
-        print::line(&format!("roster    {count}"));
+        let wait =
+            ". After a start or `roster renew`, wait some seconds; if it lasts, run `doctor`";
+        let hint = if count.confirming < count.needed { wait } else { "" };
+        print::line(&format!("roster    {count}{hint}"));
     }
     for (key, manager) in keys(cluster) {
         print::line(&format!("key       {key}  {manager}"));
