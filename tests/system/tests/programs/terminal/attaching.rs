@@ -38,6 +38,18 @@ fn an_attached_screen_chats_in_its_own_language_and_folder_and_leaves_the_holder
     Terminal::attach(&site, "en").see("▎ Still there?").see("│luego");
 }
 
+/// Sends the composer's text to a suspended holder, which resumes once the screen has given up.
+fn send_unanswered(screen: &Terminal, holder: &Terminal, text: &str) {
+    // A screen that was reloading notices the silence before it takes the key, and sends nothing.
+    assert!(eventually(|| {
+        holder.child.signal("STOP");
+        screen.keys("\r!").see("does not answer").see(&format!("│{text}!"));
+        screen.keys("\x7f").see_no(&format!("│{text}!"));
+        holder.child.signal("CONT");
+        screen.see_no("does not answer").text().contains("it ended before")
+    }));
+}
+
 #[test]
 fn typed_text_outlasts_each_kind_of_holder() {
     let site = Site::with_contacts();
@@ -57,14 +69,10 @@ fn typed_text_outlasts_each_kind_of_holder() {
 
     let chat = Terminal::start(&site, "alice", &[]);
     alice.see_no("has ended").keys("four").see("│four");
-    chat.child.signal("STOP");
-    alice.keys("\r").see("does not answer").see("│four");
-    chat.child.signal("CONT");
-    alice.see_no("does not answer").keys("\rfive").see("│five");
+    send_unanswered(&alice, &chat, "four");
+    alice.keys("\rfive").see("│five");
     // An erased message is not taken for the next one with the same text.
-    chat.child.signal("STOP");
-    alice.keys("\r").see("does not answer");
-    chat.child.signal("CONT");
+    send_unanswered(&alice, &chat, "five");
     alice.see("▎ five").keys("\x15five\rand").see("│and");
     chat.see("▎ four").keys("\x03");
     alice.see("has ended").keys(" six\x03").see("draft: and six");
