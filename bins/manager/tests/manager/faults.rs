@@ -276,6 +276,27 @@ async fn a_backup_by_command_counts_as_the_last_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_backup_is_audited_with_the_outcome_of_its_copy() {
+    let environment = TestEnvironment::new(1, LONG);
+    let (server, data) = (environment.start(1).await, environment.data_dir(1));
+    server.wait_until_ready().await;
+    // Unlike a missing permission, a name that is too long also stops root.
+    for (file, code, outcome) in [("x".repeat(300), 1, "failed: "), ("copy".into(), 0, "done")] {
+        let mut backup = Command::new(env!("CARGO_BIN_EXE_telegraph-manager"));
+        backup.arg("backup").arg(data.join(file)).arg("--data-dir").arg(&data);
+        assert_eq!(backup.output().unwrap().status.code(), Some(code));
+        let log = fs::read_to_string(data.join("audit.log")).unwrap();
+        let lines: Vec<serde_json::Value> =
+            log.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        let [first, last] = lines.as_slice() else { panic!("{log}") };
+        assert!(first["outcome"] == "begun" && first["id"] == last["id"], "{log}");
+        assert_eq!(last["act"], "backup");
+        assert!(last["outcome"].as_str().unwrap().starts_with(outcome), "{log}");
+        fs::remove_file(data.join("audit.log")).unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_backup_to_a_wrong_destination_is_not_audited() {
     let environment = TestEnvironment::new(1, LONG);
     let (server, data) = (environment.start(1).await, environment.data_dir(1));
