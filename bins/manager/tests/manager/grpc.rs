@@ -83,7 +83,10 @@ fn messages(method: &str, good: &RenewRequest) -> Vec<(&'static str, Vec<u8>, u1
             ("too many", with(vec![renewal(); 4097]), INVALID_ARGUMENT),
             ("too much", with(vec![renewal(); 40_000]), OUT_OF_RANGE),
         ],
-        own if own.contains(".TrustService/") || own.contains(".ClockService/") => {
+        own if own.contains(".TrustService/")
+            || own.contains(".ClockService/")
+            || own.contains(".BackupService/") =>
+        {
             vec![("only at the owner's socket", Vec::new(), UNIMPLEMENTED)]
         }
         admin if admin.starts_with("/telegraph.admin.v1.") => admin_messages(admin, good),

@@ -25,7 +25,7 @@ const LOG: &str = "telegraph_manager::admin::audit_log";
 #[derive(Debug, Clone, Serialize)]
 pub struct Act {
     /// Joins the two lines of an act.
-    id: String,
+    pub(super) id: String,
     act: &'static str,
     subject: String,
     reason: String,
@@ -77,6 +77,17 @@ impl Act {
         data_dir: &Path,
         work: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, Status> {
+        let done = Box::pin(self.clone().begin(data_dir, work)).await?;
+        self.finish(data_dir.into(), "done".into()).await;
+        Ok(done)
+    }
+
+    /// Works like [`Act::run`], but leaves the second line to [`Act::finish`] if `work` succeeds.
+    pub(super) async fn begin<T>(
+        self,
+        data_dir: &Path,
+        work: impl Future<Output = Result<T, Status>>,
+    ) -> Result<T, Status> {
         self.clone().write(data_dir.into(), "begun".into()).await.map_err(|error| {
             Status::failed_precondition(format!(
                 "nothing was done: audit.log cannot be written: {error}"
@@ -84,20 +95,16 @@ impl Act {
         })?;
         let mut unfinished = Unfinished(Some((self, data_dir.into())));
         let done = work.await;
-        let outcome = match &done {
-            Ok(_) => "done".into(),
-            Err(status) if status.code() == Code::Unknown => {
-                format!("unknown: {}", status.message())
-            }
-            Err(status) => format!("failed: {}", status.message()),
-        };
-        if let Some((act, data_dir)) = unfinished.0.take() {
+        if let (Some((act, data_dir)), Some(status)) = (unfinished.0.take(), done.as_ref().err()) {
+            let word = if status.code() == Code::Unknown { "unknown" } else { "failed" };
+            let outcome = format!("{word}: {}", status.message());
             act.finish(data_dir, outcome).await;
         }
         done
     }
 
-    async fn finish(self, data_dir: PathBuf, outcome: String) {
+    /// Writes the second line.
+    pub(super) async fn finish(self, data_dir: PathBuf, outcome: String) {
         let Self { act, subject, reason, uid, login_uid: login, .. } = &self;
         tracing::info!(target: AUDIT_TARGET, act, subject, reason, uid, login, outcome, "audit");
         if let Err(error) = self.write(data_dir, outcome).await {

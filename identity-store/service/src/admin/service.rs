@@ -1,5 +1,6 @@
 //! The gRPC service for administration.
 
+mod backup;
 mod clock;
 mod trust;
 
@@ -115,6 +116,13 @@ impl Parts {
     ) -> Answer<T> {
         act.run(&self.data_dir, work).await.map(Response::new)
     }
+
+    async fn take_snapshot(&self) -> Result<TakeSnapshotReply, Status> {
+        let api = &self.edge.api;
+        let is_current = api.barrier().await.is_ok();
+        let taken = api.node.take_snapshot().await.map_err(refused)?;
+        Ok(TakeSnapshotReply { index: taken.index, term: api.node.status().term, is_current })
+    }
 }
 
 /// Describes the act of a request at the socket.
@@ -171,13 +179,7 @@ impl AdminService for Administration {
         request: Request<TakeSnapshotRequest>,
     ) -> Answer<TakeSnapshotReply> {
         let parts = self.admit_owner()?;
-        let taking = async {
-            let api = &parts.edge.api;
-            let is_current = api.barrier().await.is_ok();
-            let taken = api.node.take_snapshot().await.map_err(refused)?;
-            Ok(TakeSnapshotReply { index: taken.index, term: api.node.status().term, is_current })
-        };
-        parts.audited(act(&request, "backup", ""), taking).await
+        parts.audited(act(&request, "backup", ""), parts.take_snapshot()).await
     }
 
     async fn list_accounts(&self, request: Request<ListAccountsRequest>) -> Answer<AccountPage> {

@@ -37,6 +37,7 @@ pub async fn connect_clock(data_dir: &Path) -> Result<ClockServiceClient<Channel
 pub(crate) async fn serve(listener: UnixListener, admin: AdminHandle, stop: CancellationToken) {
     let services = Routes::new(admin.for_owner())
         .add_service(admin.for_trust())
+        .add_service(admin.for_backups())
         .add_service(admin.for_clock());
     if let Err(error) = socket::serve(listener, services, stop).await {
         tracing::warn!(

@@ -8,9 +8,12 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use raft_core::offline::backup::{BackupSummary, Tail, backup, backup_newest_snapshot};
 use raft_core::offline::error::OfflineError;
 use raft_core::offline::identity::identity;
-use telegraph_proto::admin::TakeSnapshotRequest;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
+use telegraph_proto::admin::backup_service_client::BackupServiceClient;
+use telegraph_proto::admin::{EndBackupRequest, TakeSnapshotReply, TakeSnapshotRequest};
 use tokio::task::spawn_blocking;
+use tonic::transport::Channel;
+use tonic::{Code, Status};
 
 use crate::admin::socket::channel;
 use crate::program::Program;
@@ -31,12 +34,12 @@ pub async fn back_up(
     warn: fn(&str),
 ) -> anyhow::Result<BackupSummary> {
     let noun = program.noun;
-    let mut admin = match channel(&data_dir, program).await {
+    let node = match channel(&data_dir, program).await {
         Ok(_) if whole_log => anyhow::bail!(
             "--whole-log is for a stopped {noun}, and this one is running; stop it, or omit the \
              flag"
         ),
-        Ok(channel) => AdminServiceClient::new(channel),
+        Ok(channel) => channel,
         Err(error) if !error.is_absent() && !is_stopped(&data_dir) => return Err(error.into()),
         Err(_) => {
             let tail = if whole_log { Tail::Whole } else { Tail::Committed };
@@ -44,7 +47,7 @@ pub async fn back_up(
         }
     };
     check_destination(&file)?;
-    let taken = admin.take_snapshot(TakeSnapshotRequest {}).await?.into_inner();
+    let (taken, audit_id) = Box::pin(begin(node.clone())).await?;
     if !taken.is_current {
         warn(&format!("no leader answers this {noun}: the backup may lack the latest changes"));
     }
@@ -61,10 +64,32 @@ pub async fn back_up(
         }
         Ok(summary)
     });
-    copying.await?
+    let copied: Result<BackupSummary, OfflineError> = copying.await?;
+    if let Some(id) = audit_id {
+        let end = EndBackupRequest { id, error: copied.as_ref().err().map(ToString::to_string) };
+        if let Err(status) = BackupServiceClient::new(node).end_backup(end).await {
+            let why = status.message();
+            warn(&format!("the {noun}'s audit log may lack the outcome of this backup: {why}"));
+        }
+    }
+    Ok(copied?)
 }
 
-/// Fails if the file exists or its directory does not, before the node logs a backup as done.
+/// Has the node take a snapshot. Also returns an id, if the node wants to know the outcome.
+async fn begin(node: Channel) -> Result<(TakeSnapshotReply, Option<String>), Status> {
+    let mut backups = BackupServiceClient::new(node.clone());
+    match backups.begin_backup(TakeSnapshotRequest {}).await.map(tonic::Response::into_inner) {
+        Ok(begun) => Ok((begun.snapshot.unwrap_or_default(), Some(begun.id))),
+        // The node is older, or has no audit log.
+        Err(status) if status.code() == Code::Unimplemented => {
+            let taken = AdminServiceClient::new(node).take_snapshot(TakeSnapshotRequest {}).await?;
+            Ok((taken.into_inner(), None))
+        }
+        Err(status) => Err(status),
+    }
+}
+
+/// Fails if the file exists or its directory does not, before the node takes a snapshot in vain.
 fn check_destination(file: &Path) -> Result<(), OfflineError> {
     let path = file.to_owned();
     if file.exists() {
