@@ -171,6 +171,17 @@ fn a_rotation_keeps_the_old_key_until_a_roster_names_the_new_authority() {
 }
 
 #[test]
+fn each_step_of_a_rotation_warns_that_all_managers_need_the_one_before() {
+    let fleet = Fleet::new();
+    let rotate = || run(&fleet, "certs rotate --dir certs", b"").unwrap();
+    assert!(rotate().contains("once every manager has loaded it"));
+    for before in [1, 2] {
+        let said = rotate();
+        assert!(said.contains(&format!("every manager must have loaded step {before}")), "{said}");
+    }
+}
+
+#[test]
 fn a_development_manager_signs_its_own_roster() {
     let development = Development::start(&[]);
     let status = || output(&["status", "--data-dir", development.data.to_str().unwrap()]);
