@@ -96,18 +96,23 @@ pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
                 RotationStep::Announced => format!(
                     "step 1 of 3: copy {ca} to all managers, which reload it within seconds. If \
                      they have a roster, then run `roster renew`. Clients learn the new CA within \
-                     minutes of being online. Run this again once all have been online, perhaps \
-                     in some weeks; the rest will need the file by hand"
+                     minutes of being online. Run this again once every manager has loaded it and \
+                     all clients have been online, perhaps in some weeks; the rest will \
+                     need the file by hand"
                 ),
                 RotationStep::Switched => {
                     format!(
-                        "step 2 of 3: copy {cert} and {key} to all managers, then call this \
-                         again, which leaves only the new CA in {ca}"
+                        "step 2 of 3: every manager must have loaded step 1 ({ca}) before you go \
+                         on, or it will refuse the others. This command cannot check that. Then \
+                         copy {cert} and {key} to all managers, and call this again, \
+                         which leaves only the new CA in {ca}"
                     )
                 }
                 RotationStep::Completed => {
                     format!(
-                        "step 3 of 3: copy {ca} to all managers, and run `roster renew` if they \
+                        "step 3 of 3: every manager must have loaded step 2 ({cert} and {key}) \
+                         before you go on, or the others will refuse it. Then \
+                         copy {ca} to all managers, and run `roster renew` if they \
                          have a roster. The old CA is gone, and another call would begin \
                          the next rotation"
                     )
