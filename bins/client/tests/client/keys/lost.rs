@@ -100,6 +100,32 @@ async fn the_printed_command_or_any_link_leads_an_empty_profile_to_the_account()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_printed_command_names_all_managers_but_no_more_than_there_are_voters() {
+    let plan = Plan::new(3, Ipv4Addr::LOCALHOST, tempfile::tempdir().unwrap()).unwrap();
+    let (site, mut managers) = (Site::new(), Vec::new());
+    for config in &plan.configs {
+        managers.push(Manager::bind_with(config.clone(), Exposure::default()).await.unwrap());
+    }
+    until("a roster", async || Box::pin(managers[0].renew_roster(&plan.authority)).await.is_ok())
+        .await;
+    let printed = |who: &str, given: &str| {
+        let mut user = person(&site, who);
+        (user.manager, user.ca) = (given.into(), site.file("three.pem", plan.authority.ca_pem()));
+        let kept = user.register(who);
+        let list = kept["recovery_command"].as_str().unwrap().split('\'').nth(1).unwrap();
+        Vec::from_iter(list.split(',').map(String::from))
+    };
+    let all = Vec::from_iter(plan.configs.iter().map(|it| it.rest_listen.to_string()));
+    let named = printed("alice", &all[0]);
+    assert!(all.iter().all(|it| named.contains(it)), "{named:?}");
+
+    // A new profile would take a fourth address for a fourth voter.
+    let alias = format!("localhost:{}", plan.configs[0].rest_listen.port());
+    let named = printed("bob", &alias);
+    assert_eq!((named.len(), &named[0]), (3, &alias), "{named:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_edit_that_a_thief_has_taken_reaches_the_owners_history() {
     let site = Site::new();
     let (_manager, [thief, alice]) =
