@@ -27,9 +27,9 @@ pub async fn has_weak_code(client: &Client) -> bool {
 pub async fn recovery_command(client: &Client, username: Option<&Username>) -> String {
     let own = username.cloned().or_else(|| Profile::settings_of(client.directory())?.username);
     let name = own.map(|it| it.to_string()).unwrap_or_default();
-    let (address, fingerprints) = client.way_back().await;
+    let (managers, fingerprints) = client.way_back().await;
     let line = |it| {
-        format!("telegraph recover {name} --new-key --manager '{address}' --ca-fingerprint {it}")
+        format!("telegraph recover {name} --new-key --manager '{managers}' --ca-fingerprint {it}")
     };
     Vec::from_iter(fingerprints.iter().map(line)).join("\n")
 }

@@ -159,16 +159,19 @@ impl Client {
         Err(ManagerError::Refused { kind: "roster-withheld".into(), detail }.into())
     }
 
-    /// Returns an address of a manager, and the fingerprints of the trusted authorities. A new
-    /// profile needs the address and one fingerprint to recover the account. Asks no manager.
+    /// Returns a list for `--manager`, and the fingerprints of the trusted authorities. A new
+    /// profile needs the list and one fingerprint to recover the account. Asks no manager.
     #[doc(hidden)]
     pub async fn way_back(&self) -> (String, Vec<String>) {
         let (settings, managers) = (&self.state().await.settings, self.managers());
         let given = settings.dns.iter().chain(&settings.managers).cloned();
         let all = given.chain(managers.published()).chain(managers.addresses());
-        let address =
-            all.map(|it| telegraph_input::address(&it, DEFAULT_PORT)).find(|it| is_address(it));
-        (address.unwrap_or_default(), managers.fingerprints())
+        let mut all = Vec::from_iter(all.map(|it| telegraph_input::address(&it, DEFAULT_PORT)));
+        let mut seen = HashSet::new();
+        all.retain(|it| is_address(it) && seen.insert(it.to_lowercase()));
+        // The new profile counts each address as a voter, and one manager may have several.
+        all.truncate((managers.voters() as usize).clamp(1, MAX_ENTRIES));
+        (all.join(","), managers.fingerprints())
     }
 
     /// Returns the addresses for a link: the given ones, or those that the operator has published,
