@@ -294,6 +294,18 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
 }
 
 #[test]
+fn status_of_a_sole_voter_succeeds_and_notes_the_lack_of_redundancy() {
+    let development = Development::start(&[]);
+    let local = ["status", "--data-dir", development.data.to_str().unwrap()];
+    let remote = ["status", "--manager", &development.manager, "--ca", &development.ca];
+    for arguments in [&local[..], &remote[..]] {
+        wait_until("a ready manager", || output(arguments).status.success());
+        let said = text(&output(arguments).stdout);
+        assert!(said.contains("no redundancy"), "{said}");
+    }
+}
+
+#[test]
 fn idle_and_half_sent_requests_do_not_hold_up_a_manager_that_is_to_end() {
     let mut development = Development::start(&[]);
     development.wait_until_ready();
