@@ -182,6 +182,7 @@ async fn print_remote(probe: &Probe, as_json: bool) -> anyhow::Result<bool> {
         leader => format!("leader    node {leader}"),
     });
     print::line(&format!("managers  {}", cluster.managers.join(", ")));
+    table::note_sole_voter(cluster.voters);
     Ok(readiness.is_ready)
 }
 

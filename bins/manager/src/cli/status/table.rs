@@ -52,6 +52,7 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
         false => print::line(&format!("cluster   {}", hex::encode(&cluster.cluster_id))),
     }
     print::line(&format!("voters    {}", voters(cluster)));
+    note_sole_voter(quorum.voters);
     if let Some(status) = asked {
         let (all, online) = (status.accounts, status.accounts_online);
         print::line(&format!("accounts  {all}, {online} online"));
@@ -63,6 +64,15 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
     }
     problems(cluster).iter().for_each(|line| print::line(line));
     is_ready
+}
+
+/// Prints a note if there is one voter. That is no fault, because it may be intended.
+pub(super) fn note_sole_voter(count: u32) {
+    if count == 1 {
+        print::line(
+            "note      no redundancy: only one manager votes. Keep backups, or let others join",
+        );
+    }
 }
 
 fn print_roster(cluster: &ClusterStatus) {
