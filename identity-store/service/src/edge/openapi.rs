@@ -138,7 +138,8 @@ mod tests {
             let operation = &document["paths"][route.path][route.method.to_ascii_lowercase()];
             assert!(operation["summary"].is_string(), "{} {}", route.method, route.path);
             let secured = operation["security"].is_array();
-            assert_eq!(secured, route.access == Access::Session, "{}", route.path);
+            let needs_token = route.access == Access::Session || route.path == "/login/resume";
+            assert_eq!(secured, needs_token, "{}", route.path);
             if let Some(schema) = route.request {
                 let fields = &document["components"]["schemas"][schema.name]["properties"];
                 for name in fields.as_object().unwrap().keys() {
