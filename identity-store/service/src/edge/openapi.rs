@@ -40,7 +40,8 @@ fn operation(route: &Route) -> Value {
         "parameters": parameters(route),
         "responses": responses(route),
     });
-    if route.access == Access::Session {
+    // A resumption needs a token, although its session is no longer valid.
+    if route.access == Access::Session || route.path == "/login/resume" {
         operation["security"] = json!([{ "session": [] }]);
     }
     if let Some(schema) = route.request {
