@@ -40,7 +40,8 @@ fn operation(route: &Route) -> Value {
         "parameters": parameters(route),
         "responses": responses(route),
     });
-    if route.access == Access::Session {
+    // A resumption needs a token, although its session is no longer valid.
+    if route.access == Access::Session || route.path == "/login/resume" {
         operation["security"] = json!([{ "session": [] }]);
     }
     if let Some(schema) = route.request {
@@ -138,7 +139,8 @@ mod tests {
             let operation = &document["paths"][route.path][route.method.to_ascii_lowercase()];
             assert!(operation["summary"].is_string(), "{} {}", route.method, route.path);
             let secured = operation["security"].is_array();
-            assert_eq!(secured, route.access == Access::Session, "{}", route.path);
+            let needs_token = route.access == Access::Session || route.path == "/login/resume";
+            assert_eq!(secured, needs_token, "{}", route.path);
             if let Some(schema) = route.request {
                 let fields = &document["components"]["schemas"][schema.name]["properties"];
                 for name in fields.as_object().unwrap().keys() {
