@@ -168,7 +168,11 @@ fn edit(
 }
 
 fn is_named(line: &str, name: &str) -> bool {
-    line.split_whitespace().next() == Some(name)
+    words(line).next() == Some(name)
+}
+
+fn words(line: &str) -> impl Iterator<Item = &str> {
+    line.split(|it: char| it == ',' || it.is_whitespace()).filter(|word| !word.is_empty())
 }
 
 fn by_hash(callers: impl IntoIterator<Item = Caller>) -> HashMap<Hash, Caller> {
@@ -189,8 +193,7 @@ fn read(file: &Path) -> Vec<anyhow::Result<Caller>> {
 }
 
 fn parse(line: &str) -> anyhow::Result<Caller> {
-    let words = line.split(|it: char| it == ',' || it.is_whitespace());
-    let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
+    let words = Vec::from_iter(words(line));
     let [name, scopes @ .., digits] = &words[..] else {
         bail!("invalid line in the token file: expected NAME SCOPES HASH")
     };

@@ -79,6 +79,15 @@ async fn a_running_node_follows_its_tokens_and_certificates() {
 }
 
 #[tokio::test]
+async fn a_line_with_a_comma_after_its_name_is_revoked_too() {
+    let site = Site::new("memory");
+    let line = fs::read_to_string(site.path("tokens")).unwrap();
+    fs::write(site.path("tokens"), line.replace(' ', ",") + &line).unwrap();
+    site.ok("token revoke all --tokens tokens");
+    assert_eq!(fs::read_to_string(site.path("tokens")).unwrap(), "");
+}
+
+#[tokio::test]
 async fn a_web_page_cannot_call_a_development_node() {
     let site = Site::new("memory");
     let node = site.dev("").await;
