@@ -12,8 +12,8 @@ use crate::error::StartError;
 use crate::formation::hello;
 use crate::formation::peer::Peer;
 use crate::formation::promise::Promises;
-use crate::identity::DataDir;
 use crate::identity::high_water::{HighWaterMark, LostEntries};
+use crate::identity::{DataDir, clock_gap};
 use crate::runtime::random::SystemRandom;
 
 /// Reads the answer to a hello. A node that it describes is passed on unchanged.
@@ -32,9 +32,11 @@ pub fn data_directory(disk: &Arc<dyn Disk>, config: &Config) -> bool {
         directory.signing_key(&SystemRandom)?;
         LostEntries::open(&directory.files)?;
         let promised = Promises::open(&directory.files, false)?.given();
+        let gap_ms = clock_gap::read(&directory.files);
+        clock_gap::write(&directory.files, gap_ms).expect("the disk works");
         let (known, mark) =
             (directory.incarnations()?.all(), HighWaterMark::read(&directory.files));
-        Ok::<_, StartError>((directory.identity, known, mark, promised))
+        Ok::<_, StartError>((directory.identity, known, mark, promised, gap_ms))
     };
     let Ok(first) = start() else { return false };
     assert_eq!(start().expect("a start leaves files that the next one accepts"), first);

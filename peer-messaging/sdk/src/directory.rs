@@ -4,7 +4,7 @@ pub(crate) mod clock;
 mod comparison;
 mod confirmation;
 mod error;
-mod key_log;
+pub(crate) mod key_log;
 pub mod managers;
 pub mod person;
 pub(crate) mod watch;

@@ -4,6 +4,7 @@ use telegraph_proto::invitation::frame;
 use telegraph_proto::rest;
 
 use crate::client::invitation::link::ClusterLink;
+pub use crate::directory::key_log::fuzzing::key_log;
 use crate::directory::managers::error::classify;
 use crate::directory::person::Person;
 

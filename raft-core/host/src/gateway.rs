@@ -2,6 +2,8 @@
 
 pub(crate) mod calls;
 mod changes;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
 mod guard;
 pub(crate) mod openapi;
 mod problem;

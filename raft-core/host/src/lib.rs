@@ -21,6 +21,9 @@ mod service;
 mod settings;
 mod tokens;
 
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub use gateway::fuzzing;
 pub use host::{Host, HostBuilder, NoFlags};
 #[cfg(feature = "tables")]
 pub use service::OnDisk;

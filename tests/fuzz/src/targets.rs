@@ -4,10 +4,12 @@ mod accounts;
 mod archive;
 mod backup;
 mod data_directory;
+mod host;
 mod local;
 mod log;
 mod member;
 mod messenger;
+mod pasted;
 mod peers;
 mod photo;
 mod records;
@@ -18,6 +20,7 @@ mod samples;
 mod small;
 mod snapshot;
 mod statement;
+mod tables;
 mod trust;
 mod typed;
 mod wire;
@@ -51,13 +54,16 @@ pub(crate) static TARGETS: &[Target] = &[
     target("snapshot", 1500, snapshot::seeds, snapshot::run),
     target("backup", 300, backup::seeds, backup::run),
     target("data-directory", 1000, data_directory::seeds, data_directory::run),
+    target("tables", 500, tables::seeds, tables::run),
+    target("host", 3000, host::seeds, host::run),
     target("statement", 2000, statement::seeds, statement::run),
     target("roster", 1000, trust::roster_seeds, trust::roster_run),
     target("checkpoint", 1000, trust::checkpoint_seeds, trust::checkpoint_run),
+    target("key-log", 500, trust::key_log_seeds, trust::key_log_run),
     target("handovers", 500, trust::handovers_seeds, trust::handovers_run),
     target("commands", 600, accounts::commands_seeds, accounts::commands_run),
     target("accounts-image", 600, accounts::image_seeds, accounts::image_run),
-    target("envelope", 15677, peers::envelope_seeds, peers::envelope_run),
+    target("envelope", 11677, peers::envelope_seeds, peers::envelope_run),
     target("message-store", 500, peers::store_seeds, peers::store_run),
     target("messenger", 20, messenger::seeds, messenger::run),
     target("store-log", 10000, peers::log_seeds, peers::log_run),
@@ -66,11 +72,12 @@ pub(crate) static TARGETS: &[Target] = &[
     target("rest-reply", 3000, rest::reply_seeds, rest::reply_run),
     target("relay", 1000, relay::seeds, relay::run),
     target("udp", 7000, small::udp_seeds, small::udp_run),
-    target("certificate", 8500, small::certificate_seeds, small::certificate_run),
+    target("certificate", 4500, small::certificate_seeds, small::certificate_run),
     target("archive", 300, archive::seeds, archive::run),
     target("control", 4000, local::control_seeds, local::control_run),
     target("typed-line", 100, local::line_seeds, local::line_run),
     target("invitation", 1000, local::invitation_seeds, local::invitation_run),
     target("text", 2900, local::text_seeds, local::text_run),
+    target("pasted", 4000, pasted::seeds, pasted::run),
     target("photo", 5000, photo::seeds, photo::run),
 ];

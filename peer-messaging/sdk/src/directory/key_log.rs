@@ -4,6 +4,8 @@
 pub(super) mod chain;
 mod download;
 mod files;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod index;
 
 use std::cmp::Reverse;

@@ -202,7 +202,7 @@ fn idempotency_key(
     Ok(Some([b"http", caller.name().as_bytes(), key].join(&0)[..].into()))
 }
 
-fn parse<T: DeserializeOwned>(headers: &HeaderMap, body: &[u8]) -> Result<T, Problem> {
+pub(super) fn parse<T: DeserializeOwned>(headers: &HeaderMap, body: &[u8]) -> Result<T, Problem> {
     let kind = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.split(';').next());
     if !kind.is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/json")) {
         return Err(Kind::NotJson.because("send the header `Content-Type: application/json`"));

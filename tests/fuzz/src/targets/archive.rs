@@ -42,8 +42,9 @@ pub(crate) fn run(bytes: &[u8]) -> bool {
 
 /// Checks that a restore has made only files and folders of a profile, and no link.
 fn check_names(root: &Path, folder: &Path) {
-    const NAMES: &str = "profile.toml vault.json config.toml ca.pem managers.json lock restoring \
-        restoring/messages.redb restoring/messages.redb.wal restoring/messages.redb.files";
+    const NAMES: &str = "profile.toml vault.json config.toml ca.pem managers.json handovers lock \
+        restoring restoring/messages.redb restoring/messages.redb.wal \
+        restoring/messages.redb.files";
     for entry in folder.read_dir().expect("a folder is listed").flatten() {
         let path = entry.path();
         let name = path.strip_prefix(root.join("profile")).expect("it lies in the profile");

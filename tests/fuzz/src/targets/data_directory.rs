@@ -9,8 +9,18 @@ use raft_core_disk::sim::SimDisk;
 
 use crate::input::{Input, seed};
 
-const NAMES: [&str; 9] =
-    ["identity", "starts", "peers", "signing-key", "reached", "lost", "seen", "promise", "retired"];
+const NAMES: [&str; 10] = [
+    "identity",
+    "starts",
+    "peers",
+    "signing-key",
+    "reached",
+    "lost",
+    "seen",
+    "clock",
+    "promise",
+    "retired",
+];
 
 pub(crate) fn run(bytes: &[u8]) -> bool {
     let (input, disk, directory) = (Input::read(bytes), SimDisk::new(1), Path::new("/node"));
@@ -36,6 +46,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         "committed 1 5\nvote 0801\n".into(),
         "had 1 7\n".into(),
         format!("cluster {id}\n"),
+        "gap -86400000\n".into(),
     ];
     vec![seed(0, &files), Input::of(0, &files[..3]).damageable(b'c')]
 }

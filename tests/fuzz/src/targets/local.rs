@@ -98,11 +98,12 @@ pub(crate) fn invitation_run(bytes: &[u8]) -> bool {
     client::invitation(bytes)
 }
 
-/// Returns a link, and the fields of another.
+/// Returns a link, and the fields of a person's and of an operator's link.
 pub(crate) fn invitation_seeds() -> Vec<Vec<u8>> {
     let values: [&[u8]; 5] =
         [BOB.name.as_bytes(), BOB.public_key.as_bytes(), &CLUSTER, b"example.org:8000", &[1; 32]];
     let field = |(it, tag): (&[u8], u8)| [&[(tag << 3) | 2, it.len() as u8], it].concat();
     let link = include_bytes!("../../../../peer-messaging/golden/invitation.txt");
-    vec![link.to_vec(), values.into_iter().zip(1..).flat_map(field).collect()]
+    let fields = Vec::from_iter(values.into_iter().zip(1..).map(field));
+    vec![link.to_vec(), fields.concat(), fields[2..].concat()]
 }

@@ -140,6 +140,10 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         7,
         proto::ProposeStreamRequest { caller: None, commands: [0, 1, 1].map(tagged).to_vec() },
     );
+    let commands = (0..).zip(samples::engine_commands());
+    let commands =
+        commands.map(|(tag, it)| proto::TaggedCommand { command: Some(it), ..tagged(tag) });
+    let switch = of(7, proto::ProposeStreamRequest { caller: None, commands: commands.collect() });
     let read = of(8, proto::ReadIndexRequest { caller: None, deadline_ms: 100 });
     let hello = proto::HelloRequest {
         caller: None,
@@ -155,7 +159,13 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         previous: at(4),
         entries: Vec::new(),
         acknowledged: at(4),
-        digest: Some(proto::HistoryDigest { index: 4, whole: true, ..Default::default() }),
+        digest: Some(proto::HistoryDigest {
+            index: 4,
+            whole: true,
+            state: Some(1),
+            ..Default::default()
+        }),
+        log_clock_unix_ms: 2000,
         ..samples::append()
     };
     let transfer =
@@ -168,6 +178,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     });
     vec![
         seed(0, [of(0, hello.clone()), propose.clone(), read.clone()]),
+        seed(0, [switch, propose.clone()]),
         seed(1, [of(0, hello), of(2, ballot.clone()), of(1, ballot)]),
         seed(1, [append.clone(), of(3, beat), propose, read, of(6, transfer)]),
         seed(1, [append, of(4, offset), seed(5, chunks)]),

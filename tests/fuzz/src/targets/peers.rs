@@ -129,7 +129,7 @@ fn record(strings: &[(u32, &[u8])], numbers: &[(u32, u64)]) -> Vec<u8> {
 
 /// Returns a page of an export with a contact and one message.
 fn export_page(is_outgoing: bool) -> Vec<u8> {
-    let state = record(&[(1, b"Bobby"), (2, b"Bob")], &[(10, 60), (12, 1), (14, 1)]);
+    let state = record(&[(1, b"Bobby"), (2, b"Bob")], &[(10, 60), (12, 1), (14, 1), (29, 1)]);
     let (account, key) = (BOB.id.as_bytes(), BOB.public_key.as_bytes());
     let contact = record(&[(1, account), (2, key), (3, b"bob"), (15, &state)], &[(10, 1)]);
     let sent = envelope(1, Some(offer()));

@@ -5,7 +5,7 @@ use prost::Message as _;
 use telegraph_proto::raft as proto;
 
 use crate::input::{Input, seed};
-use crate::targets::samples::{at, entries, snapshot_meta};
+use crate::targets::samples::{all_entries, at, snapshot_meta};
 
 pub(crate) fn run(bytes: &[u8]) -> bool {
     let input = Input::read(bytes);
@@ -29,6 +29,6 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         [[&b"session/"[..], &[7; 16]].concat(), session.encode_to_vec()],
         [[&b"reply/"[..], &[7; 16], &2_u64.to_be_bytes()].concat(), reply.encode_to_vec()],
     ];
-    let with = |stored: Vec<u8>| seed(0, [stored.into()].into_iter().chain(entries(10)));
+    let with = |stored: Vec<u8>| seed(0, [stored.into()].into_iter().chain(all_entries(10)));
     vec![with(Vec::new()), with(seed(0, pairs.as_flattened()))]
 }

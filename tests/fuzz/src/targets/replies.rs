@@ -205,8 +205,6 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         seed(0, [seed(method as u32 + 16 * turn, [reply.encode_to_vec()])])
     }
     let ballot = proto::VoteReply { vote: vote(), granted: true, last_log: at(1) };
-    let appended =
-        |result| proto::AppendReply { result: Some(result), time_unix_ms: 1, ..Default::default() };
     let elsewhere = proto::NotLeader { leader_node_id: 2, leader_address: "node-2:7000".into() };
     let reply = Some(proto::ProposeReply {
         result: Some(propose_reply::Result::NotLeader(elsewhere.clone())),
@@ -269,6 +267,16 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         join(join_reply::Result::Refused(join_refusal())),
     ];
     seeds.into_iter().chain([0, 1, 3, 5].map(refuse)).collect()
+}
+
+fn appended(result: append_reply::Result) -> proto::AppendReply {
+    proto::AppendReply {
+        result: Some(result),
+        time_unix_ms: 1,
+        log_clock_unix_ms: 1,
+        log_clock_term: 1,
+        ..Default::default()
+    }
 }
 
 fn join_refusal() -> proto::JoinRefused {

@@ -67,7 +67,7 @@ pub(crate) fn request_seeds() -> Vec<Vec<u8>> {
 pub(crate) fn reply_run(bytes: &[u8]) -> bool {
     let input = Input::read(bytes);
     let body = input.part(0);
-    match input.kind % 8 {
+    match input.kind % 11 {
         0 => read::<rest::Peer>(&body).is_some_and(|peer| verify(peer, &input)),
         1 => read::<rest::LoggedIn>(&body).is_some(),
         2 => read::<rest::Peers>(&body).is_some(),
@@ -75,6 +75,9 @@ pub(crate) fn reply_run(bytes: &[u8]) -> bool {
         4 => read::<rest::Cluster>(&body).is_some(),
         5 => read::<Vec<rest::Session>>(&body).is_some(),
         6 => read::<rest::RecoveryKey>(&body).is_some(),
+        8 => read::<rest::KeyCheckpoint>(&body).is_some(),
+        9 => read::<rest::KeyNews>(&body).inspect(check_news).is_some(),
+        10 => read::<rest::EndReason>(&body).is_some(),
         _ => serde_json::from_slice(&body).map(client::problem).is_ok(),
     }
 }
@@ -85,6 +88,12 @@ fn read<T: DeserializeOwned + Serialize>(body: &[u8]) -> Option<T> {
     let again: rest::Reply<T> = serde_json::from_slice(&once).expect("a written reply is read");
     assert_eq!(serde_json::to_vec(&again).ok(), Some(once));
     Some(reply.message)
+}
+
+fn check_news(news: &rest::KeyNews) {
+    for index in [0, 1, news.size, u64::MAX] {
+        assert!(news.since(index).is_none_or(|it| it.len() as u64 == news.size - index));
+    }
 }
 
 fn verify(mut peer: rest::Peer, input: &Input) -> bool {
@@ -127,5 +136,11 @@ pub(crate) fn reply_seeds() -> Vec<Vec<u8>> {
         (1..).zip(&messages).map(|(kind, it)| seed(kind, [reply(it)])).collect();
     seeds.push(seed(0, [reply(&peer), encode(BOB.registration()), encode(BOB.address(2))]));
     seeds.push(seed(7, [problem.to_string()]));
+    let others = [
+        json!({"checkpoint": "AQID", "roster": "", "others": ["BA=="]}),
+        json!({"size": 3, "recent": "AQIDBA=="}),
+        json!("logged-out"),
+    ];
+    seeds.extend((8..).zip(&others).map(|(kind, it)| seed(kind, [reply(it)])));
     seeds
 }

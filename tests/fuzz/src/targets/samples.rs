@@ -105,3 +105,26 @@ pub(crate) fn fit(meta: &mut proto::SnapshotMeta, sessions: &[u8], image: &[u8])
     meta.checksum ^= crc32c::crc32c(&body);
     body
 }
+
+/// Returns the commands that accept a clock and enable strict mode.
+pub(crate) fn engine_commands() -> [proto::Command; 2] {
+    [true, false].map(|accepts_clock| {
+        let session = proto::Session {
+            client_id: vec![0; 16].into(),
+            accepts_clock,
+            enables_strict_mode: !accepts_clock,
+            ..Default::default()
+        };
+        proto::Command { session: Some(session), payload: Bytes::new(), ..command(0) }
+    })
+}
+
+/// Returns [`entries`], followed by those of [`engine_commands`].
+pub(crate) fn all_entries(first: u64) -> Vec<Bytes> {
+    let mut all = entries(first);
+    for command in engine_commands() {
+        let (position, payload) = (at(first + all.len() as u64), Some(Payload::Command(command)));
+        all.push(proto::Entry { position, payload }.encode_to_vec().into());
+    }
+    all
+}

@@ -10,6 +10,7 @@ use telegraph_proto::identity::Handovers;
 use telegraph_proto::key_log::{Checkpoint, Head};
 use telegraph_proto::roster::Roster;
 
+use crate::input::{Input, seed};
 use crate::people::{ALICE, BOB, CAROL, CLUSTER, complete};
 
 const PEM: &[u8] = include_bytes!("../../../../bins/manager/tests/golden/roster.txt");
@@ -17,11 +18,13 @@ const PEM: &[u8] = include_bytes!("../../../../bins/manager/tests/golden/roster.
 static ROSTER: LazyLock<Roster> =
     LazyLock::new(|| Roster::from_pem(PEM).and_then(Result::ok).expect("it is a roster"));
 
-static CHECKPOINT: LazyLock<Checkpoint> = LazyLock::new(|| {
-    let (key, head) = (SigningKey::from_bytes(&[1; 32]), Head::default().after(&[[2; 32]]));
+static CHECKPOINT: LazyLock<Checkpoint> = LazyLock::new(|| sign(Head::default().after(&[[2; 32]])));
+
+fn sign(head: Head) -> Checkpoint {
+    let key = SigningKey::from_bytes(&[1; 32]);
     let signer = key.verifying_key().to_bytes();
     Checkpoint::new([CLUSTER; 2], head, 3, signer, |it| key.sign(it).to_bytes())
-});
+}
 
 /// Only the roster that was signed verifies, encoded or as PEM.
 pub(crate) fn roster_run(bytes: &[u8]) -> bool {
@@ -78,4 +81,24 @@ pub(crate) fn handovers_seeds() -> Vec<Vec<u8>> {
     let unsigned = all.encode_to_vec();
     all.statements.iter_mut().for_each(complete);
     vec![unsigned, all.encode_to_vec()]
+}
+
+/// `kind` is the number of names that are looked up. The parts carry the damage to index, log and
+/// download. These files are long, so its offsets count from the part's `kind`.
+pub(crate) fn key_log_run(bytes: &[u8]) -> bool {
+    let input = Input::read(bytes);
+    let damage = |number: usize, mut file: Vec<u8>| {
+        let part = Input::read(&input.part(number));
+        let rest = file.split_off(part.kind as usize % file.len());
+        [file, part.damaged(rest)].concat()
+    };
+    let directory = tempfile::tempdir().expect("there is room for temporary files");
+    telegraph_interface::fuzzing::key_log(directory.path(), input.kind as u8, sign, damage)
+}
+
+/// Returns sound files, damage to each region of the index, and damage to log and download.
+pub(crate) fn key_log_seeds() -> Vec<Vec<u8>> {
+    let damage = |kind: u32| Input { kind, ..Input::default() }.damageable(0);
+    let offsets = [[0, 0, 16], [6, 0, 16], [87, 0, 16], [100_000, 0, 0], [0, 32, 56]];
+    offsets.map(|it| seed(64, it.map(damage))).to_vec()
 }

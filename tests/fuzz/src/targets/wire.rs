@@ -6,7 +6,7 @@ use raft_core_rpc::reply::{read_reply, write_reply};
 use telegraph_proto::raft::{self as proto, append_reply, propose_reply};
 
 use crate::input::{Input, seed};
-use crate::targets::samples::{append, at, entries, member, vote};
+use crate::targets::samples::{all_entries, append, at, entries, member, vote};
 
 pub(crate) fn run(bytes: &[u8]) -> bool {
     let input = Input::read(bytes);
@@ -31,7 +31,7 @@ fn pass_on(tagged: proto::TaggedReply) {
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
-    let mut seeds: Vec<_> = entries(0).iter().map(|entry| seed(0, [entry])).collect();
+    let mut seeds: Vec<_> = all_entries(0).iter().map(|entry| seed(0, [entry])).collect();
     let next = proto::AppendRequest { previous: at(4), entries: entries(5), ..append() };
     seeds.extend([append(), next].map(|it| seed(1, [it.encode_to_vec()])));
     for result in [
@@ -59,7 +59,13 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         };
         seeds.push(seed(3, [reply.encode_to_vec()]));
     }
+    let reason = proto::proposal_refused::Reason::TooLarge.into();
     let results = [
+        propose_reply::Result::Refused(proto::ProposalRefused {
+            reason,
+            limit_levels: 64,
+            ..Default::default()
+        }),
         propose_reply::Result::Applied(proto::Applied { position: at(1), ..Default::default() }),
         propose_reply::Result::Refused(proto::ProposalRefused { reason: 1, ..Default::default() }),
     ];

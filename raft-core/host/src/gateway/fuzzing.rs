@@ -1,0 +1,34 @@
+//! Entry points for `tests/fuzz`. Each panics if a property is violated.
+
+use std::path::Path;
+
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, HeaderValue};
+use serde::de::DeserializeOwned;
+
+use crate::gateway::calls::parse;
+use crate::tokens::{Tokens, list, revoke};
+
+/// Reads the body of a command or a query. A refusal blames the caller.
+#[must_use]
+pub fn body<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    let mut headers = HeaderMap::new();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    parse(&headers, bytes).inspect_err(|it| assert_eq!(it.to_json()["status"], 400)).ok()
+}
+
+/// Reads a token file, and revokes its first caller. Returns `true` if there was one.
+#[must_use]
+pub fn token_file(file: &Path) -> bool {
+    let Ok(tokens) = Tokens::open(Some(file.into())) else { return false };
+    assert!(tokens.find("never issued").is_none(), "a file lets a stranger in");
+    let callers = list(file).unwrap_or_default();
+    let Some(first) = callers.first() else { return false };
+    assert!(revoke(file, first.name(), false).is_ok(), "a caller cannot be revoked");
+    // A name loses a byte order mark when its line becomes the first.
+    if !callers.iter().any(|it| it.name().starts_with('\u{feff}')) {
+        let left = list(file).unwrap_or_default();
+        assert!(left.iter().all(|it| it.name() != first.name()), "a revoked caller remains");
+    }
+    true
+}
