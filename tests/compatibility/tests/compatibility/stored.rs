@@ -6,6 +6,7 @@
 
 mod browser;
 mod formats;
+mod host;
 mod keys;
 pub(crate) mod members;
 mod record;

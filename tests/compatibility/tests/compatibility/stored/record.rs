@@ -14,7 +14,7 @@ use crate::site::programs::printed;
 use crate::site::{Site, steps};
 use crate::stored::members::{Kind, Members, NEVER};
 use crate::stored::records::{Records, remove};
-use crate::stored::{answer, browser, formats, keys, remote, restore_managers, story};
+use crate::stored::{answer, browser, formats, host, keys, remote, restore_managers, story};
 
 /// Keys whose values are not stored: wording, and the circumstances of one run.
 const NOT_STORED: [&str; 6] =
@@ -42,6 +42,7 @@ fn a_release_is_recorded() {
     if Old.saves_clocks() {
         record_clock(&records);
         record_browser(&records);
+        record_host(&records);
     }
     record_messenger(&records);
     record_members(&records, Kind::Typed);
@@ -172,6 +173,19 @@ fn record_browser(records: &Records) {
     pack(records, "browser", &site.root);
     site.start(&[]);
     note(records, "browser", "alice browsers list \n alice whoami", |it| answer(&site, it));
+}
+
+/// Records two purchases. The questions repeat them in the other order, and add a third.
+fn record_host(records: &Records) {
+    let root = tempfile::tempdir().unwrap();
+    host::add_token(root.path());
+    let mut seats = host::Seats::start(root.path(), Old);
+    let [_, second] = ["alice", "bob"].map(|name| seats.buy(name));
+    seats.process.kill();
+    pack(records, "host", root.path());
+    seats.process.start();
+    assert_eq!(seats.buy("bob"), second);
+    note(records, "host", "bob \n alice \n carol", |name| seats.buy(name));
 }
 
 /// Records a queue whose log has the switch to strict mode, an accepted clock and a bridged outage,
