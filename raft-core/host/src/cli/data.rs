@@ -104,4 +104,5 @@ fn explain(restored: &Restored) {
     let (cluster, last) = (restored.cluster_id, restored.backup.last);
     line(&format!("Created the new cluster {cluster} with the state up to {last}."));
     line("Start this node first, and then the others with empty data directories.");
+    line("It is at first the only voter. Admit callers once `status` shows all voters.");
 }

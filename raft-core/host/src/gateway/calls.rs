@@ -15,7 +15,7 @@ use bytes::Bytes;
 use raft_core::command::codec::{self, Variants};
 use raft_core::command::schema::Checksum;
 use raft_core::command::{Handle, IdempotencyKey, Protocol};
-use raft_core::error::CommandError;
+use raft_core::error::{CommandError, ProposeError};
 use raft_core::{Answer, Position, ReadLevel};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -88,7 +88,7 @@ impl<S: Service> Calls<S> {
             Some(key) => Box::pin(node.try_propose_once(key, command.clone(), timeout)).await,
             None => Box::pin(node.propose(command.clone(), timeout)).await,
         };
-        let applied = applied.map_err(CommandError::from)?;
+        let applied = applied.map_err(|error| calls.explain(error))?;
         if applied.replayed {
             calls.check_repetition(applied.position, &command).await?;
         }
@@ -110,6 +110,21 @@ impl<S: Service> Calls<S> {
         let value =
             value.map_err(|error| Kind::QueryFailed.because(format!("the answer: {error}")))?;
         respond(&Answer { position: found.position, value }, Kind::QueryFailed)
+    }
+
+    /// Calls members by their names, as `status` does.
+    fn explain(&self, error: ProposeError) -> Problem {
+        let ProposeError::VersionNotReadable { version, by } = error else {
+            return CommandError::from(error).into();
+        };
+        let members = self.handle.node().members();
+        let name = |id| members.get(id).map_or_else(|| id.to_string(), |it| it.member.name.clone());
+        let mut names = Vec::from_iter(by.into_iter().map(name));
+        names.sort();
+        Kind::Unavailable.because(format!(
+            "{} cannot read commands of version {version} yet; upgrade them first",
+            names.join(", ")
+        ))
     }
 
     fn encode_command(
