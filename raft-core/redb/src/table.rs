@@ -86,6 +86,8 @@ impl<K: Ord + Serialize + DeserializeOwned, V: DeserializeOwned> Table<K, V> {
 
     /// Fails the present command as a row that cannot be stored does: its changes to all tables are
     /// undone, and `why` is logged. Return the result from `apply`.
+    ///
+    /// The caller never sees `why`. To reject invalid input, return a reply that says so instead.
     pub fn refuse<T>(&mut self, why: &str) -> Result<T, MachineError> {
         self.with(|_, _| Err(MachineError::new(Unstorable(why.to_owned()))))
     }

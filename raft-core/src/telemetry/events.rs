@@ -151,8 +151,9 @@ impl Events {
                  operations guide"
             ),
             Event::MachineRebuilt => warn!(
-                "rebuilding the state machine to match the log. This is expected after a restore \
-                 or recovery; otherwise check the disk if this recurs"
+                "rebuilding the state machine to match the log. This is expected after a restore, \
+                 a recovery, a change of version, or a crash before the first snapshot; \
+                 otherwise check the disk if this recurs"
             ),
             others => self.log_health(others),
         }

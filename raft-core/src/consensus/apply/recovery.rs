@@ -137,7 +137,8 @@ pub(crate) async fn recover(
         tracing::warn!(
             why = misfit,
             "the state machine is rebuilt from snapshot and log; startup may take longer. This \
-             is expected after a restore or recovery; otherwise check the disk if this recurs"
+             is expected after a restore, a recovery, a change of version, or a crash before the \
+             first snapshot; otherwise check the disk if this recurs"
         );
     }
     let purged = log.state().purged.map(id_of);
