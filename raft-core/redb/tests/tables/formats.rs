@@ -2,9 +2,10 @@
 
 use std::fmt::Write as _;
 
+use raft_core::command::codec::Json;
 use raft_core::state_machine::OnDiskStateMachine as _;
-use raft_core::{Answer, Position};
-use raft_core_redb::Store;
+use raft_core::{Answer, Context, Position};
+use raft_core_redb::{MachineError, RedbMachine, Store, Timers};
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition, TableHandle as _};
 
 use super::bank::Bank;
@@ -97,4 +98,33 @@ fn the_pinned_image_is_read_and_a_garbled_one_changes_nothing() {
         assert_names(store.restore(&mut &*garbled, &[]).unwrap_err(), part);
     }
     assert_eq!(image(&mut store), golden);
+}
+
+#[derive(serde::Serialize, serde::Deserialize)]
+struct Alarms {
+    due: Timers<Json<u8>>,
+}
+
+impl RedbMachine for Alarms {
+    type Command = u8;
+    type Reply = ();
+
+    fn apply(&mut self, key: u8, _: &Context) -> Result<(), MachineError> {
+        self.due.set(Json(key), 300)
+    }
+}
+
+#[test]
+fn timers_and_json_are_pinned_byte_for_byte() {
+    let golden = "74616201 00000001 0000000000000002 0000000000000007 00000002 \
+        0000000000000001 00000004 0137ac02 0000000000000001 00000004 ac020137";
+    let golden = hex::decode(golden.replace(' ', "")).unwrap();
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [mut written, mut restored] =
+        directories.each_ref().map(|it| Store::<Alarms>::new().directory(it.path()));
+    apply(&mut written, &[7_u8]).unwrap();
+    assert_eq!(image(&mut written), golden);
+    restored.restore(&mut &*golden, &[]).unwrap();
+    let read = restored.reader().read(|it| Ok([it.due.get(&Json(7))?, it.due.next()?]));
+    assert_eq!(read.unwrap().value, [Some(300); 2]);
 }
