@@ -17,8 +17,15 @@ use crate::stored::records::{Records, remove};
 use crate::stored::{answer, browser, formats, host, keys, remote, restore_managers, story};
 
 /// Keys whose values are not stored: wording, and the circumstances of one run.
-const NOT_STORED: [&str; 6] =
-    ["message", "reason", "managers", "path", "next_attempt_unix_ms", "recovery_code"];
+const NOT_STORED: [&str; 7] = [
+    "message",
+    "reason",
+    "managers",
+    "path",
+    "next_attempt_unix_ms",
+    "recovery_code",
+    "recovery_command",
+];
 
 /// Length of libfaketime's year. The recording runs 100 of them ahead.
 const YEAR_HOURS: i32 = 365 * 24;
