@@ -18,7 +18,7 @@ macos() {
   # Compiling C needs Apple's headers. These settings replace the two build scripts that would.
   crypto=target.$target.aws_lc_$(cargo pkgid aws-lc-sys | sed 's/.*@//; s/\./_/g')
   cargo check --locked --keep-going --target "$target" --workspace --lib --bins --examples \
-    --exclude=telegraph-{benches,compatibility,system-tests} --exclude raft-core-sim \
+    --exclude=telegraph-{benches,compatibility,features,system-tests} --exclude raft-core-sim \
     --config "$crypto.rustc-cfg=['universal']" --config "$crypto.include=''" \
     --config "target.$target.mimalloc.include_dir=''"
 }
