@@ -187,7 +187,7 @@ impl Service {
 impl RaftService for Service {
     async fn hello(&self, request: Request<HelloRequest>) -> Result<Response<HelloReply>, Status> {
         if self.members.never_votes && !self.members.registry.belongs() {
-            return Err(Status::unavailable("it never votes, and so forms no cluster"));
+            return Err(Status::unavailable("a non-voting node cannot form a cluster"));
         }
         self.answer_hello(remote(&request), request.into_inner()).await.map(Response::new)
     }

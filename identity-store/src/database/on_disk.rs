@@ -47,7 +47,9 @@ pub(crate) struct Directory(pub(crate) PathBuf);
 impl Database for Directory {
     fn recover(&self) -> Result<Option<u64>, StoreError> {
         let current: Option<u64> = match fs::read_to_string(self.0.join(CURRENT)) {
-            Ok(text) => Some(text.parse().map_err(|_| StoreError::Damaged("its pointer"))?),
+            Ok(text) => Some(text.parse().map_err(|_| {
+                StoreError::Damaged("the pointer to its current directory is invalid")
+            })?),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(io_error(error)),
         };
@@ -60,7 +62,10 @@ impl Database for Directory {
             None => paths.iter().all(|path| path.ends_with("0") || path.ends_with(NEXT)),
         };
         if !is_sound {
-            return Err(StoreError::Damaged("its pointer, unless it is of an older program"));
+            return Err(StoreError::Damaged(
+                "the pointer to its current directory is missing or invalid, which is expected if \
+                 an older release wrote it",
+            ));
         }
         for path in paths {
             let number = path.file_name().and_then(|name| name.to_str()?.parse::<u64>().ok());

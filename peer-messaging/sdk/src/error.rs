@@ -35,7 +35,7 @@ pub enum ClientError {
     #[error(transparent)]
     Name(#[from] AccountError),
     /// The profile has no account yet.
-    #[error("no account here: `telegraph register NAME` or `telegraph login NAME` first")]
+    #[error("no account here: run `telegraph register NAME` or `telegraph login NAME` first")]
     NoAccount,
     /// The text is not a valid message id.
     #[error(transparent)]
@@ -47,7 +47,7 @@ pub enum ClientError {
     #[error("read receipts are off, in both directions: use --wait delivered")]
     ReceiptsOff,
     /// The message to be answered belongs to another conversation.
-    #[error("#{number} is in the conversation with {with}: answer there, or use --forward")]
+    #[error("message #{number} is in the conversation with {with}: reply there, or use --forward")]
     OtherConversation {
         /// Number of the message.
         number: u64,
@@ -55,10 +55,10 @@ pub enum ClientError {
         with: String,
     },
     /// The text is not a valid session id.
-    #[error("{0:?} is no session's id, which has 32 hexadecimal digits: see `telegraph sessions`")]
+    #[error("{0:?} is not a session id (32 hexadecimal digits): see `telegraph sessions`")]
     SessionId(String),
     /// The profile already belongs to another account.
-    #[error("this profile is {0}'s: use another with --profile DIR")]
+    #[error("this profile belongs to {0}: use another with --profile DIR")]
     ProfileTaken(String),
     /// A registration was started and its answer was lost.
     #[error("the registration of {0} is not finished: run `telegraph register {0}` again")]

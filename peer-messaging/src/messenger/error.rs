@@ -28,7 +28,7 @@ pub enum MessengerError {
     #[error("there is no such message: `telegraph read` shows their numbers")]
     UnknownMessage,
     /// No known user has that name or account id.
-    #[error("{0} is not known here: `telegraph contacts` lists who is")]
+    #[error("{0} is not known here: `telegraph contacts` lists the people you know")]
     UnknownContact(String),
     /// Several users match the name or account id.
     #[error("{0} may be more than one person: give the whole account id")]

@@ -93,7 +93,7 @@ impl Default for FileQuota {
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
     /// The message offers no file.
-    #[error("that message has no file: `telegraph files` lists those that have")]
+    #[error("that message has no file: `telegraph files` lists the messages with files")]
     NotAFile,
     /// The file is not complete on this device.
     #[error("the file is not complete on this device: `telegraph files` shows its state")]

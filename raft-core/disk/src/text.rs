@@ -39,7 +39,7 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
         let (pairs, odd) = rest.as_chunks();
         let characters = char::decode_utf16(pairs.iter().copied().map(unit));
         if !odd.is_empty() || characters.clone().any(|it| it.is_err()) {
-            return Err(invalid("it begins as UTF-16, but does not go on so: save it as UTF-8"));
+            return Err(invalid("it begins as UTF-16, but is not valid UTF-16: save it as UTF-8"));
         }
         Ok(plain(characters.flatten(), 3 * pairs.len()))
     };

@@ -133,7 +133,9 @@ impl ClockService for Admin {
     async fn accept_clock(&self, _: Request<AcceptClockRequest>) -> Answer<Done> {
         let node = &self.admit(None)?.node;
         if node.log_time().is_none_or(|time| time.gap_ms < 1000) {
-            return Err(refused("log time is not behind this node's clock"));
+            return Err(refused(
+                "no clock jump is known: log time is not behind this node's clock",
+            ));
         }
         Box::pin(node.accept_clock(QUORUM_TIMEOUT)).await.map_err(refused)?;
         Ok(Response::new(Done {}))

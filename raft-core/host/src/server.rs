@@ -151,7 +151,10 @@ impl<'a> Process<'a> {
         drop(on_client_threads);
 
         let mut tasks = JoinSet::new();
-        let owner = socket::listen(data_dir).context("failed to create the admin socket")?;
+        let owner = socket::listen(data_dir).context(
+            "failed to create the admin socket (--data-dir needs free space and must support \
+                 sockets)",
+        )?;
         let commands = socket::serve(owner, admin.for_owner_of(&replica), CancellationToken::new());
         tasks.spawn(async {
             if let Err(error) = commands.await {

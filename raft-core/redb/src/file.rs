@@ -92,7 +92,10 @@ impl File {
                 return Err(error);
             }
             // The engine warns if this leads to a rebuild.
-            tracing::info!(why = cause(&error), "the tables start empty");
+            tracing::info!(
+                why = cause(&error),
+                "found no usable tables; they will be built from the snapshot and the log"
+            );
             file.fits.store(false, Ordering::Release);
             file.verify_rows()?;
         } else {

@@ -48,16 +48,16 @@ impl<'a> Stored<'a> {
         self.is_whole = Some(false);
         if image.position.is_none() {
             return Err(MachineError::new(format!(
-                "the snapshot holds a state in memory; set BEGAN_IN_MEMORY, set VERSION above {}, \
-                 and read it with `Stored::state` in decode_state",
+                "the snapshot holds a state in memory; set BEGAN_IN_MEMORY, raise VERSION to more \
+                 than {}, and read it with `Stored::state` in decode_state",
                 image.version
             )));
         }
         let (types, Image { tables, version, .. }) = (row_types::<S>()?, &image);
         if types.len() != *tables as usize {
             return Err(MachineError::new(format!(
-                "the snapshot has {tables} tables and `{}` has {}; keep the old struct, set \
-                 VERSION above {version}, and convert in decode_state",
+                "the snapshot has {tables} tables and `{}` has {}; keep the old struct, raise \
+                 VERSION to more than {version}, and convert in decode_state",
                 type_name::<S>(),
                 types.len()
             )));

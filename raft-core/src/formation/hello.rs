@@ -183,7 +183,12 @@ impl HelloClient {
     fn report(&self, at: &str, why: &str) {
         let before = self.lock_unanswered().insert(at.to_owned(), why.to_owned());
         if before.as_deref() != Some(why) {
-            tracing::info!(at, why, "no answer from a discovered address");
+            tracing::info!(
+                at,
+                why,
+                "no answer from a discovered address; if a node should run there, check it and \
+                 the network"
+            );
         }
     }
 

@@ -176,7 +176,8 @@ impl ClusterJoiner {
                 tracing::info!(
                     peer = peer.member.name,
                     why,
-                    "a peer did not promise to form the cluster"
+                    "a peer did not agree to form the cluster; will retry. If this repeats, check \
+                     `why`, the network, and that the nodes have the same discovery settings"
                 );
             }
         }

@@ -128,7 +128,10 @@ impl MembershipController {
         match self.engine.change(change, Instant::now() + self.change_timeout).await {
             Ok(_) => self.events.emit(event),
             // The next check, here or on the next leader, sees the outcome.
-            Err(error) => tracing::info!(?step, %error, "automatic membership change failed"),
+            Err(error) => {
+                tracing::info!(?step, %error,
+                    "automatic membership change failed; the leader will retry if needed");
+            }
         }
     }
 

@@ -93,7 +93,8 @@ fn report_unchecked(own: &Schema, observer: &Observer) {
             tracing::info!(
                 %path,
                 version,
-                "the schema check cannot inspect a type of an earlier version"
+                "the schema check cannot inspect a type of an earlier version, and will not \
+                 detect edits to it; keep that type unchanged"
             );
         } else if !is_self_describing {
             tracing::warn!(

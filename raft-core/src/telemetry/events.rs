@@ -130,7 +130,9 @@ impl Events {
             | Event::CertificateRenewed { .. }
             | Event::CertificateRefused { .. }
             | Event::ListDiffers { .. } => log_settings(event),
-            Event::LogTailCut { bytes } => info!(bytes, "an interrupted write was cut off the log"),
+            Event::LogTailCut { bytes } => {
+                info!(bytes, "truncated an incomplete write at the end of the log");
+            }
             Event::EntriesLost { had, has } => {
                 error!(
                     %had,
@@ -189,7 +191,7 @@ impl Events {
                      data directory"
                 );
             }
-            Event::Stopping { failure: None } => info!("the node stops on request"),
+            Event::Stopping { failure: None } => info!("the node is shutting down"),
             Event::Stopping { failure: Some(why) } => error!(
                 why,
                 "the node stops on a failure; keep its data, and see `why` for what to correct or \

@@ -92,8 +92,8 @@ pub(crate) async fn run(command: MemberCommand) -> anyhow::Result<ExitCode> {
             (Change::Promote(manager), change, "has a vote")
         }
         MemberCommand::Replace { old, new, change } => {
-            let done = "has taken the place of the other, which is removed";
-            (Change::Replace(Replacement { old, new }), change, done)
+            let done = format!("has taken the place of {old}, which is removed");
+            return make(Change::Replace(Replacement { old, new }), &change, &done).await;
         }
         MemberCommand::Remove { manager, change } => {
             (Change::Remove(manager), change, "is removed, and can return only without its data")

@@ -83,7 +83,7 @@ async fn export_metrics(exporter: Option<&Exporter>, manager: &Manager) -> Infal
 /// Ends the process during its start, which may take longer than a supervisor waits. No client has
 /// been served, and all files withstand an end at any point.
 fn abandon_start(config: &ManagerConfig, development: Option<Development>) -> ! {
-    tracing::info!("stopping during the start");
+    tracing::info!("received a stop signal during startup; exiting");
     if let Err(error) = data_dir::abandon_start(&config.node.data_dir) {
         tracing::warn!(
             %error,

@@ -100,9 +100,9 @@ impl Administration {
     fn admit_owner(&self) -> Result<&Parts, Status> {
         match self.caller {
             CallerKind::Owner => self.admit(None),
-            CallerKind::Manager => {
-                Err(Status::permission_denied("this command needs the local admin socket"))
-            }
+            CallerKind::Manager => Err(Status::permission_denied(
+                "this command needs the local admin socket; run it on the manager's host",
+            )),
         }
     }
 }

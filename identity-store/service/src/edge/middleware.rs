@@ -88,10 +88,16 @@ fn admit_request(
     match connection.purpose {
         Purpose::Operations if is_for_operators => return Ok(ActiveRequest::unlimited(connection)),
         Purpose::Operations => {
-            return Err(Failure::new(ProblemKind::NotFound, "this port is for operators"));
+            return Err(Failure::new(
+                ProblemKind::NotFound,
+                "this port is for operators; send API requests to the --rest-listen address",
+            ));
         }
         _ if uri.path() == "/metrics" && edge.limits.operations.is_some() => {
-            return Err(Failure::new(ProblemKind::NotFound, "metrics have a port of their own"));
+            return Err(Failure::new(
+                ProblemKind::NotFound,
+                "metrics are served at the --operations-listen address",
+            ));
         }
         _ => {}
     }

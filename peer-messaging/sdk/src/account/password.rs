@@ -52,15 +52,11 @@ pub enum PasswordError {
     )]
     Invalid,
     /// The new password is too short, and could be guessed easily.
-    #[error(
-        "a new password has at least {MIN_PASSWORD_BYTES} bytes: this one has fewer, so lengthen it"
-    )]
+    #[error("the new password is too short: choose one of at least {MIN_PASSWORD_BYTES} bytes")]
     TooShort,
     /// The new password has a control character. Not every keyboard can type it, and it may come
     /// from a file with more content than intended.
-    #[error(
-        "a new password has no control characters, such as tabs and line breaks: choose another"
-    )]
+    #[error("a new password must not contain control characters, such as tabs and line breaks")]
     ControlCharacter,
     /// The two entries of the new password differ.
     #[error("the two passwords differ: try again, and type the same one twice")]

@@ -108,6 +108,7 @@ pub(super) struct How {
 
 impl ClusterCommand {
     pub(super) async fn run(self, program: Program) -> anyhow::Result<ExitCode> {
+        let replaced;
         let (change, how, done) = match self {
             Self::Status(target) => {
                 return Ok(print_status(&target.cluster(program).await?, target.json));
@@ -130,7 +131,8 @@ impl ClusterCommand {
                 (Change::Promote(node), how, "has a vote")
             }
             Self::Member(MemberCommand::Replace { old, new, how }) => {
-                (Change::Replace(Replacement { old, new }), how, "has replaced the other node")
+                replaced = format!("has replaced {old}, which is removed");
+                (Change::Replace(Replacement { old, new }), how, replaced.as_str())
             }
             Self::Member(MemberCommand::Remove { node, how }) => {
                 (Change::Remove(node), how, "is removed")

@@ -119,7 +119,11 @@ async fn pass_on(leader: Channel, request: ChangeRequest) -> Result<ChangeReply,
     let limit = timeout_of(&request) + ANSWER_TIMEOUT;
     let mut client = AdminServiceClient::new(leader);
     let made = timeout(limit, client.change(request)).await;
-    let late = |_| Status::unknown("the leader does not answer: the change may have been made");
+    let late = |_| {
+        Status::unknown(
+            "the leader does not answer: the change may have been made; check `member list`",
+        )
+    };
     made.map_err(late)?.map(Response::into_inner)
 }
 

@@ -321,7 +321,7 @@ impl Sessions {
         }
         self.by_use.insert((head.last_used_unix_ms, client));
         if self.open.len() > self.limits.sessions {
-            return Err(Malformed("more sessions than there may be".into()));
+            return Err(Malformed("the number of sessions exceeds the limit".into()));
         }
         Ok(())
     }

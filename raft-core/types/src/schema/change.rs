@@ -47,8 +47,8 @@ impl SchemaChange {
     pub fn new(subject: Subject, version: u32, what: String) -> SchemaChange {
         let convert = |decoder| {
             format!(
-                "Undo the edit, or keep the old type, set VERSION above {version}, and convert \
-                 version {version} in {decoder}"
+                "Undo the edit, or keep the old type, raise VERSION to more than {version}, and \
+                 convert version {version} in {decoder}"
             )
         };
         let remedy = match subject {

@@ -145,6 +145,7 @@ fn a_manager_of_a_fixed_list_is_admitted_and_takes_the_place_of_another() {
     let (code, replaced) = command(&fleet, "manager-2", &["member", "replace", "61", "64"]);
     assert_eq!(code, Some(0), "{replaced}");
     assert!(replaced.as_str().unwrap().contains("roster renew"), "{replaced}");
+    assert!(replaced.as_str().unwrap().contains("the place of 61"), "{replaced}");
     assert_eq!(fleet.ended(61), Some(4));
     fleet.cluster_of([62, 63, 64]);
     let (code, refused) = command(&fleet, "manager-2", &["member", "add", &member(61)]);

@@ -20,7 +20,9 @@ impl ClockService for Administration {
         let api = &parts.edge.api;
         let work = async {
             if api.node.log_time().is_some_and(|time| time.gap_ms < 1000) {
-                return Err(refused("log time is not behind this manager's clock"));
+                return Err(refused(
+                    "there is no clock jump to accept: log time is not behind this manager's clock",
+                ));
             }
             api.node.accept_clock(api.deadline).await.map(|()| Done {}).map_err(refused)
         };
