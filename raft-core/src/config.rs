@@ -304,12 +304,12 @@ impl Config {
     fn validate_list(&self) -> Result<(), ConfigError> {
         require(self.node_id != 0, "node_id", "must not be 0")?;
         require(self.this_member().is_some(), "members", "must include this node")?;
-        require(self.members.len() <= MEMBERS_MAX, "members", "at most 31")?;
+        require(self.members.len() <= MEMBERS_MAX, "members", "must have at most 31 entries")?;
         let ids: BTreeSet<NodeId> = self.members.iter().map(|member| member.id).collect();
         require(!ids.contains(&0), "members", "no member may have the id 0")?;
-        require(ids.len() == self.members.len(), "members", "two members have the same id")?;
+        require(ids.len() == self.members.len(), "members", "must have unique ids")?;
         let addresses: BTreeSet<&str> = self.members.iter().map(|m| m.address.as_str()).collect();
-        require(addresses.len() == self.members.len(), "members", "two have the same address")?;
+        require(addresses.len() == self.members.len(), "members", "must have unique addresses")?;
         for member in &self.members {
             let port = member.address.rsplit_once(':').map(|(host, port)| (host, port.parse()));
             let sound = matches!(port, Some((host, Ok(1_u16..))) if !host.is_empty());
@@ -323,7 +323,11 @@ impl Config {
 
     fn validate_timing(&self) -> Result<(), ConfigError> {
         let millis = |time: Duration| time.as_millis();
-        require(millis(self.heartbeat_interval) >= 5, "heartbeat_interval", "at least 5 ms")?;
+        require(
+            millis(self.heartbeat_interval) >= 5,
+            "heartbeat_interval",
+            "must be at least 5 ms",
+        )?;
         require(
             millis(self.election_timeout_min) > millis(self.heartbeat_interval),
             "election_timeout_min",
@@ -337,12 +341,12 @@ impl Config {
         require(
             self.quorum_loss_probe_interval >= self.election_timeout_max * 2,
             "quorum_loss_probe_interval",
-            "at least twice election_timeout_max",
+            "must be at least twice election_timeout_max",
         )?;
         require(
             self.election_timeout_max <= Duration::from_secs(60),
             "election_timeout_max",
-            "at most 60 s",
+            "must be at most 60 s",
         )?;
         require(!self.connect_timeout.is_zero(), "connect_timeout", "must not be 0")?;
         require(!self.snapshot_stall_timeout.is_zero(), "snapshot_stall_timeout", "must not be 0")
@@ -350,10 +354,10 @@ impl Config {
 
     fn validate_limits(&self) -> Result<(), ConfigError> {
         let entry = (1..=ENTRY_MAX_BYTES).contains(&self.max_entry_bytes);
-        require(entry, "max_entry_bytes", "between 1 byte and 8 MiB")?;
+        require(entry, "max_entry_bytes", "must be between 1 byte and 8 MiB")?;
         let append = (1..=ENTRY_MAX_BYTES).contains(&self.max_append_bytes);
-        require(append, "max_append_bytes", "between 1 byte and 8 MiB")?;
-        require((1..=256).contains(&self.append_window), "append_window", "between 1 and 256")?;
+        require(append, "max_append_bytes", "must be between 1 byte and 8 MiB")?;
+        require((1..=256).contains(&self.append_window), "append_window", "must be 1 to 256")?;
         require(self.max_connections > 0, "max_connections", "must not be 0")?;
         require(self.max_handshakes > 0, "max_handshakes", "must not be 0")?;
         require(self.max_pending_proposals > 0, "max_pending_proposals", "must not be 0")?;
@@ -362,9 +366,9 @@ impl Config {
         require(self.snapshot_after_entries > 0, "snapshot_after_entries", "must not be 0")?;
         require(self.snapshot_after_bytes > 0, "snapshot_after_bytes", "must not be 0")?;
         let share = (1..=100).contains(&self.snapshot_share_percent);
-        require(share, "snapshot_share_percent", "between 1 and 100")?;
-        require(self.low_disk_percent < 100, "low_disk_percent", "below 100")?;
-        require(self.segment_bytes >= 4096, "segment_bytes", "at least 4 KiB")
+        require(share, "snapshot_share_percent", "must be between 1 and 100")?;
+        require(self.low_disk_percent < 100, "low_disk_percent", "must be below 100")?;
+        require(self.segment_bytes >= 4096, "segment_bytes", "must be at least 4 KiB")
     }
 }
 

@@ -150,8 +150,8 @@ pub enum ReadError {
     /// The local state may be older than the read allows and could not be updated before the
     /// deadline. Read from another member, or allow a greater age.
     #[error(
-        "the state here may be older than the read allows: {}; read from another member or allow a \
-         greater age",
+        "this member's state may be older than the read allows: {}; read from another member or \
+         allow a greater age",
         confirmed(.age)
     )]
     TooOld {

@@ -293,7 +293,7 @@ fn remote<T>(request: &Request<T>) -> Remote {
 async fn first_message<T>(messages: &mut Streaming<T>, within: Duration) -> Result<T, Status> {
     let late = |_| Status::deadline_exceeded("timed out waiting for the first message");
     let first = timeout(within, messages.message()).await.map_err(late)??;
-    first.ok_or_else(|| Status::invalid_argument("the stream is empty"))
+    first.ok_or_else(|| Status::invalid_argument("the stream ended before its first message"))
 }
 
 fn requested_timeout(deadline_ms: u64) -> Duration {

@@ -237,8 +237,10 @@ impl Entry {
         }
         match decode(self.version, &self.payload) {
             Err(error) if self.decodable.is_some() => {
-                let what =
-                    format!("the leader read the command at {}; here {error}", self.position);
+                let what = format!(
+                    "the leader read the command at {}, but this node cannot: {error}",
+                    self.position
+                );
                 let mut change = SchemaChange::new(Subject::Command, self.version, what);
                 change.remedy = "Start a build that has the types of the other members".into();
                 Err(MachineError::new(change))

@@ -190,7 +190,9 @@ impl Applier {
             let step = step(&replies);
             match replies.len() == decided.entries.len() {
                 true => Ok((decided, changes, step, replies, machine.state_checksums())),
-                false => Err(MachineError::new("it did not reply once to each entry")),
+                false => {
+                    Err(MachineError::new("`apply` must return exactly one reply for each entry"))
+                }
             }
         });
         let (decided, changes, step, replies, states) =

@@ -32,7 +32,7 @@ fn missing<T>(what: &str) -> Result<T, Malformed> {
 
 impl From<prost::DecodeError> for Malformed {
     fn from(error: prost::DecodeError) -> Malformed {
-        Malformed(format!("undecodable: {error}"))
+        Malformed(format!("failed to decode a Raft record: {error}"))
     }
 }
 
@@ -54,7 +54,7 @@ pub(crate) fn wire_log_id(id: LogId) -> proto::Position {
 /// Decodes a log id. The highest index is out of bounds, so that every index has a successor.
 pub(crate) fn read_log_id(at: proto::Position) -> Result<LogId, Malformed> {
     if at.index >= u64::MAX - 1 {
-        return Err(Malformed("index out of bounds".into()));
+        return Err(Malformed("a log index is out of bounds".into()));
     }
     Ok(log_id(read_position(at)))
 }
@@ -77,7 +77,7 @@ pub(crate) fn wire_vote(vote: &Vote) -> proto::Vote {
 pub(crate) fn read_vote(vote: Option<proto::Vote>) -> Result<Vote, Malformed> {
     let Some(vote) = vote else { return missing("the vote") };
     if vote.term == u64::MAX {
-        return Err(Malformed("term out of bounds".into()));
+        return Err(Malformed("a vote's term is out of bounds".into()));
     }
     let leader_id = leader_id_std::LeaderId { term: vote.term, voted_for: vote.node_id };
     Ok(Vote { leader_id, committed: vote.committed })
@@ -274,7 +274,7 @@ fn decode_any_entry(encoded: Bytes) -> Result<LogEntry, Malformed> {
         Some(WirePayload::Membership(wire)) => {
             let membership = read_membership(wire)?;
             if membership.voter_ids().next().is_none() {
-                return Err(Malformed("a membership without voters".into()));
+                return Err(Malformed("a membership entry has no voters".into()));
             }
             Payload::Membership(membership)
         }

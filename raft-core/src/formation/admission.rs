@@ -71,7 +71,8 @@ pub(crate) fn judge(
         newest_read_by_all(members).filter(|(_, v)| *v > peer.readable_version)
     {
         let detail = format!(
-            "upgrade the joining node: every voter reads version {must}, as node {who} does"
+            "upgrade the joining node: it must read command version {must}, as node {who} and all \
+             other voters do"
         );
         return refuse(Reason::Version, detail);
     }

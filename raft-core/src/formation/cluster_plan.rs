@@ -25,7 +25,7 @@ impl InitialMembers {
     pub(crate) fn new(mut members: Vec<Peer>) -> Result<InitialMembers, InvalidPeer> {
         members.sort_by_key(|peer| peer.member.id);
         if members.is_empty() || members.len() > MEMBERS_MAX {
-            return Err(InvalidPeer("a cluster is formed of 1 to 31 nodes"));
+            return Err(InvalidPeer("a new cluster must have 1 to 31 nodes"));
         }
         members.iter().try_for_each(Peer::check)?;
         let ids: BTreeSet<_> = members.iter().map(|peer| peer.member.id).collect();

@@ -124,7 +124,11 @@ impl ClusterJoiner {
             return false;
         }
         if self.engine.observer().never_votes && clusters_of(heard).is_empty() {
-            let why = WaitReason::Admission("it never votes, and no cluster answers yet".into());
+            let why = WaitReason::Admission(
+                "this node cannot form a cluster because it never votes, and no cluster answers \
+                 yet"
+                .into(),
+            );
             self.events.emit_lasting(Event::Waiting { why });
             return false;
         }

@@ -87,7 +87,9 @@ impl FormationState {
         let size = formation.members().len();
         let expect = self.settings.bootstrap_expect;
         if u32::try_from(size) != Ok(expect) {
-            return Err(format!("this node expects {expect} nodes, the list has {size}"));
+            return Err(format!(
+                "this node expects {expect} nodes, but the proposed member list has {size}"
+            ));
         }
         match self.promises.give(&formation) {
             Ok(new) => Ok((formation, new)),
@@ -107,7 +109,7 @@ impl FormationState {
 /// Parses the list to promise. The cluster id must match its hash.
 fn read_formation(request: &proto::PromiseRequest) -> Result<InitialMembers, InvalidPeer> {
     if request.members.len() > MEMBERS_MAX {
-        return Err(InvalidPeer("a cluster is formed of 1 to 31 nodes"));
+        return Err(InvalidPeer("a new cluster must have 1 to 31 nodes"));
     }
     let members: Result<Vec<Peer>, InvalidPeer> =
         request.members.iter().cloned().map(Peer::read).collect();

@@ -9,7 +9,10 @@ const NAME: &str = "schema";
 pub(crate) fn read(files: &DataFiles) -> Result<String, StartError> {
     match files.file(NAME).read() {
         Err(StartError::Damaged(why)) => {
-            let why = format!("{why}: delete it, and start the build that ran here last");
+            let why = format!(
+                "{why}; this file is an exception and needs no new node: delete it, and start the \
+                 build that ran here last"
+            );
             Err(StartError::Damaged(why.into()))
         }
         lines => Ok(lines?.unwrap_or_default().join("\n")),

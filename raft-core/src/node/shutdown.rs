@@ -84,14 +84,16 @@ impl Shutdown {
             StopReason::Failed(cause) => {
                 tracing::error!(
                     %cause,
-                    "the node stops after a failure; correct the cause and restart it"
+                    "the node stops after a failure; see `cause` for what to correct before a \
+                     restart, or whether to replace the node"
                 );
                 Some(cause.to_string())
             }
             StopReason::Retired(why) => {
                 tracing::error!(
                     why,
-                    "the node stops, and must not be started again; replace it with a new node"
+                    "the node stops, and must not be started again; see `why`, and Replacing a \
+                     node in the operations guide"
                 );
                 Some(why.clone())
             }

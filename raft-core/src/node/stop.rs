@@ -52,7 +52,8 @@ impl Node {
             let _ = self.running.stop_requests.try_send(StopRequest::Halt);
             self.running.log.abandon();
             self.running.end_of_tasks.cancel();
-            let why = format!("it did not stop within {limit:?}: its disk or state machine hangs");
+            let why =
+                format!("the node did not stop within {limit:?}: its disk or state machine hangs");
             Err(StopReason::Failed(Arc::new(io::Error::new(io::ErrorKind::TimedOut, why))))
         })
     }

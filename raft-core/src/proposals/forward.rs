@@ -147,7 +147,9 @@ fn in_time(deadline: Instant) -> Result<(), ProposeError> {
     if Instant::now() < deadline {
         return Ok(());
     }
-    Err(ProposeError::NoLeader { detail: "the deadline had passed before it was sent".to_owned() })
+    Err(ProposeError::NoLeader {
+        detail: "the deadline had passed before the command was sent".to_owned(),
+    })
 }
 
 fn stopped() -> ProposeError {

@@ -279,6 +279,6 @@ pub(crate) enum Pending {
 
 /// Answer to a command that was submitted but not applied before its deadline.
 pub(crate) fn late() -> ProposalResult {
-    let detail = "it was not applied before the deadline";
+    let detail = "the command was not applied before the deadline";
     Ok(Err(ProposeError::Timeout { detail: detail.to_owned() }))
 }

@@ -39,7 +39,8 @@ const DETAIL_CHARS: usize = 1024;
 const BUSY: &str = "the state machine was busy until the deadline";
 
 /// Failure of a query that is beyond the limit of nesting.
-pub(crate) const TOO_DEEP: &str = "it is nested too deeply. Use a list for a chain";
+pub(crate) const TOO_DEEP: &str =
+    "the query is nested too deeply; use a list instead of a recursive type";
 
 /// Answers the queries of all clients of a node.
 #[derive(Debug)]

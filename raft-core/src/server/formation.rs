@@ -147,6 +147,6 @@ fn applicant(said: Option<proto::Member>, admitted: &AdmittedCaller) -> Result<P
     let peer = Peer::read(said.unwrap_or_default())?;
     match peer.member.id == admitted.id && peer.incarnation == admitted.incarnation {
         true => Ok(peer),
-        false => Err(InvalidPeer("the request names another node than its caller")),
+        false => Err(InvalidPeer("a join request must name the node that sends it")),
     }
 }

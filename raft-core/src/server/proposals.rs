@@ -140,7 +140,9 @@ where
     ) -> Result<(), Status> {
         let (now, request) = (Instant::now(), request?);
         if request.commands.len() > MESSAGE_COMMANDS_MAX {
-            return Err(Status::invalid_argument("too many commands in one message"));
+            return Err(Status::invalid_argument(
+                "too many commands in one message; send smaller batches",
+            ));
         }
         let mut callers = Vec::with_capacity(request.commands.len());
         let mut commands = Vec::with_capacity(request.commands.len());

@@ -113,7 +113,7 @@ impl Answering {
                 Some(waited) = self.waiting.next() => self.sort(waited),
                 room = timeout(DEADLINE_MAX, replies.reserve()), if self.has_answers() => {
                     let Ok(Ok(room)) = room else {
-                        return Err(Status::deadline_exceeded("the client reads no answers"));
+                        return Err(Status::deadline_exceeded("the client must read its answers"));
                     };
                     let (reply, taken) = self.next_reply().await?;
                     room.send((Ok(reply), taken));
@@ -134,14 +134,16 @@ impl Answering {
 
     fn accept(&mut self, request: QueryRequest) -> Result<(), Status> {
         if request.queries.len() > WINDOW as usize {
-            return Err(Status::invalid_argument("too many queries in one message"));
+            return Err(Status::invalid_argument(
+                "too many queries in one message; send smaller batches",
+            ));
         }
         let now = Instant::now();
         // Neighbours with the same level and patience wait as one.
         let mut groups: Vec<(_, Vec<ReadyQuery>)> = Vec::new();
         for TaggedQuery { tag, payload, deadline_ms, wait_ms, level } in request.queries {
             if payload.len() > QUERY_BYTES {
-                return Err(Status::invalid_argument("a query is larger than 64 KiB"));
+                return Err(Status::invalid_argument("a query is larger than 64 KiB; split it"));
             }
             let taken = [&self.share.window, &self.runner.places]
                 .map(|free| Arc::clone(free).try_acquire_many_owned(places(payload.len())));

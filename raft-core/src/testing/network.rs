@@ -141,7 +141,10 @@ impl Network {
         let numbered =
             || hosts_and_listeners.hosts.values().find(|id| ip(**id).to_string() == host).copied();
         named.or_else(numbered).ok_or_else(|| {
-            io::Error::new(io::ErrorKind::NotFound, format!("nobody knows the host {host}"))
+            io::Error::new(
+                io::ErrorKind::NotFound,
+                format!("the simulated network has no host {host}"),
+            )
         })
     }
 
@@ -227,5 +230,5 @@ fn ip(host: HostId) -> IpAddr {
 
 fn split(address: &str) -> io::Result<(&str, u16)> {
     let parts = address.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
-    parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "it is not host:port"))
+    parts.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "an address must be host:port"))
 }

@@ -43,13 +43,20 @@ fn update(types: &Types, path: &Path) -> Result<(), Box<dyn std::error::Error>> 
     check_storable(types)?;
     let recorded = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-        text => Some(Schema::parse(&text?).ok_or("it is no description of types")?),
+        text => Some(Schema::parse(&text?).ok_or(
+            "the file holds no description of types; check the path, or restore the file from \
+             version control",
+        )?),
     };
     let mut own = types.describe(&recorded);
     let version = own.version();
     if let Some(recorded) = &recorded {
         if recorded.version() > version {
-            return Err(format!("VERSION fell from {} to {version}", recorded.version()).into());
+            return Err(format!(
+                "VERSION fell from {} to {version}; it must never decrease",
+                recorded.version()
+            )
+            .into());
         }
         let changes = own.reads(&recorded.of_data())?;
         if let Some(change) = changes.narrowed.into_iter().next() {

@@ -151,25 +151,26 @@ fn explain(error: &io::Error) -> &'static str {
     let tls = error.get_ref().and_then(|inner| inner.downcast_ref::<TlsError>());
     match tls {
         Some(TlsError::NoCertificatesPresented) => {
-            "it shows no certificate: this is the port between members, not the one for users"
+            "the caller shows no certificate: this is the port between members, not the one for \
+             users"
         }
-        Some(TlsError::InvalidMessage(_)) => "it does not speak TLS",
+        Some(TlsError::InvalidMessage(_)) => "the caller does not speak TLS",
         Some(TlsError::InvalidCertificate(CertificateError::ExpiredContext { .. })) => {
-            "its certificate has expired"
+            "the caller's certificate has expired"
         }
         Some(TlsError::InvalidCertificate(CertificateError::NotValidYetContext { .. })) => {
-            "its certificate is not valid yet: the clock here or there is wrong"
+            "the caller's certificate is not valid yet: the clock here or there is wrong"
         }
         Some(TlsError::InvalidCertificate(_)) => {
-            "its certificate is not signed by this cluster's CA"
+            "the caller's certificate is not signed by this cluster's CA"
         }
         Some(TlsError::AlertReceived(AlertDescription::CertificateExpired)) => {
-            "it finds that our certificate has expired, or is not valid yet"
+            "the caller finds that our certificate has expired, or is not valid yet"
         }
         Some(TlsError::AlertReceived(AlertDescription::UnknownCA)) => {
-            "it does not trust the CA that signed our certificate"
+            "the caller does not trust the CA that signed our certificate"
         }
-        _ => "it did not authenticate as a member",
+        _ => "the caller did not authenticate as a member",
     }
 }
 

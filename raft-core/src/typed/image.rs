@@ -82,7 +82,10 @@ pub(super) fn readable<M: StateMachine>(version: u32, what: &str) -> Result<u32,
         return Ok(version);
     }
     let newest = M::VERSION;
-    let why = format!("a {what} of version {version}; this build reads up to version {newest}");
+    let why = format!(
+        "cannot read a {what} of version {version}; this build reads up to version {newest}, so \
+         start a newer build"
+    );
     Err(MachineError::new(why))
 }
 

@@ -56,8 +56,12 @@ pub fn answer_with<Q: DeserializeOwned, F: Serialize + DeserializeOwned>(
 ) -> Result<Bytes, MachineError> {
     let query = codec::within_limits(|| codec::decode(query));
     let query = query.ok_or_else(|| MachineError::new(TOO_DEEP))?.map_err(|error| {
-        MachineError::new(format!("the query: {error}. Use the members' type of query"))
+        MachineError::new(format!(
+            "failed to read the query: {error}. Use the members' type of query"
+        ))
     })?;
     let found = variants_of_answer.encode(&answer(query)?);
-    found.map(Bytes::from).map_err(|error| MachineError::new(format!("the answer: {error}")))
+    found
+        .map(Bytes::from)
+        .map_err(|error| MachineError::new(format!("failed to return the answer: {error}")))
 }

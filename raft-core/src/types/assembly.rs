@@ -78,15 +78,15 @@ impl Assembly {
         self.discovery.validate().map_err(|error| ("assembly.discovery", error.to_string()))?;
         let expect = usize::try_from(self.bootstrap_expect).unwrap_or(usize::MAX);
         let within = (1..=members_max).contains(&expect);
-        sound(within, "assembly.bootstrap_expect", "between 1 and 31")?;
+        sound(within, "assembly.bootstrap_expect", "must be between 1 and 31")?;
         let bounds = Duration::from_millis(10)..=Duration::from_secs(60);
         let within = bounds.contains(&self.round_pause);
-        sound(within, "assembly.round_pause", "between 10 ms and 60 s")?;
+        sound(within, "assembly.round_pause", "must be between 10 ms and 60 s")?;
         let long = self.replace_after >= Duration::from_secs(1);
-        sound(long, "assembly.replace_after", "at least 1 s")?;
+        sound(long, "assembly.replace_after", "must be at least 1 s")?;
         let is_default = self.dead_after == Assembly::default().dead_after;
         let long = is_default || self.dead_after >= self.replace_after;
-        sound(long, "assembly.dead_after", "at least as long as replace_after")
+        sound(long, "assembly.dead_after", "must be at least as long as replace_after")
     }
 }
 

@@ -245,7 +245,7 @@ pub enum ChangeError {
         why: Unsuitable,
     },
     /// Another member already has this id, name or address. Nothing was changed.
-    #[error("membership unchanged: node {by} has that {what} already; choose another")]
+    #[error("membership unchanged: node {by} has that {what} already; choose a unique one")]
     Taken {
         /// Conflicting field.
         what: UniqueField,

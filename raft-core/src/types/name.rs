@@ -20,7 +20,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), InvalidPeer> {
     if fits && name.bytes().all(plain) {
         return Ok(());
     }
-    Err(InvalidPeer("a name is 1 to 64 letters, digits, dots, dashes and underscores"))
+    Err(InvalidPeer("a node name must be 1 to 64 letters, digits, dots, dashes and underscores"))
 }
 
 /// Checks that an address is not too long and contains no whitespace.
@@ -29,5 +29,5 @@ pub(crate) fn check_address(address: &str) -> Result<(), InvalidPeer> {
     if fits && address.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Ok(());
     }
-    Err(InvalidPeer("an address is at most 280 visible ASCII characters"))
+    Err(InvalidPeer("an address must be at most 280 visible ASCII characters"))
 }

@@ -72,7 +72,8 @@ pub(crate) enum CallerRejected {
     },
     /// The caller uses a copy of a member's data directory while that member is running.
     #[error(
-        "node {id} runs already: the caller's data directory is a copy of its own; stop the copy"
+        "node {id} runs already: the caller's data directory is a copy of that node's; stop the \
+         copy"
     )]
     Beside {
         /// Id of the member.

@@ -161,19 +161,23 @@ impl fmt::Display for BlockReason {
             ),
             BlockReason::Clone(Member { id, name, address, .. }) => write!(
                 f,
-                "another node runs from a copy of this node's data directory, or has its number: \
-                 {name} (node {id} at {address}); start one of them from an empty directory"
+                "another node runs from a copy of this node's data directory, or has the same node \
+                 id: {name} (node {id} at {address}); start one of them from an empty directory"
             ),
             BlockReason::Namesakes(name) => {
                 write!(f, "two nodes are called {name}; rename one of them")
             }
             BlockReason::Expect { who, theirs, ours } => {
-                write!(f, "{who} expects {theirs} nodes, this node expects {ours}")
+                write!(
+                    f,
+                    "{who} expects {theirs} nodes, this node expects {ours}; configure the same \
+                     number of initial members on all nodes"
+                )
             }
             BlockReason::Lost(names) => write!(
                 f,
                 "the promised cluster can never be formed, so an operator must release the \
-                 promise: {} came back as another node or has promised another formation",
+                 promise: {} came back as another node or has promised to form another cluster",
                 names.join(", ")
             ),
             BlockReason::Refused { detail: why, .. } | BlockReason::Storage(why) => {

@@ -59,7 +59,8 @@ async fn a_list_that_is_not_the_clusters_is_told_and_changes_nothing() {
     let mut events = cluster.node(follower).events();
     let differs = |event: &Event| matches!(event, Event::ListDiffers { .. });
     let told = event(&mut events, differs).await;
-    let (why, members) = ("4 at fourth:1 is no member".into(), cluster.members.clone());
+    let (why, members) =
+        ("4 at fourth:1 is listed but is not a member".into(), cluster.members.clone());
     assert_eq!(told, Event::ListDiffers { why, members });
     assert_eq!(cluster.node(follower).status().voters.len(), 3);
 }

@@ -129,7 +129,7 @@ pub(crate) async fn recover(
             }
             Some(why) => why,
         },
-        Err(_) => "its records are corrupt",
+        Err(_) => "the state machine's records are corrupt",
     };
     if is_volatile {
         tracing::info!("restoring the state machine from the snapshot and the log");
@@ -143,7 +143,7 @@ pub(crate) async fn recover(
     }
     let purged = log.state().purged.map(id_of);
     if purged.is_some_and(|purged| snapshot.applied < Some(purged)) {
-        let why = format!("{misfit}; and no intact snapshot covers the purged part of the log");
+        let why = format!("{misfit}, and no intact snapshot covers the purged part of the log");
         return Err(StartError::Damaged(why.into()));
     }
     NewerVersion::check_state(&snapshot, readable).map_err(too_new)?;
@@ -192,7 +192,7 @@ fn misfit(
     let state = log.state();
     let Some(applied) = machine.applied else {
         let used = state.purged.is_some() || state.committed.is_some();
-        return Ok(used.then_some("it is empty, and the log is not"));
+        return Ok(used.then_some("the state machine is empty, but the log is not"));
     };
     if snapshot.applied == Some(applied) {
         // This holds even if the log ends earlier: openraft purges it up to the snapshot when it
@@ -201,17 +201,18 @@ fn misfit(
     }
     if let Some(purged) = state.purged.map(id_of) {
         if applied.index < purged.index {
-            return Ok(Some("it is behind what the log still holds"));
+            return Ok(Some("the state machine is behind the start of the log"));
         }
         if applied.index == purged.index {
-            return Ok((applied != purged).then_some("it contains an entry that is not the log's"));
+            return Ok((applied != purged)
+                .then_some("the state machine applied an entry that the log lacks"));
         }
     }
     let here = log.read(applied.index, applied.index.saturating_add(1), 0)?;
     Ok(match here.first() {
-        None => Some("it is ahead of the log"),
+        None => Some("the state machine is ahead of the log"),
         Some(record) if record.term == applied.leader_id.term => None,
-        Some(_) => Some("it contains an entry that is not the log's"),
+        Some(_) => Some("the state machine applied an entry that the log lacks"),
     })
 }
 

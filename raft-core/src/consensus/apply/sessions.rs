@@ -330,7 +330,7 @@ impl Sessions {
     fn insert_reply(&mut self, client: ClientId, reply: KeptReply) -> Result<(), Malformed> {
         let session = self.open.get_mut(&client);
         let Some(session) = session else {
-            return Err(Malformed("a reply of a session that is not open".into()));
+            return Err(Malformed("a stored reply belongs to a session that is not open".into()));
         };
         let follows = match session.replies.back() {
             Some(last) => reply.sequence > last.sequence,

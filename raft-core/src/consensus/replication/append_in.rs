@@ -252,7 +252,9 @@ impl Drop for Requests {
 pub(crate) fn leaders_vote(from: NodeId, vote: Option<proto::Vote>) -> Result<Vote, Malformed> {
     let vote = read_vote(vote)?;
     if !vote.committed || vote.leader_id.voted_for != from {
-        return Err(Malformed("only a leader may do this, and only in its own name".into()));
+        return Err(Malformed(
+            "the caller must be the elected leader that its request names".into(),
+        ));
     }
     Ok(vote)
 }
@@ -267,7 +269,7 @@ pub(crate) fn read_append(
     let term = vote.leader_id.term;
     for known in [prev_log_id, leader_commit].into_iter().flatten() {
         if known.leader_id.term > term {
-            return Err(Malformed("an entry is of a later term than its leader".into()));
+            return Err(Malformed("an entry's term must not exceed its leader's term".into()));
         }
     }
     let entries = read_entries(prev_log_id, term, request.entries)?;

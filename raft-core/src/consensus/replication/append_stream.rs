@@ -195,7 +195,8 @@ pub(crate) fn read_reply(reply: proto::AppendReply) -> Result<AppendResult<TypeC
     Ok(match reply.result {
         Some(Reply::Matched(matched)) => Ok(read_log_id_option(matched.position)?),
         Some(Reply::Conflict(conflict)) => {
-            let expected = conflict.expected.ok_or_else(|| missing("the conflict's place"))?;
+            let expected =
+                conflict.expected.ok_or_else(|| missing("the position of the log conflict"))?;
             let last = read_log_id_option(conflict.last_log)?;
             let hint = (last.is_some() || conflict.is_empty)
                 .then(|| ConflictHint::new(Vec::from_iter(last)));

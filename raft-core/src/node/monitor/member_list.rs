@@ -58,7 +58,7 @@ fn differences(given: &[Member], in_force: &[Member]) -> Vec<String> {
     for listed in given {
         let (id, address) = (listed.id, &listed.address);
         let Some(member) = in_force.remove(&id) else {
-            all.push(format!("{id} at {address} is no member"));
+            all.push(format!("{id} at {address} is listed but is not a member"));
             continue;
         };
         if member.address != *address {
@@ -69,7 +69,11 @@ fn differences(given: &[Member], in_force: &[Member]) -> Vec<String> {
             all.push(format!("{id} serves clients at {serves}, not at {listed}"));
         }
     }
-    all.extend(in_force.values().map(|it| format!("{} at {} is a member, too", it.id, it.address)));
+    all.extend(
+        in_force
+            .values()
+            .map(|it| format!("{} at {} is a member but is not listed", it.id, it.address)),
+    );
     all
 }
 
@@ -91,8 +95,8 @@ mod tests {
         let expected = [
             "1 serves clients at a:8, not at a:9",
             "2 is at b:1, not at x:1",
-            "4 at d:1 is no member",
-            "3 at c:1 is a member, too",
+            "4 at d:1 is listed but is not a member",
+            "3 at c:1 is a member but is not listed",
         ];
         assert_eq!(differences(&given, &in_force), expected);
     }

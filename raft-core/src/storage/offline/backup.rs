@@ -106,7 +106,10 @@ fn backup_log(
     let found = read_identity(&files);
     let found = found.map_err(|error| of_start(files.file("identity").path(), error))?;
     let Some((identity, _)) = found else {
-        return Err(OfflineError::refused(data_dir, "holds no identity: no node was started here"));
+        return Err(OfflineError::refused(
+            data_dir,
+            "holds no identity: no node was started here; check the path",
+        ));
     };
     let _lock = lock_data_dir(data_dir)?;
     let dir = LockedDir::log(&data_dir.join("log"))?;
@@ -155,7 +158,10 @@ pub fn backup_newest_snapshot(
     let found = read_identity(&files);
     let found = found.map_err(|error| of_start(files.file("identity").path(), error))?;
     let Some((identity, _)) = found else {
-        return Err(OfflineError::refused(data_dir, "holds no identity: no node was started here"));
+        return Err(OfflineError::refused(
+            data_dir,
+            "holds no identity: no node was started here; check the path",
+        ));
     };
     backup_snapshot(&files, identity, term, to, progress)
 }
@@ -192,7 +198,10 @@ fn copy_snapshot(
     let Some((snapshot, last)) =
         newest.and_then(|file| Some((file.clone(), file.meta.last_applied?)))
     else {
-        return Err(OfflineError::refused(&snapshots, "there is no snapshot"));
+        return Err(OfflineError::refused(
+            &snapshots,
+            "there is no snapshot to back up; check the disk and retry",
+        ));
     };
     let term = term.max(last.term);
     let source = BackupContent { log: None, snapshot: Some(snapshot), from: 0, to: 0, last, term };
@@ -263,7 +272,10 @@ impl<'a> BackupContent<'a> {
         let from = base.map_or(first, |base| base.index.saturating_add(1));
         let behind = log_position(log, path, end.filter(|end| *end >= from))?;
         let Some(last) = behind.or(base) else {
-            return Err(OfflineError::refused(path, "nothing was committed here yet"));
+            return Err(OfflineError::refused(
+                path,
+                "nothing was committed here yet, so there is nothing to back up",
+            ));
         };
         let to = behind.map_or(from, |last| last.index.saturating_add(1));
         let term = vote_of(log, path)?.map_or(0, |vote| vote.term).max(last.term);
@@ -365,7 +377,10 @@ fn write_aside(
     write: impl FnOnce(FileWriter) -> Result<(), OfflineError>,
 ) -> Result<(), OfflineError> {
     if to.exists() {
-        return Err(OfflineError::refused(to, "exists already"));
+        return Err(OfflineError::refused(
+            to,
+            "exists already; move it away or choose another file name",
+        ));
     }
     let wrong = |source| OfflineError::io(to, source);
     let new = Replacement::begin(&RealDisk, to).map_err(wrong)?;

@@ -15,9 +15,9 @@ pub enum OfflineError {
     /// Bytes differ from what was written. Replace the file by an intact copy, or the node by a new
     /// one.
     #[error(
-        "{}: damaged at byte {offset}: {why}. If this is part of a data directory, do not put \
-         back a copy (see Corruption in raft-core/docs/operations.md). If this is a backup, copy \
-         it again from its source, or use another one",
+        "{}: damaged at byte {offset}: {why}. If this is part of a data directory, do not put back \
+         a copy (see Corruption in raft-core/docs/operations.md). If this is a backup, copy it \
+         again from its source, or use a different backup",
         file.display()
     )]
     Damaged {
@@ -101,7 +101,10 @@ impl From<WalError> for OfflineError {
             }
             WalError::UnsupportedVersion { file, found } => OfflineError::Refused {
                 path: file,
-                why: format!("log format version {found} is not supported"),
+                why: format!(
+                    "log format version {found} is not supported; use the release that wrote this \
+                     log"
+                ),
             },
             WalError::Locked { path } => OfflineError::InUse { path },
             WalError::Io { path, source, .. } => OfflineError::Io { path, source },

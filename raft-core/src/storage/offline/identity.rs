@@ -45,7 +45,10 @@ pub fn identity(data_dir: &Path) -> Result<DirectoryIdentity, OfflineError> {
     let found = read_identity(&files);
     let found = found.map_err(|error| of_start(files.file("identity").path(), error))?;
     let Some((identity, log_begun)) = found else {
-        return Err(OfflineError::refused(data_dir, "holds no identity: no node was started here"));
+        return Err(OfflineError::refused(
+            data_dir,
+            "holds no identity: no node was started here; check the path",
+        ));
     };
     let peers = files.file("peers");
     let known_members = KnownIncarnations::open(peers.clone());

@@ -172,7 +172,7 @@ pub fn dump_log(
 
 pub(crate) fn open(place: &LockedDir) -> Result<ReadOnlyLog, OfflineError> {
     let log = ReadOnlyLog::open(Arc::new(ReadOnlyDisk), place.path())?;
-    log.ok_or_else(|| OfflineError::refused(place.path(), "holds no log"))
+    log.ok_or_else(|| OfflineError::refused(place.path(), "holds no log; check the path"))
 }
 
 /// Decodes the log's committed pointer.
@@ -181,7 +181,7 @@ pub(crate) fn committed_of(
     path: &Path,
 ) -> Result<Option<Position>, OfflineError> {
     let pointer = log.state().committed.map(proto::Position::decode).transpose();
-    let pointer = pointer.map_err(|_| garbled(path, "the committed pointer"))?;
+    let pointer = pointer.map_err(|_| garbled(path, "the commit position"))?;
     Ok(pointer.map(position_of))
 }
 
@@ -246,8 +246,10 @@ fn item_of(stored: RawLogItem<'_>) -> LogItem {
         },
         RawLogItem::Vote(payload) => proto::Vote::decode(payload)
             .map_or_else(|_| unreadable("a vote"), |decoded| LogItem::Vote(vote(decoded))),
-        RawLogItem::Committed(payload) => proto::Position::decode(payload)
-            .map_or_else(|_| unreadable("a pointer"), |at| LogItem::Committed(position_of(at))),
+        RawLogItem::Committed(payload) => proto::Position::decode(payload).map_or_else(
+            |_| unreadable("a commit position"),
+            |at| LogItem::Committed(position_of(at)),
+        ),
         RawLogItem::Truncated(from) => LogItem::Truncated(from),
         RawLogItem::Purged { upto, oldest_segment } => {
             LogItem::Purged { upto: place(upto), oldest_segment }

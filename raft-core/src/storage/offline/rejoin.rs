@@ -29,7 +29,10 @@ pub fn set_aside(data_dir: &Path, also: &[&str]) -> Result<PathBuf, OfflineError
     let files = DataFiles::new(std::sync::Arc::new(RealDisk), data_dir);
     let found = read_identity(&files).map_err(|error| of_start(data_dir, error))?;
     let Some((former, _)) = found.filter(|(it, _)| it.cluster_id != NO_CLUSTER) else {
-        return Err(OfflineError::refused(data_dir, "holds no member of a cluster"));
+        return Err(OfflineError::refused(
+            data_dir,
+            "holds no member of a cluster, so there is no data to set aside; check the path",
+        ));
     };
     let kept = folder(data_dir, former.node_id);
     let move_all = || -> io::Result<()> {

@@ -120,7 +120,7 @@ fn check_empty(data_dir: &Path) -> Result<(), OfflineError> {
     for entry in entries {
         let entry = entry.map_err(|source| OfflineError::io(data_dir, source))?;
         if entry.file_name() != LOST_AND_FOUND {
-            let why = "is not empty; a node is restored into a directory of its own";
+            let why = "is not empty; restore into a new or empty directory";
             return Err(OfflineError::refused(data_dir, why));
         }
     }
@@ -231,7 +231,10 @@ fn restore_log(
     }
     durably(|done| log.append(batch, done)).map_err(wrong)?;
     if !rewriter.formed {
-        return Err(OfflineError::refused(path, "the backup contains no membership"));
+        return Err(OfflineError::refused(
+            path,
+            "the backup contains no membership; restore from a different backup",
+        ));
     }
     // Everything in a backup counts as committed, and the new cluster has given no vote yet. Its
     // terms begin above every term that the old cluster can have reached, since an election takes

@@ -193,8 +193,9 @@ impl ClusterPlan {
         }
         // What is on the machine's disk, even a name that is taken, could change a simulated run.
         let files = (!is_simulated()).then(|| {
-            tempfile::tempdir()
-                .unwrap_or_else(|error| panic!("no directory for the cluster: {error}"))
+            tempfile::tempdir().unwrap_or_else(|error| {
+                panic!("failed to create a directory for the cluster: {error}")
+            })
         });
         let services = self.services;
         let launch: Launch = Box::new(move |id, directory, mut config, environment| {

@@ -45,7 +45,7 @@ pub enum Anomaly {
         found: Position,
     },
     /// The log contains a command that was never proposed.
-    #[error("out of nowhere: {write}, at {found}")]
+    #[error("never proposed: {write} is in the log at {found}")]
     OutOfNowhere {
         /// The command.
         write: Shown,
@@ -53,7 +53,7 @@ pub enum Anomaly {
         found: Position,
     },
     /// The given log is not in order.
-    #[error("the log goes from {before} to {after}")]
+    #[error("log positions must increase, but go from {before} to {after}")]
     Disorder {
         /// Position of an entry.
         before: Position,
@@ -61,7 +61,7 @@ pub enum Anomaly {
         after: Position,
     },
     /// A read does not contain an operation that had ended before the read began.
-    #[error("stale: {read} was answered at {at}, after something at {floor} had ended")]
+    #[error("stale: {read} was answered at {at}, after an operation at {floor} had ended")]
     StaleRead {
         /// The query.
         read: Shown,
@@ -71,7 +71,9 @@ pub enum Anomaly {
         floor: Position,
     },
     /// A write precedes an operation in the log that had ended before the write began.
-    #[error("out of order: {write} stands at {at}, and began after something at {floor} had ended")]
+    #[error(
+        "out of order: {write} stands at {at}, and began after an operation at {floor} had ended"
+    )]
     WriteBeforeItsTime {
         /// The write.
         write: Shown,
@@ -81,7 +83,10 @@ pub enum Anomaly {
         floor: Position,
     },
     /// A reply differs from the one that the log implies.
-    #[error("wrong: {operation} at {at} was answered with {found}, the log leads to {expected}")]
+    #[error(
+        "wrong: {operation} at {at} was answered with {found}, but replaying the log gives \
+         {expected}"
+    )]
     WrongReply {
         /// The command or query.
         operation: Shown,

@@ -51,7 +51,8 @@ impl<'a> Bench<'a> {
         batches: Vec<Batch>,
         random: Random,
     ) -> Result<Bench<'a>, String> {
-        let root = tempfile::tempdir().map_err(|error| format!("no directory: {error}"))?;
+        let root = tempfile::tempdir()
+            .map_err(|error| format!("failed to create a test directory: {error}"))?;
         Ok(Bench { open, canonical, root, made: 0, equivalents: Rc::default(), batches, random })
     }
 
@@ -72,7 +73,8 @@ impl<'a> Bench<'a> {
     fn unopened(&mut self) -> Result<Subject, String> {
         self.made += 1;
         let directory = self.root.path().join(self.made.to_string());
-        std::fs::create_dir(&directory).map_err(|error| format!("no directory: {error}"))?;
+        std::fs::create_dir(&directory)
+            .map_err(|error| format!("failed to create a test directory: {error}"))?;
         Ok(Subject { machine: None, directory, equivalents: Rc::clone(&self.equivalents) })
     }
 

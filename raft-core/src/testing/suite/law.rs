@@ -79,7 +79,10 @@ impl fmt::Display for Law {
 
 /// A violated law. `Debug` shows the same text as `Display`, for `unwrap` in a test.
 #[derive(Clone, PartialEq, Eq, Error)]
-#[error("broken law: {law} ({law:?}): {what}; to repeat: RAFT_TEST_SEED={seed}")]
+#[error(
+    "broken law: \"{law}\" ({law:?}) must hold, but does not: {what}; to repeat: \
+     RAFT_TEST_SEED={seed}"
+)]
 pub struct BrokenLaw {
     /// The law.
     pub law: Law,

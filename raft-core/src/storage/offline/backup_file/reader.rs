@@ -81,7 +81,8 @@ impl BackupReader {
             return Err(OfflineError::Refused { path: path.to_owned(), why });
         }
         let head = BackupHead::decode(head.as_slice());
-        reader.head = head.map_err(|_| reader.damaged(FRONT_BYTES as u64, "garbled head"))?;
+        reader.head =
+            head.map_err(|_| reader.damaged(FRONT_BYTES as u64, "its header cannot be decoded"))?;
         let BackupHead { backup_id, cluster_id, lineage_id, .. } = &reader.head;
         let known = lineage_id.is_empty() || lineage_id.len() == 16;
         if backup_id.len() != 16 || cluster_id.len() != 16 || !known {
@@ -108,17 +109,17 @@ impl BackupReader {
         let (check, kind) = (u32::from_le_bytes([a, b, c, d]), u32::from_le_bytes([e, f, g, h]));
         let length = u32::from_le_bytes([i, j, k, l]) as usize;
         if length > FRAME_MAX_BYTES {
-            return Err(self.damaged(start, "a part exceeds the maximum length"));
+            return Err(self.damaged(start, "a section of the backup exceeds the maximum length"));
         }
         let payload = self.take(length)?;
         if checksum(header, start, &payload) != check {
-            return Err(self.damaged(start, "a part fails its checksum"));
+            return Err(self.damaged(start, "a section of the backup fails its checksum"));
         }
         match FrameKind::from_code(kind) {
             Some(FrameKind::Body) => self.body(start, payload.into()).map(Some),
             Some(FrameKind::Entry) => self.entry(start, payload.into()).map(Some),
             Some(FrameKind::End) => self.end(start, sum, &payload).map(|()| None),
-            None => Err(self.damaged(start, "a part is of an unknown kind")),
+            None => Err(self.damaged(start, "a section of the backup is of an unknown kind")),
         }
     }
 
