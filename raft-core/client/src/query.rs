@@ -73,7 +73,9 @@ impl<Q: Serialize + Sync, F: DeserializeOwned> QueryClient<Q, F> {
         let found = asking::ask(&self.client.caller, payload, level, timeout, &check).await?;
         match codec::decode(&found.value) {
             Ok(value) => Ok(Answer { position: found.position, value }),
-            Err(error) => Err(QueryError::Schema { what: format!("Found: {error}") }),
+            Err(error) => Err(QueryError::Schema {
+                what: format!("failed to decode the answer (`Found`): {error}"),
+            }),
         }
     }
 

@@ -66,11 +66,14 @@ impl Sweep {
         let wrong =
             |setting, reason: &str| DiscoveryError::Setting { setting, reason: reason.to_owned() };
         if self.port == 0 || self.service_port == 0 {
-            return Err(wrong("a port of the sweep", "must not be 0"));
+            return Err(wrong("the discovery sweep's `port` and `service_port`", "must not be 0"));
         }
         let (shortest, longest) = BUDGET_BOUNDS;
         if self.budget < shortest || self.budget > longest {
-            return Err(wrong("the time of the sweep", "must be from 50 ms to 10 s"));
+            return Err(wrong(
+                "the discovery sweep's time limit (`budget`)",
+                "must be from 50 ms to 10 s",
+            ));
         }
         Ok(())
     }

@@ -12,7 +12,9 @@ pub fn read(disk: &dyn Disk, path: &Path, max_bytes: usize) -> io::Result<Vec<u8
     let file = disk.open(path)?;
     let length = usize::try_from(file.length()?).unwrap_or(usize::MAX);
     if length > max_bytes {
-        let why = format!("has {length} bytes, and at most {max_bytes} are expected");
+        let why = format!(
+            "the file is too large: it has {length} bytes, and at most {max_bytes} are expected"
+        );
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
     let mut bytes = vec![0; length];

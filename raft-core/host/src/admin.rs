@@ -51,8 +51,10 @@ impl Admin {
 
     /// Admits the owner, and the member that `caller` names.
     fn admit(&self, caller: Option<&Caller>) -> Result<&Replica, Status> {
-        let replica =
-            self.replica.get().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let replica = self
+            .replica
+            .get()
+            .ok_or_else(|| Status::unavailable("the node is starting; try again shortly"))?;
         let (node, cluster) = (&replica.node, replica.node.cluster_id());
         let caller = caller.filter(|caller| caller.cluster_id == cluster.as_bytes());
         match self.is_for_owner || caller.is_some_and(|it| node.knows(it.node_id, &it.incarnation))
@@ -134,7 +136,8 @@ impl ClockService for Admin {
         let node = &self.admit(None)?.node;
         if node.log_time().is_none_or(|time| time.gap_ms < 1000) {
             return Err(refused(
-                "no clock jump is known: log time is not behind this node's clock",
+                "no clock jump is known: log time is not behind this node's clock, so there is \
+                 nothing to accept",
             ));
         }
         Box::pin(node.accept_clock(QUORUM_TIMEOUT)).await.map_err(refused)?;
@@ -148,5 +151,7 @@ fn refused(error: impl ToString) -> Status {
 
 /// The protocol is shared with Telegraph's manager, which has further calls.
 fn only_for_managers<T>() -> Answer<T> {
-    Err(Status::unimplemented("this node is not a Telegraph manager"))
+    Err(Status::unimplemented(
+        "this command is not supported: this node is not a Telegraph manager",
+    ))
 }

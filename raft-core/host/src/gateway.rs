@@ -45,7 +45,10 @@ pub(crate) fn router(
     let missing = async || Kind::NotFound.because("there is no such route; see /openapi.json");
     let mut router = Router::new().fallback(missing).layer(guarded(Access::Probe));
     for (path, access, route) in own {
-        let other = async || Kind::MethodNotAllowed.because("this route takes another method");
+        let other = async || {
+            Kind::MethodNotAllowed
+                .because("this route does not allow this HTTP method; see /openapi.json")
+        };
         router = router.route(path, route.fallback(other).layer(guarded(access)));
     }
     for (routes, access) in [(private, Access::AnyToken), (public, Access::Public)] {

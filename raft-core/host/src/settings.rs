@@ -158,10 +158,13 @@ impl NodeSettings {
         require(expect > 0, usual)?;
         let (hosts, dns) = (self.discovery_host.clone(), self.discovery_dns.clone());
         let can_find = expect == 1 || dns.is_some() || !hosts.is_empty();
-        require(can_find, "give --discovery-dns or --discovery-host, so that the nodes meet")?;
+        require(
+            can_find,
+            "give --discovery-dns or --discovery-host, so that the nodes can find each other",
+        )?;
         let name = self.name.clone().unwrap_or_else(host_name);
         let host = self.advertise.clone().unwrap_or_else(|| HostFlag::named(&name));
-        require(!host.has_port(), "--advertise takes no port, because --raft-listen sets it")?;
+        require(!host.has_port(), "--advertise must have no port, because --raft-listen sets it")?;
         let listen = self.raft_listen.unwrap_or_else(|| everywhere(RAFT_PORT));
         let ports = (listen, self.rest_listen.unwrap_or_else(|| everywhere(REST_PORT)));
         let mut assembly = assembly(name, &host, expect, Sources { hosts, dns, scan: None }, ports);
@@ -180,7 +183,10 @@ impl Settings {
         let has_table = ttl.is_none() || self.idempotency_keys.is_some();
         require(has_table, "--idempotency-ttl needs --idempotency-keys")?;
         let lasts = ttl.is_none_or(|ttl| ttl > self.request_timeout.max(Duration::from_secs(1)));
-        require(lasts, "--idempotency-ttl must be longer than --request-timeout, and a second")?;
+        require(
+            lasts,
+            "--idempotency-ttl must be longer than --request-timeout, and longer than 1s",
+        )?;
         require(!self.request_timeout.is_zero(), "--request-timeout must be above zero")?;
         if self.dev {
             let is_alone = self.node.bootstrap_expect.is_none();

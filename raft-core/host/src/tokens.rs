@@ -122,7 +122,7 @@ pub(crate) fn add(
     let is_valid = is_plain && (1..=64).contains(&name.chars().count());
     ensure!(
         is_valid,
-        "invalid token name: a name has 1 to 64 letters, digits or the characters - _ . @"
+        "invalid token name: it must have 1 to 64 letters, digits or the characters - _ . @"
     );
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(anyhow::Error::msg)?;
@@ -200,6 +200,7 @@ fn parse(line: &str) -> anyhow::Result<Caller> {
     if let Some(other) = scopes.iter().find(|scope| !SCOPES.contains(scope)) {
         bail!("unknown token scope `{other}`; use one of {}", SCOPES.join(", "));
     }
-    let hash = telegraph_input::fingerprint(digits).context("the line does not end with a hash")?;
+    let hash = telegraph_input::fingerprint(digits)
+        .context("the line must end with the token's hash, as `token add` writes it")?;
     Ok(Caller(Grant { name: (*name).into(), scopes: scopes.join(","), hash }.into()))
 }

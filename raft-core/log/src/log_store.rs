@@ -217,13 +217,23 @@ pub(crate) fn check_append(
     for record in records {
         if let Some(previous) = previous {
             if previous.checked_add(1) != Some(record.index) {
-                return refuse(format!("entry {} does not follow {previous}", record.index));
+                return refuse(format!(
+                    "cannot append: entry {} does not follow {previous}",
+                    record.index
+                ));
             }
         } else if purged.is_some_and(|purged| record.index <= purged) {
-            return refuse(format!("entry {} is not above the purge point", record.index));
+            return refuse(format!(
+                "cannot append: entry {} is not above the purge point",
+                record.index
+            ));
         }
         if record.payload.len() > PAYLOAD_MAX_BYTES {
-            return refuse(format!("entry {} has {} bytes", record.index, record.payload.len()));
+            return refuse(format!(
+                "cannot append: entry {} is too large ({} bytes)",
+                record.index,
+                record.payload.len()
+            ));
         }
         // The range [index, index + 1) must be representable, so the maximum index is not used.
         if record.index == u64::MAX {
@@ -237,7 +247,10 @@ pub(crate) fn check_append(
 /// Rejects a vote or committed pointer that is too long to be repeated in every segment.
 pub(crate) fn check_pointer(pointer: &Bytes) -> io::Result<()> {
     if pointer.len() > POINTER_MAX_BYTES {
-        return refuse(format!("a pointer of {} bytes is too long", pointer.len()));
+        return refuse(format!(
+            "a vote or committed pointer of {} bytes is too long",
+            pointer.len()
+        ));
     }
     Ok(())
 }
@@ -245,9 +258,9 @@ pub(crate) fn check_pointer(pointer: &Bytes) -> io::Result<()> {
 /// Rejects a truncation below the purge point.
 pub(crate) fn check_truncate(keep: Option<u64>, purged: Option<u64>) -> io::Result<()> {
     match (keep, purged) {
-        (Some(keep), Some(purged)) if keep < purged => {
-            refuse(format!("cannot keep up to {keep}: purged up to {purged}"))
-        }
+        (Some(keep), Some(purged)) if keep < purged => refuse(format!(
+            "cannot truncate the log after entry {keep}: it is already purged up to {purged}"
+        )),
         _ => Ok(()),
     }
 }

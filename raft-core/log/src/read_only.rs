@@ -135,7 +135,8 @@ impl ReadOnlyLog {
             ReadResult::new(from.max(self.index.first_index().unwrap_or(from)), max_bytes);
         while found.next < to {
             let extent = self.index.extent(found.next, to, EXTENT_MAX_ENTRIES);
-            let extent = extent.ok_or_else(|| damaged("an entry is in no segment"))?;
+            let extent =
+                extent.ok_or_else(|| damaged("no segment file holds a requested log entry"))?;
             let wanted = extent.first + extent.offsets.len() as u64;
             self.reader.read(&extent, &mut found)?;
             if found.next < wanted {

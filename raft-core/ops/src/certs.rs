@@ -55,7 +55,7 @@ pub enum CertificateError {
     /// The authority was made by another program. Certificates that this program signs with its key
     /// would not be trusted, because they name another issuer.
     #[error(
-        "the CA {} was made by another program: have that one issue the certificate",
+        "the CA {} was made by another program: use that program to issue the certificate",
         .0.display()
     )]
     Foreign(PathBuf),

@@ -206,7 +206,7 @@ impl File {
         });
         let has_mode = transaction.is_strict() || !self.begins_strict;
         if !is_own || !has_mode || head.tables.len() != self.row_types.len() {
-            return Err(MachineError::new("another version wrote them"));
+            return Err(MachineError::new("another version wrote the tables"));
         }
         self.verify_rows()
     }
@@ -291,7 +291,8 @@ fn about<T: DeserializeOwned>(
     key: &[u8],
 ) -> Result<T, MachineError> {
     let value = table.get(key).map_err(failed)?;
-    let value = value.ok_or_else(|| MachineError::new("the file has another layout"))?;
+    let value =
+        value.ok_or_else(|| MachineError::new("the database file has an unknown layout"))?;
     codec::decode(value.value()).map_err(MachineError::new)
 }
 

@@ -81,8 +81,8 @@ impl<'a> Image<'a> {
         let is_strict = magic == STRICT_MAGIC;
         if magic != MAGIC && !is_strict {
             return Err(MachineError::new(
-                "a snapshot of another kind of state machine, or of a newer raft-core-redb; start \
-                 the program that wrote it",
+                "cannot read a snapshot of another kind of state machine, or of a newer \
+                 raft-core-redb; start the program that wrote it",
             ));
         }
         let version = u32::from_be_bytes(next(&mut from)?);
@@ -116,7 +116,9 @@ impl<'a> Image<'a> {
         }
         match self.from.read(&mut [0])? {
             0 => Ok(()),
-            _ => Err(MachineError::new("the snapshot continues after its last table")),
+            _ => Err(MachineError::new(
+                "the snapshot is damaged: unexpected data follows its last table",
+            )),
         }
     }
 }

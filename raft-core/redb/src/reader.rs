@@ -56,7 +56,9 @@ impl<M> Reader<M> {
         work: impl FnOnce(&File) -> Result<T, MachineError>,
     ) -> Result<T, MachineError> {
         let file = self.file.read().unwrap_or_else(PoisonError::into_inner);
-        work(file.as_ref().ok_or_else(|| MachineError::new("its node is not running"))?)
+        work(file.as_ref().ok_or_else(|| {
+            MachineError::new("cannot read the tables, because the node is not running")
+        })?)
     }
 }
 

@@ -147,7 +147,11 @@ impl<M: RedbMachine> Store<M> {
     /// a full disk, and accepted the types.
     fn opened(&self) -> Result<&Reader<M>, MachineError> {
         if !self.reader.is_open() {
-            let homeless = || MachineError::new("use `Store::start`, or set `Store::directory`");
+            let homeless = || {
+                MachineError::new(
+                    "the store has no directory; use `Store::start`, or set `Store::directory`",
+                )
+            };
             let directory = self.directory.as_ref().ok_or_else(homeless)?;
             let (schema, row_types) = (checked_schema::<M>()?, row_types::<M>()?);
             let path = directory.join(FILE_NAME);
@@ -250,7 +254,8 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
     }
 
     fn answer_query(&self, query: &[u8]) -> Result<Bytes, MachineError> {
-        let unsupported = || MachineError::new("queries need `Store::with_queries`");
+        let unsupported =
+            || MachineError::new("queries are not enabled; call `Store::with_queries`");
         let answer = self.support().queries.as_ref().ok_or_else(unsupported)?;
         self.opened()?;
         Ok(answer(query).ok_or_else(unbound)?.map_err(MachineError::new)?.value)

@@ -43,7 +43,11 @@ impl<'a> Stored<'a> {
         let image = match std::mem::replace(&mut self.source, Source::Spent) {
             Source::Tracer(bytes) => return codec::decode(bytes).map_err(MachineError::new),
             Source::Image(image) => image,
-            Source::Spent => return Err(MachineError::new("call `Stored::tables` only once")),
+            Source::Spent => {
+                return Err(MachineError::new(
+                    "the snapshot was already read; call `Stored::tables` only once",
+                ));
+            }
         };
         self.is_whole = Some(false);
         if image.position.is_none() {
@@ -76,7 +80,11 @@ impl<'a> Stored<'a> {
             }
         })?;
         self.is_whole = Some(true);
-        let transaction = transaction.ok_or_else(|| MachineError::new("this is only a check"))?;
+        let transaction = transaction.ok_or_else(|| {
+            MachineError::new(
+                "this is only a check of the snapshot, not a failure; return this error with `?`",
+            )
+        })?;
         bind(Arc::downgrade(&transaction), &numbers)
     }
 
@@ -89,11 +97,20 @@ impl<'a> Stored<'a> {
         let state = match source {
             Source::Tracer(bytes) => codec::decode(bytes),
             Source::Image(image) if image.position.is_none() => codec::decode(&image.into_bytes()?),
-            _ => return Err(MachineError::new("there is no state in memory to read here")),
+            _ => {
+                return Err(MachineError::new(
+                    "there is no state in memory to read here; call `Stored::state` only once, and \
+                     use `Stored::tables` for a version that had tables",
+                ));
+            }
         };
         let state = state.map_err(MachineError::new)?;
         self.is_whole = Some(true);
-        self.transaction.upgrade().ok_or_else(|| MachineError::new("this is only a check"))?;
+        self.transaction.upgrade().ok_or_else(|| {
+            MachineError::new(
+                "this is only a check of the snapshot, not a failure; return this error with `?`",
+            )
+        })?;
         Ok(state)
     }
 

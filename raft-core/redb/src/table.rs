@@ -200,7 +200,7 @@ impl<K: Ord + Serialize + DeserializeOwned, V: DeserializeOwned> Table<K, V> {
         let place = Self::encode_key(slot, key)?;
         if !codec::encodes_to(&copy, &row) {
             if Self::encode_key(slot, &copy.0)? != place {
-                return Err(Self::unstorable("its key decodes to another one"));
+                return Err(Self::unstorable("its key decodes to a different key"));
             }
             if open.is_strict() && !codec::have_same_outline(value, &copy.1) {
                 return Err(Self::unstorable("it decodes to another value"));

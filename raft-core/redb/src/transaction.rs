@@ -166,7 +166,9 @@ impl Transaction {
     /// Returns the transaction to commit, and the approximate size of its changes in bytes.
     pub(crate) fn finish(self: Arc<Self>) -> Result<(WriteTransaction, usize), MachineError> {
         if let Some(why) = self.failure.get().or(self.journal().refusal.as_ref()) {
-            return Err(MachineError::new(format!("an error of a table was ignored: {why}")));
+            return Err(MachineError::new(format!(
+                "an error of a table was ignored (return it with `?`): {why}"
+            )));
         }
         match Arc::into_inner(self) {
             Some(Transaction { access: Access::Write(open), changed_bytes, .. }) => {
@@ -189,7 +191,9 @@ impl Transaction {
 
     fn open(&self) -> Result<MutexGuard<'_, WriteTransaction>, MachineError> {
         let Access::Write(open) = &self.access else {
-            return Err(MachineError::new("a table can be changed only by a command"));
+            return Err(MachineError::new(
+                "the table is read-only here; it must be changed only by a command",
+            ));
         };
         Ok(open.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -282,7 +286,7 @@ pub(crate) fn cause(error: &MachineError) -> String {
 }
 
 pub(crate) fn unbound() -> MachineError {
-    MachineError::new("a table works only within the call that received it")
+    MachineError::new("a table must be used only within the call that received it")
 }
 
 fn verified(stored: &[u8]) -> Result<Vec<u8>, MachineError> {

@@ -69,7 +69,9 @@ pub(crate) fn decode_state<M: RedbMachine>(
 }
 
 pub(crate) fn check_version<M: RedbMachine>(version: u32, of: &str) -> Result<(), MachineError> {
-    let why = || format!("a {of} of version {version}; start a build with at least that VERSION");
+    let why = || {
+        format!("cannot read a {of} of version {version}; start a build with at least that VERSION")
+    };
     (version <= M::VERSION).then_some(()).ok_or_else(|| MachineError::new(why()))
 }
 

@@ -75,7 +75,10 @@ fn explain(error: Error) -> String {
         Error::InvalidCertificate(CertificateError::NotValidYetContext { time, not_before }) => {
             let left = not_before.as_secs().saturating_sub(time.as_secs());
             let left = in_words(Duration::from_secs(left));
-            format!("it is not valid yet, but in {left}: is the clock of this machine right?")
+            format!(
+                "it is not valid yet, and becomes valid in {left}: check the clock of this \
+                 machine"
+            )
         }
         Error::InvalidCertificate(why) => why.to_string(),
         other => other.to_string(),

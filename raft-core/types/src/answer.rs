@@ -66,7 +66,8 @@ impl Applied {
             Ok(TypedReply::Reply(value)) => return Ok(Answer { position, value }),
             Ok(TypedReply::Undecodable) => return Err(ReplyError::Undecodable { position }),
             Ok(TypedReply::Unencodable) => Undecodable::new(
-                "it has no encoding, as with `flatten`, `skip_serializing_if` or a skipped variant",
+                "the member could not encode the reply; check its type for `flatten`, \
+                 `skip_serializing_if` or a skipped variant",
             ),
             Err(source) => source,
         };

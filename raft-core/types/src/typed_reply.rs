@@ -70,7 +70,7 @@ impl<R: DeserializeOwned> TypedReply<R> {
             Some((&UNDECODABLE, [])) => Ok(TypedReply::Undecodable),
             Some((&UNENCODABLE, [])) => Ok(TypedReply::Unencodable),
             Some((kind, _)) => Err(Undecodable::new(format!("unknown reply kind {kind}"))),
-            None => Err(Undecodable::new("an empty answer")),
+            None => Err(Undecodable::new("the reply is empty")),
         }
     }
 }

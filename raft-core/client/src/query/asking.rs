@@ -158,7 +158,9 @@ impl Asking<'_> {
             return Err(QueryError::Schema { what });
         }
         if stream.types.rejects(&self.payload) {
-            return Err(unsupported("does not know it. Upgrade the members before their clients"));
+            return Err(unsupported(
+                "does not know this query. Upgrade the members before their clients",
+            ));
         }
         Ok(stream)
     }

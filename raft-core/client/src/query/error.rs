@@ -8,10 +8,7 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum QueryError {
     /// No member that could be reached knows this query, or any at all.
-    #[error(
-        "the query is unsupported: {detail}. Check that the members run a build that knows this \
-         query"
-    )]
+    #[error("the query is unsupported: {detail}")]
     Unsupported {
         /// Member, cause and remedy, for a human.
         detail: String,

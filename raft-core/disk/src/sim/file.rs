@@ -59,7 +59,10 @@ impl SimFile {
     /// Locks the disk's state for a change; fails if the file was opened for reading.
     fn change(&self) -> io::Result<MutexGuard<'_, State>> {
         if !self.writable {
-            return Err(io::Error::new(io::ErrorKind::PermissionDenied, "opened for reading"));
+            return Err(io::Error::new(
+                io::ErrorKind::PermissionDenied,
+                "the file was opened for reading only",
+            ));
         }
         self.enter()
     }

@@ -80,7 +80,8 @@ pub(crate) fn check_link(link: &Metadata, path: &Path) -> io::Result<()> {
     if !is_trusted && !path.metadata().is_ok_and(|target| target.uid() == link.uid()) {
         let (user, path) = (link.uid(), path.display());
         let why = format!(
-            "refusing to follow a symbolic link of user {user} to {path}, which is not that user's"
+            "refusing to follow a symbolic link of user {user} to {path}, because that user \
+             does not own the target; check the link and its owner"
         );
         return Err(io::Error::new(ErrorKind::PermissionDenied, why));
     }

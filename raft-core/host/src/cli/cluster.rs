@@ -171,7 +171,7 @@ impl Target {
             async { Ok(call(channel(&self.data.path(), program).await?).await?.into_inner()) };
         tokio::time::timeout(takes + ANSWER_TIMEOUT, calling)
             .await
-            .context("the node does not answer")?
+            .context("the node does not answer (check its log)")?
     }
 
     async fn cluster(&self, program: Program) -> anyhow::Result<ClusterStatus> {

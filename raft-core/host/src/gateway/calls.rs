@@ -80,7 +80,7 @@ impl<S: Service> Calls<S> {
         body: Bytes,
     ) -> Result<Response, Problem> {
         if parameters.is_some_and(|it| !it.is_empty()) {
-            return Err(Kind::BadRequest.because("commands take no parameters in the URL"));
+            return Err(Kind::BadRequest.because("the URL of a command must have no parameters"));
         }
         let command = calls.encode_command(&caller, &parse(&headers, &body)?)?;
         let (node, timeout) = (calls.handle.node(), calls.gateway.timeout);
@@ -107,8 +107,11 @@ impl<S: Service> Calls<S> {
         let found =
             Box::pin(calls.handle.node().query(query, level, calls.gateway.timeout)).await?;
         let value = codec::decode::<S::Found>(&found.value);
-        let value =
-            value.map_err(|error| Kind::QueryFailed.because(format!("the answer: {error}")))?;
+        let value = value.map_err(|error| {
+            Kind::QueryFailed.because(format!(
+                "failed to decode the answer, which is a bug in the service: {error}"
+            ))
+        })?;
         respond(&Answer { position: found.position, value }, Kind::QueryFailed)
     }
 
@@ -134,14 +137,16 @@ impl<S: Service> Calls<S> {
     ) -> Result<raft_core::Command, Problem> {
         match (self.authorize)(caller, command) {
             true => Ok(self.handle.encode(command)?),
-            false => Err(Kind::Forbidden.because("this caller may not send this command")),
+            false => Err(Kind::Forbidden
+                .because("this caller may not send this command; ask the operator for access")),
         }
     }
 
     fn encode_query(&self, query: &S::Query) -> Result<Vec<u8>, Problem> {
         let bytes = self.query_variants.encode(query);
-        let bytes =
-            bytes.map_err(|error| Kind::Unprocessable.because(format!("the query: {error}")))?;
+        let bytes = bytes.map_err(|error| {
+            Kind::Unprocessable.because(format!("failed to encode the query: {error}"))
+        })?;
         let checked = codec::within_limits(|| drop(codec::decode::<S::Query>(&bytes)));
         checked
             .map(|()| bytes)
@@ -161,7 +166,8 @@ impl<S: Service> Calls<S> {
         let first = first.filter(|first| !first.is_void() && first.payload != again.payload);
         match first.and_then(|first| self.identity(first.version, &first.payload)) {
             Some(first) if Some(first) != self.identity(again.version, &again.payload) => {
-                let detail = "this Idempotency-Key was used for a different command";
+                let detail =
+                    "this Idempotency-Key was used for a different command; send a new key";
                 Err(Kind::KeyReused.because(detail).at(at))
             }
             _ => Ok(()),
@@ -212,7 +218,7 @@ fn idempotency_key(
     let Some(key) = headers.get("idempotency-key") else { return Ok(None) };
     let ([b'"', key @ .., b'"'] | key) = key.as_bytes().trim_ascii();
     if !(1..=KEY_BYTES).contains(&key.len()) {
-        return Err(Kind::BadRequest.because("an Idempotency-Key has 1 to 255 bytes"));
+        return Err(Kind::BadRequest.because("the Idempotency-Key header must have 1 to 255 bytes"));
     }
     Ok(Some([b"http", caller.name().as_bytes(), key].join(&0)[..].into()))
 }
@@ -229,7 +235,7 @@ pub(super) fn parse<T: DeserializeOwned>(headers: &HeaderMap, body: &[u8]) -> Re
     let mut json = serde_json::Deserializer::from_slice(body);
     let value = serde_path_to_error::deserialize(&mut json).map_err(|error| {
         Kind::BadRequest.because(format!(
-            "in `{:.200}`: {}",
+            "invalid request body in `{:.200}`: {}",
             error.path().to_string(),
             error.inner()
         ))

@@ -111,7 +111,8 @@ async fn check_start(node: &Node, after: Position) -> Result<(), SubscriptionErr
 impl<P: Protocol> Feed<P> {
     /// Returns the next message, or the reason why the feed ends.
     async fn next(&mut self) -> Result<String, Problem> {
-        let stopping = || Kind::Unavailable.because("this node is stopping; resume at another one");
+        let stopping =
+            || Kind::Unavailable.because("this node is stopping; resume at another node");
         let Gateway { replica, tokens, .. } = &*self.gateway;
         loop {
             tokio::select! {
@@ -123,7 +124,8 @@ impl<P: Protocol> Feed<P> {
                 }
             }
             if !tokens.still_allow(&self.caller, "changes") {
-                return Err(Kind::Unauthorized.because("the token was revoked"));
+                return Err(Kind::Unauthorized
+                    .because("the token was revoked; ask the operator for a new one"));
             }
             replica.readiness().map_err(|why| Kind::Unavailable.because(why))?;
             if self.checked % CHECKS_PER_HEARTBEAT == 1 {

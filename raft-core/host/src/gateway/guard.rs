@@ -75,9 +75,11 @@ fn admit(
         let caller = authenticate(gateway, access, request.headers())?;
         request.extensions_mut().insert(caller);
     }
-    let too_many = |what| Kind::Unavailable.because(format!("this node has too many open {what}"));
+    let too_many = |what| {
+        Kind::Unavailable.because(format!("this node has too many open {what}; retry later"))
+    };
     if gateway.replica.stopping.is_cancelled() {
-        return Err(Kind::Unavailable.because("this node is stopping; ask another one"));
+        return Err(Kind::Unavailable.because("this node is stopping; retry at another node"));
     }
     if connection.purpose == Purpose::HealthChecks {
         return Err(too_many("connections"));
@@ -90,14 +92,14 @@ fn authenticate(gateway: &Gateway, access: Access, headers: &HeaderMap) -> Resul
     let token = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|it| it.1);
     let caller = gateway.tokens.find(token.unwrap_or_default().trim()).ok_or_else(|| {
         Kind::Unauthorized.because(match token {
-            Some(_) => "this node does not know the token",
+            Some(_) => "this node does not know the token; check it, or ask the operator for one",
             None => "send a token in the header `Authorization: Bearer TOKEN`",
         })
     })?;
     match access {
-        Access::Scope(scope) if !caller.has_scope(scope) => {
-            Err(Kind::Forbidden.because(format!("the token lacks the scope `{scope}`")))
-        }
+        Access::Scope(scope) if !caller.has_scope(scope) => Err(Kind::Forbidden.because(format!(
+            "the token lacks the scope `{scope}`; ask the operator for a token with that scope"
+        ))),
         _ => Ok(caller),
     }
 }
@@ -120,15 +122,21 @@ async fn handle(
 ) -> Result<Response, Problem> {
     let (head, body) = request.into_parts();
     let body = timeout(gateway.timeout, read(body)).await;
-    let body = body.map_err(|_| Kind::SlowBody.because("the body has not arrived in time"))??;
+    let body = body.map_err(|_| {
+        Kind::SlowBody.because("the request body did not arrive in time; send it again")
+    })??;
     slot.mark_processing();
     let handling = next.run(Request::from_parts(head, body.into()));
     let response = timeout(2 * gateway.timeout + HANDLER_MARGIN, handling).await;
-    response.map_err(|_| Kind::OutcomeUnknown.because("the request has timed out"))
+    response.map_err(|_| {
+        Kind::OutcomeUnknown.because(
+            "the request has timed out, but may still take effect; check before repeating it",
+        )
+    })
 }
 
 async fn read(body: Body) -> Result<Vec<u8>, Problem> {
-    let too_large = || Kind::TooLarge.because("a body may have at most 1 MiB");
+    let too_large = || Kind::TooLarge.because("the request body must be at most 1 MiB");
     if body.size_hint().lower() > BODY_BYTES as u64 {
         return Err(too_large());
     }

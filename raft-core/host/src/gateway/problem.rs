@@ -95,14 +95,16 @@ impl From<CommandError> for Problem {
                 Kind::UnreadableReply.because(&error).at(*position)
             }
             CommandError::Propose(ReplyForgotten) => Kind::ReplyForgotten.because(
-                "a command was applied under this key, but its reply was too long to keep",
+                "a command was applied under this key, but its reply was too long to keep; \
+                 query the state to learn the result",
             ),
             _ if error.may_have_happened() => Kind::OutcomeUnknown.because(error),
             CommandError::Propose(TooLarge { .. }) => Kind::TooLarge.because(error),
             CommandError::Propose(TooDeep { .. }) => Kind::BadRequest.because(error),
             CommandError::Propose(Overloaded) => Kind::Unavailable.because(
-                "the cluster has too many pending commands, or no room for a new Idempotency-Key; \
-                 its operator can raise --idempotency-keys",
+                "the cluster has too many pending commands, or no room for a new \
+                 Idempotency-Key; retry later. If keys run out, the operator can raise \
+                 --idempotency-keys",
             ),
             CommandError::Propose(_) => Kind::Unavailable.because(error),
             _ => Kind::Unprocessable.because(error),

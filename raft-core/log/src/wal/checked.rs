@@ -114,7 +114,7 @@ fn segment_numbers(disk: &dyn Disk, dir: &Path) -> Result<Vec<u64>, WalError> {
             && number.checked_add(1) != Some(*next)
         {
             let file = segment::path(dir, number.saturating_add(1));
-            let why = format!("segments {number} and {next} exist");
+            let why = format!("there is a gap between segments {number} and {next}");
             return Err(WalError::MissingSegment { file, why });
         }
     }
@@ -245,7 +245,7 @@ fn check_end(dir: &Path, last: &Loaded, unfinished: Option<&Path>) -> Result<(),
     let found = &last.found;
     if found.sealed {
         let file = segment::path(dir, found.head.number.saturating_add(1));
-        let why = format!("{} is sealed, so a successor exists", found.path.display());
+        let why = format!("{} is sealed, so another segment must follow it", found.path.display());
         return Err(WalError::MissingSegment { file, why });
     }
     // An end mark may have come back in place of the group that overwrote it.
@@ -265,12 +265,13 @@ fn check_oldest(dir: &Path, rebuilt: &Rebuilt) -> Result<(), WalError> {
     let needed = rebuilt.carried.purge.map_or(1, |purge| purge.oldest_segment);
     let oldest = rebuilt.index.segments.front().map_or(0, |segment| segment.number);
     if oldest > needed {
-        let why = format!("the log needs it, but begins with segment {oldest}");
+        let why = format!("the log needs this file, but begins with segment {oldest}");
         return Err(WalError::MissingSegment { file: segment::path(dir, needed), why });
     }
     let used = rebuilt.index.oldest_needed();
     if rebuilt.carried.purge.is_some() && needed > used {
-        let why = format!("the log needs it, but a purge drops all segments before {needed}");
+        let why =
+            format!("the log needs this file, but a purge drops all segments before {needed}");
         return Err(WalError::Corrupt { file: segment::path(dir, used), offset: 0, why });
     }
     Ok(())

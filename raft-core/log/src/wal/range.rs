@@ -38,7 +38,8 @@ pub(crate) fn read(
             break;
         }
         let extent = state.index.extent(found.next, to, EXTENT_MAX_ENTRIES);
-        let extent = extent.ok_or_else(|| damaged("an entry is in no segment"))?;
+        let extent =
+            extent.ok_or_else(|| damaged("no segment file holds a requested log entry"))?;
         state.stats.disk_reads += extent.offsets.len() as u64;
         drop(state);
         let wanted = extent.first + extent.offsets.len() as u64;

@@ -156,7 +156,7 @@ fn check_kind(
     let is_omitted = |(kind, exists)| exists && frames.iter().all(|(_, it)| it.kind != kind);
     match kind {
         GroupKind::Seal | GroupKind::EndMark if !frames.is_empty() => {
-            Err("a seal or an end mark has records")
+            Err("a seal or an end mark has records, but must be empty")
         }
         GroupKind::Opening if carried.into_iter().any(is_omitted) => {
             Err("an opening group omits the vote, the committed pointer or the purge point")
@@ -180,7 +180,7 @@ fn read_group<'a>(
         return Err("a write group belongs at another position");
     }
     if (header.kind == GroupKind::Opening) == found.opened {
-        return Err("a segment has one opening group, and that comes first");
+        return Err("the segment's opening group is missing or repeated");
     }
     let end = usize::try_from(header.total_bytes()).map_err(|_| "a group is too long")?;
     let group = rest.get(..end).ok_or("a group is cut short")?;

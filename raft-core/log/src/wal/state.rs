@@ -191,7 +191,10 @@ impl WalState {
             sum.saturating_add(record.payload.len()).saturating_add(RECORD_HEADER_BYTES)
         });
         if bytes > APPEND_MAX_BYTES {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "one append exceeds 1 GiB"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "an append must not exceed 1 GiB",
+            ));
         }
         self.stats.appends += 1;
         self.stats.entries += records.len() as u64;

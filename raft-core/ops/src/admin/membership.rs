@@ -135,7 +135,11 @@ pub async fn change_as_leader(
     request: &ChangeRequest,
 ) -> Result<ChangeReply, Status> {
     let change = request.change.as_ref();
-    let change = change.ok_or_else(|| Status::invalid_argument("the change is missing"))?;
+    let change = change.ok_or_else(|| {
+        Status::invalid_argument(
+            "the request names no membership change; this is a bug in the calling program",
+        )
+    })?;
     let before = node.quorum_after(None, None).map_err(refused)?;
     let planned = Planned::new(&node.members(), node.status().node_id, change)?;
     let after = node.quorum_after(planned.leaving, planned.joining).map_err(refused)?;
@@ -185,7 +189,7 @@ impl Planned {
         let impossible = |why: String| Err(Status::failed_precondition(why));
         Ok(match change {
             Change::Add(NewMember { node_id, .. }) if members.removed.contains(node_id) => {
-                return impossible(format!("{node_id} was removed forever: choose a new number"));
+                return impossible(format!("{node_id} was removed forever: choose a new node id"));
             }
             Change::Add(new) => {
                 let is_done = members.get(new.node_id).is_some_and(|known| {
@@ -210,7 +214,7 @@ impl Planned {
             Change::Replace(Replacement { old, new }) if removed(old).is_some() => {
                 let member = find(new)?;
                 if !member.is_voter {
-                    let why = format!("{old} was removed, but {new} has no vote: promote it");
+                    let why = format!("{old} was removed, but {new} has no vote: promote {new}");
                     return impossible(why);
                 }
                 Planned { is_done: true, ..plain(member) }
@@ -228,8 +232,7 @@ impl Planned {
                             "a membership change is under way; retry later",
                         ));
                     }
-                    let why =
-                        "has a vote of its own, and cannot have a second one: remove the other";
+                    let why = "already has a vote of its own: remove the old member instead";
                     return impossible(format!("{new} {why}"));
                 }
                 let leaving = voter(old.node_id);
@@ -296,8 +299,8 @@ async fn transfer(node: &Node, program: Program, to: NodeId) -> Result<Member, S
         let instead = members.get(leader).map(|record| name(&member_of(&record.member, true)));
         let instead = instead.unwrap_or_else(|| leader.to_string());
         return Err(Status::failed_precondition(format!(
-            "it could not take over in time, and {instead} leads now. Its disk or machine may be \
-             slow: see `{} {}` there",
+            "the chosen member could not take over in time, and {instead} leads now. The \
+             chosen member's disk or machine may be slow: see `{} {}` there",
             program.name, program.diagnosis
         )));
     }

@@ -161,7 +161,7 @@ async fn describe_member(node: &Node, describe: Describe<'_>, member: Member) ->
             return Member { status: Some(status), clock_offset_ms, round_trip_us, ..member };
         }
         Ok(Err(status)) => status.message().to_owned(),
-        Err(_) => format!("no answer within {limit:?}"),
+        Err(_) => format!("timed out after {limit:?}; check that it is running and reachable"),
     };
     Member { error, ..member }
 }

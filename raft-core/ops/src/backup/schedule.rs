@@ -212,7 +212,9 @@ fn check(path: &Path, metadata: &fs::Metadata, node: &Node) -> Result<(), String
         return Err("it is not an ordinary file".into());
     }
     if !node.owns_backup(path).map_err(|error| error.to_string())? {
-        return Err("it is of another cluster, or of members that have all been replaced".into());
+        return Err(
+            "it is a backup of another cluster, or of members that have all been replaced".into()
+        );
     }
     verify_backup(path).map(drop).map_err(|error| error.to_string())
 }

@@ -42,7 +42,8 @@ impl Files {
         } else {
             Err(unfit(
                 &next.ca_key,
-                "it is missing: step 1 has put it beside the authority's key (CA key)",
+                "the new CA key is missing: step 1 created it beside the old CA key; copy it \
+                 to this path",
             ))
         }
     }
