@@ -27,8 +27,8 @@ pub enum StoreError {
     View(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The view is inconsistent. The next start sets it aside and rebuilds it.
     #[error(
-        "the account database is damaged: {0}; it is rebuilt at startup. Check the disk if this \
-         repeats"
+        "the account database is damaged: {0}. Starting the manager rebuilds the database; check \
+         the disk if this repeats"
     )]
     Damaged(&'static str),
     /// A snapshot was rejected. The state is unchanged.
@@ -37,8 +37,8 @@ pub enum StoreError {
     /// A command of a later version. Skipping it would make this replica differ from those that
     /// support it: upgrade this program.
     #[error(
-        "a command has format {found}; this program reads formats up to {known}, so upgrade it to \
-         apply the Raft log"
+        "a command has format {found}; this program reads formats up to {known}, so upgrade the \
+         program to apply the Raft log"
     )]
     NewerCommand {
         /// Version of the command.
@@ -71,12 +71,15 @@ pub enum SnapshotError {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The data is not a snapshot, or is inconsistent.
-    #[error("{0}, so this copy of the snapshot is unusable; use another")]
+    #[error(
+        "{0}. If the snapshot is from a backup, `restore` an earlier backup; otherwise follow \"A \
+         snapshot is refused\" in the runbook"
+    )]
     Malformed(&'static str),
     /// Written by a later version of this program.
     #[error(
-        "it has format {found}; this program reads format {known}, so upgrade it to load this \
-         snapshot"
+        "it has format {found}; this program reads format {known}, so upgrade the program to load \
+         this snapshot"
     )]
     NewerFormat {
         /// Format of the snapshot.
@@ -88,6 +91,9 @@ pub enum SnapshotError {
     #[error("it belongs to another cluster; use a snapshot or backup of this cluster")]
     OtherCluster,
     /// The contents do not match the digest at the end.
-    #[error("its checksum does not match, so this copy of the snapshot is damaged; use another")]
+    #[error(
+        "its checksum does not match. If it came from a backup, `restore` an earlier \
+         backup; otherwise follow \"A snapshot is refused\" in the runbook"
+    )]
     Checksum,
 }

@@ -131,7 +131,7 @@ impl IdentityReader {
                     Ok((account.username.clone(), Some(*account)))
                 }
                 Some(AccountRecord::Tombstone(tombstone)) => Ok((tombstone.username, None)),
-                None => Err(StoreError::Damaged("a name leads to no account")),
+                None => Err(StoreError::Damaged("a username refers to a missing account")),
             };
             tree.range(&Range::names_after(keys::USERNAME, after), limit)?
                 .iter()

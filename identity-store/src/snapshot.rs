@@ -83,7 +83,7 @@ pub(crate) fn import(
         insert((key, value))?;
     }
     if u64::from_be_bytes(array(&mut from)?) != count {
-        return Err(malformed("it does not have as many keys as it says"));
+        return Err(malformed("its key count does not match its contents"));
     }
     if array::<32>(&mut from)? != digest.finish() {
         return Err(SnapshotError::Checksum.into());

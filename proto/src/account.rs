@@ -11,15 +11,15 @@ use sha2::{Digest, Sha256};
 pub enum AccountError {
     /// The username violates the allowed characters or length.
     #[error(
-        "a username has {MIN_USERNAME} to {MAX_USERNAME} of a-z, 0-9, '.', '_' and '-', and starts \
-         and ends with a letter or a digit"
+        "invalid username: it must have {MIN_USERNAME} to {MAX_USERNAME} characters from a-z, 0-9, \
+         '.', '_' and '-', and must start and end with a letter or a digit"
     )]
     Username,
     /// The account id is not 32 bytes (64 hexadecimal digits).
-    #[error("invalid account id: an account id has 32 bytes (64 hexadecimal digits)")]
+    #[error("invalid account id: it must have 32 bytes (64 hexadecimal digits)")]
     AccountId,
     /// The device id is not 16 bytes (32 hexadecimal digits).
-    #[error("invalid device id: a device id has 16 bytes (32 hexadecimal digits)")]
+    #[error("invalid device id: it must have 16 bytes (32 hexadecimal digits)")]
     DeviceId,
     /// The public key is not a point of order larger than 8.
     #[error("the key is not an Ed25519 public key; check that it was copied correctly")]

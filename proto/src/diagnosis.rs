@@ -95,12 +95,14 @@ fn stranger(error: &TlsError) -> Option<String> {
         TlsError::InvalidCertificate(reason) => certificate_problem(reason),
         // Clients present raw keys without certificates and accept nothing else.
         TlsError::AlertReceived(AlertDescription::HandshakeFailure) => {
-            format!("answers as the port of a person does, not of a manager: {RIGHT_PORT}")
+            format!("answers like a person's client, not like a manager: {RIGHT_PORT}")
         }
-        TlsError::InvalidMessage(_) => format!("does not speak TLS, as managers do: {RIGHT_PORT}"),
+        TlsError::InvalidMessage(_) => {
+            format!("does not speak TLS, so it is not a manager: {RIGHT_PORT}")
+        }
         TlsError::PeerIncompatible(_)
         | TlsError::AlertReceived(AlertDescription::ProtocolVersion) => {
-            format!("speaks another TLS than managers do ({error}): {RIGHT_PORT}")
+            format!("uses TLS settings that no manager uses ({error}): {RIGHT_PORT}")
         }
         _ => return None,
     })

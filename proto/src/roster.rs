@@ -61,10 +61,13 @@ impl Roster {
         let body = RosterBody::decode(&signed.body[..]).map_err(damaged)?;
         let has_ids = body.cluster_id.len() == 16 && body.instance_id.len() == 16;
         require(has_ids && body.version > 0, "it lacks an id or its version")?;
-        require((1..=MAX_MANAGERS).contains(&body.managers.len()), "it needs 1 to 15 managers")?;
+        require(
+            (1..=MAX_MANAGERS).contains(&body.managers.len()),
+            "it must list 1 to 15 managers",
+        )?;
         let keys = body.managers.iter().map(|it| &it.public_key);
         let keys = BTreeSet::from_iter(keys.filter(|it| PublicKey::from_slice(it).is_ok()));
-        require(keys.len() == body.managers.len(), "each manager needs a key of its own")?;
+        require(keys.len() == body.managers.len(), "each manager must have a key of its own")?;
         let authorities = certificates(&body.authorities);
         require(authorities.len() <= MAX_AUTHORITIES, "it has more than 8 authorities (CAs)")?;
         let message = signed_bytes(&signed.body);

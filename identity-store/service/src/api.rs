@@ -203,6 +203,8 @@ fn unexpected(reply: &Reply) -> ApiError {
 fn check_jump(account: &Account, sequence: u64) -> Result<(), ApiError> {
     match sequence.saturating_sub(account.sequence) >> 32 {
         0 => Ok(()),
-        _ => Err(ApiError::BadStatement("the statement skips too many numbers".into())),
+        _ => Err(ApiError::BadStatement(
+            "the statement skips too many sequence numbers: sign it again with the next one".into(),
+        )),
     }
 }

@@ -181,7 +181,7 @@ impl ManagerConfig {
                 "backups.every",
                 "must be at least a minute",
             )?;
-            require(backups.keep > 0, "backups", "keep at least 1")?;
+            require(backups.keep > 0, "backups", "must keep at least 1 backup")?;
         }
         require(!self.idle_timeout.is_zero(), "idle_timeout", "must be above zero")?;
         require(self.max_requests > 0, "max_requests", "must be at least 1")

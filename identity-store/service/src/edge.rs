@@ -33,7 +33,12 @@ pub(crate) fn router(edge: Edge) -> Router {
         router = router.route(route.path, (route.handler)());
     }
     router
-        .fallback(async || Failure::new(ProblemKind::NotFound, "there is no such route"))
+        .fallback(async || {
+            Failure::new(
+                ProblemKind::NotFound,
+                "there is no such route: check the path against /openapi.json",
+            )
+        })
         .method_not_allowed_fallback(async || {
             Failure::new(ProblemKind::MethodNotAllowed, "the route does not take this method")
         })

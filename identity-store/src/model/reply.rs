@@ -157,7 +157,7 @@ impl Reply {
         Ok(match wire.reply.ok_or(MalformedReply("it is empty"))? {
             Wire::Registered(wire) => Reply::Registered {
                 account_id: AccountId::from_slice(&wire.account_id)
-                    .map_err(|_| MalformedReply("an account id has 32 bytes"))?,
+                    .map_err(|_| MalformedReply("an account id must have 32 bytes"))?,
                 repeated: wire.repeated,
             },
             Wire::SessionCreated(wire) => Reply::SessionCreated {
@@ -170,7 +170,7 @@ impl Reply {
             }
             Wire::Rejected(wire) => {
                 let known = REASONS.iter().find(|(_, number)| i32::from(*number) == wire.reason);
-                let (reason, _) = known.ok_or(MalformedReply("its reason is not known"))?;
+                let (reason, _) = known.ok_or(MalformedReply("its rejection reason is unknown"))?;
                 Reply::Rejected(Rejection { reason: *reason, detail: wire.detail })
             }
         })

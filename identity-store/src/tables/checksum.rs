@@ -63,7 +63,10 @@ pub(crate) const LOST: StoreError = StoreError::Damaged("records are missing");
 pub(crate) fn stored_hash(state: &dyn KeyValues) -> Result<u128, StoreError> {
     let bytes =
         state.get(&keys::checksum())?.ok_or(StoreError::Damaged("all records are missing"))?;
-    bytes.try_into().map(u128::from_be_bytes).map_err(|_| StoreError::Damaged("its checksum"))
+    bytes
+        .try_into()
+        .map(u128::from_be_bytes)
+        .map_err(|_| StoreError::Damaged("its stored checksum is invalid"))
 }
 
 #[cfg(test)]

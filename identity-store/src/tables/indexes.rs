@@ -47,9 +47,9 @@ impl Indexes {
             [keys::ACCOUNT, id @ ..] => self.add_account(id, value),
             [keys::SESSION, token_hash @ ..] => self.add_session(token_hash, value),
             [keys::INVITATION, hash @ ..] => {
-                ensure(hash.len() == 32 && value.len() == 8, "an invitation")
+                ensure(hash.len() == 32 && value.len() == 8, "an invitation record is invalid")
             }
-            [keys::TOKEN_KEY] => ensure(value.len() == 32, "the key of tokens"),
+            [keys::TOKEN_KEY] => ensure(value.len() == 32, "the session token key is invalid"),
             [keys::KEY_PAGE..=keys::HANDOVERS, ..] => self.trust.add(key, value),
             _ => Err(StoreError::Damaged("a key belongs to no known table")),
         }
@@ -65,7 +65,10 @@ impl Indexes {
             Counts { accounts: accounts.len() as u64, online: 0, sessions: sessions.len() as u64 };
 
         names.sort_unstable();
-        ensure(names.is_sorted_by(|one, next| one.0 < next.0), "two accounts have one name")?;
+        ensure(
+            names.is_sorted_by(|one, next| one.0 < next.0),
+            "two accounts have the same username",
+        )?;
         for (name, id, _) in &names {
             emit((keys::username(name), id.as_bytes().into()))?;
         }
@@ -78,7 +81,7 @@ impl Indexes {
         for owned in sessions.chunk_by(|one, next| one.account_id == next.account_id) {
             ensure(owned.len() <= MAX_STORED_SESSIONS, "an account has too many sessions")?;
             let are_distinct = owned.is_sorted_by(|one, next| one.session_id < next.session_id);
-            ensure(are_distinct, "two sessions of an account have one name")?;
+            ensure(are_distinct, "two sessions of an account have the same id")?;
         }
         for it in &sessions {
             emit((keys::account_session(&it.account_id, &it.session_id), it.token_hash.into()))?;
@@ -94,7 +97,7 @@ impl Indexes {
     fn add_account(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
         let record = decode_account_record(value)?;
         // A field that this program does not know would be lost with the next change.
-        ensure(encode_account_record(&record) == value, "an account has an unknown form")?;
+        ensure(encode_account_record(&record) == value, "an account record has an unknown format")?;
         let is_replaced = matches!(&record, AccountRecord::Tombstone(it) if it.is_replaced);
         let (is_online, name, id) = match record {
             AccountRecord::Account(account) => {
@@ -105,13 +108,13 @@ impl Indexes {
             AccountRecord::Tombstone(deleted) => (false, deleted.username, deleted.account_id),
         };
         self.names.extend((!is_replaced).then_some((name, id, is_online)));
-        ensure(key == id.as_bytes(), "an account is not where it belongs")
+        ensure(key == id.as_bytes(), "an account is stored under the wrong key")
     }
 
     fn add_session(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
         let session = decode_session(value)?;
-        ensure(encode_session(&session) == value, "a session has an unknown form")?;
-        ensure(key == session.token_hash, "a session is not where it belongs")?;
+        ensure(encode_session(&session) == value, "a session record has an unknown format")?;
+        ensure(key == session.token_hash, "a session is stored under the wrong key")?;
         self.sessions.push(SessionKeys {
             account_id: session.account_id,
             session_id: session.session_id,
@@ -132,7 +135,7 @@ impl Indexes {
         let owner = owner.filter(|(id, _)| *id == account);
         let (_, active) = owner.ok_or(StoreError::Damaged("a session belongs to no account"))?;
         let is_allowed = *active == Some(device) || live_until <= self.now_unix_ms;
-        ensure(is_allowed, "a live session of an inactive device")
+        ensure(is_allowed, "a live session belongs to an inactive device")
     }
 }
 

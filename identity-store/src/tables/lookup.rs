@@ -43,7 +43,7 @@ impl Lookup<'_> {
 
     pub(crate) fn counts(&self) -> Result<Counts, StoreError> {
         let Some(bytes) = self.0.get(&keys::counts())? else { return Ok(Counts::default()) };
-        let [accounts, online, sessions] = decode_u64s(&bytes, "the counts")?;
+        let [accounts, online, sessions] = decode_u64s(&bytes, "the record counts are invalid")?;
         Ok(Counts { accounts, online, sessions })
     }
 
@@ -101,13 +101,13 @@ impl Lookup<'_> {
 
     pub(crate) fn token_key(&self) -> Result<Option<[u8; 32]>, StoreError> {
         let key = self.0.get(&keys::token_key())?.map(<[u8; 32]>::try_from);
-        key.transpose().map_err(|_| StoreError::Damaged("the key of tokens"))
+        key.transpose().map_err(|_| StoreError::Damaged("the session token key is invalid"))
     }
 
     /// Returns the accounts that entries of a username index refer to.
     pub(crate) fn indexed_accounts(&self, pairs: Vec<Pair>) -> Result<Vec<Account>, StoreError> {
         let account = |(_, id): Pair| {
-            let dangling = StoreError::Damaged("a name leads to no account");
+            let dangling = StoreError::Damaged("a username refers to a missing account");
             self.account(&account_id(&id)?)?.ok_or(dangling)
         };
         pairs.into_iter().map(account).collect()
@@ -121,7 +121,8 @@ impl Lookup<'_> {
 }
 
 pub(crate) fn account_id(bytes: &[u8]) -> Result<AccountId, StoreError> {
-    AccountId::from_slice(bytes).map_err(|_| StoreError::Damaged("an index of accounts"))
+    AccountId::from_slice(bytes)
+        .map_err(|_| StoreError::Damaged("an index holds an invalid account id"))
 }
 
 pub(crate) fn encode_clock(clock: Clock) -> Vec<u8> {
@@ -129,12 +130,16 @@ pub(crate) fn encode_clock(clock: Clock) -> Vec<u8> {
 }
 
 pub(crate) fn decode_clock(bytes: &[u8]) -> Result<Clock, StoreError> {
-    let [term, index, time_unix_ms] = decode_u64s(bytes, "the clock")?;
+    let [term, index, time_unix_ms] =
+        decode_u64s(bytes, "the stored log position and time are invalid")?;
     Ok(Clock { position: Position { term, index }, time_unix_ms })
 }
 
 pub(crate) fn decode_expiry(bytes: &[u8]) -> Result<u64, StoreError> {
-    bytes.try_into().map(u64::from_be_bytes).map_err(|_| StoreError::Damaged("an invitation"))
+    bytes
+        .try_into()
+        .map(u64::from_be_bytes)
+        .map_err(|_| StoreError::Damaged("an invitation record is invalid"))
 }
 
 pub(crate) fn encode_counts(counts: Counts) -> Vec<u8> {

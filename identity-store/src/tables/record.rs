@@ -14,8 +14,8 @@ use crate::model::account::{
 use crate::model::password_hash::PasswordHash;
 use crate::model::session::{Session, SessionEnd};
 
-const DAMAGED_ACCOUNT: StoreError = StoreError::Damaged("an account's record");
-const DAMAGED_SESSION: StoreError = StoreError::Damaged("a session's record");
+const DAMAGED_ACCOUNT: StoreError = StoreError::Damaged("an account's record is invalid");
+const DAMAGED_SESSION: StoreError = StoreError::Damaged("a session's record is invalid");
 
 /// Encodes the record of an account id.
 pub(crate) fn encode_account_record(record: &AccountRecord) -> Vec<u8> {

@@ -15,7 +15,7 @@ use crate::tables::record::decode_account_record;
 /// Number of entries in one value. A pair for each would make a view take much longer to load.
 pub(crate) const PAGE_ENTRIES: u64 = 16;
 
-const DAMAGED: StoreError = StoreError::Damaged("the key log, or a record beside it");
+const DAMAGED: StoreError = StoreError::Damaged("the key log or a related record is invalid");
 
 impl Lookup<'_> {
     pub(crate) fn key_log(&self) -> Result<Option<KeyLogRecord>, StoreError> {

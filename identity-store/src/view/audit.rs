@@ -34,7 +34,11 @@ impl Audit {
             expected += Checksum::of(&key, Some(&value));
             Ok(())
         })?;
-        if self.found == expected { Ok(()) } else { Err(StoreError::Damaged("its indexes")) }
+        if self.found == expected {
+            Ok(())
+        } else {
+            Err(StoreError::Damaged("its indexes do not match its records"))
+        }
     }
 }
 

@@ -117,7 +117,11 @@ impl Tree {
     /// Keeps the state from changing while the guard lives. Fails after a commit that has failed.
     pub(crate) fn between_commits(&self) -> Result<RwLockReadGuard<'_, bool>, StoreError> {
         let is_torn = self.commits.read().unwrap_or_else(PoisonError::into_inner);
-        if *is_torn { Err(StoreError::Damaged("a commit has failed")) } else { Ok(is_torn) }
+        if *is_torn {
+            Err(StoreError::Damaged("an earlier commit has failed"))
+        } else {
+            Ok(is_torn)
+        }
     }
 
     /// Commits changes atomically: after a crash, all or none of them are there. For one writer.
@@ -376,7 +380,7 @@ fn decode_pre_image(bytes: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
     match bytes.split_first() {
         Some((&PRESENT, value)) => Ok(Some(value.to_vec())),
         Some((&ABSENT, [])) => Ok(None),
-        _ => Err(StoreError::Damaged("a snapshot's temporary data")),
+        _ => Err(StoreError::Damaged("a snapshot's temporary data is invalid")),
     }
 }
 

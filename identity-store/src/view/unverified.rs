@@ -109,7 +109,7 @@ impl Rest {
     fn record(&mut self, checked: Result<(), StoreError>) -> Result<(), StoreError> {
         checked.inspect_err(|error| match error {
             StoreError::Damaged(what) => self.damage = Some(what),
-            _ => self.damage = Some("a record"),
+            _ => self.damage = Some("a record could not be verified"),
         })
     }
 }

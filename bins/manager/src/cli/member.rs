@@ -117,7 +117,7 @@ async fn make(change: Change, args: &ChangeArgs, done: &str) -> anyhow::Result<E
         ChangeRequest { caller: None, dry_run: args.dry_run, timeout_ms, change: Some(change) };
     let mut manager = args.socket.connect().await?;
     if is_waiting && !args.dry_run && !args.socket.json {
-        print::warning("waiting until it has kept up with the others for ten seconds");
+        print::warning("waiting until the manager has kept up with the others for ten seconds");
     }
     let reply = manager.change(request).await.map_err(refusal)?.into_inner();
     let after = reply.after.unwrap_or_default();

@@ -35,7 +35,12 @@ pub(super) async fn change(api: &Api, name_or_id: &str, action: Action) -> Resul
         Action::Enable => AdminAction::Enable,
         Action::EndSessions => AdminAction::EndSessions,
         Action::Delete => AdminAction::Delete,
-        Action::Unspecified => return Err(Status::invalid_argument("the action is unknown")),
+        Action::Unspecified => {
+            return Err(Status::invalid_argument(
+                "the account action is unknown to this manager: use a `telegraph-manager` of \
+                 the same version",
+            ));
+        }
     };
     let account = api.find_account(name_or_id).await.map_err(status)?;
     api.administer(action(account.account_id)).await.map_err(status)?;

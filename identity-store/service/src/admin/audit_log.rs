@@ -90,7 +90,8 @@ impl Act {
     ) -> Result<T, Status> {
         self.clone().write(data_dir.into(), "begun".into()).await.map_err(|error| {
             Status::failed_precondition(format!(
-                "nothing was done: audit.log cannot be written: {error}"
+                "nothing was done: audit.log cannot be written: {error}; check the data \
+                 directory's free space and permissions"
             ))
         })?;
         let mut unfinished = Unfinished(Some((self, data_dir.into())));

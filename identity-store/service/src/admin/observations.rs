@@ -38,9 +38,10 @@ fn trust(api: &Api, roster: &RosterHealth) -> Option<Check> {
             ),
         ),
         Some(why) => ("roster", format!("{why}: {RENEW}")),
-        None if log.size > MAX_ENTRIES / 2 => {
-            ("key-log", format!("it has {} entries, and clients read {MAX_ENTRIES}", log.size))
-        }
+        None if log.size > MAX_ENTRIES / 2 => (
+            "key-log",
+            format!("it has {} entries, and clients can read at most {MAX_ENTRIES}", log.size),
+        ),
         None => return None,
     };
     Some(Check { name: name.into(), is_met: false, detail })
@@ -85,10 +86,19 @@ fn log_time(node: &Node) -> Option<Check> {
 fn alarms(health: StorageHealth) -> impl Iterator<Item = Check> {
     let StorageHealth { is_slow, is_low, refuses_proposals, replica_differs, .. } = health;
     let alarms = [
-        (is_slow, "disk", "too slow for the election timeout, which may cause needless elections"),
-        (is_low, "disk", "little space is left"),
+        (
+            is_slow,
+            "disk",
+            "too slow for the election timeout, which may cause needless elections; use a \
+             faster disk",
+        ),
+        (is_low, "disk", "little space is left: free some or enlarge the disk"),
         (refuses_proposals, "disk", "changes are refused until most managers have space"),
-        (replica_differs, "data", "differs from the leader's: give it an empty directory"),
+        (
+            replica_differs,
+            "data",
+            "differs from the leader's: give this manager an empty directory",
+        ),
     ];
     let raised = alarms.into_iter().filter(|it| it.0);
     raised.map(|(_, name, it)| Check { name: name.into(), is_met: false, detail: it.into() })

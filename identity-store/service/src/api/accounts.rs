@@ -49,7 +49,10 @@ impl Api {
         from: IpAddr,
     ) -> Result<AccountId, ApiError> {
         if self.registration == RegistrationPolicy::Closed {
-            return Err(ApiError::Forbidden("registration is closed at this manager"));
+            return Err(ApiError::Forbidden(
+                "registration is closed at this manager: ask its operator how to get an \
+                 account",
+            ));
         }
         let account_id = request.public_key.account_id();
         self.verify_registration(&request)?;
@@ -153,7 +156,7 @@ impl Api {
         // Otherwise a stolen password could take away the way back.
         if request.sealed_keys.by_recovery_code != account.sealed_keys.by_recovery_code {
             return Err(ApiError::BadStatement(
-                "only a recovery replaces the recovery code".into(),
+                "a password change must keep the recovery code; only a recovery replaces it".into(),
             ));
         }
         self.check_password(&account.username, request.old, Some(account), from).await?;

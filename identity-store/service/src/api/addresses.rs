@@ -68,11 +68,11 @@ impl Api {
         )?;
         let named = |address: &String| address.parse() == Ok(request.address);
         if !body.addresses.iter().any(named) {
-            let detail = "the statement does not name the address of the request";
+            let detail = "the signed statement must name the address of the request";
             return Err(ApiError::BadStatement(detail.into()));
         }
         if body.device_id != device_id.as_bytes() {
-            let detail = "the statement names another device than the session's";
+            let detail = "the signed statement must name the session's device";
             return Err(ApiError::BadStatement(detail.into()));
         }
         if request.statement.sequence <= account.sequence {

@@ -59,9 +59,9 @@ impl Api {
     /// Revokes an open invitation.
     pub(crate) async fn revoke_invitation(&self, code: &str) -> Result<(), ApiError> {
         match self.administer(AdminAction::RevokeInvitation(invitation_hash(code))).await {
-            Err(ApiError::InvitationNeeded) => {
-                Err(ApiError::NotFound("no such invitation is open"))
-            }
+            Err(ApiError::InvitationNeeded) => Err(ApiError::NotFound(
+                "no such invitation is open: it is mistyped, used, revoked or expired",
+            )),
             done => done,
         }
     }

@@ -52,8 +52,10 @@ impl Api {
         if !self.has_key_log()? {
             let old = self.members_lacking(|it| it.readable_version >= TrustCommand::VERSION).await;
             if !old.is_empty() {
-                let why =
-                    format!("not known to run this version: {old}. Update or remove them first");
+                let why = format!(
+                    "cannot finish the upgrade, because these managers are not known to \
+                     run this version: {old}. Update or remove them first"
+                );
                 return Err(ApiError::Malformed(why));
             }
         }
@@ -147,7 +149,9 @@ impl Api {
         let size = self.reader.key_log(0, 0)?.ok_or(ApiError::Unfinished)?.size;
         let standing = self.notary.standing_at(size).await;
         standing.checkpoint.ok_or(match standing.has_diverged {
-            true => ApiError::Forbidden("the key log contradicts what this manager has signed"),
+            true => ApiError::Forbidden(
+                "the key log contradicts what this manager has signed: tell its operator",
+            ),
             false => ApiError::Overloaded,
         })
     }

@@ -103,11 +103,12 @@ impl Api {
         Err(if old.is_disabled {
             ApiError::AccountDisabled
         } else if new.username != old.username {
-            bad("the handover names another username")
+            bad("the key change (handover) must keep the account's username")
         } else if self.reader.handovers(&old.account_id)?.statements.len() >= MAX_HANDOVERS {
-            bad("a name changes its key 16 times at most")
+            bad("the account has reached the limit of 16 key changes: keep this key, or \
+                 register a new username")
         } else if !has_verifier(&new.sealed_keys.by_recovery_code) {
-            bad("the new recovery code has no verifier")
+            bad("the new recovery code must come with a verifier")
         } else if self.reader.account(&id)?.is_some() || self.reader.is_deleted(&id)? {
             ApiError::KeyInUse
         } else {

@@ -69,13 +69,19 @@ impl Api {
         self.barrier().await?;
         let refuse = |why: &str| Err(ApiError::BadStatement(why.into()));
         if !roster.is_signed_by(&self.authorities()) {
-            return refuse("the roster is signed by a CA that this manager does not trust");
+            return refuse(
+                "the roster is signed by a CA that this manager does not trust: sign it \
+                 with this cluster's ca.key",
+            );
         } else if !self.is_own(roster) {
-            return refuse("the roster is for another cluster, or from before a restore");
+            return refuse(
+                "the roster is for another cluster, or from before a restore: make a new \
+                 one with `roster renew`",
+            );
         } else if self.roster()?.as_ref() == Some(roster) {
             return Ok(());
         } else if roster.body().version <= self.roster_version()? {
-            return refuse("the managers have a newer roster");
+            return refuse("the managers have a newer roster: to replace it, run `roster renew`");
         }
         self.finish_if_new().await?;
         self.is_upgraded()?.then_some(()).ok_or(ApiError::Unfinished)?;
@@ -89,14 +95,15 @@ impl Api {
         let keys = members.voters.iter().filter_map(|it| it.signing_key);
         let (listed, voters) = (keys.filter(|it| roster.lists(it)).count(), members.voters.len());
         let outdated = if !self.is_own(&roster) {
-            Some("it is from before the restore".into())
+            Some("the roster is from before the restore".into())
         } else if listed < size.max(voters) {
             let needed = roster.majority();
             Some(format!(
-                "{listed} of {voters} voters are among its {size}, and {needed} must sign"
+                "{listed} of {voters} voters are among the roster's {size} managers, and {needed} \
+                 must sign"
             ))
         } else if fingerprints(&roster.body().authorities) != fingerprints(&self.authorities()) {
-            Some("it names other CAs than this manager trusts".into())
+            Some("the roster names other CAs than this manager trusts".into())
         } else {
             None
         };

@@ -36,7 +36,10 @@ impl Exposure {
             None => Err(format!("{text:?} is not a HOST[:PORT] that clients can connect to")),
         };
         if self.client_addresses.len() > MAX_ENTRIES {
-            return Err(format!("a link holds at most {MAX_ENTRIES} addresses"));
+            return Err(format!(
+                "too many addresses: an invitation link can hold at most {MAX_ENTRIES} \
+                 addresses"
+            ));
         }
         self.client_addresses.iter().filter(|it| !it.trim().is_empty()).map(complete).collect()
     }

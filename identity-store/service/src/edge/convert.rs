@@ -46,7 +46,7 @@ pub(super) fn login(
         (None, None, None) => None,
         (Some(ip), Some(port), Some(text)) => Some(address(ip, port, text)?),
         _ => {
-            let detail = "ip, port and address_statement are given together, or none of them";
+            let detail = "ip, port and address_statement must be given together, or not at all";
             return Err(Failure::new(ProblemKind::Malformed, detail));
         }
     };
@@ -66,7 +66,9 @@ pub(super) fn login(
 
 fn device_name(name: String) -> Result<String, Failure> {
     if name.len() > MAX_DEVICE_NAME || name.chars().any(char::is_control) {
-        let detail = format!("device_name: at most {MAX_DEVICE_NAME} bytes, nothing unprintable");
+        let detail = format!(
+            "device_name: must have at most {MAX_DEVICE_NAME} bytes and no control characters"
+        );
         return Err(Failure::new(ProblemKind::Malformed, detail));
     }
     Ok(name)
@@ -76,7 +78,7 @@ fn device_name(name: String) -> Result<String, Failure> {
 pub(super) fn address(ip: &str, port: u16, text: &Base64) -> Result<SignedAddress, Failure> {
     let ip: IpAddr = parse("ip", ip)?;
     if port == 0 || ip.is_unspecified() || ip.is_multicast() {
-        let detail = "an address names one host and a port above 0";
+        let detail = "invalid address: ip must name a single host, and port must be above 0";
         return Err(Failure::new(ProblemKind::Malformed, detail));
     }
     let statement = statement("address_statement", text)?;
@@ -123,7 +125,10 @@ pub(super) fn statement(what: &str, text: &Base64) -> Result<SignedStatement, Fa
 pub(super) fn session_id(text: &str) -> Result<[u8; 16], Failure> {
     let bytes = hex::decode(text).ok().and_then(|bytes| bytes.try_into().ok());
     bytes.ok_or_else(|| {
-        Failure::new(ProblemKind::Malformed, "a session id has 32 hexadecimal digits")
+        Failure::new(
+            ProblemKind::Malformed,
+            "invalid session id: it must have 32 hexadecimal digits",
+        )
     })
 }
 

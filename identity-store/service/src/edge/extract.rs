@@ -55,7 +55,7 @@ async fn read<S: Send + Sync>(request: Request, state: &S) -> Result<Bytes, Fail
     match tokio::time::timeout(BODY_TIMEOUT, read).await {
         Ok(Ok(bytes)) => Ok(bytes),
         Ok(Err(error)) if error.status() == StatusCode::PAYLOAD_TOO_LARGE => {
-            let detail = format!("a body has at most {MAX_BODY_BYTES} bytes");
+            let detail = format!("the request body must have at most {MAX_BODY_BYTES} bytes");
             Err(Failure::new(ProblemKind::TooLarge, detail))
         }
         Ok(Err(_)) => Err(Failure::new(ProblemKind::Malformed, "failed to read the request body")),
@@ -88,7 +88,7 @@ fn json_failure(error: &serde_json::Error) -> Failure {
         text.chars().take(MAX_PARSER_MESSAGE).collect()
     } else {
         let (line, column) = (error.line(), error.column());
-        format!("not the JSON this route takes (line {line}, column {column})")
+        format!("the request body is not the JSON this route takes (line {line}, column {column})")
     };
     Failure::new(ProblemKind::Malformed, detail)
 }
@@ -122,7 +122,9 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
         let Some(value) = parts.headers.get("idempotency-key") else { return Ok(Self(None)) };
         let text = value.to_str().unwrap_or_default().trim_matches('"');
         if !(MIN_KEY..=MAX_KEY).contains(&text.len()) {
-            let detail = format!("an Idempotency-Key has {MIN_KEY} to {MAX_KEY} random characters");
+            let detail = format!(
+                "the Idempotency-Key header must have {MIN_KEY} to {MAX_KEY} random characters"
+            );
             return Err(Failure::new(ProblemKind::Malformed, detail));
         }
         Ok(Self(Some(text.to_owned())))

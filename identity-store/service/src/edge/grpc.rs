@@ -42,7 +42,7 @@ impl ManagerService for PresenceService {
             return Err(Status::failed_precondition("the caller is not a member"));
         }
         if request.renewals.len() > MAX_RENEWALS {
-            let limit = format!("a batch has at most {MAX_RENEWALS} renewals");
+            let limit = format!("a presence batch must have at most {MAX_RENEWALS} renewals");
             return Err(Status::invalid_argument(limit));
         }
         let renewals: Result<Vec<_>, Status> = request.renewals.iter().map(parse_renewal).collect();

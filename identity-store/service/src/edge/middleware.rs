@@ -81,7 +81,7 @@ fn admit_request(
     let uri = request.uri();
     let length = uri.path().len() + uri.query().map_or(0, str::len);
     if length > MAX_URI_BYTES {
-        let detail = format!("path and query have at most {MAX_URI_BYTES} bytes");
+        let detail = format!("path and query together must have at most {MAX_URI_BYTES} bytes");
         return Err(Failure::new(ProblemKind::TooLarge, detail));
     }
     let is_for_operators = routes::is_operational(uri.path()) || uri.path() == "/cluster";
@@ -115,7 +115,10 @@ fn admit_request(
         return Err(Failure::new(ProblemKind::Overloaded, detail));
     }
     ActiveRequest::admit(&edge.limits.requests, connection).map_err(|Full| {
-        Failure::new(ProblemKind::Overloaded, "too many requests are under way; nothing was done")
+        Failure::new(
+            ProblemKind::Overloaded,
+            "too many requests are under way; nothing was done, try again",
+        )
     })
 }
 

@@ -71,7 +71,7 @@ impl Probe {
         let failed = |reason: String| ProbeError::Address { address: address.into(), reason };
         let addresses = raft_core_net::resolve(address).await.map_err(|e| failed(e.to_string()))?;
         let port =
-            addresses.first().ok_or_else(|| failed("the name has no address".into()))?.port();
+            addresses.first().ok_or_else(|| failed("the host name has no address".into()))?.port();
         let certificate = Arc::new(NoCertificate::default());
         let mut tls = tls::client_config(ca_pem)?;
         tls.client_auth_cert_resolver = certificate.clone();

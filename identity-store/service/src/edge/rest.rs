@@ -138,7 +138,10 @@ pub(super) async fn peers(
     let after = page.after.map(|after| parse::<Username>("after", &after)).transpose()?;
     let limit = page.limit.unwrap_or(MAX_USERS);
     if !(1..=MAX_USERS).contains(&limit) {
-        return Err(Failure::new(ProblemKind::Malformed, format!("limit: 1 to {MAX_USERS}")));
+        return Err(Failure::new(
+            ProblemKind::Malformed,
+            format!("limit: must be from 1 to {MAX_USERS}"),
+        ));
     }
     let (accounts, more) = edge.api.online(after.as_ref(), limit)?;
     let next = accounts.last().filter(|_| more).map(|last| last.username.to_string());
@@ -165,7 +168,7 @@ pub(super) async fn heartbeat(
     if request.watch.len() > MAX_USERS {
         return Err(Failure::new(
             ProblemKind::Malformed,
-            format!("watch: at most {MAX_USERS} names"),
+            format!("watch: must have at most {MAX_USERS} names"),
         ));
     }
     // Removes duplicate names.

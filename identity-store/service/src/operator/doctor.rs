@@ -80,7 +80,11 @@ fn directory(data_dir: &Path) -> Finding {
         ));
     }
     if free < LITTLE_SPACE {
-        doubts.push("when most managers have little space, they accept no changes".into());
+        doubts.push(
+            "when most managers have little space, they accept no changes: free some disk \
+             space"
+                .into(),
+        );
     }
     match doubts.is_empty() {
         true => Fine(space),
@@ -142,9 +146,11 @@ fn disk(config: &ManagerConfig) -> Finding {
 
 fn files() -> Finding {
     let limit = descriptors::raise();
-    let said = format!("a process may open {limit}");
+    let said = format!("a process may open {limit} files");
     match limit < FEW_FILES {
-        true => Doubtful(format!("{said}: half of them serve clients. Raise `ulimit -n`")),
+        true => Doubtful(format!(
+            "{said}: only half of them are available for client connections. Raise `ulimit -n`"
+        )),
         false => Fine(said),
     }
 }

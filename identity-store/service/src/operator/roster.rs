@@ -57,7 +57,8 @@ pub async fn draft(data_dir: &Path, limit: Duration) -> Result<Draft> {
     if all.any(|it| it.signing_key.is_empty()) || asks_for(&cluster, "upgrade") {
         return Err(Unfinished.into());
     }
-    let own = own_status(&cluster).context("this manager is not a member yet")?;
+    let own = own_status(&cluster)
+        .context("this manager is not a member yet: try again once it has joined")?;
     let body = RosterBody::decode(&ask(data_dir, limit).await?.body[..])?;
     Ok(Draft::new(body, own.signing_key.clone()))
 }

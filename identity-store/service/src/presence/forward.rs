@@ -15,20 +15,15 @@ use crate::presence::inbox::PresenceUpdate;
 /// Error of a batch that did not arrive. The batch is kept and sent again.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ForwardError {
-    #[error(
-        "failed to forward presence to the leader: there is no connection to node {0}; will retry"
-    )]
+    #[error("failed to forward presence to the leader: there is no connection to node {0}")]
     NoChannel(NodeId),
     #[error(
-        "failed to forward presence: node {to} is not the leader; it reports {leader} as leader; \
-         will retry"
+        "failed to forward presence: node {to} is not the leader; it reports {leader} as leader"
     )]
     NotLeader { to: NodeId, leader: NodeId },
-    #[error("failed to forward presence to node {to}: {source}; will retry")]
+    #[error("failed to forward presence to node {to}: {source}")]
     Call { to: NodeId, source: Box<tonic::Status> },
-    #[error(
-        "failed to forward presence to the leader: node {0} did not answer in time; will retry"
-    )]
+    #[error("failed to forward presence to the leader: node {0} did not answer in time")]
     Timeout(NodeId),
 }
 

@@ -22,8 +22,8 @@ pub enum ManagerError {
     Tls(#[from] TlsError),
     /// An address is not available.
     #[error(
-        "cannot listen at {address} for {purpose}: {source}; stop the program that uses the port, \
-         or configure another address"
+        "cannot listen at {address} for {purpose}: {source}; configure another address or, if the \
+         port is in use, stop the program that uses it"
     )]
     Bind {
         /// Purpose of the listener.
@@ -37,7 +37,7 @@ pub enum ManagerError {
     #[error(transparent)]
     Discovery(#[from] DiscoveryError),
     /// The view cannot be opened.
-    #[error("the manager cannot run, because its account database failed: {0}")]
+    #[error("the manager cannot run: {0}")]
     Store(#[from] StoreError),
     /// The node did not start.
     #[error(transparent)]

@@ -33,8 +33,8 @@ pub(super) async fn renew_certificate(
             Some(Err(error)) => {
                 tracing::error!(
                     target: LOG, %error,
-                    "failed to load the new certificate; serving the old one, so check the files \
-                     of --cert and --key"
+                    "failed to load the new certificate from --cert and --key; still serving the \
+                     old one"
                 )
             }
             None => {}

@@ -18,7 +18,7 @@ pub(crate) async fn run(
         }
         // The node has stopped, and reports its own reason.
         Ok(false) | Err(StoreError::Closed) => {}
-        Err(error) => return Err(format!("{error}; the next start rebuilds it").into()),
+        Err(error) => return Err(error.to_string().into()),
     }
     stop.cancelled().await;
     Ok(())

@@ -7,21 +7,22 @@ use raft_core::membership::{BlockReason, JoinRejection};
 
 /// Advice when the other managers refuse to take a manager back.
 pub const LOST_DATA: &str = "\
-    A manager that lost its data directory, or runs from a copy of one, is not taken back as it \
-    is. One with a name (--name) takes its former place when it is started from an empty \
-    directory. One of a fixed list (--member) is replaced by one with a new number: \
-    `telegraph-manager member add`, `member replace`";
+    A manager that lost its data directory, or runs from a copy of one, cannot rejoin as it is. If \
+    it uses --name, start it from an empty directory, and it takes its former place. If it uses \
+    --member, replace it by a manager with a new node id: `telegraph-manager member add`, `member \
+    replace`";
 
 /// Advice when two managers have data of different clusters.
 pub const OTHER_CLUSTER: &str = "\
-    One of the two has data of another cluster, for example of that before a `recover` or \
-    `restore`. See with `telegraph-manager status` at both which one belongs here: stop the other, \
-    and empty its data directory alone";
+    One of the two managers has data of another cluster, for example from before a `recover` or \
+    `restore`. Run `telegraph-manager status` on both to find it, then stop that manager and empty \
+    only its data directory";
 
 /// Advice for a manager that was removed from the cluster.
 pub const REMOVED: &str = "\
-    An operator has removed it. One with a name (--name) can join again when it is started with an \
-    empty data directory. One of a fixed list (--member) needs a new number for that";
+    An operator has removed this manager. To let it join again, start it with an empty data \
+    directory; if it uses --member, first add it under a new node id with `telegraph-manager \
+    member add`";
 
 /// Answer to a command for a manager that was removed from the cluster.
 pub const WAS_REMOVED: &str = "this manager was removed from the cluster: ask another one";
@@ -41,9 +42,9 @@ pub const OTHER_MEMBERS: &str = "\
 
 /// Advice when the configured list names the cluster's managers, but some at other addresses.
 pub const OTHER_ADDRESSES: &str = "\
-    A manager that has moved is started with its new address in its own list and tells the others, \
-    whose lists may be corrected later: if the new address is in this one, start the manager that \
-    has moved; if the old one is, correct it before the next start";
+    A manager that has moved must be started with its new address in its own --member list, and \
+    then tells the others. If the list here has the new address, start the manager that has moved; \
+    if it has the old address, correct the list before the next start";
 
 /// Returns advice for a configured list of the managers `given`, while the cluster has the managers
 /// `in_force`.

@@ -79,7 +79,10 @@ fn indexes_that_contradict_the_records_are_found_at_the_end() {
     store.view.commit(changes, [].into(), None).unwrap();
     drop(store);
     let (_store, reader) = lazily(&dir);
-    assert!(matches!(reader.verify(|| true), Err(StoreError::Damaged("its indexes"))));
+    assert!(matches!(
+        reader.verify(|| true),
+        Err(StoreError::Damaged("its indexes do not match its records"))
+    ));
     assert!(reader.counts().is_err());
 }
 

@@ -43,7 +43,9 @@ impl Development {
         };
         let certificates = directory.join("certs");
         if directory.join("identity").exists() && !certificates.exists() {
-            let why = "belongs to a manager that was started without --dev".into();
+            let why = "belongs to a manager that was started without --dev: choose another \
+                 directory, or leave out --dev"
+                .into();
             return Err(ConfigError { field: "data_dir", why }.into());
         }
         let files = Files::of(&certificates);

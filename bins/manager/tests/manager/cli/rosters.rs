@@ -55,7 +55,8 @@ fn a_replaced_manager_is_noticed_and_one_command_mends_the_roster() {
     fs::remove_dir_all(fleet.path("manager-3")).unwrap();
     fleet.start_from_file(223, hosts);
     for command in ["status", "doctor"] {
-        let words = "2 of 3 voters are among its 3, and 2 must sign: run `telegraph-manager roster";
+        let words = "2 of 3 voters are among the roster's 3 managers, and 2 must sign: \
+                     run `telegraph-manager roster";
         wait_until("success", || fleet.says(221, command, words).0 == Some(0));
     }
     assert_refused(run(&fleet, &format!("{renew} --unattended"), b""), "too few managers vouch");

@@ -34,7 +34,7 @@ pub(super) fn ports(
     state: &State,
     needs_discovery: bool,
 ) -> Vec<(&'static str, Finding)> {
-    let advice = "Stop the program there, or choose another";
+    let advice = "Stop the program there, or choose another port";
     let tcp = |at| port(at, state, || listen(at).map(drop), Wrong, advice);
     let udp = |at| match state.own() {
         Some(own) if own.lacks_discovery => {
@@ -60,7 +60,9 @@ fn port(
 ) -> Finding {
     match state {
         State::Running(_) => Fine(format!("{address}, served by the running manager")),
-        State::Unknown(_) => Doubtful(format!("{address} is not checked: the manager may have it")),
+        State::Unknown(_) => {
+            Doubtful(format!("{address} is not checked: the manager itself may be using it"))
+        }
         State::Stopped | State::Removed => match bind() {
             Ok(()) => Fine(format!("{address} is free")),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {

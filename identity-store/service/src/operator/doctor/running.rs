@@ -114,7 +114,9 @@ fn clocks(cluster: &ClusterStatus) -> Finding {
     let most = offsets.map(|member| member.clock_offset_ms).max_by_key(|offset| offset.abs());
     let most = most.unwrap_or_default();
     match most.abs() >= CLOCK_OFFSET_MS {
-        true => Doubtful(format!("another manager's differs by {most} ms: use a time server")),
-        false => Fine(format!("those of all managers agree within {} ms", most.abs())),
+        true => {
+            Doubtful(format!("another manager's clock differs by {most} ms: use a time server"))
+        }
+        false => Fine(format!("the clocks of all managers agree within {} ms", most.abs())),
     }
 }

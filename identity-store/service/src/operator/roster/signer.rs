@@ -123,8 +123,10 @@ impl Signer {
             }
             Some(last) => {
                 let kept = keys(last).intersection(&listed).count();
-                (2 * kept <= listed.len().max(before))
-                    .then_some("the keys that stay from the last roster are no majority")
+                (2 * kept <= listed.len().max(before)).then_some(
+                    "the keys kept from the last roster must be a majority of both the old and \
+                     the new one, and are not",
+                )
             }
         }
     }
