@@ -325,7 +325,7 @@ impl Prompt {
                 &t!("contact-outdated", who = with),
             ),
             other => {
-                tracing::debug!(?other, "not shown");
+                tracing::debug!(?other, "ignored an event that the prompt does not show");
                 Ok(())
             }
         }

@@ -160,7 +160,8 @@ impl ManagerDirectory {
 
     /// Asks one manager about a known user. Another key is a first contact again.
     async fn look_again(&self, known: &Person) -> Result<Person, LookupError> {
-        let late = |_| LookupError::Managers(ManagerError::Unavailable("too late".into()));
+        let late =
+            |_| LookupError::Managers(ManagerError::Unavailable("the lookup timed out".into()));
         let limit = self.managers.distance().extend(REFRESH_TIMEOUT);
         let found = timeout(limit, self.query(&known.username)).await.map_err(late)??;
         match found.public_key == known.public_key {

@@ -118,11 +118,11 @@ pub enum ClientError {
     /// The path is not that of an ordinary file.
     #[error("{0} is not an ordinary file{rest}", rest = match .0.is_dir() {
         true => " but a folder: to send one, pack it first, for example with tar",
-        false => ": save its content to one first",
+        false => ": save its content to a file first",
     })]
     NotAFile(PathBuf),
     /// A request has a path that depends on the working directory.
-    #[error("a path in a request has to be absolute: give the full path")]
+    #[error("the request has a relative path: it must be absolute")]
     RelativePath,
     /// The file cannot be drawn.
     #[error("not a PNG, JPEG, GIF or WebP picture, or too large to draw: use `files save`")]
@@ -158,8 +158,8 @@ pub enum ClientError {
     NumberNeeded(String),
     /// The retention is so short that it is probably a mistake.
     #[error(
-        "the time to keep messages is too short: a retention is at least 1d; m means minutes, and \
-         half a year is 26w"
+        "the time to keep messages is too short: it must be at least 1d (m means minutes; half a \
+         year is 26w)"
     )]
     ShortRetention,
     /// A passphrase was given for a format without encryption.

@@ -10,9 +10,9 @@ use rustix::fs::{AtFlags, CWD, linkat};
 
 /// Reason why no router is asked for a port.
 pub(crate) const NO_ROUTE: &str = if cfg!(target_os = "linux") {
-    "this client listens on no IPv4 route to a router"
+    "this client does not listen on an IPv4 address that leads to a router"
 } else {
-    "the router is found only on Linux: forward the port by hand"
+    "automatic port mapping works only on Linux"
 };
 
 /// Folder through which an open file can be given a name.

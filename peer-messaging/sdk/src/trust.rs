@@ -40,7 +40,8 @@ pub enum TrustError {
     Authority(String),
     /// The text is not 64 hexadecimal digits.
     #[error(
-        "invalid CA fingerprint: a fingerprint is a SHA-256: 64 hexadecimal digits, colons allowed"
+        "invalid CA fingerprint: it must be a SHA-256 hash of 64 hexadecimal digits, colons \
+         allowed"
     )]
     Fingerprint,
     /// The TLS library rejects the configuration.
@@ -72,9 +73,9 @@ impl Trust {
         let Self::Authority(pem) = self else { return Ok(None) };
         let found = Roster::from_pem(&text::pem(pem).unwrap_or_default()).transpose();
         match found.map_err(|error| TrustError::Authority(error.to_string()))? {
-            Some(roster) if !self.has_signed(&roster) => {
-                Err(TrustError::Authority("none of them has signed the roster in it".into()))
-            }
+            Some(roster) if !self.has_signed(&roster) => Err(TrustError::Authority(
+                "the file's server list (roster) is not signed by any CA in the file".into(),
+            )),
             roster => Ok(roster),
         }
     }
@@ -131,7 +132,7 @@ fn roots(pem: &[u8]) -> Result<RootCertStore, TrustError> {
         roots.add(certificate).map_err(|e| TrustError::Authority(e.to_string()))?;
     }
     if roots.is_empty() {
-        let what = "there is no \"BEGIN CERTIFICATE\" in it, as a PEM file has";
+        let what = "there is no \"BEGIN CERTIFICATE\" in it, so it is not a PEM certificate";
         return Err(TrustError::Authority(what.into()));
     }
     Ok(roots)

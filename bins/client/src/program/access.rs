@@ -172,7 +172,7 @@ fn parse_name(text: &str) -> Result<Username, CommandError> {
 fn in_use_error(error: &ClientError) -> CommandError {
     let mut failure = CommandError::from(error);
     if matches!(error, ClientError::Profile(ProfileError::InUse(_))) {
-        failure.message.push_str(": stop `telegraph run` first");
+        failure.message.push_str(" (look for a running `telegraph run`, `chat` or `web`)");
     }
     failure
 }

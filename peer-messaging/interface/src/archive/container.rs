@@ -198,7 +198,7 @@ pub(super) fn invalid(error: impl Error + 'static) -> ClientError {
     if let Some(code) = any.downcast_ref().and_then(io::Error::raw_os_error) {
         return FileError::Io(io::Error::from_raw_os_error(code)).into();
     }
-    tracing::debug!(target: LOG, %error, "not an archive");
+    tracing::debug!(target: LOG, %error, "failed to read the file as an export or backup");
     ClientError::NotAnArchive
 }
 

@@ -82,7 +82,7 @@ pub enum ControlError {
     NotListening(#[source] io::Error),
     /// The request was sent, but no complete answer came. The request may have been performed.
     #[error(
-        "another process took the request: it ended before it answered, and may have done it \
+        "the process that uses the profile did not answer, but may have carried out the request \
          (check the result before you retry)"
     )]
     NoResponse(#[source] io::Error),
@@ -124,7 +124,11 @@ impl ControlServer {
             tracing::debug!(target: LOG, "closed the control socket with a command still running");
         }
         if let Err(error) = fs::remove_file(&self.path) {
-            tracing::debug!(target: LOG, %error, "the socket was gone already");
+            tracing::debug!(
+                target: LOG,
+                %error,
+                "failed to remove the control socket; no action is needed"
+            );
         }
     }
 }

@@ -47,7 +47,7 @@ pub enum PasswordError {
     },
     /// The password is empty, is too long, contains a NUL or is not text.
     #[error(
-        "invalid password: a password is text of 1 to {MAX_PASSWORD_BYTES} bytes, without a NUL; a \
+        "invalid password: it must be text of 1 to {MAX_PASSWORD_BYTES} bytes, without a NUL; a \
          file in UTF-16 needs a byte order mark"
     )]
     Invalid,

@@ -155,7 +155,10 @@ impl Client {
         {
             return Ok(());
         }
-        let detail = "the server does not show the roster that the link names".into();
+        let detail =
+            "the server does not show the signed list of servers that the link names; try again \
+             later, and tell the person who invited you"
+                .into();
         Err(ManagerError::Refused { kind: "roster-withheld".into(), detail }.into())
     }
 
@@ -271,9 +274,13 @@ fn check_code(code: Option<&Secret>, policy: &str) -> Result<(), ManagerError> {
     let is_code =
         |it: &str| it.len() <= MAX_ENTRY_BYTES && it.bytes().all(|it| it.is_ascii_hexdigit());
     let (kind, detail) = match (policy, code) {
-        ("closed", _) => ("registration-closed", "the server takes no new accounts"),
+        ("closed", _) => {
+            ("registration-closed", "the server takes no new accounts; ask its operator")
+        }
         ("invite", None) => ("code-needed", "a newcomer needs a code from the operator"),
-        (_, Some(code)) if !is_code(&code.0) => ("not-a-code", "a code has hexadecimal digits"),
+        (_, Some(code)) if !is_code(&code.0) => {
+            ("not-a-code", "the invitation code must have only 0-9 and a-f; copy it again")
+        }
         _ => return Ok(()),
     };
     Err(ManagerError::Refused { kind: kind.into(), detail: detail.into() })

@@ -48,7 +48,7 @@ impl Client {
         if !self.has_key_log().await? {
             return Err(refusal(
                 "no-key-log",
-                "the operator has yet to finish the server's upgrade",
+                "the server cannot change a key yet; ask its operator to finish the upgrade",
             ));
         }
         let derived = derive_keys(password, &username).await?;
@@ -74,9 +74,11 @@ impl Client {
         let sealed = self.profile().vault()?.map(|it| it.sealed_by_password.0).unwrap_or_default();
         match (is_lost, AccountKey::open_by_password(&sealed, &derived.seal_key)) {
             (true, Ok(own)) => Ok(own),
-            (true, Err(_)) => {
-                Err(refusal("other-password", "repeat the change with this profile's password"))
-            }
+            (true, Err(_)) => Err(refusal(
+                "other-password",
+                "the server has lost your last change of key; repeat it, and enter this \
+                 profile's current password as the new password",
+            )),
             (false, Ok(_)) => Err(refusal("same-password", SAME_PASSWORD)),
             (false, Err(_)) => Ok(AccountKey::generate()?),
         }

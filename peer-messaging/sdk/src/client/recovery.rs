@@ -81,7 +81,12 @@ impl Client {
     pub(super) async fn recovered(&self, key: &AccountKey, new: &RecoveryCode) -> Enrolled {
         let recovered = Enrolled { recovery_code: new.to_string().into() };
         if let Err(error) = self.seal_code(key, &recovered) {
-            tracing::debug!(target: LOG, %error, "only the caller has the new code");
+            tracing::debug!(
+                target: LOG,
+                %error,
+                "failed to save the new recovery code in the profile; write it down when it is \
+                 shown"
+            );
         }
         if let Some(cluster) = self.restored_cluster().await {
             self.profile().record_agreement(&cluster);

@@ -214,7 +214,8 @@ impl ManagerDirectory {
                 .filter(|chain| fits(chain))
         };
         let found = self.managers.get_each(&["handovers", &to.to_string()]).find(check).await;
-        let away = ManagerError::Unavailable("no answer about a change of key".into());
+        let away =
+            ManagerError::Unavailable("no answer to the request for the user's key history".into());
         is_answered.then_some(found).ok_or(LookupError::Managers(away))
     }
 

@@ -63,15 +63,18 @@ impl Person {
         cluster_id: &[u8; 16],
     ) -> Result<Self, VerificationError> {
         let malformed = VerificationError::Malformed;
-        let username = Username::parse(&peer.username).map_err(|_| malformed("username"))?;
-        let public_key =
-            PublicKey::from_slice(&peer.public_key.0).map_err(|_| malformed("public key"))?;
+        let username =
+            Username::parse(&peer.username).map_err(|_| malformed("invalid username"))?;
+        let public_key = PublicKey::from_slice(&peer.public_key.0)
+            .map_err(|_| malformed("invalid public key"))?;
         let account_id = public_key.account_id();
         if peer.account_id.parse::<AccountId>() != Ok(account_id) {
             return Err(malformed("the account id does not match the key"));
         }
-        let register =
-            peer.register_statement.to_statement().ok_or(malformed("register statement"))?;
+        let register = peer
+            .register_statement
+            .to_statement()
+            .ok_or(malformed("invalid registration statement"))?;
         let body: RegisterBody =
             statement::verify(&register, cluster_id, StatementKind::Register, &public_key)?;
         if Username::parse(&body.username).as_ref() != Ok(&username) {
@@ -79,7 +82,7 @@ impl Person {
             return Err(VerificationError::WrongUser { asked, found });
         }
         if body.public_key != public_key.as_bytes() {
-            return Err(malformed("the registered key is another one"));
+            return Err(malformed("the user's key differs from the registered key"));
         }
         let (addresses, address_sequence) =
             signed_addresses(peer.address_statement.as_ref(), cluster_id, &public_key)?;
@@ -103,8 +106,9 @@ fn signed_addresses(
     key: &PublicKey,
 ) -> Result<(Vec<SocketAddr>, u64), VerificationError> {
     let Some(statement) = statement else { return Ok((Vec::new(), 0)) };
-    let statement =
-        statement.to_statement().ok_or(VerificationError::Malformed("address statement"))?;
+    let statement = statement
+        .to_statement()
+        .ok_or(VerificationError::Malformed("invalid address statement"))?;
     let body: AddressBody = statement::verify(&statement, cluster_id, StatementKind::Address, key)?;
     let addresses = body.addresses.iter().take(MAX_ADDRESSES).filter_map(|a| a.parse().ok());
     Ok((addresses.collect(), statement.sequence))

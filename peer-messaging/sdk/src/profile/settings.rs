@@ -37,13 +37,16 @@ pub enum SettingsError {
     #[error("profile.toml cannot be read: {0}; correct the file, or restore it from a copy")]
     Syntax(String),
     /// The file was written by a newer program.
-    #[error("profile.toml is of version {0}, this program reads {VERSION}: update Telegraph")]
+    #[error("profile.toml is of version {0}, but this program reads {VERSION}: update Telegraph")]
     Version(u32),
     /// A name or id is invalid.
     #[error("invalid account in profile.toml: {0}; correct the file, or restore it from a copy")]
     Account(#[from] AccountError),
     /// The cluster id is invalid.
-    #[error("invalid profile.toml: a cluster id has 32 hexadecimal digits; restore the file")]
+    #[error(
+        "invalid profile.toml: the cluster id must have 32 hexadecimal digits; restore the file \
+         from a copy"
+    )]
     ClusterId,
     /// The system provides no random bytes.
     #[error("the system's random number generator failed: check that getrandom is allowed")]

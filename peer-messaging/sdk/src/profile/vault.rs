@@ -20,13 +20,13 @@ pub enum VaultError {
     /// The data was sealed under another key, or was changed: the two cases cannot be
     /// distinguished.
     #[error(
-        "cannot decrypt the vault: it was sealed under another key, or is damaged; log in with a \
-         new --profile"
+        "cannot decrypt the vault: it was encrypted with another key, or is damaged; log in with \
+         a new --profile"
     )]
     WrongKey,
     /// The vault was written by a newer program.
     #[error(
-        "cannot open the vault: it is of version {0}, this program reads {VERSION}; update \
+        "cannot open the vault: it is of version {0}, but this program reads {VERSION}; update \
          Telegraph"
     )]
     Version(u32),

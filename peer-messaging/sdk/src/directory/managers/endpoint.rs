@@ -210,7 +210,10 @@ impl Attempt {
         let mut url = self.endpoint.base.clone();
         if url.host_str().is_some_and(|it| it.starts_with('[')) {
             // The HTTP library cannot begin TLS in a tunnel to such an address.
-            let why = format!("{}: a proxy needs a name or an IPv4 address", self.endpoint.address);
+            let why = format!(
+                "{}: with a proxy, the server's address must be a host name or IPv4, not IPv6",
+                self.endpoint.address
+            );
             return Err(AttemptError::Retryable(ManagerError::Unavailable(why)));
         }
         if let Ok(mut path) = url.path_segments_mut() {

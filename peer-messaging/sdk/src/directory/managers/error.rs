@@ -10,7 +10,10 @@ use telegraph_proto::rest::{EndReason, Problem};
 pub enum ManagerError {
     /// No manager could be reached in time, or none of them had a leader. Nothing was changed; try
     /// again later.
-    #[error("no server is available; check your network and try again: {0}")]
+    #[error(
+        "no server is available ({0}); if this lasts, check your network and the server's \
+         address, then tell its operator"
+    )]
     Unavailable(String),
     /// The request was sent, but no answer came: it may have been performed. Check before repeating
     /// it.
@@ -26,8 +29,8 @@ pub enum ManagerError {
     },
     /// The managers belong to a different cluster from the one that this profile signs for.
     #[error(
-        "the server is of cluster {found}, this profile belongs to {expected}: check the server's \
-         address, or use another --profile"
+        "the server belongs to cluster {found}, but this profile belongs to {expected}: check the \
+         server's address, or use another --profile"
     )]
     WrongCluster {
         /// The profile's cluster id.

@@ -138,7 +138,12 @@ impl<'a, T: DeserializeOwned + Send + 'a> Race<'a, T> {
         };
         self.is_unknown |= failed.may_have_happened();
         let (manager, error) = (endpoint.address.clone(), failed.into_inner());
-        tracing::debug!(target: "telegraph_client::managers", manager, %error, "asking another");
+        tracing::debug!(
+            target: "telegraph_client::managers",
+            manager,
+            %error,
+            "a request to one server failed; trying any others"
+        );
         self.attempts.retain(|other| !Arc::ptr_eq(other, &attempt));
         self.failures.retain(|(address, _)| *address != manager);
         self.failures.push((manager, error));

@@ -145,7 +145,7 @@ impl Lease {
             }
         };
         if seconds == 0 {
-            return Err("the router grants a mapping without a lifetime".into());
+            return Err("the router offered a mapping that expires at once".into());
         }
         Ok(Self { route, address: SocketAddr::new(outside(ip)?, port), seconds, grant })
     }
