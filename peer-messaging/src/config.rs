@@ -97,7 +97,7 @@ impl MessengerConfig {
         ];
         for (name, count) in counts {
             if count == 0 || count > 1 << 16 {
-                return Err(format!("{name} is {count}, it has to be 1 to 65,536"));
+                return Err(format!("{name} is {count}, but must be 1 to 65,536"));
             }
         }
         let times = [
@@ -107,10 +107,10 @@ impl MessengerConfig {
             ("handshake_timeout", self.handshake_timeout),
         ];
         if let Some((name, _)) = times.iter().find(|(_, time)| time.is_zero()) {
-            return Err(format!("{name} is zero"));
+            return Err(format!("{name} must be greater than zero"));
         }
         if self.max_retry < self.first_retry {
-            return Err("max_retry is shorter than first_retry".into());
+            return Err("max_retry must not be shorter than first_retry".into());
         }
         Ok(())
     }

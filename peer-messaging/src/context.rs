@@ -114,7 +114,7 @@ impl MessengerContext {
     pub(crate) async fn query_name(&self, name: &Username) -> Result<Contact, LookupError> {
         let contact = self.query(self.directory.lookup(name)).await?;
         if contact.username != *name {
-            return Err(invalid_answer("the server answered about somebody else").into());
+            return Err(invalid_answer("the server returned a different user").into());
         }
         Ok(contact)
     }
@@ -132,7 +132,7 @@ impl MessengerContext {
     pub(crate) async fn query_account(&self, account: &AccountId) -> Result<Contact, LookupError> {
         let contact = self.query(self.directory.by_account(account)).await?;
         if contact.account_id != *account {
-            return Err(invalid_answer("the server answered about somebody else").into());
+            return Err(invalid_answer("the server returned a different user").into());
         }
         Ok(contact)
     }
@@ -143,7 +143,7 @@ impl MessengerContext {
     ) -> Result<Contact, LookupError> {
         let contact = answer.await?;
         if contact.account_id != contact.public_key.account_id() {
-            return Err(invalid_answer("the account does not match the key").into());
+            return Err(invalid_answer("the returned account id does not match its key").into());
         }
 
         Ok(contact)

@@ -195,7 +195,7 @@ impl Listener {
                 Some((stream, caller))
             }
             Err(error) => {
-                tracing::debug!(%error, "a handshake failed");
+                tracing::debug!(%error, "the TLS handshake of a peer connection failed");
                 None
             }
         }

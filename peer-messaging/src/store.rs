@@ -346,12 +346,16 @@ impl fmt::Debug for Store {
 fn check(view: &WriteView<'_, '_, '_>) -> Result<(), StoreError> {
     let (format, check) = (b"format".as_slice(), b"check".as_slice());
     if let Some(bytes) = view.rows.get(Table::Meta, format)? {
-        let found =
-            u32::from_be_bytes(bytes.try_into().map_err(|_| StoreError::Damaged("format"))?);
+        let found = u32::from_be_bytes(
+            bytes.try_into().map_err(|_| StoreError::Damaged("its format number is invalid"))?,
+        );
         if !(1..=FORMAT).contains(&found) {
             return Err(StoreError::Version(found));
         }
-        let sealed = view.rows.get(Table::Meta, check)?.ok_or(StoreError::Damaged("check"))?;
+        let sealed = view
+            .rows
+            .get(Table::Meta, check)?
+            .ok_or(StoreError::Damaged("its key check value is missing"))?;
         view.sealer.open(Table::Meta, check, &sealed).map_err(|_| StoreError::WrongKey)?;
         if found == FORMAT {
             return Ok(());

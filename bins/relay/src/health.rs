@@ -13,7 +13,10 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_BYTES: u64 = 64 << 10;
 
 #[derive(Debug, thiserror::Error)]
-#[error("no relay answers at {0} ({1}): start it, or give its --operations-listen")]
+#[error(
+    "no relay answers at {0} ({1}): start the relay, or pass the --operations-listen address that \
+     it uses"
+)]
 pub(crate) struct NoAnswer(SocketAddr, io::Error);
 
 /// Returns the body of a page.

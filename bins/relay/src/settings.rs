@@ -106,23 +106,29 @@ impl Settings {
 
 impl Operations {
     pub(crate) fn required(&self) -> Result<SocketAddr, SettingsError> {
-        let off = || SettingsError("--operations-listen is off: give the relay an address".into());
+        let off = || {
+            SettingsError(
+                "cannot query the relay: --operations-listen is off; set it to the same IP:PORT \
+                 for the relay and for this command"
+                    .into(),
+            )
+        };
         self.operations_listen.ok_or_else(off)
     }
 }
 
 fn listen(text: &str) -> Result<SocketAddr, &'static str> {
     let port = RelayConfig::default().listen.port();
-    telegraph_input::socket_address(text, port).ok_or("not IP:PORT, such as 0.0.0.0:7443")
+    telegraph_input::socket_address(text, port).ok_or("must be IP:PORT, such as 0.0.0.0:7443")
 }
 
 fn address_or_off(text: &str) -> Result<AddressOrOff, &'static str> {
     if telegraph_input::is_word(text, "off") {
         return Ok(None);
     }
-    telegraph_input::socket_address(text, 7444).map(Some).ok_or("neither IP:PORT nor `off`")
+    telegraph_input::socket_address(text, 7444).map(Some).ok_or("must be IP:PORT or `off`")
 }
 
 fn bytes(text: &str) -> Result<u64, &'static str> {
-    telegraph_input::bytes(text).ok_or("not a number of bytes, such as 500k or 4M")
+    telegraph_input::bytes(text).ok_or("must be a number of bytes, such as 500k or 4M")
 }

@@ -73,11 +73,13 @@ impl Access {
 /// Fails with [`Error::Invalid`] unless there are 1 to 64 addresses that a client could dial.
 pub fn check_addresses(addresses: &[String]) -> Result<(), Error> {
     if !(1..=MAX_RELAYS).contains(&addresses.len()) {
-        return Err(Error::Invalid("a cluster names between 1 and 64 relays"));
+        return Err(Error::Invalid("the list of relays must have 1 to 64 addresses"));
     }
     match addresses.iter().all(|address| is_address(address)) {
         true => Ok(()),
-        false => Err(Error::Invalid("a relay is named by the HOST:PORT at which people reach it")),
+        false => {
+            Err(Error::Invalid("a relay's address must be the HOST:PORT at which people reach it"))
+        }
     }
 }
 

@@ -15,7 +15,10 @@ pub enum Error {
     )]
     Unreachable(#[from] io::Error),
     /// The other end does not prove the relays' key.
-    #[error("the relay's key does not match the server's: tell the operator")]
+    #[error(
+        "failed to authenticate the relay: its key is not the one that the server announced; ask \
+         the operator to give all relays and managers the same relay.key"
+    )]
     WrongKey,
     /// The other account has no line, or does not answer.
     #[error("the other side does not answer at the relay: they may be offline, so try later")]
@@ -24,10 +27,16 @@ pub enum Error {
     #[error("the relay is busy: try again later")]
     Busy,
     /// The pass is damaged, signed with another key, or for another account.
-    #[error("the pass for the relay is not valid: if this persists, tell the operator")]
+    #[error(
+        "the relay pass (an access token from the server) is invalid: if this persists, tell the \
+         server's operator"
+    )]
     BadPass,
     /// The pass has expired by the relay's clock.
-    #[error("the pass for the relay has expired: connect to the server to renew it")]
+    #[error(
+        "the relay pass (an access token from the server) has expired: connect to the server to \
+         renew it"
+    )]
     Expired,
     /// The relay has seen a newer login of another device.
     #[error("the relay refused this device: another device has logged in since; log in again")]

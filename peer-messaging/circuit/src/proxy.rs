@@ -32,7 +32,7 @@ pub struct Proxy {
 
 /// Error of a text that names no [`Proxy`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("invalid proxy: a proxy is given as http://HOST:PORT or http://USER:PASSWORD@HOST:PORT")]
+#[error("invalid proxy: it must be http://HOST:PORT or http://USER:PASSWORD@HOST:PORT")]
 #[non_exhaustive]
 pub struct NotAProxy;
 
@@ -79,7 +79,9 @@ impl Proxy {
         }
         match String::from_utf8_lossy(&head).split_whitespace().nth(1).map(str::parse::<u16>) {
             Some(Ok(200..300)) => Ok(stream),
-            Some(Ok(status)) => Err(io::Error::other(format!("the proxy answers {status}"))),
+            Some(Ok(status)) => {
+                Err(io::Error::other(format!("the proxy answers with HTTP status {status}")))
+            }
             _ => Err(io::Error::other("the proxy does not speak HTTP")),
         }
     }

@@ -35,7 +35,7 @@ fn respond(state: &State, path: &str) -> Response<String> {
     let (status, text) = match path {
         "/livez" | "/readyz" => (StatusCode::OK, "relay ok\n".into()),
         "/metrics" => (StatusCode::OK, state.render()),
-        _ => (StatusCode::NOT_FOUND, "a relay has /livez, /readyz and /metrics\n".into()),
+        _ => (StatusCode::NOT_FOUND, "not found: use /livez, /readyz or /metrics\n".into()),
     };
     let mut response = Response::new(text);
     *response.status_mut() = status;

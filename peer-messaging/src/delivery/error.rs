@@ -11,26 +11,26 @@ use crate::transport::connection::ConnectError;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DeliveryError {
     /// The peer was not reached at any address, or no address is known.
-    #[error("delivery failed and will be retried: the peer was not reached")]
+    #[error("the peer is unreachable and may be offline")]
     Unreachable(#[source] Option<ConnectError>),
     /// A call failed.
-    #[error("delivery to the peer will be retried, because the call failed: {0}")]
+    #[error("a request to the peer failed: {0}")]
     CallFailed(Status),
     /// No answer in time.
-    #[error("delivery timed out and will be retried: the peer gave no answer in time")]
+    #[error("the peer gave no answer in time")]
     Timeout,
     /// The other end cannot accept more now.
-    #[error("delivery is delayed and will be retried: the other side is busy")]
+    #[error("the peer cannot accept more messages now")]
     Busy,
     /// The other end has another message under one of our numbers: this store has lost newer
     /// messages.
     #[error(
-        "the profile may be an old copy: the other side has newer messages of this device than are \
-         here; pending messages are renumbered and sent again automatically"
+        "this profile may be an old copy: it lacks messages that the peer received from this \
+         device, so pending messages are renumbered"
     )]
     Outdated(UsedSequence),
     /// The other end returned an invalid answer.
-    #[error("delivery will be retried, because the peer's response is malformed")]
+    #[error("the peer's response is malformed")]
     InvalidAnswer,
     /// The lookup in the directory failed.
     #[error(transparent)]

@@ -27,7 +27,7 @@ pub(super) async fn learn(
             context.set_gone(peer, true).await?;
         }
         Err(error) => {
-            tracing::debug!(target: LOG, peer = peer.number, %error, "not found in the directory");
+            tracing::debug!(target: LOG, peer = peer.number, %error, "failed to look up a peer");
         }
     }
     *peer = context.store.read_now(|view| view.peer(peer.number))?;

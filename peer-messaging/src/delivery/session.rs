@@ -238,7 +238,7 @@ impl DeliverySession {
         let Err(error) = self.exchange_addresses(context, peer, true).await else {
             return Ok(true);
         };
-        tracing::debug!(%error, "not reached");
+        tracing::debug!(%error, "failed to exchange addresses on a new connection to a peer");
         self.connection = before;
         if matches!(error, DeliveryError::Store(_)) { Err(error) } else { Ok(false) }
     }

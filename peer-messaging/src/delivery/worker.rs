@@ -71,9 +71,9 @@ impl DeliveryWorker {
                         DeliveryError::Store(error @ StoreError::Damaged(_)) => {
                             tracing::error!(
                                 peer, %error,
-                                "failed to read pending messages; they stay unsent while the store \
-                                 is damaged. Restore a backup into a new profile and send them \
-                                 again; keep this profile, because the backup lacks newer messages"
+                                "failed to read pending messages, so they stay unsent. After a \
+                                 restore, send them again, and keep this profile: a backup lacks \
+                                 newer messages"
                             );
                         }
                         _ => tracing::debug!(peer, %error, "delivery failed; will retry"),

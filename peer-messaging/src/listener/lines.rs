@@ -53,7 +53,11 @@ impl Listener {
 
     async fn keep_line(self: &Arc<Self>, client: &Client, home: &str, slots: &Slots) {
         let report = |problem: Option<String>| {
-            tracing::debug!(home, problem, "the state of a relay connection changed");
+            tracing::debug!(
+                home,
+                problem,
+                "a relay connection is up, or failed with the problem shown and will be retried"
+            );
             self.context.paths.homes.send_modify(|homes| {
                 if let Some(it) = homes.iter_mut().find(|it| it.address == home) {
                     (it.is_connected, it.problem) = (problem.is_none(), problem);

@@ -33,7 +33,7 @@ const LOG: &str = "peer_messaging::peer_server";
 
 /// Reason given if a message cannot be accepted now. It is the same for all senders, so that it
 /// reveals nothing.
-const BUSY_DETAIL: &str = "no more is taken from you now";
+const BUSY_DETAIL: &str = "the recipient cannot accept more messages from you now; retry later";
 
 /// Minimum interval between two reports that the caller is typing, in milliseconds.
 const TYPING_INTERVAL_MS: u64 = 1000;
@@ -120,8 +120,10 @@ impl PeerServer {
             }
             is_request = !result.is_known && !self.context.config.accept_all;
             if let Some(UsedSequence { up_to, hash }) = result.used {
-                rest =
-                    receipt(Outcome::NumberUsed, "another message of that device had the number");
+                rest = receipt(
+                    Outcome::NumberUsed,
+                    "another message from this device already used this sequence number",
+                );
                 (rest.received_up_to, rest.received_hash) = (up_to, hash);
             }
             self.store_announcement(result.peer).await.map_err(|error| store_failure(&error))?;
@@ -225,11 +227,13 @@ impl PeerService for PeerServer {
         let DeliverRequest { protocol_version, envelopes } = request.into_inner();
         check_version(protocol_version)?;
         if envelopes.is_empty() || envelopes.len() > MAX_ENVELOPES {
-            return Err(Status::invalid_argument("a call has 1 to 256 envelopes"));
+            return Err(Status::invalid_argument("a Deliver request must have 1 to 256 envelopes"));
         }
         let own = self.context.sender.account_id;
         if self.account == own {
-            return Err(Status::permission_denied("notes to oneself are not delivered"));
+            return Err(Status::permission_denied(
+                "the sender and the recipient must be different accounts",
+            ));
         }
         let checked: Vec<_> =
             envelopes.into_iter().map(|it| envelope::check(it, &self.account, &own)).collect();
@@ -246,7 +250,9 @@ impl PeerService for PeerServer {
         let MarkReadRequest { protocol_version, receipts } = request.into_inner();
         check_version(protocol_version)?;
         if receipts.len() > MAX_ENVELOPES {
-            return Err(Status::invalid_argument("a call has at most 256 receipts"));
+            return Err(Status::invalid_argument(
+                "a MarkRead request must have at most 256 receipts",
+            ));
         }
         let mut marked = 0;
         if let Some(peer) =
@@ -354,10 +360,14 @@ fn check_order(checked: &[Result<Checked, Refusal>]) -> Result<(), Status> {
     for next in checked.iter().flatten() {
         if let Some(last) = last {
             if last.device_id != next.device_id {
-                return Err(Status::invalid_argument("a call has envelopes of one device"));
+                return Err(Status::invalid_argument(
+                    "all envelopes of a Deliver request must have the same from_device_id",
+                ));
             }
             if last.sequence >= next.sequence {
-                return Err(Status::invalid_argument("envelopes come in rising order"));
+                return Err(Status::invalid_argument(
+                    "the envelopes of a Deliver request must have increasing sequence numbers",
+                ));
             }
         }
         last = Some(next);
@@ -368,11 +378,11 @@ fn check_order(checked: &[Result<Checked, Refusal>]) -> Result<(), Status> {
 /// Returns the status for a failure of our store, which has reported the error itself. The sender
 /// keeps its messages, and does not learn the reason.
 fn store_failure(error: &StoreError) -> Status {
-    tracing::debug!(target: LOG, %error, "nothing is taken now");
+    tracing::debug!(target: LOG, %error, "refused a peer's request: the message store failed");
     unavailable_status()
 }
 
 /// Returns the status for a failure of the store and for a blocked caller, which look the same.
 fn unavailable_status() -> Status {
-    Status::unavailable("not now")
+    Status::unavailable("the peer cannot handle this request now; retry later")
 }

@@ -104,7 +104,9 @@ impl Listener {
             match is_needed {
                 Ok(false) if !config.hidden => return self.context.ways_back.remove(peer),
                 Ok(_) => {}
-                Err(error) => tracing::debug!(peer, %error, "no reverse connection"),
+                Err(error) => {
+                    tracing::debug!(peer, %error, "a reverse connection failed; will retry");
+                }
             }
             // A crowded peer ends connections earlier, and is then called less and less often.
             if began.elapsed() > IDLE_TIMEOUT.min(max_pause) {
@@ -139,7 +141,7 @@ impl Listener {
         if let Some(name) = &peer.username
             && let Err(error) = context.look_up(name).await
         {
-            tracing::debug!(%error, "not found in the directory");
+            tracing::debug!(%error, "failed to look up a peer");
         }
         let found = read()?;
         if found.addresses != peer.addresses && !found.is_held() {

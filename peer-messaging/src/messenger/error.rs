@@ -25,7 +25,7 @@ pub enum MessengerError {
     #[error("failed to set up TLS with the account's key, which is a bug to report")]
     Tls(#[from] rustls::Error),
     /// No message has that id.
-    #[error("there is no such message: `telegraph read` shows their numbers")]
+    #[error("there is no such message: `telegraph read` shows the message numbers")]
     UnknownMessage,
     /// No known user has that name or account id.
     #[error("{0} is not known here: `telegraph contacts` lists the people you know")]
@@ -43,7 +43,7 @@ pub enum MessengerError {
     #[error(transparent)]
     Amend(#[from] AmendError),
     /// The query has no word, or is too long.
-    #[error("invalid search text: a search needs a word, and has at most 512 bytes")]
+    #[error("invalid search text: it must have at least one word and at most 512 bytes")]
     Query,
     /// The cursor is ahead of the journal, which ends at this one. It belongs to another profile,
     /// or this one was restored from a backup.
@@ -74,15 +74,18 @@ pub enum MessengerError {
     #[error("that is your own account: name another user")]
     OwnAccount,
     /// Only a request can be ignored.
-    #[error("{0} is a contact: mute or block them instead")]
+    #[error("cannot ignore {0}, who is a contact: mute or block them instead")]
     NotARequest(String),
     /// The contact link belongs to another cluster of managers.
-    #[error("the link is for a different server than that of this profile: use another --profile")]
+    #[error(
+        "the link is for a different server: use --profile to choose a profile with an account on \
+         that server"
+    )]
     ForeignLink,
     /// The contact link has another key for the name than the pinned one.
     #[error(
-        "the link has another key for {0} than the one known: ask {0} in person or by phone which \
-         is right"
+        "the key in the link differs from the known key of {0}: ask {0} in person or by phone \
+         which is right"
     )]
     LinkMismatch(String),
     /// The store failed.

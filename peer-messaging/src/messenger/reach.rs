@@ -14,7 +14,7 @@ impl Messenger {
     /// Must be called within a Tokio runtime. Fails if the pass is for another account.
     pub fn set_relays(&self, access: Option<Access>) -> Result<(), MessengerError> {
         if access.as_ref().is_some_and(|it| it.account_id() != self.account_id()) {
-            return Err(MessengerError::Config("the pass is for another account".into()));
+            return Err(MessengerError::Config("the relay pass must be for this account".into()));
         }
         let context = &self.inner.context;
         let client = access.map(|it| Client::new(&context.identity.shared, it)).transpose();

@@ -74,7 +74,7 @@ pub struct PinnedKey {
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum DirectoryError {
     /// No account has that name or id. The directory is certain of it.
-    #[error("user lookup failed: nobody is called that; check the spelling")]
+    #[error("the server knows no such user")]
     Unknown,
     /// The directory cannot answer now, but may answer later.
     #[error("failed to look up the user on the server: {0}")]

@@ -102,10 +102,13 @@ pub enum FileError {
     #[error("that file is not being transferred: `telegraph files` shows its state")]
     NotActive,
     /// The sender is a stranger, is blocked, or has another key.
-    #[error("files are taken only from contacts: accept the sender, or their new key, first")]
+    #[error(
+        "cannot download the file: you must first accept the sender as a contact, or accept their \
+         new key"
+    )]
     NotAContact,
     /// The file is larger than [`MAX_FILE_BYTES`].
-    #[error("the file is too large to send: a file has at most 4 GiB, so split it")]
+    #[error("the file is too large to send: it must be at most 4 GiB, so split it")]
     TooLarge,
     /// The disk lacks this number of bytes.
     #[error("there is no room for the file: free {} MiB more", .0.div_ceil(1 << 20))]

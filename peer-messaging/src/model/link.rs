@@ -19,7 +19,10 @@ pub struct ContactLink {
 
 /// Error of a text that is not a contact link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a contact link looks like 'telegraph:NAME?key=…&cluster=…': copy all of it, in quotes")]
+#[error(
+    "invalid contact link: it must look like 'telegraph:NAME?key=…&cluster=…'; copy all of it, in \
+     quotes"
+)]
 pub struct NotALink;
 
 impl fmt::Display for ContactLink {

@@ -21,7 +21,7 @@ pub struct MessageId(Uuid);
 
 /// Error of input that is not a message id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("invalid id: a message id is a UUID of version 7, such as `telegraph send` prints")]
+#[error("invalid message id: it must be a UUID of version 7, such as `telegraph send` prints")]
 pub struct NotAMessageId;
 
 impl MessageId {

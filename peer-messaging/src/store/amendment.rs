@@ -39,7 +39,7 @@ pub(crate) enum Amendment {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AmendError {
     /// The other user wrote the message.
-    #[error("only its author can change a message: you can delete it for yourself")]
+    #[error("you cannot change somebody else's message: you can delete it for yourself")]
     NotAuthor,
     /// The message was deleted, or sets the timer.
     #[error("a deleted message, or one that sets the timer, cannot be changed: send a new one")]
@@ -50,7 +50,7 @@ pub enum AmendError {
     )]
     Delivered,
     /// The other user is a stranger, or is blocked.
-    #[error("nothing is sent to a stranger or to a blocked user: accept them first")]
+    #[error("cannot send this to a stranger or to a blocked user: accept them first")]
     NotAContact,
     /// The message was exchanged with a key that one of the two no longer has.
     #[error(

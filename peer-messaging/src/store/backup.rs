@@ -44,7 +44,8 @@ impl Restore {
 
     /// Adds a part. Fails with [`StoreError::Damaged`] if it is none of a backup.
     pub fn add(&mut self, name: &str, mut part: impl Read) -> Result<(), StoreError> {
-        let (blobs, invalid) = (&self.files.blobs, StoreError::Damaged("a part of the backup"));
+        let (blobs, invalid) =
+            (&self.files.blobs, StoreError::Damaged("a part of the backup is invalid"));
         match name.split_once('/') {
             Some(("rows", _)) => {
                 let mut encoded = Vec::new();

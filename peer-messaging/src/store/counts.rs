@@ -54,5 +54,5 @@ impl<C: WritableRows> View<'_, C> {
 }
 
 fn add(count: u64, more: i64) -> Result<u64, StoreError> {
-    count.checked_add_signed(more).ok_or(StoreError::Damaged("a count below zero"))
+    count.checked_add_signed(more).ok_or(StoreError::Damaged("a counter is out of range"))
 }

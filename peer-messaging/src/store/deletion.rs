@@ -72,7 +72,9 @@ impl<C: WritableRows> View<'_, C> {
         }
         for entry in &entries {
             let row = second(entry)?;
-            let record = self.message_row(row)?.ok_or(StoreError::Damaged("a listed message"))?;
+            let record = self
+                .message_row(row)?
+                .ok_or(StoreError::Damaged("an indexed message is missing"))?;
             if record.is_pending() {
                 cancelled.push((record.peer, record.id()?));
             }

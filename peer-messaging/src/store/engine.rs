@@ -69,8 +69,10 @@ impl Engine {
         let generation = snapshot.get(Table::Meta, GENERATION)?.map_or(Ok(0), |it| number(&it))?;
         let (wal, changes) = Wal::open(files.wal.clone(), sealer.clone(), generation)?;
         let mut memtable = Memtable::default();
-        let tombstones = memtable
-            .absorb(Memtable::decode(&changes).ok_or(StoreError::Damaged("its log"))?, &*snapshot);
+        let tombstones = memtable.absorb(
+            Memtable::decode(&changes).ok_or(StoreError::Damaged("its log cannot be decoded"))?,
+            &*snapshot,
+        );
         Ok(Self {
             current: Version { memtable, snapshot, tombstones }.into(),
             wal: wal.into(),

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use crate::crypto::cipher::CipherError;
 
 /// Damage of a store that has lost its write-ahead log.
-pub(crate) const LOST_LOG: &str = "its log, the file with .wal after its name, is missing. Put it \
-    back, or create it empty to go on without the newest changes";
+pub(crate) const LOST_LOG: &str = "its log (the .wal file) is missing. To keep the store, \
+    put that file back, or create it empty and lose the newest changes";
 
 /// Reason why the store did not open or an operation failed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -30,7 +30,10 @@ pub enum StoreError {
     )]
     Foreign,
     /// The contents are invalid. The disk or a program damaged them.
-    #[error("the message store is damaged: {0}; restore a backup into a new profile")]
+    #[error(
+        "the message store is damaged: {0}. To replace the store, restore an intact backup into a \
+         new profile"
+    )]
     Damaged(&'static str),
     /// The disk operation failed, or the structure of the database file is damaged. The data to be
     /// written may or may not be present after a restart.

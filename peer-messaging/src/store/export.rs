@@ -228,7 +228,7 @@ impl<C: WritableRows> View<'_, C> {
         placement: &mut Placement,
         result: &mut Merged,
     ) -> Result<u64, StoreError> {
-        let invalid = || StoreError::Damaged("an imported message");
+        let invalid = || StoreError::Damaged("an imported message is invalid");
         let mut peer = self
             .peer_of(&AccountId::from_slice(&old.with).map_err(|_| invalid())?)?
             .ok_or_else(invalid)?;

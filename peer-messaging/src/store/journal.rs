@@ -28,7 +28,7 @@ impl<R: Rows> View<'_, R> {
             for (cursor, (kind, subject)) in cursors.zip(row.kinds.iter().zip(row.subjects)) {
                 if cursor > after {
                     let kind = UpdateKind::try_from(*kind)
-                        .map_err(|_| StoreError::Damaged("an entry of the journal"))?;
+                        .map_err(|_| StoreError::Damaged("a journal entry has an unknown type"))?;
                     updates.push(Update { cursor, kind, subject: self.subject(kind, subject)? });
                 }
             }

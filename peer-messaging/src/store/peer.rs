@@ -76,7 +76,8 @@ impl Peer {
     }
 
     pub(crate) fn public_key(&self) -> Result<PublicKey, StoreError> {
-        PublicKey::from_slice(&self.public_key).map_err(|_| StoreError::Damaged("a person's key"))
+        PublicKey::from_slice(&self.public_key)
+            .map_err(|_| StoreError::Damaged("a user's public key is invalid"))
     }
 
     pub(crate) fn correspondent(&self) -> Correspondent {
@@ -129,7 +130,7 @@ impl Peer {
     }
 
     pub(crate) fn from_row(number: u64, row: PeerRow) -> Result<Self, StoreError> {
-        let damaged = |_| StoreError::Damaged("a person's record");
+        let damaged = |_| StoreError::Damaged("a user's record is invalid");
         let account_id = AccountId::from_slice(&row.account_id).map_err(damaged)?;
         let username = if row.username.is_empty() {
             None
@@ -183,7 +184,7 @@ impl<R: Rows> View<'_, R> {
     /// for any other number.
     pub(crate) fn peer(&self, number: u64) -> Result<Peer, StoreError> {
         let row = self.record::<PeerRow>(Table::Peers, &number.to_be_bytes())?;
-        Peer::from_row(number, row.ok_or(StoreError::Damaged("a person without a record"))?)
+        Peer::from_row(number, row.ok_or(StoreError::Damaged("a user's record is missing"))?)
     }
 
     pub(crate) fn peer_of(&self, account: &AccountId) -> Result<Option<Peer>, StoreError> {

@@ -26,7 +26,7 @@ impl<R: Rows> View<'_, R> {
         let run = |bytes| {
             Some(first(bytes)?..second(bytes)?)
                 .filter(|it| !it.is_empty())
-                .ok_or(StoreError::Damaged("the order of the history"))
+                .ok_or(StoreError::Damaged("the saved order of messages is invalid"))
         };
         let bytes = self.rows.get(Table::Meta, ORDER)?.unwrap_or_default();
         Ok(HistoryOrder { runs: bytes.chunks(16).map(run).collect::<Result<_, _>>()? })

@@ -10,7 +10,7 @@ use crate::store::error::StoreError;
 
 /// Number of buckets of a segment.
 const BUCKETS: u8 = 64;
-const DAMAGED: StoreError = StoreError::Damaged("the search index");
+const DAMAGED: StoreError = StoreError::Damaged("the search index is invalid");
 
 /// Change of the index: a row gains or loses a term.
 #[derive(Clone, Copy)]

@@ -296,16 +296,17 @@ pub(crate) struct DeviceRow {
 }
 
 pub(crate) fn decode(envelope: &[u8]) -> Result<Envelope, StoreError> {
-    Envelope::decode(envelope).map_err(|_| StoreError::Damaged("an envelope does not decode"))
+    Envelope::decode(envelope).map_err(|_| StoreError::Damaged("a message cannot be decoded"))
 }
 
 pub(crate) fn id_of(envelope: &Envelope) -> Result<MessageId, StoreError> {
     MessageId::from_slice(&envelope.message_id)
-        .map_err(|_| StoreError::Damaged("an envelope without an id"))
+        .map_err(|_| StoreError::Damaged("a message has no valid id"))
 }
 
 pub(crate) fn content_of(envelope: &Envelope) -> Result<Content, StoreError> {
-    Content::decode(envelope.content.as_slice()).map_err(|_| StoreError::Damaged("a content"))
+    Content::decode(envelope.content.as_slice())
+        .map_err(|_| StoreError::Damaged("a message's content cannot be decoded"))
 }
 
 /// Returns an encoded envelope with another content.

@@ -212,7 +212,9 @@ pub(crate) fn pair(first: u64, second: u64) -> [u8; 16] {
 
 /// Returns the number in eight bytes of a key or value. Fails if the length is not eight.
 pub(crate) fn number(bytes: &[u8]) -> Result<u64, StoreError> {
-    let bytes = bytes.try_into().map_err(|_| StoreError::Damaged("a number of other length"))?;
+    let bytes = bytes
+        .try_into()
+        .map_err(|_| StoreError::Damaged("a stored number has the wrong length"))?;
     Ok(u64::from_be_bytes(bytes))
 }
 

@@ -111,5 +111,5 @@ impl<R: WritableRows> View<'_, R> {
 }
 
 pub(crate) fn decode_record<M: Message + Default>(value: &[u8]) -> Result<M, StoreError> {
-    M::decode(value).map_err(|_| StoreError::Damaged("a record does not decode"))
+    M::decode(value).map_err(|_| StoreError::Damaged("a record cannot be decoded"))
 }

@@ -33,7 +33,7 @@ pub(crate) fn serve(
     let (row, _) = found.map_err(|_| not_now())?.ok_or_else(not_found)?;
     let reporter = Reporter::new(context.clone(), available(context, row, caller.number)?);
     if reporter.others >= MAX_TRANSFERS {
-        return Err(Status::resource_exhausted("too many files at a time"));
+        return Err(Status::resource_exhausted("too many file transfers at once; retry later"));
     }
     let Offer { file, description, .. } = &reporter.offer;
     let opened = context.store.blobs().open(&file.key, description.size_bytes);
@@ -72,15 +72,17 @@ fn unreadable(offer: &Offer, error: &io::Error) -> Status {
          message again if its transfer fails"
     );
     match error.kind() {
-        ErrorKind::InvalidData | ErrorKind::NotFound => Status::data_loss("the file is damaged"),
+        ErrorKind::InvalidData | ErrorKind::NotFound => Status::data_loss(
+            "the sender's copy of the file is damaged or missing; ask them to send it again",
+        ),
         _ => not_now(),
     }
 }
 
 fn not_found() -> Status {
-    Status::not_found("no such file")
+    Status::not_found("no such file is offered to you; check the message id")
 }
 
 fn not_now() -> Status {
-    Status::unavailable("not now")
+    Status::unavailable("the peer cannot handle this request now; retry later")
 }

@@ -38,7 +38,7 @@ const KEEP_ALIVE_ANSWER: Duration = Duration::from_secs(10);
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConnectError {
     /// No answer, or not in time.
-    #[error("failed to connect to the peer, who may be offline: nobody answers (will retry)")]
+    #[error("nobody answers, so the peer may be offline")]
     Unreachable(#[source] io::Error),
     /// The other end has another key.
     #[error(
@@ -116,7 +116,7 @@ pub(crate) async fn dial_any(
             Ok(stream) => return Ok((stream, *address)),
             Err(error) => last = error,
         }
-        tracing::debug!(target: LOG, %address, error = %last, "not reached");
+        tracing::debug!(target: LOG, %address, error = %last, "failed to connect to a peer");
     }
     Err(last)
 }
@@ -130,7 +130,7 @@ pub(crate) async fn call(
     timeout: Duration,
 ) -> Result<TlsStream<Circuit>, Obstacle> {
     let circuit = Box::pin(relays.call(&pinned.account_id())).await.map_err(|error| {
-        tracing::debug!(target: LOG, %error, "no circuit");
+        tracing::debug!(target: LOG, %error, "failed to connect to a peer through a relay");
         match error {
             RelayError::Away => Obstacle::NotAtRelay,
             RelayError::Unreachable(_) | RelayError::WrongKey => Obstacle::RelayDown,

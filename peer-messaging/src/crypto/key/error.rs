@@ -20,7 +20,10 @@ pub enum KeyError {
     )]
     Malformed,
     /// The text is not a recovery code. Typing errors are detected.
-    #[error("not a recovery code, or mistyped: it has eight groups of four letters and digits")]
+    #[error(
+        "the recovery code is invalid: check it for typing errors; it must have eight groups of \
+         four letters and digits"
+    )]
     RecoveryCode,
     /// The system provided no randomness.
     #[error("the system's random number generator failed: check that getrandom is allowed")]
