@@ -51,20 +51,20 @@ pub enum ContentError {
     Empty,
     /// The text is too long: it has this number of bytes.
     #[error(
-        "a message has at most {MAX_TEXT_BYTES} bytes, this one has {0}: shorten it, or send it as \
-         a file"
+        "a message must have at most {MAX_TEXT_BYTES} bytes, this one has {0}: shorten it, or \
+         send it as a file"
     )]
     TooLong(usize),
     /// There are too many spans, or one is not a part of the text.
     #[error(
-        "a message has at most {MAX_SPANS} formatted parts, all within its text: use less \
+        "a message must have at most {MAX_SPANS} formatted parts, all within its text: use less \
          formatting"
     )]
     Formatting,
     /// A name or a reaction is too long, or is not a single line.
     #[error(
-        "a name or a reaction has at most {MAX_LABEL_BYTES} bytes, and no control character: use a \
-         shorter one, on one line"
+        "a name or a reaction must have at most {MAX_LABEL_BYTES} bytes, and no control \
+         character: use a shorter one, on one line"
     )]
     Label,
     /// The bytes, an id or the description of a file do not have the defined format.

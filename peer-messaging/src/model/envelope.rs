@@ -103,22 +103,22 @@ pub(crate) fn check(
     let id = MessageId::from_slice(&envelope.message_id)
         .map_err(|_| refused("the message id is not a UUID of version 7"))?;
     let from = AccountId::from_slice(&envelope.from_account_id)
-        .map_err(|_| refused("the sender's account id has not 32 bytes"))?;
+        .map_err(|_| refused("the sender's account id must have 32 bytes"))?;
     if from != *caller {
-        return Err(refused("the sender is not who sends it"));
+        return Err(refused("the envelope's sender is not the authenticated account"));
     }
     let to = AccountId::from_slice(&envelope.to_account_id)
-        .map_err(|_| refused("the addressee's account id has not 32 bytes"))?;
+        .map_err(|_| refused("the addressee's account id must have 32 bytes"))?;
     if to != *own {
         return Err(Refusal::NotAddressee);
     }
     let device_id = DeviceId::from_slice(&envelope.from_device_id)
-        .map_err(|_| refused("the sender's device id has not 16 bytes"))?;
+        .map_err(|_| refused("the sender's device id must have 16 bytes"))?;
     if envelope.sequence == 0 || envelope.sequence > MAX_SEQUENCE {
         return Err(refused("the sequence number is out of bounds"));
     }
     if envelope.previous.len() != 32 {
-        return Err(refused("the hash of the previous envelope has not 32 bytes"));
+        return Err(refused("the hash of the previous envelope must have 32 bytes"));
     }
     let content = content::parse(&envelope.content).map_err(Refusal::Content)?;
     let Envelope { sequence, previous, .. } = envelope;

@@ -29,7 +29,7 @@ pub enum StopReason {
     )]
     Retired(String),
     /// A disk or the state machine failed. Acknowledged writes are safe on the other members.
-    #[error("the node failed, and needs a restart once the cause is corrected: {0}")]
+    #[error("the node failed; correct the cause, then restart or replace it: {0}")]
     Failed(Arc<dyn StdError + Send + Sync>),
 }
 

@@ -20,7 +20,7 @@ async fn a_wrong_port_is_called_by_its_name() {
     let ca = bob.ca.to_str().unwrap();
     for (address, what) in [
         (site.raft_address(), "is the managers' own (Raft) port"),
-        (of_alice.as_str().unwrap(), "answers as the port of a person does"),
+        (of_alice.as_str().unwrap(), "answers like a person's client"),
     ] {
         let login = ["login", "bob", "--timeout", "3600", "--manager", address, "--ca", ca];
         let told = bob.does(&login);

@@ -93,7 +93,10 @@ async fn begin(node: Channel) -> Result<(TakeSnapshotReply, Option<String>), Sta
 fn check_destination(file: &Path) -> Result<(), OfflineError> {
     let path = file.to_owned();
     if file.exists() {
-        return Err(OfflineError::Refused { path, why: "exists already".into() });
+        return Err(OfflineError::Refused {
+            path,
+            why: "exists already; choose another file name".into(),
+        });
     }
     let directory = file.with_file_name(".");
     fs::metadata(directory).map(drop).map_err(|source| OfflineError::Io { path, source })
