@@ -15,8 +15,8 @@ pub enum StoreError {
     InUse(PathBuf),
     /// The directory cannot be created, locked or cleaned up.
     #[error(
-        "failed to access the account database's directory: {0}; check its permissions and free \
-         space"
+        "failed to access the account database's directory (`view` in a manager's data \
+         directory): {0}; check its permissions and free space"
     )]
     Directory(#[source] io::Error),
     /// The view cannot be read or written. The next start sets it aside and rebuilds it.
@@ -71,10 +71,7 @@ pub enum SnapshotError {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The data is not a snapshot, or is inconsistent.
-    #[error(
-        "{0}. If the snapshot is from a backup, `restore` an earlier backup; otherwise follow \"A \
-         snapshot is refused\" in the runbook"
-    )]
+    #[error("{0}; follow \"A snapshot is refused\" in the runbook")]
     Malformed(&'static str),
     /// Written by a later version of this program.
     #[error(
@@ -91,9 +88,6 @@ pub enum SnapshotError {
     #[error("it belongs to another cluster; use a snapshot or backup of this cluster")]
     OtherCluster,
     /// The contents do not match the digest at the end.
-    #[error(
-        "its checksum does not match. If it came from a backup, `restore` an earlier \
-         backup; otherwise follow \"A snapshot is refused\" in the runbook"
-    )]
+    #[error("its checksum does not match; follow \"A snapshot is refused\" in the runbook")]
     Checksum,
 }

@@ -138,7 +138,9 @@ pub trait OnDiskStateMachine: Send + 'static {
     /// Unlike in other methods, an error or a panic fails only this query. The client receives its
     /// text.
     fn answer_query(&self, _query: &[u8]) -> Result<Bytes, MachineError> {
-        Err(MachineError::new("the state machine has `query_types`; implement `answer_query` too"))
+        Err(MachineError::new(
+            "the state machine declares `query_types`, so it must implement `answer_query`",
+        ))
     }
 
     /// Returns whether the state is lost when the process ends. A rebuild at every start is then

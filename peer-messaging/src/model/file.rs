@@ -117,7 +117,10 @@ pub enum FileError {
     #[error("the file has changed while it was read: send it again when it is complete")]
     Changed,
     /// Reading or writing has failed.
-    #[error("the file cannot be read or written (check its permissions and the free disk space)")]
+    #[error(
+        "the file, or its copy in your profile directory, cannot be read or written (check the \
+         permissions and free space of both)"
+    )]
     Io(#[from] io::Error),
 }
 

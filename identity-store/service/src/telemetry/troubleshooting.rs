@@ -7,16 +7,16 @@ use raft_core::membership::{BlockReason, JoinRejection};
 
 /// Advice when the other managers refuse to take a manager back.
 pub const LOST_DATA: &str = "\
-    A manager that lost its data directory, or runs from a copy of one, cannot rejoin as it is. If \
-    it uses --name, start it from an empty directory, and it takes its former place. If it uses \
-    --member, replace it by a manager with a new node id: `telegraph-manager member add`, `member \
-    replace`";
+    A manager whose data directory is lost, damaged or a copy cannot rejoin as it is. If it uses \
+    --name, move that directory aside and start it from an empty one, and it takes its former \
+    place. If it uses --member, replace it by a manager with a new node id: `telegraph-manager \
+    member add`, `member replace`";
 
 /// Advice when two managers have data of different clusters.
 pub const OTHER_CLUSTER: &str = "\
-    One of the two managers has data of another cluster, for example from before a `recover` or \
-    `restore`. Run `telegraph-manager status` on both to find it, then stop that manager and empty \
-    only its data directory";
+    The two managers have data of different clusters, for example from before and after a \
+    `recover` or `restore`. Run `telegraph-manager status` on both, and decide which cluster to \
+    keep. Then stop the manager that is not in that cluster, and empty only its data directory";
 
 /// Advice for a manager that was removed from the cluster.
 pub const REMOVED: &str = "\

@@ -40,8 +40,8 @@ pub(crate) async fn send(
     let sent = transfer(peer, vote, file).await.inspect_err(|error| {
         tracing::warn!(
             member = peer.id, %error,
-            "failed to send a snapshot; will retry, check that member and the network if this \
-             repeats"
+            "failed to send a snapshot; will retry. If this repeats, see `error` and that \
+             member's log"
         );
     })?;
     if sent.vote <= vote {

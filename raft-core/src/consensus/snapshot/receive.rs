@@ -196,7 +196,8 @@ impl Receiver {
         done.map_err(io::Error::other).and_then(|done| done).map_err(|error| {
             tracing::warn!(
                 %error,
-                "a snapshot could not be received; the leader will retry, check this node's disk"
+                "a snapshot could not be received; the leader will retry. If this repeats, see \
+                 `error`, and check both nodes' disks and the network"
             );
             match error.kind() {
                 _ if is_full(&error) => {
@@ -243,9 +244,12 @@ fn refuses(
         && last > committed
         && last.index <= committed.index
     {
-        return Err(
-            Malformed("the snapshot conflicts with this node's committed entries".into()).into()
-        );
+        return Err(Malformed(
+            "the snapshot conflicts with the receiver's committed entries; see Diverged \
+                 replicas in the operations guide"
+                .into(),
+        )
+        .into());
     }
     Ok((seen.vote > vote).then(|| wire_vote(&seen.vote)))
 }

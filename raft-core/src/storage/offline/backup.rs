@@ -274,7 +274,7 @@ impl<'a> BackupContent<'a> {
         let Some(last) = behind.or(base) else {
             return Err(OfflineError::refused(
                 path,
-                "nothing was committed here yet, so there is nothing to back up",
+                "nothing was committed here yet, as far as this node knows; back up another node",
             ));
         };
         let to = behind.map_or(from, |last| last.index.saturating_add(1));
