@@ -60,7 +60,10 @@ impl Admin {
         match self.is_for_owner || caller.is_some_and(|it| node.knows(it.node_id, &it.incarnation))
         {
             true => Ok(replica),
-            false => Err(refused("the caller is not a member of this cluster")),
+            false => Err(refused(
+                "request refused: the node on which you ran the command is not a member of this \
+                 cluster; compare `status` on both nodes",
+            )),
         }
     }
 }

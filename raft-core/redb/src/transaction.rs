@@ -292,6 +292,9 @@ pub(crate) fn unbound() -> MachineError {
 fn verified(stored: &[u8]) -> Result<Vec<u8>, MachineError> {
     match stored.split_last_chunk() {
         Some((row, sum)) if crc32c::crc32c(row).to_be_bytes() == *sum => Ok(row.to_vec()),
-        _ => Err(MachineError::new("a row is damaged; a restart rebuilds the tables")),
+        _ => Err(MachineError::new(
+            "a row is damaged in this node's redb file; a restart rebuilds the tables. Check the \
+             disk if this repeats",
+        )),
     }
 }

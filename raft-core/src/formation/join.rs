@@ -44,7 +44,10 @@ pub(crate) async fn join(
             Err(why) => last = why,
         }
     }
-    JoinResult::NotNow(format!("no leader has accepted the join request yet; {last}"))
+    JoinResult::NotNow(format!(
+        "no leader has accepted the join request yet; retrying. If this lasts, check that the \
+         cluster has a leader. The last attempt: {last}"
+    ))
 }
 
 /// Asks one member, and follows its redirects to the leader. Returns the reason if no node could

@@ -82,13 +82,13 @@ impl FormationState {
     /// Promises a formation that includes this node and has the expected size. Blocks.
     pub(crate) fn give(&self, formation: InitialMembers) -> Result<(InitialMembers, bool), String> {
         if !formation.has(&self.own) {
-            return Err("this node is not in the proposed member list".into());
+            return Err("the peer is not in the proposed member list".into());
         }
         let size = formation.members().len();
         let expect = self.settings.bootstrap_expect;
         if u32::try_from(size) != Ok(expect) {
             return Err(format!(
-                "this node expects {expect} nodes, but the proposed member list has {size}"
+                "the peer expects {expect} nodes, but the proposed member list has {size}"
             ));
         }
         match self.promises.give(&formation) {

@@ -88,7 +88,7 @@ impl Service {
         let admitted = self.admit(Rpc::Promise, at, request.caller.as_ref()).await?;
         let Some(assembly) = &self.assembly else {
             return Err(Status::failed_precondition(
-                "this node does not use automatic cluster assembly",
+                "the node at that address does not use automatic cluster assembly",
             ));
         };
         let listed = request.members.iter().find(|member| member.node_id == admitted.id).cloned();

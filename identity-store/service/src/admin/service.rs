@@ -90,8 +90,10 @@ impl Administration {
                 Err(Status::failed_precondition(WAS_REMOVED))
             }
             CallerKind::Manager if !is_manager() => Err(Status::failed_precondition(
-                "the caller is not a manager of this cluster; if the caller's data is from before \
-                 a `restore` or `recover`, stop it and do not run `recover` on it",
+                "request refused: the caller is not a manager of this cluster. The caller is the \
+                 manager on which you ran the command, and may have data from before a `restore` \
+                 or `recover`. Do not run `recover` on it; see the runbook's advice on a manager \
+                 with old data",
             )),
             _ => Ok(parts),
         }

@@ -114,7 +114,8 @@ pub(crate) fn encode_head(meta: &SnapshotMeta, room: u32) -> io::Result<Vec<u8>>
     if length > room || room > HEAD_MAX_BYTES {
         return Err(io::Error::new(
             io::ErrorKind::InvalidInput,
-            "the snapshot's header is too long",
+            "cannot write a snapshot: its header (members and type schema) exceeds the size \
+             limit; keep the data directory, and report this as a bug",
         ));
     }
     let mut numbers = Vec::with_capacity(12);

@@ -24,7 +24,7 @@ impl<W: Write> BackupWriter<W> {
         if head.len() > HEAD_MAX_BYTES {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
-                "the backup's header is too long",
+                "the backup's header is too long; report this as a bug",
             ));
         }
         let mut numbers = BACKUP_VERSION.to_le_bytes().to_vec();
