@@ -61,8 +61,8 @@ impl Admin {
         {
             true => Ok(replica),
             false => Err(refused(
-                "request refused: the node on which you ran the command is not a member of this \
-                 cluster; compare `status` on both nodes",
+                "request refused: the node on which you ran the command is not known as a member \
+                 there; compare `status` on both nodes",
             )),
         }
     }

@@ -16,7 +16,7 @@ pub enum QueryError {
     #[error("the answer is larger than 4 MiB when encoded; ask for it in pages")]
     AnswerTooLarge,
     /// The state machine returned an error or panicked.
-    #[error("the query failed in the code that answers it: {0}")]
+    #[error("the query failed: {0}")]
     Failed(String),
     /// This member cannot answer at that level now. Another one may.
     #[error(

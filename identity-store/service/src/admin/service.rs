@@ -91,9 +91,8 @@ impl Administration {
             }
             CallerKind::Manager if !is_manager() => Err(Status::failed_precondition(
                 "request refused: the caller is not a manager of this cluster. The caller is the \
-                 manager on which you ran the command, and may have data from before a `restore` \
-                 or `recover`. Do not run `recover` on it; see the runbook's advice on a manager \
-                 with old data",
+                 manager on which you ran the command. Compare `status` on both; if one has data \
+                 from before a `restore` or `recover`, stop it and do not run `recover` on it",
             )),
             _ => Ok(parts),
         }

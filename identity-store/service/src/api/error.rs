@@ -109,7 +109,7 @@ pub(crate) enum ApiError {
     Unfinished,
     /// The view is closed or has failed, and the manager is about to stop. Of all actions, only a
     /// login reads the view after its change, and a login may be repeated.
-    #[error("the server failed to read its account database; tell its operator if this lasts")]
+    #[error("the server failed to read its account database; try again later")]
     Unreadable(#[source] StoreError),
     /// Internal error. The source is logged, but not sent to the caller.
     #[error("internal error on the server: try again, and tell its operator if this repeats")]

@@ -7,8 +7,9 @@ use raft_core::membership::{BlockReason, JoinRejection};
 
 /// Advice when the other managers refuse to take a manager back.
 pub const LOST_DATA: &str = "\
-    A manager whose data directory is lost, damaged or a copy cannot rejoin as it is. If it uses \
-    --name, move that directory aside and start it from an empty one, and it takes its former \
+    A manager whose data directory is lost, damaged or a copy cannot rejoin as it is. First check \
+    that the other managers have a leader; if not, follow the runbook instead. If this manager \
+    uses --name, move its whole data directory aside and start it again, and it takes its former \
     place. If it uses --member, replace it by a manager with a new node id: `telegraph-manager \
     member add`, `member replace`";
 
@@ -16,7 +17,7 @@ pub const LOST_DATA: &str = "\
 pub const OTHER_CLUSTER: &str = "\
     The two managers have data of different clusters, for example from before and after a \
     `recover` or `restore`. Run `telegraph-manager status` on both, and decide which cluster to \
-    keep. Then stop the manager that is not in that cluster, and empty only its data directory";
+    keep. Then stop the manager that is not in that cluster, and move its data directory aside";
 
 /// Advice for a manager that was removed from the cluster.
 pub const REMOVED: &str = "\

@@ -44,7 +44,7 @@ pub enum QueryError {
         limit: usize,
     },
     /// The state machine returned an error or panicked. No other member was asked.
-    #[error("the query failed in the code that answers it at {detail}")]
+    #[error("the query failed at {detail}")]
     Failed {
         /// Member and cause, for a human.
         detail: String,

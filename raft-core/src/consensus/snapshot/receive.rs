@@ -245,8 +245,8 @@ fn refuses(
         && last.index <= committed.index
     {
         return Err(Malformed(
-            "the snapshot conflicts with the receiver's committed entries; see Diverged \
-                 replicas in the operations guide"
+            "the snapshot conflicts with the receiver's committed entries, so the two logs have \
+             diverged; back up both nodes, and report this"
                 .into(),
         )
         .into());
