@@ -117,7 +117,7 @@ impl<'a> Image<'a> {
         match self.from.read(&mut [0])? {
             0 => Ok(()),
             _ => Err(MachineError::new(
-                "the snapshot is damaged: unexpected data follows its last table",
+                "the snapshot is damaged: data continues after its last table",
             )),
         }
     }
