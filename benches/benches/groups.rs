@@ -9,14 +9,15 @@ use std::error::Error;
 use std::io::{self, Write as _};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
 use raft_core::testing::{Environment, MemoryLogs, Network};
-use raft_core::{Config, NodeBuilder};
+use raft_core::{Config, NodeBuilder, ProposeError};
 use telegraph_benches::{
-    Bound, Cluster, Counter, Plan, Summary, Usage, is_measured, median, propose,
+    Bound, Cluster, Counter, Plan, Summary, Usage, at_once, is_measured, median,
 };
 
 const USERS: u64 = 1024;
@@ -24,6 +25,8 @@ const USERS_OF_EACH: u64 = 256;
 const MEMBERS: u64 = 3;
 /// Number of measurements of the writes, of which the median counts.
 const TURNS: usize = 5;
+/// Timeout of a write, much longer than any takes.
+const DEADLINE: Duration = Duration::from_secs(60);
 /// Folder in the build directory. It is on a real disk, while the system's temporary folder may be
 /// in memory.
 const DIRECTORY: &str = env!("CARGO_TARGET_TMPDIR");
@@ -71,11 +74,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
         for (name, of_each, of_one) in loads {
             let (mut shares, fewer) =
                 (Vec::new(), (rounds * USERS / (count * of_each)).clamp(1, rounds));
+            let mut unknown = 0;
             for _ in 0..TURNS {
-                shares.push(
-                    writes(&groups, of_each, fewer).await / writes(&one, of_one, rounds).await,
-                );
+                let (rate, interrupted) = writes(&groups, of_each, fewer).await;
+                let (rate_of_one, interrupted_of_one) = writes(&one, of_one, rounds).await;
+                shares.push(rate / rate_of_one);
+                unknown += interrupted + interrupted_of_one;
             }
+            let what = format!("{case}, {name}: writes with an unknown outcome");
+            summary.target(&what, unknown as f64, Bound::AtMost(0.0));
             let what = format!("{case}, {name}: writes, of one group's");
             summary.ratio(&what, median(&shares).unwrap_or_default());
         }
@@ -113,10 +120,25 @@ async fn idle_cores(time: Duration) -> Result<f64, Box<dyn Error>> {
     Ok((used()? - before) / time.as_secs_f64())
 }
 
-/// Returns the writes per second of all groups together.
-async fn writes(groups: &[Cluster], users: u64, rounds: u64) -> f64 {
-    let began = Instant::now();
-    let command = || Bytes::from_static(&[7; 256]);
-    join_all(groups.iter().map(|group| propose(group.leader(), users, rounds, command))).await;
-    (groups.len() as u64 * users * rounds) as f64 / began.elapsed().as_secs_f64()
+/// Returns the acknowledged writes per second of all groups together, and the number of writes with
+/// an unknown outcome. Many busy groups can delay heartbeats until a group elects another leader.
+async fn writes(groups: &[Cluster], users: u64, rounds: u64) -> (f64, u64) {
+    let (began, unknown) = (Instant::now(), Arc::new(AtomicU64::new(0)));
+    let loads = groups.iter().map(|group| {
+        let (node, unknown) = (group.leader().clone(), Arc::clone(&unknown));
+        at_once(users, rounds, move |_| {
+            let (node, unknown) = (node.clone(), Arc::clone(&unknown));
+            async move {
+                match node.propose(Bytes::from_static(&[7; 256]), DEADLINE).await {
+                    Ok(_) => {}
+                    Err(ProposeError::Timeout { .. }) => _ = unknown.fetch_add(1, Relaxed),
+                    Err(error) => panic!("a group refused a write: {error}"),
+                }
+            }
+        })
+    });
+    join_all(loads).await;
+    let unknown = unknown.load(Relaxed);
+    let acknowledged = groups.len() as u64 * users * rounds - unknown;
+    (acknowledged as f64 / began.elapsed().as_secs_f64(), unknown)
 }
