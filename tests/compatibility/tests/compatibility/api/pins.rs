@@ -20,3 +20,7 @@ mod release_9dc68c5 {
 mod release_4261216 {
     include!("../../../releases/4261216/api.rs");
 }
+
+mod release_c4f9646 {
+    include!("../../../releases/c4f9646/api.rs");
+}
