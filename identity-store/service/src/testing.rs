@@ -4,22 +4,16 @@
 //! [addresses](Cluster::addresses) and its [authority](Cluster::ca_pem).
 
 // The hidden parts serve this project's own tests and benches, and are no part of the API.
-#[doc(hidden)]
-mod child;
 mod cluster;
-#[doc(hidden)]
-mod files;
 #[doc(hidden)]
 mod network;
 #[doc(hidden)]
 mod plan;
 #[doc(hidden)]
-mod process;
+mod population;
 #[doc(hidden)]
 mod system;
-#[doc(hidden)]
-mod waiting;
 
 pub use cluster::Cluster;
 #[doc(hidden)]
-pub use {child::*, files::*, network::*, plan::*, process::*, system::*, waiting::*};
+pub use {network::*, plan::*, population::*, system::*, telegraph_test_support::*};

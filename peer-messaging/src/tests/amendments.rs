@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until_some};
 use prost::Message as _;
 use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::receipt::Outcome;
 use telegraph_proto::peer::{Content, Envelope, Reaction};
 
 use crate::model::message::MessageKind;
-use crate::tests::harness::{Person, contacts, eventually, text, without_timer};
+use crate::tests::harness::{Person, contacts, text, without_timer};
 use crate::tests::malformed_input::caller_as;
 use crate::{AmendError, DeliveryStage, MessengerError};
 
@@ -170,7 +171,7 @@ async fn messages_disappear_on_both_sides_and_never_before_they_were_shown() {
     bob.reaches(timer, DeliveryStage::Delivered).await;
     alice.deliver(&bob, "secret").await;
     alice.config.clock.advance(DAY);
-    eventually("it disappears", async || (alice.history(None).await.len() == 1).then_some(()))
+    until_some("it disappears", async || (alice.history(None).await.len() == 1).then_some(()))
         .await;
 
     bob.restart(|config| config.clock.advance(9 * DAY)).await;

@@ -1,6 +1,8 @@
 //! Tests for changed keys, which the user has to accept.
 
-use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts, eventually, next};
+use telegraph_test_support::{until_some};
+
+use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts, next};
 use crate::{AccountKey, DeliveryStage, Event};
 
 #[tokio::test]
@@ -66,7 +68,7 @@ async fn what_is_held_goes_to_the_old_key_when_the_directory_comes_to_its_senses
     let bob = &bob;
     bob.receives(2).await;
     let alice = &alice;
-    eventually("the receipt", async || {
+    until_some("the receipt", async || {
         (alice.stage(id).await == DeliveryStage::Delivered).then_some(())
     })
     .await;
@@ -80,7 +82,7 @@ async fn only_the_key_that_was_shown_is_accepted() {
     let replace_key = async || {
         let new = Some(Person::new(&alice.directory, "bob").key.account_id());
         alice.send(&bob, "secret").await;
-        eventually("the key is held", async || {
+        until_some("the key is held", async || {
             messenger.report_online(&bob.name);
             Some(alice.conversation(&bob).await).filter(|it| it.new_account_id == new)
         })

@@ -3,8 +3,10 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use telegraph_test_support::{until_some};
+
 use crate::conversation::Retention;
-use crate::tests::harness::{Person, contacts, eventually};
+use crate::tests::harness::{Person, contacts};
 use crate::{Clock, DeliveryStage};
 
 /// Hours by which the right time is ahead of this machine, so that a clock can be behind it.
@@ -42,7 +44,7 @@ async fn a_jump_ahead_hides_but_deletes_nothing_and_prolongs_no_timer() {
     alice.deliver(&bob, "keepsake").await;
     let secret = send_for_two_hours(&alice, &bob, "secret").await;
     alice.config.clock.advance(Duration::from_hours(NOW));
-    eventually("it is hidden", async || alice.messenger().message(secret).await.err()).await;
+    until_some("it is hidden", async || alice.messenger().message(secret).await.err()).await;
     restart_at(&mut alice, 2 * NOW).await;
     assert_eq!(texts(&alice).await, ["keepsake"]);
     assert_eq!(alice.conversation(&bob).await.last_message.unwrap().number, secret - 1);

@@ -5,10 +5,11 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use telegraph_test_support::{until_some};
 use raft_core_disk::sim::{Crash, Fault, Flaw, SimDisk};
 
 use crate::model::conversation::Page;
-use crate::tests::harness::{Person, TestDirectory, both_online, draw, eventually, seed};
+use crate::tests::harness::{Person, TestDirectory, both_online, draw, seed};
 use crate::{AccountKey, Messenger, Store, StoreError};
 
 /// Number of power losses in a test.
@@ -35,7 +36,7 @@ async fn nothing_is_lost_or_doubled_when_either_side_dies_at_any_time() {
     }
     alice.messenger().report_online(&bob.name);
     let (alice, bob) = (&alice, &bob);
-    eventually("everything is delivered", async || {
+    until_some("everything is delivered", async || {
         (alice.messenger().pending() == 0).then_some(())
     })
     .await;
@@ -77,7 +78,7 @@ async fn nothing_is_lost_or_doubled_when_either_side_loses_power_at_any_time() {
         Box::pin(victim.start()).await;
     }
     alice.messenger().report_online(&bob.name);
-    eventually("everything is delivered", async || {
+    until_some("everything is delivered", async || {
         (alice.messenger().pending() == 0).then_some(())
     })
     .await;

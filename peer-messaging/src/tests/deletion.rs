@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until_some};
 use futures_util::future::join_all;
 
 use crate::DeliveryStage;
@@ -10,7 +11,7 @@ use crate::model::envelope::Sender;
 use crate::model::file::FileAction;
 use crate::store::message::CHUNK;
 use crate::store::outbox::Origin;
-use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts, eventually};
+use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts};
 use crate::tests::search::found;
 
 async fn lists(person: &Person, other: &Person) -> bool {
@@ -64,7 +65,7 @@ async fn receipts_and_empty_drafts_do_not_bring_a_conversation_back_but_opening_
     alice.messenger().delete_conversation("bob").await.unwrap();
     bob.show_all().await;
     bob.messenger().react(1, "👍").await.unwrap();
-    eventually("all is sent", async || bob.messenger().waiting_for().is_empty().then_some(()))
+    until_some("all is sent", async || bob.messenger().waiting_for().is_empty().then_some(()))
         .await;
     alice.messenger().set_preferences("bob", draft("")).await.unwrap();
     alice.restart(|_| {}).await;
@@ -126,7 +127,7 @@ async fn a_new_key_brings_a_deleted_conversation_back() {
     let mut other = Person::new(&bob.directory, "bob");
     other.start().await;
     alice.messenger().report_online(&bob.name);
-    eventually("she is warned", async || lists(&alice, &bob).await.then_some(())).await;
+    until_some("she is warned", async || lists(&alice, &bob).await.then_some(())).await;
 }
 
 #[tokio::test]

@@ -2,13 +2,12 @@
 
 use std::sync::atomic::Ordering;
 
+use telegraph_test_support::{until_some};
 use telegraph_proto::account::Username;
 
 use crate::model::content::ContentError;
 use crate::model::conversation::{Page, Scope};
-use crate::tests::harness::{
-    Person, TestDirectory, both_online, eventually, next, numbers, only_alice_online, without_timer,
-};
+use crate::tests::harness::{Person, TestDirectory, both_online, next, numbers, only_alice_online, without_timer};
 use crate::tests::proxy::Proxy;
 use crate::{
     ComposeError, DeliveryStage, Event, MAX_TEXT_BYTES, Messenger, MessengerError, StoreError,
@@ -24,7 +23,7 @@ async fn a_message_is_delivered_and_its_reading_is_told() {
     assert_eq!((message.id, message.text.as_str(), message.sequence), (id, "hello", 1));
     alice.reaches(id, DeliveryStage::Delivered).await;
     // Bob did not know alice before. The directory returned the username for the account id.
-    let named = eventually("bob learns who wrote", async || {
+    let named = until_some("bob learns who wrote", async || {
         bob.history(None).await.pop().filter(|m| m.with.username.is_some())
     });
     let message = Box::pin(named).await;
@@ -43,7 +42,7 @@ async fn a_message_is_delivered_and_its_reading_is_told() {
     bob.reaches(id, DeliveryStage::Read).await;
     assert_eq!(alice.messenger().pending() + bob.messenger().pending(), 0);
     let alice = &alice;
-    eventually("alice knows that bob knows", async || {
+    until_some("alice knows that bob knows", async || {
         alice.messenger().waiting_for().is_empty().then_some(())
     })
     .await;
@@ -80,7 +79,7 @@ async fn who_returns_knocks_and_no_directory_is_needed() {
     let asked = directory.lookups.load(Ordering::Relaxed);
     let id = alice.send(&bob, "where are you?").await;
     // Alice fails to reach bob, and waits.
-    eventually("alice looks bob up", async || {
+    until_some("alice looks bob up", async || {
         (directory.lookups.load(Ordering::Relaxed) > asked).then_some(())
     })
     .await;
@@ -144,7 +143,7 @@ async fn a_thousand_messages_flow_when_somebody_returns() {
     alice.messenger().report_online(&bob.name);
     assert_eq!(bob.receives(1000).await, texts);
     let alice = &alice;
-    eventually("all receipts come", async || (alice.messenger().pending() == 0).then_some(()))
+    until_some("all receipts come", async || (alice.messenger().pending() == 0).then_some(()))
         .await;
     // Pages fit together, regardless of their size.
     let all = bob.history(Some(alice)).await;

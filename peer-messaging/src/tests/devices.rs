@@ -3,12 +3,13 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use telegraph_test_support::{until_some};
 use prost::Message as _;
 use telegraph_proto::peer::{Content, Envelope};
 
 use crate::DeliveryStage;
 use crate::model::message::MessageKind;
-use crate::tests::harness::{Person, contacts, eventually, text};
+use crate::tests::harness::{Person, contacts, text};
 use crate::tests::keeping::other_device;
 use crate::tests::malformed_input::caller_as;
 
@@ -29,7 +30,7 @@ async fn a_new_device_gets_the_timer_at_once_and_the_name_when_it_accepts() {
     alice.deliver(&new, "question").await;
     assert_eq!(kinds(&new).await, [MessageKind::Text, MessageKind::Timer(3600)]);
     assert!(new.deliver(&alice, "answer").await.expires_unix_ms.is_some());
-    let name = eventually("the name", async || new.conversation(&alice).await.display_name).await;
+    let name = until_some("the name", async || new.conversation(&alice).await.display_name).await;
     assert_eq!((name.as_str(), alice.messenger().pending()), ("Alice L.", 0));
 }
 
@@ -97,6 +98,6 @@ async fn a_silent_directory_delays_no_message_while_a_new_device_is_looked_for()
     let lookups = || alice.directory.lookups.load(Ordering::Relaxed);
     let before = lookups();
     alice.deliver(&bob, "one").await;
-    eventually("the directory is asked", async || (lookups() > before).then_some(())).await;
+    until_some("the directory is asked", async || (lookups() > before).then_some(())).await;
     alice.deliver(&bob, "two").await;
 }

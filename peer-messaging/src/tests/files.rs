@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Read;
 use std::path::PathBuf;
 
+use telegraph_test_support::{until_some};
 use raft_core_disk::sim::{Crash, SimDisk};
 use telegraph_proto::peer::FetchRequest;
 use tonic::Code;
@@ -15,7 +16,7 @@ use crate::model::file::TransferState::{
 };
 use crate::model::file::{FileAction, FileError, MAX_FILE_BYTES, TransferState};
 use crate::store::blob::CHUNK_BYTES;
-use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts, eventually};
+use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts};
 use crate::transport::connection;
 use crate::transport::tls::Identity;
 use crate::{DeliveryStage, MessageId, MessengerError, SealedFile};
@@ -52,7 +53,7 @@ impl Person {
     }
 
     async fn sees(&self, id: MessageId, state: TransferState) {
-        Box::pin(eventually(&format!("{state:?}"), async || {
+        Box::pin(until_some(&format!("{state:?}"), async || {
             self.message(id).await.transfer.filter(|it| it.state == state)
         }))
         .await;
@@ -76,7 +77,7 @@ impl Person {
     }
 
     pub(super) async fn has_no_blob(&self) {
-        eventually("blobs are deleted", async || self.blobs().is_empty().then_some(())).await;
+        until_some("blobs are deleted", async || self.blobs().is_empty().then_some(())).await;
     }
 
     /// Flips a bit of the only blob.

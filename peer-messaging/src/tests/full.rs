@@ -4,13 +4,12 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use telegraph_test_support::{until_some};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::timeout;
 
 use crate::tests::crash::texts_in;
-use crate::tests::harness::{
-    Person, STORE_KEY, TIMEOUT, TestDirectory, eventually, only_alice_online, without_timer,
-};
+use crate::tests::harness::{Person, STORE_KEY, TIMEOUT, TestDirectory, only_alice_online, without_timer};
 use crate::{ComposeError, DeliveryStage, Store, StoreError, StoreHealth};
 
 /// Environment variable that is set in a child process. Only the files of the child have a limit.
@@ -59,7 +58,7 @@ async fn a_child_without_room() {
     .await;
     // Existing data can be read, nothing new is accepted, and the file remains locked.
     let alice_now = &alice;
-    let readable = eventually("the history can be read", async || {
+    let readable = until_some("the history can be read", async || {
         Some(alice_now.messenger().history(None, 10_000).await.ok()?.len())
     })
     .await;

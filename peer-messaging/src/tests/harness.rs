@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use telegraph_test_support::{until_some};
 use futures_util::future::{BoxFuture, ready};
 use raft_core_disk::sim::{Crash, SimDisk};
 use telegraph_proto::account::{AccountId, DeviceId, Username};
@@ -174,7 +175,7 @@ impl Person {
     pub(crate) async fn tries(&self, id: MessageId, count: u64) -> Message {
         let is_paused =
             |it: &Message| it.attempts.count >= count && it.attempts.next_unix_ms.is_some();
-        Box::pin(eventually("attempts fail", async || {
+        Box::pin(until_some("attempts fail", async || {
             Some(self.message(id).await).filter(is_paused)
         }))
         .await
@@ -297,7 +298,7 @@ impl Person {
 
     /// Waits until at least `count` messages have arrived. Returns their texts.
     pub(crate) async fn receives(&self, count: usize) -> Vec<String> {
-        let received = eventually("messages arrive", async || {
+        let received = until_some("messages arrive", async || {
             let received = self.received().await;
             (received.len() >= count).then_some(received)
         });
@@ -339,19 +340,6 @@ pub(crate) fn text(text: &str) -> Content {
 /// Returns the numbers of `messages`, as needed by [`crate::Messenger::mark_shown`].
 pub(crate) fn numbers(messages: &[Message]) -> impl Iterator<Item = u64> {
     messages.iter().map(|message| message.number)
-}
-
-/// Calls `ask` until it returns a value. Panics after [`TIMEOUT`] with the description `what`.
-pub(crate) async fn eventually<T>(what: &str, ask: impl AsyncFn() -> Option<T>) -> T {
-    let asking = async {
-        loop {
-            if let Some(answer) = ask().await {
-                return answer;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    timeout(TIMEOUT, asking).await.unwrap_or_else(|_| panic!("in vain: {what}"))
 }
 
 /// Returns the result of `picks` for the next event that it accepts.

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until_some};
+
 use crate::model::conversation::{Page, Retention, Scope};
 use crate::model::search::Query;
 use crate::store::table::{Table, WritableRows};
-use crate::tests::harness::{Person, contacts, eventually};
+use crate::tests::harness::{Person, contacts};
 use crate::tests::keeping::other_device;
 use crate::{DeliveryStage, Message};
 
@@ -183,7 +185,7 @@ async fn undelivered_changes_leave_from_the_new_device_and_undo_no_later_one() {
 
 async fn has_sent_all(person: &Person) {
     let is_sent = async || person.messenger().waiting_for().is_empty().then_some(());
-    eventually("the outbox is empty", is_sent).await;
+    until_some("the outbox is empty", is_sent).await;
 }
 
 #[tokio::test]

@@ -1,7 +1,9 @@
 //! Tests that a messenger without the pinned key receives not a single byte of a message.
 
+use telegraph_test_support::{until_some};
+
 use crate::DeliveryStage;
-use crate::tests::harness::{Person, TestDirectory, eventually, only_alice_online};
+use crate::tests::harness::{Person, TestDirectory, only_alice_online};
 use crate::tests::proxy::Proxy;
 
 /// Returns the type and the length of each TLS record (RFC 8446 section 5.1) that a caller sent.
@@ -55,7 +57,7 @@ async fn two_people_who_exchange_ports_get_their_own_messages_only() {
     second.redirect_to(at_bob);
     alice.messenger().report_online(&bob.name);
     alice.messenger().report_online(&carol.name);
-    eventually("alice tries both addresses twice", async || {
+    until_some("alice tries both addresses twice", async || {
         let tries = (first.recorded().len(), second.recorded().len());
         (tries.0 >= connections_before.0 + 2 && tries.1 >= connections_before.1 + 2).then_some(())
     })

@@ -3,12 +3,13 @@
 use std::fs;
 use std::time::Duration;
 
+use telegraph_test_support::{until_some};
 use telegraph_proto::account::DeviceId;
 
 use crate::model::conversation::Retention;
 use crate::model::file::FileAction;
 use crate::model::message::HoldReason;
-use crate::tests::harness::{Person, TIMEOUT, contacts, eventually};
+use crate::tests::harness::{Person, TIMEOUT, contacts};
 use crate::{DeliveryStage, MessengerError, Restore, StoreError};
 
 /// Returns a new device of a person, which is not online.
@@ -131,7 +132,7 @@ async fn retention_takes_files_then_messages_and_spares_what_is_unread_or_undeli
     alice.has_no_blob().await;
     assert_eq!(alice.history(None).await.len(), 3);
     alice.config.clock.advance(Duration::from_secs(200_000));
-    eventually("the offer is removed", async || alice.messenger().message(1).await.err()).await;
+    until_some("the offer is removed", async || alice.messenger().message(1).await.err()).await;
     assert!(alice.history(None).await.iter().map(|it| &it.text).eq(["unread", "undelivered"]));
 }
 

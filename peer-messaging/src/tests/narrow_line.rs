@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until_some};
+
 use crate::DeliveryStage;
 use crate::model::file::FileAction;
-use crate::tests::harness::{Person, TestDirectory, eventually};
+use crate::tests::harness::{Person, TestDirectory};
 use crate::tests::proxy::Proxy;
 
 /// Starts `person` behind a line of `bytes_a_second`.
@@ -42,11 +44,11 @@ async fn a_download_that_hears_nothing_gives_signs_of_life_and_then_begins_anew(
     alice.restart(|config| config.call_timeout = Duration::from_millis(500)).await;
     alice.act(id, FileAction::Start).await;
     let has_begun = async || alice.message(id).await.transfer.filter(|it| it.done_bytes > 0);
-    Box::pin(eventually("a chunk", has_begun)).await;
+    Box::pin(until_some("a chunk", has_begun)).await;
     line.drop_answers(true);
     let before = line.recorded();
     let anew = async || Some(line.recorded()).filter(|all| all.len() > before.len());
-    let after = eventually("a new connection", anew).await;
+    let after = until_some("a new connection", anew).await;
     assert!(after[..before.len()].concat().len() > before.concat().len());
     line.limit(0);
     line.drop_answers(false);

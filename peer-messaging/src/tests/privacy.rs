@@ -38,7 +38,7 @@ async fn receipts_that_are_off_are_neither_sent_later_nor_taken() {
     bob.show_all().await;
     alice.show_all().await;
     let is_sent = async || alice.messenger().waiting_for().is_empty().then_some(());
-    super::harness::eventually("alice's receipt is answered", is_sent).await;
+    telegraph_test_support::until_some("alice's receipt is answered", is_sent).await;
     assert_eq!(bob.stage(own).await, DeliveryStage::Delivered);
 
     bob.restart(|config| config.read_receipts = true).await;

@@ -1,6 +1,8 @@
 //! Tests that read receipts cover only messages that were shown.
 
-use crate::tests::harness::{Person, both_online, eventually, numbers};
+use telegraph_test_support::{until_some};
+
+use crate::tests::harness::{Person, both_online, numbers};
 use crate::{ComposeError, Cursor, DeliveryStage, MessageId};
 
 /// Returns alice, bob, and the ids of `count` messages from alice that bob has not seen. Bob knows
@@ -56,7 +58,7 @@ async fn a_cursor_passes_each_message_once_and_changes_nothing() {
     }
     assert_eq!(seen, ids);
     alice.send(&bob, "one more").await;
-    let more = eventually("one more comes", async || {
+    let more = until_some("one more comes", async || {
         let page = bob.messenger().unread(&mut cursor.clone(), 2).await.unwrap();
         (!page.is_empty()).then_some(page)
     });

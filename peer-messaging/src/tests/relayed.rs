@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use telegraph_test_support::{until_some};
 use telegraph_circuit::{Client, Pass};
 use telegraph_relay::{Relay, RelayConfig, RelayKey};
 use tokio::io::AsyncReadExt as _;
@@ -10,9 +11,7 @@ use tokio::net::TcpListener;
 
 use crate::file::FileAction;
 use crate::reach::{Access, Obstacle, Path};
-use crate::tests::harness::{
-    Person, TIMEOUT, TestDirectory, draw, eventually, next, seed, without_timer,
-};
+use crate::tests::harness::{Person, TIMEOUT, TestDirectory, draw, next, seed, without_timer};
 use crate::transport::connection::HEAD_START;
 use crate::transport::tls::Identity;
 use crate::{DeliveryStage, Event};
@@ -46,7 +45,7 @@ impl Site {
         person.messenger().set_relays(Some(self.access(person, u64::MAX))).unwrap();
         if !person.config.hidden {
             let home = async || person.messenger().homes().pop().filter(|it| it.is_connected);
-            eventually("a line", home).await;
+            until_some("a line", home).await;
         }
     }
 
@@ -140,7 +139,7 @@ async fn a_direct_path_takes_over_from_a_circuit_in_both_directions() {
             from.deliver(to, "and now?").await;
             from.path(to).filter(|it| *it == Path::Direct)
         };
-        Box::pin(eventually("a direct path", is_direct)).await;
+        Box::pin(until_some("a direct path", is_direct)).await;
     }
 }
 
@@ -154,7 +153,7 @@ async fn a_download_leaves_its_circuit_for_a_direct_path() {
     let id = alice.offer(&bob, LENGTH).await;
     bob.act(id, FileAction::Start).await;
     let relayed = || seen.lock().unwrap().len();
-    eventually("a chunk", async || (relayed() > 300_000).then_some(())).await;
+    until_some("a chunk", async || (relayed() > 300_000).then_some(())).await;
     alice.publish_address(alice.messenger().local_addr());
     bob.has_file(id, LENGTH).await;
     assert!(relayed() < LENGTH);

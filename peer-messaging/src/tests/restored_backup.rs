@@ -1,6 +1,8 @@
 //! Tests for profiles restored from a backup, and for two copies of one profile in use.
 
-use crate::tests::harness::{Person, TestDirectory, both_online, eventually, numbers};
+use telegraph_test_support::{until_some};
+
+use crate::tests::harness::{Person, TestDirectory, both_online, numbers};
 use crate::{DeliveryStage, Event, EventStream, Message};
 
 /// Returns the contents of the message store of a person.
@@ -127,7 +129,7 @@ async fn two_copies_of_a_store_lose_nothing_and_use_no_number_twice() {
         }
     }
     let bob = &bob;
-    eventually("all of them", async || (bob.received().await.len() == sent.len()).then_some(()))
+    until_some("all of them", async || (bob.received().await.len() == sent.len()).then_some(()))
         .await;
     assert_eq!(bob.received().await, sent);
     let numbers: Vec<u64> = bob.history(None).await.iter().map(|m| m.sequence).collect();

@@ -2,15 +2,14 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use telegraph_test_support::{until_some};
 use telegraph_proto::account::{AccountId, DeviceId};
 
 use crate::model::conversation::{ContactStanding, Conversation, Page, Scope, Subject};
 use crate::model::envelope::{self, Checked, Sender};
 use crate::model::message::MessageId;
 use crate::store::inbox::InboxLimits;
-use crate::tests::harness::{
-    Person, STORE_KEY, TIMEOUT, TestDirectory, contacts, eventually, text, without_timer,
-};
+use crate::tests::harness::{Person, STORE_KEY, TIMEOUT, TestDirectory, contacts, text, without_timer};
 use crate::tests::malformed_input::caller;
 use crate::{
     AccountKey, ComposeError, Cursor, DeliveryStage, Event, MessageQuota, Messenger,
@@ -236,7 +235,7 @@ async fn nothing_comes_from_somebody_blocked_nor_goes_to_them() {
     let mut last = alice.send(&bob, "over the old connection").await;
     for text in ["over a new one", "and another"] {
         let asked = directory.lookups.load(Ordering::Relaxed);
-        eventually("alice looks bob up, having tried in vain", async || {
+        until_some("alice looks bob up, having tried in vain", async || {
             (directory.lookups.load(Ordering::Relaxed) > asked).then_some(())
         })
         .await;

@@ -2,12 +2,13 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use telegraph_test_support::{until_some};
 use telegraph_proto::identity::{AddressBody, StatementKind};
 
 use crate::DeliveryStage;
 use crate::file::FileAction;
 use crate::reach::{Obstacle, Path};
-use crate::tests::harness::{CLUSTER, Person, eventually, only_alice_online, without_timer};
+use crate::tests::harness::{CLUSTER, Person, only_alice_online, without_timer};
 use crate::tests::keeping::other_device;
 
 /// Address that no messenger dials. It stands for one behind a router.
@@ -34,7 +35,7 @@ impl Person {
 
     pub(super) async fn meets(&self, obstacle: Obstacle, to: &Person) {
         let found = async || self.messenger().obstacle(&to.key.account_id());
-        eventually("an obstacle", async || found().await.filter(|it| *it == obstacle)).await;
+        until_some("an obstacle", async || found().await.filter(|it| *it == obstacle)).await;
     }
 }
 
@@ -68,7 +69,7 @@ async fn the_way_back_outlives_the_restart_of_either_and_of_both() {
     bob.halt().await;
     without_timer(&mut bob.config);
     bob.start_unreachable().await;
-    let watched = eventually("bob looks out", async || bob.messenger().ways_back().pop()).await;
+    let watched = until_some("bob looks out", async || bob.messenger().ways_back().pop()).await;
     alice.start().await;
     bob.messenger().report_online(&watched);
     alice.deliver(&bob, "three").await;
@@ -84,7 +85,7 @@ async fn who_can_be_called_back_gives_the_way_back_up() {
     bob.messenger().announce(bob.key.sign(CLUSTER, StatementKind::Address, 1, &body));
     bob.deliver(&alice, "hello").await;
     let stored = || bob.messenger().peer_named(&alice.name).unwrap().unwrap().state;
-    eventually("it is forgotten", async || (stored().way_back_unix_ms == 0).then_some(())).await;
+    until_some("it is forgotten", async || (stored().way_back_unix_ms == 0).then_some(())).await;
     alice.deliver(&bob, "an answer").await;
 }
 

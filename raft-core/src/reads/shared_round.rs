@@ -79,6 +79,8 @@ impl<T: Clone + Send + 'static> SharedRounds<T> {
 
 #[cfg(test)]
 mod tests {
+    use telegraph_test_support::spin_until;
+
     use super::*;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicU64, Ordering};
@@ -99,12 +101,6 @@ mod tests {
         (rounds, begun, permits)
     }
 
-    async fn until(mut holds: impl FnMut() -> bool) {
-        while !holds() {
-            tokio::task::yield_now().await;
-        }
-    }
-
     #[tokio::test]
     async fn who_comes_during_a_round_shares_the_next_one_with_all_the_others() {
         let tasks = TaskSet::default();
@@ -113,7 +109,7 @@ mod tests {
             let rounds = rounds.clone();
             async move { rounds.join().await.unwrap() }
         });
-        until(|| begun.load(Ordering::SeqCst) == 1).await;
+        spin_until(|| begun.load(Ordering::SeqCst) == 1).await;
         let came = Instant::now();
         let late: Vec<_> = (0..1000)
             .map(|_| {
@@ -121,7 +117,7 @@ mod tests {
                 tokio::spawn(async move { rounds.join().await.unwrap() })
             })
             .collect();
-        until(|| rounds.inbox.capacity() == WAITING - 1000).await;
+        spin_until(|| rounds.inbox.capacity() == WAITING - 1000).await;
         permits.add_permits(2);
         let first = first.await.unwrap();
         assert_eq!(first.answer, 1);
@@ -144,7 +140,7 @@ mod tests {
             let rounds = rounds.clone();
             async move { rounds.join().await.unwrap() }
         });
-        until(|| begun.load(Ordering::SeqCst) == 1).await;
+        spin_until(|| begun.load(Ordering::SeqCst) == 1).await;
         let mut gone = Box::pin(rounds.join());
         assert!(futures_util::poll!(&mut gone).is_pending());
         drop(gone);

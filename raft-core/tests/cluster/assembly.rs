@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::Event;
 use raft_core::membership::BlockReason;
 
 use super::certificates::{Authority, NAME};
 use super::fleet::Fleet;
-use super::harness::wait;
 
 /// Cluster id of a node that belongs to no cluster.
 const NONE: [u8; 16] = [0; 16];
@@ -35,7 +35,7 @@ async fn five_nodes_started_at_once_in_any_order_form_one_cluster() {
             fleet.start(place).await;
         }
         fleet.leader().await;
-        wait("five voters everywhere", || {
+        until("five voters everywhere", async || {
             fleet.running().into_iter().all(|place| fleet.voters(place).len() == 5)
         })
         .await;
@@ -121,7 +121,7 @@ async fn nodes_find_each_other_over_mutual_tls_and_no_other_authoritys_node() {
         fleet.tells(place, "whom it waits for", says).await;
     }
     fleet.start(2).await;
-    wait("three voters", || (0..3).all(|place| fleet.voters(place).len() == 3)).await;
+    until("three voters", async || (0..3).all(|place| fleet.voters(place).len() == 3)).await;
     assert_eq!(fleet.node(3).cluster_id(), NONE.into());
     let alone = "1/3 nodes seen: node-3";
     let says = |event: &Event| matches!(event, Event::Waiting { why } if why.to_string() == alone);

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use telegraph_test_support::{until};
 use bytes::{Buf as _, BufMut as _, Bytes};
 use futures_util::stream;
 use prost::Message as _;
@@ -21,7 +22,7 @@ use tonic::codegen::{Service as _, http};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
-use super::harness::{Cluster, TIMEOUT, steady_but, wait};
+use super::harness::{Cluster, TIMEOUT, steady_but};
 
 /// The protocol definition.
 const CONTRACT: &str = include_str!("../../../proto/proto/telegraph/raft.proto");
@@ -230,7 +231,7 @@ impl Field {
         // A removed member learns of its removal when it misses its leader.
         let removed = 3;
         let cluster = Cluster::formed_on_tcp(steady_but(removed)).await;
-        wait("everybody's record", || {
+        until("everybody's record", async || {
             let known = |record: &MemberRecord| {
                 record.incarnation.is_some() && record.signing_key.is_some()
             };
@@ -249,14 +250,14 @@ impl Field {
             let ids = cluster.running();
             ids.into_iter().all(|id| cluster.node(id).members().removed == [removed])
         };
-        wait("the removal", gone).await;
+        until("the removal", async || gone()).await;
         let quiet = || {
             let status = |id| cluster.node(id).status();
             let last = status(leader).last_log;
             let at = |id| (status(id).applied, status(id).committed, status(id).last_log);
             cluster.running().into_iter().all(|id| at(id) == (last, last, last))
         };
-        wait("all of it to be applied", quiet).await;
+        until("all of it to be applied", async || quiet()).await;
         Field { removed: (removed, record.incarnation.unwrap()), cluster }
     }
 

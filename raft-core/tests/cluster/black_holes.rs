@@ -3,13 +3,14 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use prost::Message as _;
 use raft_core::ReadLevel;
 use raft_core::membership::{NodeId, Role};
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT, stays, steady, steady_but, wait};
+use super::harness::{Cluster, TIMEOUT, stays, steady, steady_but};
 use super::metrics::sample;
 use super::proxy::Mode;
 use super::unanswered::{swallow_joins, swallow_promises};
@@ -126,7 +127,7 @@ async fn give_up(call: &str) {
             cluster.proxy(cluster.follower().await).set(Mode::Hole);
             // Abandoned heartbeats alone are not counted.
             cluster.propose(LEADER, "to be swallowed").await;
-            wait("appends to be given up", || given_up(&cluster) >= 2.0).await;
+            until("appends to be given up", async || given_up(&cluster) >= 2.0).await;
         }
         "SnapshotOffset" | "InstallSnapshot" => swallow_a_snapshot().await,
         "TransferLeader" => {
@@ -138,7 +139,7 @@ async fn give_up(call: &str) {
             // Leadership goes to another member after the unresponsive one has not accepted it.
             // This may happen after the call returns.
             let _ = cluster.node(LEADER).transfer_leadership(Some(lost)).await;
-            wait("another one to lead", || cluster.node(other).status().role == Role::Leader).await;
+            until("another one to lead", async || cluster.node(other).status().role == Role::Leader).await;
             cluster.insist(LEADER, "on").await;
         }
         "ProposeStream" | "ReadIndex" => {
@@ -183,7 +184,7 @@ async fn elect_beside_a_hole() {
     cluster.proxy(lost).set(Mode::Hole);
     cluster.halt(leader).await;
     let others: Vec<NodeId> = cluster.running().into_iter().filter(|id| *id != lost).collect();
-    wait("another leader", || {
+    until("another leader", async || {
         others.iter().any(|id| cluster.node(*id).status().role == Role::Leader)
     })
     .await;
@@ -206,18 +207,18 @@ async fn swallow_a_snapshot() {
     }
     cluster.node(leader).take_snapshot().await.unwrap();
     let purged = || sample(&cluster, leader, "raft_purged_index") > 50.0;
-    wait("the log to be let go of", purged).await;
+    until("the log to be let go of", async || purged()).await;
     // Slows the transfer down, so that the test can observe and interrupt it.
     cluster.proxy(away).set(Mode::Slow);
     cluster.start(away).await;
     let received = || sample(&cluster, away, "raft_snapshot_received_bytes_total");
-    wait("a part of the snapshot", || received() > 1e6).await;
+    until("a part of the snapshot", async || received() > 1e6).await;
     cluster.proxy(away).set(Mode::Hole);
     // Counts both the transfer itself and the query for its offset.
     let late = "raft_rpc_deadlines_total{rpc=\"snapshot\"}";
-    wait("it to be given up", || sample(&cluster, leader, late) >= 1.0).await;
+    until("it to be given up", async || sample(&cluster, leader, late) >= 1.0).await;
     cluster.proxy(away).set(Mode::Pass);
-    wait("the whole", || sample(&cluster, away, "raft_snapshot_install_seconds_count") >= 1.0)
+    until("the whole", async || sample(&cluster, away, "raft_snapshot_install_seconds_count") >= 1.0)
         .await;
 }
 
@@ -246,7 +247,7 @@ async fn a_member_that_was_cut_off_rejoins_without_unseating_the_leader() {
     let stood = sample(&cluster, cut_off, "raft_candidacies_total");
     for mode in [Mode::Cut, Mode::Hole] {
         cluster.proxy(cut_off).set(mode);
-        wait("the loss of the leader", || cluster.node(cut_off).status().leader.is_none()).await;
+        until("the loss of the leader", async || cluster.node(cut_off).status().leader.is_none()).await;
         // Covers many election timeouts.
         stays("without a leader in its old term", Duration::from_secs(4), || {
             let status = cluster.node(cut_off).status();
@@ -254,7 +255,7 @@ async fn a_member_that_was_cut_off_rejoins_without_unseating_the_leader() {
         })
         .await;
         cluster.proxy(cut_off).set(Mode::Pass);
-        wait("its return", || cluster.node(cut_off).status().leader == Some(leader)).await;
+        until("its return", async || cluster.node(cut_off).status().leader == Some(leader)).await;
     }
     for id in 1..=3 {
         assert_eq!(cluster.node(id).status().term, term, "node {id}");

@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
+use telegraph_test_support::{until};
 use raft_core::error::{StartError, StopReason};
 use raft_core::membership::NodeId;
 use raft_core::{Config, Event, Node, Position};
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT, event, stays, steady, steady_but, wait};
+use super::harness::{Cluster, TIMEOUT, event, stays, steady, steady_but};
 use super::journal::{Journal, Kept, StoredState};
 use super::metrics::sample;
 
@@ -72,7 +73,7 @@ fn read_tree(path: &Path) -> io::Result<BTreeMap<PathBuf, Option<Vec<u8>>>> {
 /// Waits until node `by` has recorded start number `starts` of node `of`.
 async fn has_met(cluster: &Cluster, by: NodeId, of: NodeId, starts: u64) {
     let peers = cluster.data_dir(by).join("peers");
-    wait("a start that was met", || {
+    until("a start that was met", async || {
         let met = fs::read_to_string(&peers).unwrap();
         let mut met = met.lines().map(|line| line.split(' ').collect::<Vec<_>>());
         met.any(|line| line[0] == of.to_string() && line.get(2) == Some(&&*starts.to_string()))
@@ -236,7 +237,7 @@ fn cut_log(cluster: &Cluster, id: NodeId) {
 /// Waits until a node has recorded the length of its log.
 async fn has_noted_all(cluster: &Cluster, id: NodeId) {
     let reached = cluster.data_dir(id).join("reached");
-    wait("how far the log is", || {
+    until("how far the log is", async || {
         let Position { term, index } = cluster.node(id).status().last_log;
         let noted = fs::read_to_string(&reached).unwrap_or_default();
         noted.starts_with(&format!("committed {term} {index}\n"))
@@ -297,7 +298,7 @@ async fn two_members_whose_logs_were_cut_elect_nobody_but_the_third_that_has_eve
     cluster.agree_on(&more).await;
     // Once their logs are complete again, both may become leader.
     for id in [1, 2] {
-        wait("the log to be whole", || !cluster.data_dir(id).join("lost").exists()).await;
+        until("the log to be whole", async || !cluster.data_dir(id).join("lost").exists()).await;
     }
     cluster.halt(3).await;
     cluster.leader().await;
@@ -342,7 +343,7 @@ async fn sound_members_form_a_majority_beside_a_wiped_one_that_starts_with_them(
     let commands = cluster.propose_many(1, "before", 5).await;
     cluster.agree_on(&commands).await;
     // Two followers may have had no contact. They learn each other's identity from the membership.
-    wait("everybody to know who each member is", || {
+    until("everybody to know who each member is", async || {
         let known = |id| cluster.node(id).members().voters.iter().all(|m| m.incarnation.is_some());
         (1..=3).all(known)
     })

@@ -1,9 +1,10 @@
 //! Connections that died silently, for example because a router dropped their state. Neither end is
 //! notified, and a new connection would work.
 
+use telegraph_test_support::{until};
 use raft_core::ReadLevel;
 
-use super::harness::{Cluster, TIMEOUT, steady, wait};
+use super::harness::{Cluster, TIMEOUT, steady};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_behind_connections_that_died_silently_is_reached_over_new_ones() {
@@ -37,7 +38,7 @@ async fn a_call_over_a_connection_that_died_silently_is_made_again_over_a_new_on
     }
     cluster.node(edge).wait_for_read(ReadLevel::Linearizable, TIMEOUT).await.unwrap();
     cluster.agree_on(&commands).await;
-    wait("everybody to follow", || {
+    until("everybody to follow", async || {
         let leader = cluster.node(edge).status().leader;
         (1..=3).all(|id| leader.is_some() && cluster.node(id).status().leader == leader)
     })

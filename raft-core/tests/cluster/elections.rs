@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use raft_core::ReadLevel;
@@ -7,7 +8,7 @@ use raft_core::error::{BootstrapError, OperatorError, ProposeError, StopReason};
 use raft_core::membership::{NodeId, Role};
 use tokio::time::timeout;
 
-use super::harness::{Cluster, NEVER, TIMEOUT, steady, steady_but, wait};
+use super::harness::{Cluster, NEVER, TIMEOUT, steady, steady_but};
 use super::proxy::Mode;
 
 /// openraft#1716, hashicorp/raft#128: clients that reached a follower had to find the leader
@@ -113,7 +114,7 @@ async fn bootstrap_with_other_members_is_refused() {
     (other.id, other.address) = (2, "elsewhere:1".into());
     cluster.members.push(other);
     cluster.start(1).await;
-    wait("the old members", || !cluster.node(1).status().voters.is_empty()).await;
+    until("the old members", async || !cluster.node(1).status().voters.is_empty()).await;
     match cluster.node(1).bootstrap().await {
         Err(BootstrapError::OtherMembers { members }) => assert_eq!(members, formed),
         other => panic!("{other:?}"),
@@ -239,7 +240,7 @@ async fn a_node_that_hears_of_no_leader_does_not_raise_the_term() {
     for id in cluster.running().into_iter().filter(|id| *id != deaf) {
         cluster.halt(id).await;
     }
-    wait("the loss of the leader", || cluster.node(deaf).status().leader.is_none()).await;
+    until("the loss of the leader", async || cluster.node(deaf).status().leader.is_none()).await;
     let lonely = cluster.node(deaf).propose(Bytes::new(), Duration::from_secs(2)).await;
     assert!(matches!(lonely, Err(ProposeError::NoLeader { .. })), "{lonely:?}");
     assert_eq!(cluster.node(deaf).status().term, term);
@@ -253,7 +254,7 @@ async fn a_leader_that_cannot_be_called_makes_way_for_one_that_can() {
     let deaf = cluster.leader().await;
     cluster.proxy(deaf).set(Mode::Cut);
     let others: Vec<NodeId> = (1..=3).filter(|id| *id != deaf).collect();
-    wait("another leader", || {
+    until("another leader", async || {
         others.iter().any(|id| cluster.node(*id).status().role == Role::Leader)
     })
     .await;

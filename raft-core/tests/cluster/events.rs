@@ -1,12 +1,13 @@
 use std::fs;
 use std::io::Write as _;
 
+use telegraph_test_support::{until};
 use raft_core::Event;
 use raft_core::membership::{NodeId, Role};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, SOON, TIMEOUT, miss_after, steady, steady_but, wait};
+use super::harness::{Cluster, SOON, TIMEOUT, miss_after, steady, steady_but};
 use super::journal::StoredState;
 use super::metrics::sample;
 use super::proxy::Mode;
@@ -116,7 +117,7 @@ async fn snapshots_are_told_of_where_they_are_written_sent_and_installed() {
     })
     .await;
     drop(told);
-    wait("the log to be let go of", || sample(&cluster, leader, "raft_purged_index") > 50.0).await;
+    until("the log to be let go of", async || sample(&cluster, leader, "raft_purged_index") > 50.0).await;
     cluster.start(away).await;
     let mut received = cluster.node(away).events();
     told_until(

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use raft_core::command::codec::{self, Undecodable};
 use raft_core::error::{CommandError, ProposeError, ReplyError, StartError};
 use raft_core::membership::Member;
@@ -16,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
-use super::harness::{SOON, TIMEOUT, miss_after, wait};
+use super::harness::{SOON, TIMEOUT, miss_after};
 
 trait Build: StateMachine {
     fn total(&self) -> u64;
@@ -385,7 +386,7 @@ async fn a_member_with_other_types_is_refused_or_stops_and_never_skips() {
     let nodes = [site.start::<First>(1).await, site.start(2).await];
     let signed = site.start::<Signed>(3).await;
     let mut events = signed.node().events();
-    let refusal = wait("the refusal", || {
+    let refusal = until("the refusal", async || {
         matches!(events.try_recv(), Ok(Event::CallerRejected { why, .. })
             if why.contains("Command::Add.amount: u64 became i64"))
     });
@@ -422,12 +423,12 @@ async fn a_snapshot_of_other_types_is_refused_even_from_a_member_without_a_descr
     for node in &nodes {
         total(node).await;
         node.node().take_snapshot().await.unwrap();
-        wait("the purge", || !node.node().metrics().contains("purged_index 0\n")).await;
+        until("the purge", async || !node.node().metrics().contains("purged_index 0\n")).await;
         senders.push(site.replace::<Unmarked>(node.node()).await);
     }
     let grown = site.start::<Grown>(3).await;
     let mut events = grown.node().events();
-    wait("the refusal", || {
+    until("the refusal", async || {
         matches!(events.try_recv(), Ok(Event::CallerRejected { why, .. })
             if why.contains("State.count: was added"))
     })

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use telegraph_test_support::{until, until_some};
 use raft_core::error::StartError;
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, ClusterId, NodeId, Role};
@@ -14,7 +15,7 @@ use raft_core::testing::{Cluster, Tcp};
 use raft_core::{Config, Event, Node, Status};
 use tokio::time::timeout;
 
-use super::harness::{NEWCOMERS, SOON, TIMEOUT, insist, log_to_test, miss_after, wait, wait_for};
+use super::harness::{NEWCOMERS, SOON, TIMEOUT, insist, log_to_test, miss_after};
 use super::journal::{Journal, Kept};
 use super::proxy::Proxy;
 
@@ -175,13 +176,13 @@ impl Fleet {
     }
 
     pub(crate) async fn tells(&self, place: usize, what: &str, wanted: impl Fn(&Event) -> bool) {
-        wait(what, || self.told(place, &wanted)).await;
+        until(what, async || self.told(place, &wanted)).await;
     }
 
     /// Waits until a node leads. Returns its index.
     pub(crate) async fn leading(&self) -> usize {
         let leads = |place: &usize| self.status(*place).role == Role::Leader;
-        wait_for("a leader", || self.running().into_iter().find(leads)).await
+        until_some("a leader", async || self.running().into_iter().find(leads)).await
     }
 
     /// Waits until all running nodes follow the same leader. Returns the leader's index.
@@ -217,7 +218,7 @@ impl Fleet {
 
     /// Waits until all running nodes hold these commands.
     pub(crate) async fn hold(&self, commands: &[&String]) {
-        wait("everybody to hold the commands", || {
+        until("everybody to hold the commands", async || {
             self.running().into_iter().all(|place| {
                 commands.iter().all(|command| self.places[place].kept.contains(command))
             })

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
+use telegraph_test_support::{until, until_some};
 use futures_util::future::join_all;
 use raft_core::error::{BootstrapError, StartError};
 use raft_core::membership::{ClusterId, Member, NodeId, Role, cluster_id};
@@ -143,7 +144,7 @@ impl Cluster {
         self.start_all().await;
         self.node(1).bootstrap().await.unwrap();
         self.leader().await;
-        wait("everybody to know the members", || {
+        until("everybody to know the members", async || {
             self.running().into_iter().all(|id| self.node(id).applied().index > 0)
         })
         .await;
@@ -230,7 +231,7 @@ impl Cluster {
     /// its id.
     pub(crate) async fn leading(&self) -> NodeId {
         let leads = |id: &NodeId| self.node(*id).status().role == Role::Leader;
-        wait_for("a leader", || self.running().into_iter().find(leads)).await
+        until_some("a leader", async || self.running().into_iter().find(leads)).await
     }
 
     pub(crate) fn kept(&self, id: NodeId) -> &Kept {
@@ -271,7 +272,7 @@ impl Cluster {
     /// Waits until a node has asked all others at least `rounds` times whether to form the cluster.
     pub(crate) async fn asked(&self, id: NodeId, rounds: u64) {
         let asked = || metric(&self.node(id), "raft_bootstrap_rounds_total");
-        wait("rounds of questions", || asked() >= rounds).await;
+        until("rounds of questions", async || asked() >= rounds).await;
     }
 
     /// Waits for a follower that knows it is a voter. A node that stops before it knows the members
@@ -279,7 +280,7 @@ impl Cluster {
     pub(crate) async fn follower(&self) -> NodeId {
         self.leader().await;
         let follows = |id: &NodeId| self.node(*id).status().role == Role::Follower;
-        wait_for("a follower", || self.running().into_iter().find(follows)).await
+        until_some("a follower", async || self.running().into_iter().find(follows)).await
     }
 
     /// Proposes exactly this command. The leader must not change meanwhile; otherwise the outcome
@@ -322,7 +323,7 @@ impl Cluster {
     /// Waits until all running members hold the same commands, including `commands`, each exactly
     /// once.
     pub(crate) async fn agree_on(&self, commands: &[String]) {
-        wait("agreement", || {
+        until("agreement", async || {
             let running = self.running();
             let first = self.kept(running[0]).commands();
             running.iter().all(|id| self.kept(*id).commands() == first)
@@ -454,23 +455,6 @@ pub(crate) async fn stays(what: &str, time: Duration, mut holds: impl FnMut() ->
     let until = Instant::now() + time;
     while Instant::now() < until {
         assert!(holds(), "{what}, and no longer");
-        sleep(Duration::from_millis(5)).await;
-    }
-}
-
-/// Waits until a condition holds.
-pub(crate) async fn wait(what: &str, mut holds: impl FnMut() -> bool) {
-    wait_for(what, || holds().then_some(())).await;
-}
-
-/// Waits until `find` has a result.
-pub(crate) async fn wait_for<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        if let Some(found) = find() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "waited in vain for {what}");
         sleep(Duration::from_millis(5)).await;
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use raft_core::error::StopReason;
 use raft_core::membership::{Member, NodeId, cluster_id};
 use telegraph_proto::raft as proto;
@@ -10,7 +11,7 @@ use tokio::time::timeout;
 use tonic::transport::Endpoint;
 use tonic::{Code, Status};
 
-use super::harness::{Cluster, TIMEOUT, refused, steady, steady_but, wait};
+use super::harness::{Cluster, TIMEOUT, refused, steady, steady_but};
 
 /// Requests a vote from a member in the name of another node.
 async fn ask_vote(cluster: &Cluster, to: NodeId, caller: proto::Caller) -> Result<(), Status> {
@@ -32,7 +33,7 @@ async fn the_membership_says_of_each_member_who_it_is() {
         config.readable_version = 7;
     })
     .await;
-    wait("everybody's record", || {
+    until("everybody's record", async || {
         (1..=3).all(|id| {
             cluster.node(id).members().voters.iter().all(|record| {
                 record.incarnation.is_some()
@@ -60,7 +61,7 @@ async fn a_node_that_comes_back_elsewhere_is_found_by_leader_and_followers() {
     cluster.start_elsewhere(moved).await;
     let now = cluster.members[moved as usize - 1].address.clone();
     assert_ne!(now, before);
-    wait("the new address", || (1..=3).all(|id| address(&cluster, moved, id) == now)).await;
+    until("the new address", async || (1..=3).all(|id| address(&cluster, moved, id) == now)).await;
     let leader = cluster.leader().await;
     let mut commands = cluster.propose_many(leader, "after", 5).await;
     cluster.agree_on(&commands).await;
@@ -91,7 +92,7 @@ async fn a_cluster_of_which_a_majority_moved_at_once_comes_together_again() {
     }
     cluster.leader().await;
     let wanted: Vec<String> = cluster.members.iter().map(|m| m.address.clone()).collect();
-    wait("everybody's address", || {
+    until("everybody's address", async || {
         (1..=3).all(|by| (1..=3).all(|of| address(&cluster, of, by) == wanted[of as usize - 1]))
     })
     .await;
@@ -154,7 +155,7 @@ async fn a_removed_nodes_messages_are_refused_with_the_reason() {
         let members = cluster.node(removed).members();
         members.get(removed).and_then(|record| record.incarnation)
     };
-    wait("its incarnation", || incarnation().is_some()).await;
+    until("its incarnation", async || incarnation().is_some()).await;
     let incarnation = incarnation().unwrap();
     let leader = cluster.leading().await;
     cluster.node(leader).remove(removed, TIMEOUT).await.unwrap();
@@ -162,7 +163,7 @@ async fn a_removed_nodes_messages_are_refused_with_the_reason() {
     assert!(matches!(reason, StopReason::Removed), "{reason}");
     drop(cluster.take(removed));
     for to in cluster.running() {
-        wait("the removal", || cluster.node(to).members().removed == [removed]).await;
+        until("the removal", async || cluster.node(to).members().removed == [removed]).await;
         let caller = proto::Caller {
             cluster_id: cluster_id(&cluster.members).into(),
             from_node_id: removed,

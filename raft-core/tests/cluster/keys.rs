@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use futures_util::future::join_all;
 use raft_core::error::{KeyLimitsError, ProposeError};
 use raft_core::{Applied, Node};
 use tokio::time::sleep;
 
-use super::harness::{Cluster, TIMEOUT, wait};
+use super::harness::{Cluster, TIMEOUT};
 use super::metrics::sample;
 use super::snapshots::{eager, purged};
 
@@ -52,7 +53,7 @@ async fn keys_survive_a_snapshot_an_election_and_a_restart() {
     cluster.halt(away).await;
     let first = join_all((0..200).map(|key| once(&node, key))).await;
     node.take_snapshot().await.unwrap();
-    wait("the purge", || purged(&cluster, leader) > 20).await;
+    until("the purge", async || purged(&cluster, leader) > 20).await;
     cluster.start(away).await;
     let commands: Vec<String> = (0..200).map(|key| key.to_string()).collect();
     cluster.agree_on(&commands).await;

@@ -1,12 +1,13 @@
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::ReadLevel;
 use raft_core::error::{ProposeError, ReadError, StopReason};
 use raft_core::membership::Role;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT, steady, wait};
+use super::harness::{Cluster, TIMEOUT, steady};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_command_that_is_too_large_is_refused_at_once_wherever_it_is_proposed() {
@@ -90,7 +91,7 @@ async fn without_a_quorum_nothing_is_acknowledged_and_the_leader_steps_down() {
     );
     let read = node.wait_for_read(ReadLevel::Linearizable, Duration::from_secs(1)).await;
     assert!(matches!(read, Err(ReadError::Timeout | ReadError::NoLeader)), "{read:?}");
-    wait("stepping down", || node.status().role != Role::Leader).await;
+    until("stepping down", async || node.status().role != Role::Leader).await;
     assert_eq!(cluster.kept(leader).count("unsure"), 0);
 }
 

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::error::ProposeError;
 use raft_core::membership::{NodeId, Role};
 use raft_core::{Config, Event, ReadLevel};
 use tokio::time::timeout;
 
-use super::harness::{Cluster, SOON, TIMEOUT, miss_after, stays, steady, wait};
+use super::harness::{Cluster, SOON, TIMEOUT, miss_after, stays, steady};
 use super::metrics::sample;
 use super::room::{MIB, Room, cramped, room};
 
@@ -23,7 +24,7 @@ fn marked(config: &mut Config) {
 }
 
 async fn low(cluster: &Cluster, ids: &[NodeId], value: f64) {
-    wait("the disks to be looked at", || {
+    until("the disks to be looked at", async || {
         ids.iter().all(|id| sample(cluster, *id, "raft_low_disk") == value)
     })
     .await;
@@ -107,7 +108,7 @@ async fn a_leader_that_alone_is_low_hands_over_to_a_member_with_room() {
     let first = cluster.leader().await;
     let mut commands = cluster.propose_many(first, "before", 5).await;
     room(&rooms, first).fill(MARK - MIB);
-    wait("another leader", || {
+    until("another leader", async || {
         (1..=3).any(|id| id != first && cluster.node(id).status().role == Role::Leader)
     })
     .await;
@@ -136,7 +137,7 @@ async fn a_member_whose_disk_is_full_to_the_last_byte_starts_and_takes_part() {
     let mut commands = cluster.propose_many(1, "before", 20).await;
     cluster.agree_on(&commands).await;
     let reserve = |cluster: &Cluster, id| cluster.data_dir(id).join("reserve").exists();
-    wait("the reserves", || (1..=3).all(|id| reserve(&cluster, id))).await;
+    until("the reserves", async || (1..=3).all(|id| reserve(&cluster, id))).await;
     // All disks are full at once, so there is no member to catch up from.
     for id in 1..=3 {
         cluster.halt(id).await;
@@ -158,7 +159,7 @@ async fn a_member_whose_disk_is_full_to_the_last_byte_starts_and_takes_part() {
     until_accepted(&cluster, leader, "after").await;
     commands.push("after".to_owned());
     cluster.agree_on(&commands).await;
-    wait("the reserves again", || (1..=3).all(|id| reserve(&cluster, id))).await;
+    until("the reserves again", async || (1..=3).all(|id| reserve(&cluster, id))).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

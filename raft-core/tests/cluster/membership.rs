@@ -2,12 +2,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use raft_core::error::{ChangeError, OperatorError, StopReason};
 use raft_core::membership::{Member, MemberRecord, NodeId, Role, UniqueField, cluster_id};
 use raft_core::{Command, Config, Event, Position};
 use tokio::time::timeout;
 
-use super::harness::{Cluster, SOON, TIMEOUT, at_leader, miss_after, steady, steady_but, wait};
+use super::harness::{Cluster, SOON, TIMEOUT, at_leader, miss_after, steady, steady_but};
 use super::proxy::Mode;
 
 /// Shortens the time until a learner is promoted, to keep the tests fast on slow machines.
@@ -36,7 +37,7 @@ fn ids(members: &[MemberRecord]) -> Vec<NodeId> {
 
 /// Waits until all running members report exactly these voters.
 async fn voters_are(cluster: &Cluster, voters: &[NodeId]) {
-    wait("the voters", || {
+    until("the voters", async || {
         voters.iter().filter(|id| cluster.running().contains(id)).all(|id| {
             let members = cluster.node(*id).members();
             ids(&members.voters) == voters && !members.changing
@@ -48,7 +49,7 @@ async fn voters_are(cluster: &Cluster, voters: &[NodeId]) {
 /// Waits until the leader has recorded the identity of every member. Afterwards, it makes no
 /// membership changes of its own that could interfere.
 async fn settled(cluster: &Cluster) {
-    wait("everybody's record", || {
+    until("everybody's record", async || {
         cluster.running().into_iter().all(|id| {
             let members = cluster.node(id).members();
             !members.changing && members.iter().all(|record| record.signing_key.is_some())
@@ -112,14 +113,14 @@ async fn a_learner_that_cannot_read_what_is_in_the_log_gets_no_vote() {
         config.readable_version = if config.node_id == 4 { 1 } else { 2 };
     })
     .await;
-    wait("everybody to have said what it reads", || {
+    until("everybody to have said what it reads", async || {
         let members = cluster.node(1).members();
         members.voters.iter().all(|record| record.readable_version == 2)
     })
     .await;
     let newcomer = cluster.newcomer(4).await;
     at_leader!(cluster, node => node.add_learner(newcomer.clone(), TIMEOUT)).unwrap();
-    wait("the learner to have said what it reads", || {
+    until("the learner to have said what it reads", async || {
         let members = cluster.node(1).members();
         members.get(4).is_some_and(|record| record.readable_version == 1)
     })
@@ -153,7 +154,7 @@ async fn a_dead_node_is_replaced_without_a_voter_less_or_more() {
     at_leader!(cluster, node => node.replace(dead, 4, TIMEOUT)).unwrap();
     let voters: Vec<NodeId> = [1, 2, 3, 4].into_iter().filter(|id| *id != dead).collect();
     voters_are(&cluster, &voters).await;
-    wait("the tombstone", || cluster.node(4).members().removed == [dead]).await;
+    until("the tombstone", async || cluster.node(4).members().removed == [dead]).await;
     while let Ok(event) = events.try_recv() {
         if let Event::MembersChanged { voters, .. } = event {
             assert_eq!(voters.len(), 3);
@@ -173,7 +174,7 @@ async fn a_removal_that_would_leave_no_majority_is_refused_and_that_of_a_dead_vo
     let dead = cluster.follower().await;
     cluster.halt(dead).await;
     let health = |id: NodeId| cluster.node(id).quorum_after(None, None).ok();
-    wait("the leader to miss it", || {
+    until("the leader to miss it", async || {
         let counted = cluster.running().into_iter().filter_map(health);
         counted.map(|it| (it.voters, it.answering, it.spare())).eq([(3, 2, Some(0))])
     })
@@ -337,7 +338,7 @@ async fn without_a_quorum_the_outcome_of_a_change_is_unknown_and_comes_out_later
     for id in &others {
         cluster.start(*id).await;
     }
-    wait("the outcome", || {
+    until("the outcome", async || {
         let all = [1, 2, 3].map(|id| cluster.node(id).members());
         all.iter().all(|members| !members.changing && members.position == all[0].position)
     })
@@ -362,7 +363,7 @@ async fn a_node_that_stops_does_not_deny_a_change_that_is_under_way() {
     let absent = Member { id: 4, address: "127.0.0.1:1".into(), ..Member::default() };
     let add = || node.add_learner(absent.clone(), TIMEOUT);
     let halt = async {
-        wait("the change", || node.members().changing).await;
+        until("the change", async || node.members().changing).await;
         node.halt().await;
     };
     let (outcome, ()) = tokio::join!(add(), halt);
@@ -390,14 +391,14 @@ async fn nothing_is_committed_that_fewer_than_a_majority_holds() {
     let held = cluster.node(leader).status().last_log;
     let node = cluster.node(leader).clone();
     let proposal = tokio::spawn(async move { node.propose("held by two", TIMEOUT).await });
-    wait("the entry at two", || cluster.node(others[0]).status().last_log > held).await;
+    until("the entry at two", async || cluster.node(others[0]).status().last_log > held).await;
     for id in &others[1..] {
         cluster.halt(*id).await;
         cluster.proxy(*id).set(Mode::Pass);
     }
     // The status may be slightly outdated, so the entry is at this position or before it.
     let at = cluster.node(others[0]).status().last_log;
-    wait("the end of its leadership", || cluster.node(leader).status().role != Role::Leader).await;
+    until("the end of its leadership", async || cluster.node(leader).status().role != Role::Leader).await;
     for id in [leader, others[0]] {
         assert!(cluster.node(id).status().committed < at);
         assert!(!cluster.kept(id).contains("held by two"));
@@ -424,20 +425,20 @@ async fn who_was_removed_is_known_after_a_snapshot_and_a_restart_too() {
     drop(cluster.take(removed));
     let commands = cluster.propose_many(cluster.leading().await, "after", 20).await;
     for id in cluster.running() {
-        wait("everything applied", || commands.iter().all(|c| cluster.kept(id).contains(c))).await;
+        until("everything applied", async || commands.iter().all(|c| cluster.kept(id).contains(c))).await;
         cluster.node(id).take_snapshot().await.unwrap();
         let gone = |line: &str| line.starts_with("raft_purged_index ") && !line.ends_with(" 0");
-        wait("an end of the log before it", || cluster.node(id).metrics().lines().any(gone)).await;
+        until("an end of the log before it", async || cluster.node(id).metrics().lines().any(gone)).await;
     }
     // One member receives the removed ids with a snapshot, another reads them from its disk.
     let newcomer = cluster.newcomer(4).await;
     at_leader!(cluster, node => node.add_learner(newcomer.clone(), TIMEOUT)).unwrap();
-    wait("the snapshot", || cluster.node(4).members().removed == [removed]).await;
+    until("the snapshot", async || cluster.node(4).members().removed == [removed]).await;
     assert!(cluster.kept(4).with(|held| held.restores) > 0);
     let restarted = cluster.running()[0];
     cluster.halt(restarted).await;
     cluster.start(restarted).await;
-    wait("its members", || cluster.node(restarted).members().removed == [removed]).await;
+    until("its members", async || cluster.node(restarted).members().removed == [removed]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -466,5 +467,5 @@ async fn whoever_is_unknown_taken_or_last_is_refused() {
     assert!(matches!(promote(7).await, ChangeError::Unsuitable { id: 7, .. }));
     assert_eq!(cluster.node(1).members().voters.len(), 1);
     assert_eq!(cluster.node(1).cluster_id(), cluster_id(&cluster.members));
-    wait("nothing under way", || !cluster.node(1).members().changing).await;
+    until("nothing under way", async || !cluster.node(1).members().changing).await;
 }

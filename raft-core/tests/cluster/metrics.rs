@@ -1,10 +1,11 @@
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use raft_core::membership::NodeId;
 use raft_core::{Event, ReadLevel};
 
 use super::fleet::Fleet;
-use super::harness::{Cluster, TIMEOUT, steady, wait};
+use super::harness::{Cluster, TIMEOUT, steady};
 use super::proxy::Mode;
 
 /// Returns a sample from a node's metrics page; 0 if it is missing.
@@ -58,7 +59,7 @@ async fn every_step_of_a_command_and_a_read_is_measured_where_it_is_made() {
     let stood = (1..=3).map(|id| sample(&cluster, id, "raft_candidacies_total"));
     assert!(stood.sum::<f64>() >= 1.0, "somebody stood for election");
     assert!(sample(&cluster, follower, "raft_terms_total") >= 1.0);
-    wait("both to have everything", || {
+    until("both to have everything", async || {
         let lag = |id| sample(&cluster, leader, &format!("raft_peer_lag_entries{{peer=\"{id}\"}}"));
         (1..=3).filter(|id| *id != leader).all(|id| lag(id) == 0.0)
     })
@@ -111,12 +112,12 @@ async fn a_snapshot_is_measured_on_both_sides_of_its_way() {
     assert!(sample(&cluster, leader, "raft_snapshot_build_seconds_count") >= 1.0);
     let built = sample(&cluster, leader, "raft_snapshot_built_bytes_total");
     assert!(built >= 100.0, "{built}");
-    wait("the log to be let go of", || sample(&cluster, leader, "raft_purged_index") > 50.0).await;
+    until("the log to be let go of", async || sample(&cluster, leader, "raft_purged_index") > 50.0).await;
     cluster.start(away).await;
     let installs = "raft_snapshot_install_seconds_count";
-    wait("the snapshot", || sample(&cluster, away, installs) >= 1.0).await;
+    until("the snapshot", async || sample(&cluster, away, installs) >= 1.0).await;
     let sends = "raft_snapshot_send_seconds_count";
-    wait("its acknowledgement", || sample(&cluster, leader, sends) >= 1.0).await;
+    until("its acknowledgement", async || sample(&cluster, leader, sends) >= 1.0).await;
     assert!(sample(&cluster, leader, "raft_snapshot_sent_bytes_total") >= built);
     assert!(sample(&cluster, away, "raft_snapshot_received_bytes_total") >= built);
 }

@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use raft_core::membership::{NodeId, Role};
 use raft_core::{Config, Event, ReadLevel};
 use tokio::time::timeout;
 
-use super::harness::{Cluster, SOON, TIMEOUT, miss_after, steady, wait};
+use super::harness::{Cluster, SOON, TIMEOUT, miss_after, steady};
 use super::metrics::sample;
 use super::proxy::Mode;
 use super::room::{MIB, Room, cramped, room};
@@ -57,7 +58,7 @@ async fn a_snapshot_for_which_there_is_no_room_waits_and_is_written_when_there_i
 
     room(&rooms, leader).clear();
     timeout(TIMEOUT, asked).await.expect("it is written").unwrap().unwrap();
-    wait("the snapshot", || cluster.node(leader).status().snapshot.is_some()).await;
+    until("the snapshot", async || cluster.node(leader).status().snapshot.is_some()).await;
     cluster.agree_on(&commands).await;
     let told: Vec<Event> = std::iter::from_fn(|| events.try_recv().ok()).collect();
     assert!(!told.contains(&Event::SnapshotDelayed), "once is enough: {told:?}");
@@ -126,7 +127,7 @@ async fn one_behind() -> Option<(Vec<Room>, Cluster, NodeId, Vec<String>)> {
     cluster.agree_on(&commands).await;
     for id in cluster.running() {
         cluster.node(id).take_snapshot().await.unwrap();
-        wait("a purge", || purged(&cluster, id) > 32).await;
+        until("a purge", async || purged(&cluster, id) > 32).await;
     }
     Some((rooms, cluster, away, commands))
 }
@@ -150,10 +151,10 @@ async fn a_follower_without_room_for_a_snapshot_goes_on_and_takes_it_when_there_
     cluster.node(leader).transfer_leadership(next).await.unwrap();
     assert_eq!(Some(cluster.leader().await), next);
     let term = cluster.node(next.unwrap()).status().term;
-    wait("the new term", || cluster.node(away).status().term == term).await;
+    until("the new term", async || cluster.node(away).status().term == term).await;
     let refused = || sample(&cluster, away, "raft_snapshots_without_room_total");
     let before = refused();
-    wait("the next leader's tries", || refused() > before + 2.0).await;
+    until("the next leader's tries", async || refused() > before + 2.0).await;
     assert_eq!(cluster.node(away).status().role, Role::Follower);
     assert!(room(&rooms, away).free_bytes() > 2 * MIB);
 
@@ -170,13 +171,13 @@ async fn a_snapshot_that_comes_when_the_room_is_used_up_gives_back_what_it_took(
     cluster.start(away).await;
     let part = || snapshot_files(&cluster, away, "part").pop();
     let received = || part().and_then(|part| part.metadata().ok()).map_or(0, |part| part.len());
-    wait("a part of the snapshot", || received() > 2 * MIB).await;
+    until("a part of the snapshot", async || received() > 2 * MIB).await;
     // Block the transfer until the disk is full.
     cluster.proxy(away).set(Mode::Cut);
     room(&rooms, away).fill(2 * MIB);
     cluster.proxy(away).set(Mode::Pass);
     delayed(&cluster, away).await;
-    wait("the room to be given back", || room(&rooms, away).free_bytes() > 3 * MIB).await;
+    until("the room to be given back", async || room(&rooms, away).free_bytes() > 3 * MIB).await;
     assert!(part().is_none());
     assert_eq!(cluster.node(away).status().role, Role::Follower);
 

@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
+use telegraph_test_support::{until};
 use raft_core::error::StartError;
 use raft_core::membership::NodeId;
 use raft_core::offline::backup::verify_backup;
 use raft_core::{Config, ReadLevel};
 
-use super::harness::{Cluster, TIMEOUT, wait};
+use super::harness::{Cluster, TIMEOUT};
 use super::metrics::refused_callers;
 
 /// Snapshots are written only on request of a test.
@@ -160,8 +161,8 @@ async fn a_backup_brings_a_lost_cluster_back_under_another_id_and_its_old_nodes_
     let machine_aside = new.kept(3).with(std::mem::take);
     let before = refused_callers(&new, 1) + refused_callers(&new, 2);
     new.start(3).await;
-    wait("refusals", || refused_callers(&new, 1) + refused_callers(&new, 2) > before + 3.0).await;
-    wait("the old node to refuse, too", || refused_callers(&new, 3) > 3.0).await;
+    until("refusals", async || refused_callers(&new, 1) + refused_callers(&new, 2) > before + 3.0).await;
+    until("the old node to refuse, too", async || refused_callers(&new, 3) > 3.0).await;
     assert_eq!(new.node(3).status().leader, None);
     assert_eq!(new.node(3).cluster_id().to_string(), old_id);
     commands.push(new.insist(1, "without the old one").await);
@@ -219,7 +220,7 @@ async fn a_backup_of_a_running_node_restores_to_the_same_state() {
     fs::rename(stray.data_dir(3), new.data_dir(3)).unwrap();
     let before = refused_callers(&new, 1) + refused_callers(&new, 2);
     new.start(3).await;
-    wait("refusals", || refused_callers(&new, 1) + refused_callers(&new, 2) > before).await;
+    until("refusals", async || refused_callers(&new, 1) + refused_callers(&new, 2) > before).await;
     new.insist(1, "on").await;
 }
 

@@ -1,5 +1,6 @@
 //! The promise to form a cluster, sent over the network and kept over restarts.
 
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::Event;
 use raft_core::membership::WaitReason;
@@ -9,7 +10,6 @@ use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
 use super::fleet::Fleet;
-use super::harness::wait;
 
 async fn client(fleet: &Fleet, place: usize) -> RaftServiceClient<Channel> {
     let uri = format!("http://{}", fleet.node(place).local_addr());
@@ -134,7 +134,7 @@ async fn when_the_initiator_dies_after_the_promises_the_others_form_its_cluster_
     assert_eq!(fleet.node(2).cluster_id(), cluster);
     // The initiator returns without its data and takes its former place.
     fleet.start(0).await;
-    wait("the return of the initiator", || {
+    until("the return of the initiator", async || {
         let (voters, new) = (fleet.voters(0), fleet.status(0).node_id);
         voters.contains(&new) && !voters.contains(&1) && voters.len() == 3
     })

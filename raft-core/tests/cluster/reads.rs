@@ -1,12 +1,13 @@
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use futures_util::future::join_all;
 use raft_core::error::ReadError;
 use raft_core::membership::NodeId;
 use raft_core::{Position, ReadLevel};
 use tokio::time::{Instant, timeout};
 
-use super::harness::{Cluster, TIMEOUT, metric, steady, wait};
+use super::harness::{Cluster, TIMEOUT, metric, steady};
 use super::proxy::Mode;
 
 /// A maximum age that no test reaches.
@@ -53,7 +54,7 @@ async fn a_read_outlives_missed_rounds_and_a_lost_leader() {
         })
         .collect();
     // The first missed heartbeat is long past: no member knows a leader, except possibly itself.
-    wait("silence", || {
+    until("silence", async || {
         (1..=3).all(|id| cluster.node(id).status().leader.is_none_or(|leader| leader == id))
     })
     .await;
@@ -148,7 +149,7 @@ async fn stale_reads_share_confirmations_and_renew_them_ahead_of_time() {
     for _ in 0..2000 {
         cluster.node(reader).wait_for_read(level, TIMEOUT).await.unwrap();
     }
-    wait("a renewal while readers come", || {
+    until("a renewal while readers come", async || {
         let node = cluster.node(reader).clone();
         tokio::spawn(async move { node.wait_for_read(level, TIMEOUT).await });
         rounds(&cluster, reader) > before

@@ -4,6 +4,7 @@
 use std::fs;
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::Event;
 use raft_core::error::{ChangeError, StartError};
@@ -15,7 +16,7 @@ use raft_core::offline::restore::Restore;
 use tokio::net::UdpSocket;
 
 use super::fleet::Fleet;
-use super::harness::{TIMEOUT, at_leader, stays, wait};
+use super::harness::{TIMEOUT, at_leader, stays};
 use super::proxy::Proxy;
 
 /// Cluster id of a node that belongs to no cluster.
@@ -37,7 +38,7 @@ async fn a_cluster_whose_nodes_all_come_back_at_new_addresses_has_a_leader_again
     fleet.hold(&[&command, &after]).await;
     // The membership is updated with the new addresses after some time.
     let now = fleet.addresses();
-    wait("the new addresses in the membership", || {
+    until("the new addresses in the membership", async || {
         let voters = fleet.status(leader).voters;
         voters.len() == 3 && voters.iter().all(|voter| now.contains(&voter.address))
     })
@@ -55,7 +56,7 @@ async fn a_node_whose_volume_was_wiped_takes_its_former_place_under_another_numb
     fleet.start(victim).await;
     let new = fleet.status(victim).node_id;
     assert_ne!(old, new);
-    wait("the new number among the voters", || {
+    until("the new number among the voters", async || {
         fleet.running().into_iter().all(|place| {
             let voters = fleet.voters(place);
             assert!(voters.is_empty() || voters.len() >= 3, "{voters:?}");
@@ -64,7 +65,7 @@ async fn a_node_whose_volume_was_wiped_takes_its_former_place_under_another_numb
     })
     .await;
     let leader = fleet.leader().await;
-    wait("the tombstone", || fleet.node(leader).members().removed == [old]).await;
+    until("the tombstone", async || fleet.node(leader).members().removed == [old]).await;
     assert!(fleet.node(leader).members().learners.is_empty());
     assert_eq!(fleet.cluster_ids(), cluster);
     let told = |wanted: fn(&Event, u64, u64) -> bool| {
@@ -74,7 +75,7 @@ async fn a_node_whose_volume_was_wiped_takes_its_former_place_under_another_numb
         Event::Replaced { old, new, .. } => (*old, *new) == (old_id, new_id),
         _ => false,
     };
-    wait("the replacement to be told", || told(replaced)).await;
+    until("the replacement to be told", async || told(replaced)).await;
     assert!(told(|event, old_id, new_id| match event {
         Event::ReplacementStarted { old, new, .. } => (*old, *new) == (old_id, new_id),
         _ => false,
@@ -96,7 +97,7 @@ async fn a_leader_that_dies_amid_a_replacement_strands_it_not() {
     let new = fleet.status(victim).node_id;
     fleet.tells(victim, "the node to be taken in", |e| matches!(e, Event::Joined { .. })).await;
     fleet.halt(leader).await;
-    wait("the replacement under another leader", || {
+    until("the replacement under another leader", async || {
         let others = fleet.running().into_iter();
         others
             .map(|place| fleet.voters(place))
@@ -231,7 +232,7 @@ async fn a_newcomer_gets_a_vote_only_while_voters_are_missing() {
     let removed = at_leader!(fleet, node => node.remove(gone, TIMEOUT));
     // An attempt with an unknown outcome may have succeeded.
     assert!(matches!(removed, Ok(_) | Err(ChangeError::Removed(_))), "{removed:?}");
-    wait("the standby's vote", || {
+    until("the standby's vote", async || {
         let voters = fleet.voters(leader);
         voters.contains(&id) && voters.len() == 3
     })
@@ -256,7 +257,7 @@ async fn a_standby_gets_the_vote_of_a_member_that_is_away_for_long_and_that_beco
         let voters = fleet.voters(place);
         voters.len() == 3 && voters.contains(&standby) && !voters.contains(&gone)
     };
-    wait("the standby's vote", || votes(3)).await;
+    until("the standby's vote", async || votes(3)).await;
     let command = fleet.insist(3, "with the standby").await;
     fleet.start(away).await;
     fleet.hold(&[&command]).await;
@@ -296,7 +297,7 @@ async fn members_that_lost_the_name_service_find_each_other_by_what_they_kept() 
     let mut fleet = Fleet::formed(3, 3).await;
     let command = fleet.replicate(0, "before").await;
     let leader = fleet.leader().await;
-    wait("the addresses to be kept", || {
+    until("the addresses to be kept", async || {
         (0..3).all(|place| fleet.data_dir(place).join("addresses").exists())
     })
     .await;
@@ -325,7 +326,7 @@ async fn members_whose_addresses_were_swapped_refuse_each_other_and_are_found_ag
     let after = fleet.insist(leader, "after").await;
     fleet.hold(&[&command, &after]).await;
     let addresses = fleet.addresses();
-    wait("the swapped addresses in the membership", || {
+    until("the swapped addresses in the membership", async || {
         let voters = fleet.status(leader).voters;
         (0..3).all(|place| {
             let id = fleet.status(place).node_id;
@@ -363,7 +364,7 @@ async fn a_wiped_node_without_a_name_service_finds_its_cluster_by_asking_a_range
     fleet.wipe(victim);
     fleet.start(victim).await;
     let new = fleet.status(victim).node_id;
-    wait("the new number among the voters", || {
+    until("the new number among the voters", async || {
         let voters = fleet.voters(victim);
         voters.contains(&new) && !voters.contains(&old) && voters.len() == 3
     })
@@ -397,7 +398,7 @@ async fn a_cluster_that_lost_its_majority_goes_on_from_one_member_that_others_jo
     assert!(recovered.kept.join("log").is_dir() && recovered.kept.join("recovery.backup").exists());
     fleet.places[0].kept.with(|held| *held = Default::default());
     fleet.start_all().await;
-    wait("three voters", || fleet.running().iter().all(|place| fleet.voters(*place).len() == 3))
+    until("three voters", async || fleet.running().iter().all(|place| fleet.voters(*place).len() == 3))
         .await;
     fleet.hold(&[&command, &fleet.insist(2, "after").await]).await;
     assert_eq!(

@@ -1,8 +1,9 @@
 use std::fs;
 
+use telegraph_test_support::{until};
 use raft_core::error::StartError;
 
-use super::harness::{Cluster, steady, wait};
+use super::harness::{Cluster, steady};
 use super::journal::StoredState;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -116,7 +117,7 @@ async fn a_data_directory_serves_one_node_at_a_time() {
     drop(first);
     // Dropping the last handle stops the node, but not immediately.
     let path = cluster.data_dir(1).join("lock");
-    wait("the end of the first node", || fs::File::open(&path).unwrap().try_lock().is_ok()).await;
+    until("the end of the first node", async || fs::File::open(&path).unwrap().try_lock().is_ok()).await;
     cluster.start(1).await;
 }
 

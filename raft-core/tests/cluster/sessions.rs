@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::Applied;
 use raft_core::command::Session;
@@ -9,7 +10,7 @@ use raft_core::error::ProposeError;
 use raft_core::membership::NodeId;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT, steady, wait};
+use super::harness::{Cluster, TIMEOUT, steady};
 use super::proxy::Mode;
 use super::snapshots::{eager, purged};
 
@@ -26,7 +27,7 @@ fn assert_reply_to(cluster: &Cluster, applied: &Applied, command: &str) {
 /// Waits until the leader has applied a command whose reply is discarded, and then breaks the
 /// proposer's connection. The leader does not change.
 async fn lose_the_reply(cluster: &Cluster, leader: NodeId, command: &str) {
-    wait("the command at the leader", || cluster.kept(leader).contains(command)).await;
+    until("the command at the leader", async || cluster.kept(leader).contains(command)).await;
     cluster.proxy(leader).set(Mode::Cut);
     cluster.proxy(leader).set(Mode::Pass);
 }
@@ -172,7 +173,7 @@ async fn sessions_come_along_with_a_snapshot() {
     let once = cluster.node(leader).propose_once(key, "once", TIMEOUT).await.unwrap();
     let mut commands = vec!["once".to_owned()];
     commands.extend(cluster.propose_rounds(leader, 6).await);
-    wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 50).await;
+    until("the leader to let go of what the node lacks", async || purged(&cluster, leader) > 50).await;
     cluster.start(away).await;
     cluster.agree_on(&commands).await;
     assert!(cluster.kept(away).with(|held| held.restores) >= 1);

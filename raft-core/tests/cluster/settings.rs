@@ -3,11 +3,12 @@
 use std::fs;
 use std::path::Path;
 
+use telegraph_test_support::{until};
 use raft_core::membership::Member;
 use raft_core::{Event, Tls};
 
 use super::certificates::{Authority, NAME};
-use super::harness::{Cluster, event, steady, wait};
+use super::harness::{Cluster, event, steady};
 
 fn write(directory: &Path, tls: &Tls) {
     fs::write(directory.join("ca"), &tls.ca_pem).unwrap();
@@ -37,7 +38,7 @@ async fn credentials_replaced_in_their_files_let_a_member_in_that_was_restarted_
     assert!(holds(1, &old), "what cannot be used is not taken up");
     // Credentials of the old and of the new authority do not trust each other.
     write(files.path(), &new);
-    wait("all to take up the new credentials", || (1..=3).all(|id| holds(id, &new))).await;
+    until("all to take up the new credentials", async || (1..=3).all(|id| holds(id, &new))).await;
     event(&mut events, |event| matches!(event, Event::CertificateRenewed { .. })).await;
     let alone = cluster.follower().await;
     cluster.halt(alone).await;

@@ -1,9 +1,10 @@
 use std::fs;
 
+use telegraph_test_support::{until};
 use raft_core::membership::NodeId;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT, wait};
+use super::harness::{Cluster, TIMEOUT};
 use super::snapshots::{eager_and_steady, purged, snapshot_files};
 
 /// Returns the last index contained in each snapshot on a node's disk.
@@ -33,7 +34,7 @@ async fn the_log_is_never_purged_beyond_a_snapshot_that_is_on_disk() {
             look(id);
         }
     }
-    wait("a purge", || (1..=3).any(look)).await;
+    until("a purge", async || (1..=3).any(look)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -42,7 +43,7 @@ async fn writes_go_on_while_a_snapshot_is_written_and_nothing_is_purged_for_it()
     let victim = cluster.follower().await;
     cluster.kept(victim).with(|held| held.images_wait = true);
     let mut commands = cluster.propose_many(victim, "before", 60).await;
-    wait("a snapshot half written", || !snapshot_files(&cluster, victim, "tmp").is_empty()).await;
+    until("a snapshot half written", async || !snapshot_files(&cluster, victim, "tmp").is_empty()).await;
     // The member applies these commands although its image is not finished.
     commands.extend(cluster.propose_many(victim, "meanwhile", 200).await);
     cluster.agree_on(&commands).await;
@@ -56,13 +57,13 @@ async fn writes_go_on_while_a_snapshot_is_written_and_nothing_is_purged_for_it()
     cluster.start(victim).await;
     assert_eq!(cluster.node(victim).status().rebuilds, 0);
     commands.extend(cluster.propose_many(victim, "after", 5).await);
-    wait("a snapshot half written", || !snapshot_files(&cluster, victim, "tmp").is_empty()).await;
+    until("a snapshot half written", async || !snapshot_files(&cluster, victim, "tmp").is_empty()).await;
     let new = snapshot_files(&cluster, victim, "tmp");
     assert!(left.iter().all(|path| !new.contains(path)), "a name is used once");
     cluster.kept(victim).with(|held| held.images_wait = false);
-    wait("a snapshot", || cluster.node(victim).status().snapshot.is_some()).await;
+    until("a snapshot", async || cluster.node(victim).status().snapshot.is_some()).await;
     cluster.agree_on(&commands).await;
-    wait("room given back", || snapshot_files(&cluster, victim, "tmp").is_empty()).await;
+    until("room given back", async || snapshot_files(&cluster, victim, "tmp").is_empty()).await;
     for path in snapshot_files(&cluster, victim, "snap") {
         assert!(fs::metadata(path).unwrap().len() > 0);
     }
@@ -78,7 +79,7 @@ async fn snapshots_are_due_after_entries() {
     cluster.propose_many(1, "few", 10).await;
     assert!((1..=3).all(|id| cluster.node(id).status().snapshot.is_none()));
     cluster.propose_many(1, "more", 40).await;
-    wait("a snapshot everywhere", || {
+    until("a snapshot everywhere", async || {
         (1..=3).all(|id| cluster.node(id).status().snapshot.is_some())
     })
     .await;

@@ -2,10 +2,11 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use raft_core::Config;
 use raft_core::membership::NodeId;
 
-use super::harness::{Cluster, TIMEOUT, metric, wait};
+use super::harness::{Cluster, TIMEOUT, metric};
 use super::proxy::Mode;
 use super::snapshots::{eager_and_steady, purged, snapshot_files};
 
@@ -36,7 +37,7 @@ async fn one_so_far_behind(
     let leader = cluster.leader().await;
     write_large(&cluster, leader, megabytes).await;
     cluster.node(leader).take_snapshot().await.unwrap();
-    wait("a purge", || purged(&cluster, leader) > 20).await;
+    until("a purge", async || purged(&cluster, leader) > 20).await;
     (cluster, leader, away)
 }
 
@@ -56,7 +57,7 @@ async fn break_off(cluster: &mut Cluster, away: NodeId) -> (PathBuf, u64) {
     // Slows the transfer down, so that the test can interrupt it before it is complete.
     cluster.proxy(away).set(Mode::Slow);
     cluster.start(away).await;
-    wait("a part of the snapshot", || received(cluster, away) > 8 << 20).await;
+    until("a part of the snapshot", async || received(cluster, away) > 8 << 20).await;
     cluster.proxy(away).set(Mode::Cut);
     let (path, length) = part_of(cluster, away).unwrap();
     assert!(length < 80 << 20, "the whole snapshot was there before it could be cut off");
@@ -69,7 +70,7 @@ async fn a_snapshot_whose_transfer_breaks_off_is_resumed() {
     let (_, broken_off) = break_off(&mut cluster, away).await;
     cluster.proxy(away).set(Mode::Pass);
     let mut seen = Vec::new();
-    wait("the whole snapshot", || {
+    until("the whole snapshot", async || {
         seen.extend(part_of(&cluster, away));
         cluster.kept(away).with(|held| held.restores) == 1
     })
@@ -98,7 +99,7 @@ async fn a_transfer_that_broke_off_goes_on_although_newer_snapshots_were_written
 
     cluster.proxy(away).set(Mode::Pass);
     let mut seen = Vec::new();
-    wait("the whole snapshot", || {
+    until("the whole snapshot", async || {
         seen.extend(part_of(&cluster, away));
         cluster.kept(away).with(|held| held.restores) == 1
     })
@@ -112,8 +113,8 @@ async fn a_transfer_that_broke_off_goes_on_although_newer_snapshots_were_written
     let whole = 81 << 20;
     assert!(sent <= whole - broken_off + (4 << 20), "{sent} more after {broken_off}");
     // Afterwards, the old snapshot and the log after it are no longer kept.
-    wait("the log to be purged", || purged(&cluster, leader) > offered.index).await;
-    wait("one snapshot", || snapshot_files(&cluster, leader, "snap").len() == 1).await;
+    until("the log to be purged", async || purged(&cluster, leader) > offered.index).await;
+    until("one snapshot", async || snapshot_files(&cluster, leader, "snap").len() == 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -137,7 +138,7 @@ async fn a_snapshot_is_sent_received_and_another_one_built_at_the_same_time() {
     // Slows the transfer down, so that it overlaps with the following steps.
     cluster.proxy(away).set(Mode::Slow);
     cluster.start(away).await;
-    wait("a part of the snapshot", || received(&cluster, away) > 1 << 20).await;
+    until("a part of the snapshot", async || received(&cluster, away) > 1 << 20).await;
     let mut commands = Vec::new();
     for round in 0..3 {
         commands.extend(cluster.propose_many(leader, &format!("round-{round}"), 60).await);
@@ -147,7 +148,7 @@ async fn a_snapshot_is_sent_received_and_another_one_built_at_the_same_time() {
     cluster.proxy(away).set(Mode::Pass);
     cluster.agree_on(&commands).await;
     assert!(cluster.kept(away).with(|held| held.restores) >= 1);
-    wait("one snapshot", || snapshot_files(&cluster, leader, "snap").len() == 1).await;
+    until("one snapshot", async || snapshot_files(&cluster, leader, "snap").len() == 1).await;
 }
 
 /// renegade#634: chunks that took longer than expected were sent again from the same offset,
@@ -165,7 +166,7 @@ async fn a_snapshot_that_travels_slowly_arrives_by_one_transfer() {
     cluster.proxy(away).set(Mode::Slow);
     let began = tokio::time::Instant::now();
     cluster.start(away).await;
-    wait("the whole snapshot", || cluster.kept(away).with(|held| held.restores) == 1).await;
+    until("the whole snapshot", async || cluster.kept(away).with(|held| held.restores) == 1).await;
     assert!(began.elapsed() > stall * 2, "it was not slow");
     let sent = metric(&cluster.node(leader), "raft_snapshot_sent_bytes_total");
     assert!(sent < (u64::from(MEGABYTES) + 4) << 20, "{sent} bytes");

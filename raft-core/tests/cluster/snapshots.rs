@@ -1,11 +1,12 @@
 use std::fs;
 use std::path::PathBuf;
 
+use telegraph_test_support::{until};
 use raft_core::error::OperatorError;
 use raft_core::membership::NodeId;
 use raft_core::{Config, ReadLevel};
 
-use super::harness::{Cluster, TIMEOUT, metric, steady, wait};
+use super::harness::{Cluster, TIMEOUT, metric, steady};
 use super::journal::StoredState;
 
 pub(super) fn eager(config: &mut Config) {
@@ -45,7 +46,7 @@ async fn a_node_behind_the_log_catches_up_through_a_snapshot() {
     cluster.halt(away).await;
     let leader = cluster.leader().await;
     let mut commands = cluster.propose_rounds(leader, 6).await;
-    wait("the leader to let go of what the node lacks", || purged(&cluster, leader) > 50).await;
+    until("the leader to let go of what the node lacks", async || purged(&cluster, leader) > 50).await;
     cluster.start(away).await;
     commands.extend(cluster.propose_many(away, "after", 5).await);
     cluster.agree_on(&commands).await;
@@ -53,7 +54,7 @@ async fn a_node_behind_the_log_catches_up_through_a_snapshot() {
     assert!(cluster.node(away).status().snapshot.is_some());
     // The node may be writing a snapshot of its own.
     let files = || snapshot_files(&cluster, away, "snap").len();
-    wait("older snapshots to go", || files() == 1).await;
+    until("older snapshots to go", async || files() == 1).await;
 
     // State received by snapshot survives a restart.
     cluster.halt(away).await;
@@ -73,7 +74,7 @@ async fn snapshots_are_due_after_bytes_as_well_as_after_entries() {
     for _ in 0..12 {
         cluster.node(1).propose(vec![1; 10_000], TIMEOUT).await.unwrap();
     }
-    wait("a snapshot everywhere", || {
+    until("a snapshot everywhere", async || {
         (1..=3).all(|id| cluster.node(id).status().snapshot.is_some())
     })
     .await;
@@ -97,7 +98,7 @@ async fn of_large_entries_the_log_keeps_only_those_between_two_snapshots() {
     cluster.node(leader).take_snapshot().await.unwrap();
     // An entry of the engine can lie between the sixth and the seventh.
     let between = indexes[5]..indexes[6];
-    wait("a purge of all but three large ones", || between.contains(&purged(&cluster, leader)))
+    until("a purge of all but three large ones", async || between.contains(&purged(&cluster, leader)))
         .await;
 }
 
@@ -126,7 +127,7 @@ async fn a_lost_state_machine_is_rebuilt_from_snapshot_and_log() {
     let mut commands = cluster.propose_rounds(1, 4).await;
     cluster.agree_on(&commands).await;
     let victim = cluster.follower().await;
-    wait("a snapshot", || cluster.node(victim).status().snapshot.is_some()).await;
+    until("a snapshot", async || cluster.node(victim).status().snapshot.is_some()).await;
     cluster.halt(victim).await;
     cluster.kept(victim).with(|held| *held = StoredState::default());
     cluster.start(victim).await;
@@ -142,7 +143,7 @@ async fn a_damaged_snapshot_is_set_aside_and_replaced() {
     let mut commands = cluster.propose_rounds(1, 4).await;
     cluster.agree_on(&commands).await;
     let victim = cluster.follower().await;
-    wait("a snapshot", || cluster.node(victim).status().snapshot.is_some()).await;
+    until("a snapshot", async || cluster.node(victim).status().snapshot.is_some()).await;
     cluster.halt(victim).await;
     for path in snapshot_files(&cluster, victim, "snap") {
         let mut bytes = fs::read(&path).unwrap();
@@ -154,5 +155,5 @@ async fn a_damaged_snapshot_is_set_aside_and_replaced() {
     assert!(!snapshot_files(&cluster, victim, "damaged").is_empty());
     commands.extend(cluster.propose_many(victim, "after", 5).await);
     cluster.agree_on(&commands).await;
-    wait("a new snapshot", || !snapshot_files(&cluster, victim, "snap").is_empty()).await;
+    until("a new snapshot", async || !snapshot_files(&cluster, victim, "snap").is_empty()).await;
 }

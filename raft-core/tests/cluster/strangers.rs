@@ -1,3 +1,4 @@
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
 use raft_core::membership::cluster_id;
@@ -6,7 +7,7 @@ use telegraph_proto::raft::raft_service_client::RaftServiceClient;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
-use super::harness::{Cluster, refused, steady, wait};
+use super::harness::{Cluster, refused, steady};
 use super::metrics::{refused_callers, sample};
 
 async fn client(cluster: &Cluster, id: u64) -> RaftServiceClient<Channel> {
@@ -210,7 +211,7 @@ async fn a_node_whose_data_was_wiped_is_refused_under_its_old_number() {
     cluster.start(victim).await;
     let mut events = cluster.node(victim).events();
     let survivors: Vec<u64> = cluster.running().into_iter().filter(|id| *id != victim).collect();
-    wait("the refusal", || {
+    until("the refusal", async || {
         let refused = "raft_refused_callers_total{reason=\"identity\"}";
         cluster.running().into_iter().any(|id| sample(&cluster, id, refused) > 0.0)
     })

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
 use raft_core::error::ProposeError;
@@ -16,7 +17,7 @@ use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Streaming};
 
-use super::harness::{Cluster, TIMEOUT, steady, wait};
+use super::harness::{Cluster, TIMEOUT, steady};
 use super::proxy::Mode;
 
 /// Limits the size of commands, with a leader that does not change.
@@ -105,7 +106,7 @@ async fn a_leader_lost_while_a_stream_runs_leaves_only_what_was_on_the_wire_unkn
         let commands = stream::iter(commands.clone());
         async move { node.propose_stream(commands, TIMEOUT).collect::<Vec<_>>().await }
     });
-    wait("some of the commands", || cluster.kept(edge).commands().len() > 50).await;
+    until("some of the commands", async || cluster.kept(edge).commands().len() > 50).await;
     cluster.halt(leader).await;
     let outcomes = timeout(TIMEOUT * 2, proposing).await.unwrap().unwrap();
     assert_eq!(outcomes.len(), COUNT);

@@ -1,3 +1,4 @@
+use telegraph_test_support::{until};
 use futures_util::StreamExt as _;
 use raft_core::Position;
 use raft_core::command::{AppliedCommand, Subscription};
@@ -5,7 +6,7 @@ use raft_core::error::{ProposeError, SubscriptionError};
 use raft_core::membership::NodeId;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT, metric, steady, wait};
+use super::harness::{Cluster, TIMEOUT, metric, steady};
 use super::proxy::Mode;
 use super::snapshots::eager_and_steady;
 
@@ -130,7 +131,7 @@ async fn a_command_that_a_session_repeats_or_refuses_is_not_told() {
     assert!(matches!(refused, ProposeError::SessionExpired { .. }), "{refused}");
     session.propose("last", TIMEOUT).await.unwrap();
     let log = cluster.node(leader).status().last_log;
-    wait("all members", || (1..=3).all(|id| cluster.node(id).applied().index >= log.index)).await;
+    until("all members", async || (1..=3).all(|id| cluster.node(id).applied().index >= log.index)).await;
     for id in 1..=3 {
         let mut all = cluster.node(id).subscribe(Some(Position::default()));
         assert_eq!(following(&mut all, 2).await, ["applied", "last"]);
@@ -151,7 +152,7 @@ async fn a_subscriber_learns_what_the_log_has_let_go_of() {
     let leader = cluster.leader().await;
     let mut behind = cluster.node(leader).subscribe(Some(Position::default()));
     cluster.propose_rounds(leader, 6).await;
-    wait("a purge", || metric(&cluster.node(leader), "raft_purged_index") > 50).await;
+    until("a purge", async || metric(&cluster.node(leader), "raft_purged_index") > 50).await;
     let oldest = |refused: SubscriptionError| match refused {
         SubscriptionError::Purged { resume_from } => resume_from,
         other => panic!("{other}"),
@@ -187,7 +188,7 @@ async fn a_member_whose_machine_was_filled_from_a_snapshot_does_not_tell_what_wa
     let commands = cluster.propose_many(follower, "before", 60).await;
     cluster.agree_on(&commands).await;
     let node = cluster.node(follower);
-    wait("a snapshot", || metric(&node, "raft_snapshot_index") > 0).await;
+    until("a snapshot", async || metric(&node, "raft_snapshot_index") > 0).await;
     assert_eq!(metric(&node, "raft_purged_index"), 0);
     cluster.halt(follower).await;
     cluster.kept(follower).with(|held| *held = <_>::default());
@@ -210,9 +211,9 @@ async fn a_subscriber_of_a_member_that_gets_a_snapshot_does_not_leap_silently() 
     let leader = cluster.leader().await;
     cluster.proxy(behind).set(Mode::Cut);
     cluster.propose_rounds(leader, 6).await;
-    wait("a purge", || metric(&cluster.node(leader), "raft_purged_index") > start.index + 20).await;
+    until("a purge", async || metric(&cluster.node(leader), "raft_purged_index") > start.index + 20).await;
     cluster.proxy(behind).set(Mode::Pass);
-    wait("a snapshot", || cluster.kept(behind).with(|held| held.restores) > 0).await;
+    until("a snapshot", async || cluster.kept(behind).with(|held| held.restores) > 0).await;
     let outcome = loop {
         match timeout(TIMEOUT, subscription.next()).await.unwrap() {
             Ok(change) => assert!(change.unwrap().position.index < start.index + 20),

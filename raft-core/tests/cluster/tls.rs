@@ -2,6 +2,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use telegraph_test_support::{until};
 use raft_core::error::StartError;
 use raft_core::{Event, Tls};
 use rustls::pki_types::pem::PemObject as _;
@@ -17,7 +18,7 @@ use tokio_rustls::TlsConnector;
 use tonic::Code;
 
 use super::certificates::{Authority, NAME, YEAR};
-use super::harness::{Cluster, TIMEOUT, own_ip, steady, wait};
+use super::harness::{Cluster, TIMEOUT, own_ip, steady};
 use super::metrics::sample;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -262,7 +263,7 @@ async fn strangers_who_say_nothing_keep_no_member_out() {
         strangers.extend((0..16).map(|_| knock(at, from)));
     }
     let displaced = "raft_connections_displaced_total{state=\"handshake\"}";
-    wait("the strangers to throw each other out", || {
+    until("the strangers to throw each other out", async || {
         (1..=3).all(|id| sample(&cluster, id, displaced) > 100.0)
     })
     .await;

@@ -5,6 +5,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::time::Instant;
 
+use telegraph_test_support::{until};
 use axum::http;
 use bytes::Bytes;
 use raft_core::error::{CommandError, ProposeError, StartError};
@@ -16,7 +17,7 @@ use tempfile::TempDir;
 use tokio::time::timeout;
 use tower::{Service as _, ServiceExt as _};
 
-use super::harness::{SOON, TIMEOUT, miss_after, own_ip, wait};
+use super::harness::{SOON, TIMEOUT, miss_after, own_ip};
 
 /// Map of words, with the position and log time of the command that set each one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -201,7 +202,7 @@ async fn bytes_that_are_no_command_are_refused_on_every_member_alike() {
     assert_eq!(three.propose(1, &set("a", "2")).await, done(Some("1")));
     assert_eq!(three.all_read_the_same().await.held.len(), 1);
     for node in three.nodes.iter().flatten() {
-        wait("all to be applied", || node.node().applied() > refused.position).await;
+        until("all to be applied", async || node.node().applied() > refused.position).await;
     }
 }
 

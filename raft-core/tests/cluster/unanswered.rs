@@ -1,10 +1,10 @@
 //! Nodes without a cluster whose greetings are answered, but not their further requests.
 
+use telegraph_test_support::{until};
 use raft_core::Event;
 
 use super::fleet::Fleet;
 use super::gate::Gate;
-use super::harness::wait;
 
 /// Puts a gate in front of a running node.
 async fn gate(fleet: &Fleet, place: usize, call: &'static str) -> Gate {
@@ -16,7 +16,7 @@ async fn gate(fleet: &Fleet, place: usize, call: &'static str) -> Gate {
 /// Waits until the call is repeated, which shows that the first one was abandoned.
 async fn given_up(gates: &[Gate], call: &str) {
     let again = format!("{call} to be given up, and made again");
-    wait(&again, || gates.iter().any(|gate| gate.swallowed() >= 2)).await;
+    until(&again, async || gates.iter().any(|gate| gate.swallowed() >= 2)).await;
 }
 
 /// Checks that a node repeats its request for a promise, and forms the cluster once it is answered.

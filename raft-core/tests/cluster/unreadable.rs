@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::fmt::Debug;
 use std::path::Path;
 
+use telegraph_test_support::{until};
 use raft_core::error::{CommandError, OperatorError, StartError};
 use raft_core::offline::backup::{Tail, backup};
 use raft_core::{Context, Event, Node, StateMachine, TypedNode};
@@ -11,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::harness::{TIMEOUT, wait};
+use super::harness::{TIMEOUT};
 
 trait Item: Clone + Debug + PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static {}
 
@@ -167,7 +168,7 @@ async fn a_snapshot_that_was_never_read_back_gives_way_only_to_a_whole_log() {
         }
         node.node().take_snapshot().await.unwrap();
         let is_whole = || node.node().metrics().contains("purged_index 0\n");
-        wait("the purge", || is_whole() == (keep_entries > 0)).await;
+        until("the purge", async || is_whole() == (keep_entries > 0)).await;
         node.shutdown().await.unwrap();
         let started = start::<List<Value>>(directory.path(), 0).await;
         let files = std::fs::read_dir(directory.path().join("node/snapshots")).unwrap();

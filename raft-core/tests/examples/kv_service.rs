@@ -1,21 +1,18 @@
 //! Tests of the key-value service as three processes, some of which are killed.
 
-use std::fs::File;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::Value;
+use telegraph_test_support::{PATIENCE, Process, clean_command, eventually, free_address, wait_until};
 use tempfile::TempDir;
 
 use super::program;
 use crate::mounted::{MIB, Room};
-
-/// Timeout of every wait, long enough for a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Low enough that a few writes cause a snapshot.
 const SNAPSHOT_AFTER: &str = "20";
@@ -23,20 +20,13 @@ const SNAPSHOT_AFTER: &str = "20";
 struct Service {
     directory: TempDir,
     members: String,
-    processes: Vec<Option<Process>>,
+    processes: Vec<Option<Member>>,
     names: AtomicU64,
 }
 
-struct Process {
-    child: Child,
+struct Member {
+    _process: Process,
     http: SocketAddr,
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 impl Service {
@@ -47,9 +37,7 @@ impl Service {
     }
 
     fn prepare() -> Service {
-        let places = (1..).zip(free_ports());
-        let members: Vec<String> =
-            places.map(|(id, port)| format!("{id}=127.0.0.1:{port}")).collect();
+        let members: Vec<String> = (1..=3).map(|id| format!("{id}={}", free_address())).collect();
         let directory = tempfile::tempdir().unwrap();
         let (members, names) = (members.join(","), AtomicU64::new(0));
         Service { directory, members, processes: vec![None, None, None], names }
@@ -61,31 +49,25 @@ impl Service {
     }
 
     fn run_with(&mut self, id: usize, flags: &[&str]) {
-        let mut child = self.spawn(id, flags);
-        let mut line = String::new();
-        BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
+        let process = self.spawn(id, flags);
+        let line = process.next_line().unwrap_or_default();
         let address = line.trim().strip_prefix("serving http://");
         let Some(address) = address else {
             panic!("node {id} says {line:?}; {}", self.complaints());
         };
         let http = address.parse().unwrap();
-        self.processes[id - 1] = Some(Process { child, http });
+        self.processes[id - 1] = Some(Member { _process: process, http });
     }
 
     /// Starts the process of a member.
-    fn spawn(&self, id: usize, flags: &[&str]) -> Child {
-        let log = self.directory.path().join(format!("{id}.log"));
-        let log = File::options().create(true).append(true).open(log).unwrap();
-        Command::new(program::path("kv_service"))
+    fn spawn(&self, id: usize, flags: &[&str]) -> Process {
+        let mut command = clean_command(program::path("kv_service"));
+        command
             .args(["--id", &id.to_string(), "--members", &self.members, "--plaintext"])
             .args(["--http", "127.0.0.1:0", "--snapshot-after", SNAPSHOT_AFTER, "--data"])
             .arg(self.data(id))
-            .args(flags)
-            .env_remove("RUST_LOG")
-            .stdout(Stdio::piped())
-            .stderr(log)
-            .spawn()
-            .unwrap()
+            .args(flags);
+        Process::piped(command, Some(self.directory.path().join(format!("{id}.log"))))
     }
 
     fn data(&self, id: usize) -> PathBuf {
@@ -113,7 +95,7 @@ impl Service {
     ) -> (u16, String) {
         let http = self.processes[id - 1].as_ref().unwrap().http;
         let mut stream = TcpStream::connect(http).unwrap();
-        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
         let length = body.len();
         write!(
             stream,
@@ -144,7 +126,7 @@ impl Service {
         body: &str,
     ) -> (u16, String) {
         let header = format!("idempotency-key: {name}\r\n");
-        let deadline = Instant::now() + TIMEOUT;
+        let deadline = Instant::now() + PATIENCE;
         loop {
             let answer = self.ask_with(id, method, path, &header, body);
             if ![503, 504].contains(&answer.0) {
@@ -172,43 +154,24 @@ impl Service {
     /// Waits until all running members follow the same leader, and returns its id.
     fn leader(&self) -> usize {
         let running: Vec<usize> = (1..=3).filter(|id| self.processes[id - 1].is_some()).collect();
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
+        eventually("all follow one leader", || {
             let leaders: Vec<Value> =
                 running.iter().map(|id| self.status(*id)["leader"].clone()).collect();
             let leader = leaders[0].as_u64().map(|id| usize::try_from(id).unwrap());
             let agreed = leaders.iter().all(|leader| *leader == leaders[0]);
-            if let Some(leader) = leader.filter(|leader| agreed && running.contains(leader)) {
-                return leader;
-            }
-            assert!(Instant::now() < deadline, "{leaders:?}; {}", self.complaints());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+            leader.filter(|leader| agreed && running.contains(leader))
+        })
     }
 
     /// Waits until a member has logged this text.
     fn wait_for_line(&self, text: &str) {
-        let deadline = Instant::now() + TIMEOUT;
-        while !self.complaints().contains(text) {
-            assert!(Instant::now() < deadline, "{text}: {}", self.complaints());
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        wait_until(text, PATIENCE, || self.complaints().contains(text));
     }
 
     fn complaints(&self) -> String {
         let log = |id| self.directory.path().join(format!("{id}.log"));
         (1..=3).map(|id| std::fs::read_to_string(log(id)).unwrap_or_default()).collect()
     }
-}
-
-/// Returns ports that are currently free, from below the system's ephemeral range. A killed process
-/// therefore finds its port free when it restarts.
-pub(super) fn free_ports() -> Vec<u16> {
-    let mut random = [0; 2];
-    getrandom::fill(&mut random).unwrap();
-    let first = 12_000 + u16::from_le_bytes(random) % 16_000;
-    let free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
-    (first..32_000).filter(free).take(3).collect()
 }
 
 #[test]
@@ -272,7 +235,7 @@ fn a_fourth_member_joins_and_one_of_the_first_leaves() {
     let leader = service.leader();
     assert_eq!(service.insist(1, "PUT", "/kv/key", "value").0, 201);
     let cluster = service.status(leader)["cluster"].as_str().unwrap().to_owned();
-    let address = format!("127.0.0.1:{}", free_ports()[0]);
+    let address = free_address().to_string();
     service.members = format!("{},4={address}", service.members);
     service.processes.push(None);
     service.run_with(4, &["--join", &cluster]);
@@ -321,7 +284,7 @@ fn a_member_that_was_put_back_from_a_copy_ends_with_a_code_of_its_own_at_every_s
     std::fs::remove_dir_all(&data).unwrap();
     copy_dir(&copy, &data);
     for _ in 0..3 {
-        let ended = service.spawn(restored, &[]).wait().unwrap();
+        let ended = service.spawn(restored, &[]).wait_for_exit();
         assert_eq!(ended.code(), Some(4), "{}", service.complaints());
     }
     let other = restored % 3 + 1;
@@ -337,19 +300,14 @@ fn a_member_whose_disk_is_full_starts_and_serves() {
     assert_eq!(service.insist(leader, "PUT", "/kv/key", "value").0, 201);
     assert_eq!(service.insist(1, "GET", "/kv/key", "").1, "value");
     let reserve = service.data(1).join("raft/reserve");
-    let deadline = Instant::now() + TIMEOUT;
-    while !reserve.exists() {
-        assert!(Instant::now() < deadline, "no reserve; {}", service.complaints());
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait_until("there is a reserve", PATIENCE, || reserve.exists());
     service.kill(1);
     room.fill(0);
     service.run(1);
     assert_eq!(service.insist(1, "GET", "/kv/key", "").1, "value");
     room.clear();
     // Writes are refused until the members check their free disk space again.
-    while service.insist(1, "PUT", "/kv/key", "with room").0 != 204 {
-        assert!(Instant::now() < deadline + TIMEOUT, "{}", service.complaints());
-    }
+    let is_accepted = || service.insist(1, "PUT", "/kv/key", "with room").0 == 204;
+    wait_until("a write is accepted", PATIENCE, is_accepted);
     service.kill(1);
 }

@@ -3,10 +3,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use telegraph_test_support::{until};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 
 use crate::bridge::publish;
-use crate::cluster::harness::{Cluster, steady, wait};
+use crate::cluster::harness::{Cluster, steady};
 
 /// Values by name and labels.
 type Cells = RefCell<BTreeMap<String, Arc<AtomicU64>>>;
@@ -88,7 +89,7 @@ async fn the_metrics_crate_receives_every_sample_of_a_nodes_page() {
         exporter
     };
     // A heartbeat can come between the two readings.
-    wait("the page and the exporter to agree", || {
+    until("the page and the exporter to agree", async || {
         let page = node.metrics();
         export().samples() == page.lines().filter(|it| !it.starts_with('#')).map(sample).collect()
     })

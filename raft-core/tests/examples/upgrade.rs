@@ -1,63 +1,19 @@
 //! Rolling upgrade: three processes are replaced by another build, one at a time and under load.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
+use std::fs;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use telegraph_test_support::{PATIENCE, Process, clean_command, eventually, free_address, wait_until};
 use tempfile::TempDir;
 
-use super::kv_service::free_ports;
 use super::program;
-
-/// Timeout of every wait, long enough for a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Start of the ranges that the tests add. The load uses the numbers below, each once.
 const RANGES_FROM: u64 = 1_000_000;
-
-struct Process {
-    child: Child,
-    told: Option<ChildStdin>,
-    answers: BufReader<ChildStdout>,
-}
-
-impl Process {
-    /// Sends a line and returns the answer; `None` if the process has ended.
-    fn ask(&mut self, line: &str) -> Option<String> {
-        writeln!(self.told.as_mut()?, "{line}").ok()?;
-        self.answer()
-    }
-
-    fn answer(&mut self) -> Option<String> {
-        let mut answer = String::new();
-        self.answers.read_line(&mut answer).ok()?;
-        answer.ends_with('\n').then(|| answer.trim_end().to_owned())
-    }
-
-    /// Waits until the process ends by itself.
-    fn ended(mut self) -> ExitStatus {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            if let Some(status) = self.child.try_wait().unwrap() {
-                return status;
-            }
-            assert!(Instant::now() < deadline, "it does not end");
-            thread::sleep(Duration::from_millis(10));
-        }
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
 
 struct Service {
     directory: TempDir,
@@ -67,31 +23,24 @@ struct Service {
 
 impl Service {
     fn prepare() -> Service {
-        let addresses = free_ports().iter().map(|port| format!("127.0.0.1:{port}")).collect();
+        let addresses = (1..=3).map(|_| free_address().to_string()).collect();
         let directory = tempfile::tempdir().unwrap();
         Service { directory, addresses, members: Default::default() }
     }
 
     /// Starts a member with the given build.
     fn spawn(&self, id: usize, build: &str) -> Process {
-        let log = File::create(self.directory.path().join(format!("{id}.log"))).unwrap();
-        let mut child = Command::new(program::path(build))
-            .arg(id.to_string())
-            .arg(self.directory.path().join(id.to_string()))
-            .args(&self.addresses)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(log)
-            .spawn()
-            .unwrap();
-        let told = child.stdin.take();
-        let answers = BufReader::new(child.stdout.take().unwrap());
-        Process { child, told, answers }
+        let log = self.directory.path().join(format!("{id}.log"));
+        fs::write(&log, "").unwrap();
+        let mut command = clean_command(program::path(build));
+        command.arg(id.to_string()).arg(self.directory.path().join(id.to_string()));
+        command.args(&self.addresses);
+        Process::piped(command, Some(log))
     }
 
     fn start(&self, id: usize, build: &str) {
-        let mut process = self.spawn(id, build);
-        let ready = process.answer();
+        let process = self.spawn(id, build);
+        let ready = process.next_line();
         assert_eq!(ready.as_deref(), Some("ready"), "{}", self.complaint(id));
         *self.member(id) = Some(process);
     }
@@ -100,30 +49,29 @@ impl Service {
         self.members[id - 1].lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Sends a line and returns the answer; `None` if the member has ended.
     fn ask(&self, id: usize, line: &str) -> Option<String> {
-        self.member(id).as_mut()?.ask(line)
+        let mut member = self.member(id);
+        let process = member.as_mut()?;
+        process.send(line).ok()?;
+        process.next_line()
     }
 
     /// Repeats a line until the answer is `wanted`. Panics if the answer is `never`.
     fn insist(&self, id: usize, line: &str, wanted: &str, never: &str) {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
+        wait_until(&format!("node {id}, told to {line}, says {wanted}"), PATIENCE, || {
             let answer = self.ask(id, line).unwrap_or_else(|| panic!("{}", self.complaint(id)));
-            if answer == wanted {
-                return;
-            }
             assert_ne!(answer, never, "node {id}, told to {line}");
-            assert!(Instant::now() < deadline, "node {id}, told to {line}: {answer}");
-            thread::sleep(Duration::from_millis(20));
-        }
+            answer == wanted
+        });
     }
 
     /// Shuts a member down normally, as an operator would.
     fn stop(&self, id: usize) {
         let mut process = self.member(id).take().unwrap();
         // The end of standard input stops the process.
-        process.told = None;
-        assert!(process.ended().success(), "{}", self.complaint(id));
+        process.close_input();
+        assert!(process.wait_for_exit().success(), "{}", self.complaint(id));
     }
 
     /// Kills a member, as `kill -9` does.
@@ -133,21 +81,18 @@ impl Service {
 
     /// Starts a build that cannot continue from the existing data, and returns its error message.
     fn start_in_vain(&self, id: usize, build: &str) -> String {
-        let process = self.spawn(id, build);
+        let mut process = self.spawn(id, build);
         // Standard input stays open, because its end would also stop the process.
-        assert!(!process.ended().success(), "{build} runs");
+        assert!(!process.wait_for_exit().success(), "{build} runs");
         self.complaint(id)
     }
 
     fn numbers(&self, id: usize) -> BTreeSet<u64> {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
+        eventually("a read is answered", || {
             let answer = self.ask(id, "read").unwrap();
-            if let Some(numbers) = answer.strip_prefix("numbers ") {
-                return numbers.split(',').map(|number| number.parse().unwrap()).collect();
-            }
-            assert!(Instant::now() < deadline, "node {id}: {answer}");
-        }
+            let numbers = answer.strip_prefix("numbers ")?.split(',');
+            Some(numbers.map(|number| number.parse().unwrap()).collect())
+        })
     }
 
     fn complaint(&self, id: usize) -> String {
@@ -181,11 +126,8 @@ impl Load {
     /// Waits until another write is acknowledged.
     fn goes_on(&self) {
         let count = || self.acknowledged.lock().unwrap().len();
-        let (before, deadline) = (count(), Instant::now() + TIMEOUT);
-        while count() < before + 20 {
-            assert!(Instant::now() < deadline, "nothing is acknowledged any more");
-            thread::sleep(Duration::from_millis(20));
-        }
+        let before = count();
+        wait_until("writes are acknowledged", PATIENCE, || count() >= before + 20);
     }
 }
 

@@ -2,9 +2,10 @@
 
 use std::net::{SocketAddr, TcpStream};
 
+use telegraph_test_support::{comes_true};
 use telegraph_service::testing::{Process, free_address};
 
-use crate::site::{Site, eventually};
+use crate::site::{Site};
 
 pub struct Host<'a> {
     pub site: &'a Site,
@@ -41,7 +42,7 @@ impl<'a> Host<'a> {
 
     fn await_start(&mut self) {
         let local_link = self.site.system.profile("alice").join("page-link");
-        assert!(eventually(|| {
+        assert!(comes_true(|| {
             self.program.assert_running();
             TcpStream::connect(self.address).is_ok() && local_link.exists()
         }));

@@ -28,11 +28,6 @@ pub fn patience() -> Duration {
     Duration::from_secs(std::env::var("PATIENCE").map_or(120, |it| it.parse().unwrap()))
 }
 
-/// Waits for a condition, and returns whether it came to hold.
-pub fn eventually(mut condition: impl FnMut() -> bool) -> bool {
-    poll(patience(), 40, || condition().then_some(())).is_some()
-}
-
 pub fn password(name: &str) -> String {
     format!("{CANARY_PASSWORD}-{name}")
 }

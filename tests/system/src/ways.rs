@@ -2,11 +2,12 @@
 
 use std::fs;
 
+use telegraph_test_support::{comes_true};
 use telegraph_relay::{Relay, RelayConfig, RelayKey};
 use telegraph_service::testing::{Process, free_address, run, shown, text};
 use tokio::runtime::Runtime;
 
-use crate::site::{Site, eventually, link};
+use crate::site::{Site, link};
 
 /// Starts a relay, and has the managers name it.
 pub fn add_relay(site: &mut Site, runtime: &Runtime) -> Relay {
@@ -30,7 +31,7 @@ pub fn walled_in(site: &Site) -> Process {
 pub fn prints(site: &Site, command: &[&str], wanted: &str) {
     let profile = site.system.profile("alice");
     let printed = || shown(&run("telegraph", &[command, &["--profile", text(&profile)]].concat()));
-    assert!(eventually(|| printed().contains(wanted)), "{}", printed());
+    assert!(comes_true(|| printed().contains(wanted)), "{}", printed());
 }
 
 /// Runs alice's prompt until it has printed a text.
@@ -40,5 +41,5 @@ pub fn prompt_says(site: &Site, flags: &[&str], wanted: &str) {
     let prompt = site.launch("telegraph", "prompt", arguments);
     let files = [prompt.screen.clone(), site.system.log("prompt")];
     let printed = || files.each_ref().map(|it| fs::read_to_string(it).unwrap()).concat();
-    assert!(eventually(|| printed().contains(wanted)), "{}", printed());
+    assert!(comes_true(|| printed().contains(wanted)), "{}", printed());
 }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use telegraph_test_support::{comes_true};
 use futures_util::FutureExt as _;
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::messaging::{ComposeError, DeliveryStage, Direction};
@@ -12,7 +13,6 @@ use tokio::time::timeout;
 use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, name, password};
 use crate::messaging::reaches;
 use crate::program::{Person, Running};
-use crate::safekeeping::wait_until;
 
 /// Returns the example, which `cargo test` builds and `cargo test --test client` does not.
 fn example() -> PathBuf {
@@ -57,7 +57,7 @@ async fn the_example_answers_each_message_once_however_often_it_is_killed() {
     let alice = site.online("alice").await;
     let (mut inbox, mut bot) = (alice.inbox().await.unwrap(), start(&site));
     // The vault is written before the registration is sent.
-    wait_until(|| site.profile("echo/vault.json").exists());
+    assert!(comes_true(|| site.profile("echo/vault.json").exists()));
     bot.kill();
     bot = start(&site);
     site.peers(&alice, &["alice", "echo"]).await;

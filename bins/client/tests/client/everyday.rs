@@ -2,6 +2,7 @@
 
 use std::io::{Cursor, Read};
 
+use telegraph_test_support::{Terminal};
 use image::{ImageFormat, RgbImage};
 use peer_messaging::Messenger;
 use peer_messaging::file::TransferState;
@@ -14,7 +15,6 @@ use telegraph_interface::perform;
 use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, password};
 use crate::interface::{Socket, two};
 use crate::program::{self, code};
-use crate::terminal::Terminal;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_conversation_is_deleted_only_with_yes_in_a_shell_and_at_the_prompt() {
@@ -30,10 +30,10 @@ async fn a_conversation_is_deleted_only_with_yes_in_a_shell_and_at_the_prompt() 
         prompt.until(")> ");
         let mut events = Socket::of(&alice);
         events.ask(json!({ "command": "subscribe" }));
-        prompt.types("@bob hello\r");
+        prompt.keys("@bob hello\r");
         let number = events.until("added")["number"].clone();
         let long = "hello".repeat(30);
-        prompt.types(format!("/react {number} {long}\r/react {number} :+1:\r"));
+        prompt.keys(format!("/react {number} {long}\r/react {number} :+1:\r"));
         prompt.until(no_emoji);
         assert_eq!(events.until("reacted")["message"]["own_reaction"], "👍");
         let output = alice.does(&["react", "1", &long, "--language", language]);
@@ -46,12 +46,12 @@ async fn a_conversation_is_deleted_only_with_yes_in_a_shell_and_at_the_prompt() 
             assert_eq!(events.until("reacted")["message"]["own_reaction"], text);
         }
 
-        prompt.types("/delete-conversation bob\r");
+        prompt.keys("/delete-conversation bob\r");
         prompt.until(refused);
         let output = alice.does(&["delete-conversation", "bob", "--language", language]);
         assert!(String::from_utf8_lossy(&output.stderr).contains(refused), "{output:?}");
         assert_eq!((code(&output), count("conversations")), (2, 1));
-        prompt.types("/delete-conversation @Bob --yes\r");
+        prompt.keys("/delete-conversation @Bob --yes\r");
         prompt.until(deleted);
         assert_eq!(events.until("removed")["number"], number);
         assert_eq!(events.until("conversation")["conversation"]["deleted"], true);

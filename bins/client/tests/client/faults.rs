@@ -8,12 +8,13 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use telegraph_test_support::{comes_true};
 use serde_json::{Value, json};
 use telegraph_client::messaging::MessageId;
 
 use crate::harness::{Site, TIMEOUT};
 use crate::program::{Person, person};
-use crate::safekeeping::{contacts, wait_until};
+use crate::safekeeping::{contacts};
 
 /// Returns the reply of the running program, unless that is killed first.
 fn try_ask(person: &Person, request: &Value) -> Option<Value> {
@@ -26,10 +27,10 @@ fn try_ask(person: &Person, request: &Value) -> Option<Value> {
 /// Repeats a request until it is answered. An acknowledged one is never repeated.
 fn ask(person: &Person, request: Value) -> Value {
     let mut reply = None;
-    wait_until(|| {
+    assert!(comes_true(|| {
         reply = try_ask(person, &request);
         reply.is_some()
-    });
+    }));
     reply.unwrap()
 }
 
@@ -59,16 +60,16 @@ fn round(site: &Site, [from, to]: [&Person; 2], name: &str, original: &[u8]) -> 
     }
     ask(from, json!({"command": "edit", "message": edited, "text": "second"}));
     ask(from, json!({"command": "delete", "message": deleted, "for_both": true}));
-    wait_until(|| about_file(to, "accept", file).is_object());
+    assert!(comes_true(|| about_file(to, "accept", file).is_object()));
     ask(to, json!({"command": "react", "message": edited, "emoji": "+"}));
     for person in [from, to] {
         about_file(person, "pause", file);
         about_file(person, "accept", file);
     }
     let status = || ask(from, json!({"command": "status", "message": edited}));
-    wait_until(|| status()["ok"]["message"]["their_reaction"] == "+");
+    assert!(comes_true(|| status()["ok"]["message"]["their_reaction"] == "+"));
     let (saved, exported) = (site.profile(file), site.profile(edited));
-    wait_until(|| about_file(from, "wait", file)["state"] == "complete");
+    assert!(comes_true(|| about_file(from, "wait", file)["state"] == "complete"));
     assert!(ask(to, json!({"command": "compact"}))["ok"].is_object());
     ask(to, json!({"command": "files", "action": {"save": {"message": file, "path": saved}}}));
     assert!(fs::read(&saved).unwrap() == original, "{file} is corrupt");
@@ -115,9 +116,9 @@ async fn kills_of_either_side_lose_no_message_show_none_twice_as_new_and_corrupt
                 it.get("own_reaction").or(it.get("their_reaction"))
             ])
         };
-        wait_until(|| {
+        assert!(comes_true(|| {
             person.history().iter().all(|it| it["stage"] == "read" || it["content"] == "deleted")
-        });
+        }));
         // A message that is cancelled before it leaves has no place at its recipient.
         let found =
             person.history().iter().map(summary).filter(|it| it[1] != "").collect::<Vec<_>>();
@@ -163,7 +164,7 @@ async fn a_full_disk_on_either_side_pauses_says_so_and_goes_on() {
     free(&alice);
     at_alice.until("store-well");
     let id = alice.ok("files send bob original")["message_id"].as_str().unwrap().to_owned();
-    wait_until(|| alice.ok(&format!("status {id}"))["stage"] == "read");
+    assert!(comes_true(|| alice.ok(&format!("status {id}"))["stage"] == "read"));
 
     // The disk fills amid the transfer, whose sender is stopped meanwhile.
     about_file(&bob, "accept", &id);
@@ -171,12 +172,12 @@ async fn a_full_disk_on_either_side_pauses_says_so_and_goes_on() {
     at_alice.signal("STOP");
     fill(&bob);
     at_alice.signal("CONT");
-    wait_until(|| {
+    assert!(comes_true(|| {
         ["disk-full", "complete"].iter().any(|it| about_file(&bob, "wait", &id)["state"] == *it)
-    });
+    }));
     alice.ok("send bob meanwhile --wait pending");
     free(&bob);
-    wait_until(|| about_file(&alice, "wait", &id)["state"] == "complete");
+    assert!(comes_true(|| about_file(&alice, "wait", &id)["state"] == "complete"));
     bob.ok(&format!("files save {id} saved"));
     assert!(fs::read(site.profile("saved")).unwrap() == original);
 
@@ -184,26 +185,26 @@ async fn a_full_disk_on_either_side_pauses_says_so_and_goes_on() {
     fill(&bob);
     bob.ok(&format!("files remove {id}"));
     free(&bob);
-    wait_until(|| bob.error("compact") == "compacted");
-    wait_until(|| fs::read_dir(bob.profile.join("messages.redb.files")).unwrap().count() == 0);
+    assert!(comes_true(|| bob.error("compact") == "compacted"));
+    assert!(comes_true(|| fs::read_dir(bob.profile.join("messages.redb.files")).unwrap().count() == 0));
     at_alice.signal("STOP");
     bob.ok(&format!("files accept {id} --background"));
     fill(&bob);
     at_alice.signal("CONT");
-    wait_until(|| about_file(&bob, "wait", &id)["state"] == "disk-full");
+    assert!(comes_true(|| about_file(&bob, "wait", &id)["state"] == "disk-full"));
     while at_bob.until("transfer")["message"]["transfer"]["state"] != "disk-full" {}
     at_bob.kill();
     let mut command = bob.line("run");
     command.stderr(File::create(site.profile("notes")).unwrap());
     let starting = std::thread::spawn(|| Person::start(command));
-    wait_until(|| {
+    assert!(comes_true(|| {
         starting.is_finished()
             || fs::read_to_string(site.profile("notes")).unwrap().contains("the disk is full")
-    });
+    }));
     free(&bob);
     let _at_bob = starting.join().unwrap();
-    wait_until(|| about_file(&bob, "wait", &id)["state"] == "complete");
-    wait_until(|| bob.history().last().unwrap()["text"] == "meanwhile");
+    assert!(comes_true(|| about_file(&bob, "wait", &id)["state"] == "complete"));
+    assert!(comes_true(|| bob.history().last().unwrap()["text"] == "meanwhile"));
     assert!(Command::new("umount").arg("--lazy").args(disks).status().unwrap().success());
 }
 

@@ -5,8 +5,9 @@ mod lost;
 mod owner;
 mod restores;
 
-use std::time::{Duration, Instant};
+use std::time::{Duration};
 
+use telegraph_test_support::{until_within};
 use peer_messaging::conversation::Conversation;
 use peer_messaging::{DeliveryStage, MessageId, RecoveryCode};
 use telegraph_manager::Manager;
@@ -121,11 +122,7 @@ async fn follows(client: &Client, alice: &Client) -> Conversation {
     messenger.conversation("alice").await.unwrap()
 }
 
-pub(crate) async fn until(what: &str, holds: impl AsyncFn() -> bool) {
-    // Shorter than the interval at which clients read the log anyway.
-    let end = Instant::now() + TIMEOUT / 2;
-    while !Box::pin(holds()).await {
-        assert!(Instant::now() < end, "in vain: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+/// Waits for less than the interval at which clients read the key log anyway.
+pub(crate) async fn until(what: &str, holds: impl AsyncFnMut() -> bool) {
+    until_within(what, TIMEOUT / 2, holds).await;
 }

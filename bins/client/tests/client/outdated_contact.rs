@@ -2,6 +2,7 @@
 
 mod old_program;
 
+use telegraph_test_support::{Terminal};
 use peer_messaging::Event;
 use serde_json::{Value, json};
 use telegraph_service::testing::http_client;
@@ -11,7 +12,6 @@ use crate::earlier_release::alice_without_timer;
 use crate::harness::{Site, anywhere, name};
 use crate::interface::Socket;
 use crate::program::{self, Person, code, person};
-use crate::terminal::Terminal;
 
 const NOTICE: &str = "bob must update telegraph";
 

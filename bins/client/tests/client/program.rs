@@ -38,7 +38,6 @@ pub(crate) fn registered(site: &Site, name: &str) -> Person {
 impl Person {
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = clean_command(env!("CARGO_BIN_EXE_telegraph"));
-        command.env("LC_ALL", "C");
         command.args(arguments).arg("--profile").arg(&self.profile);
         command.arg("--password-file").arg(&self.password);
         if !arguments.contains(&"--timeout") {

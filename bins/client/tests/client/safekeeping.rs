@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use telegraph_test_support::{comes_true};
 use serde_json::Value;
-use telegraph_service::testing::poll;
 
 use crate::harness::{Site, TIMEOUT, contains, name, password};
 use crate::program::{Person, code, json, person, registered};
@@ -46,11 +46,6 @@ pub(crate) fn contacts(site: &Site) -> [Person; 2] {
     people[0].ok("accept bob");
     people[1].ok("accept alice");
     people
-}
-
-#[track_caller]
-pub(crate) fn wait_until(mut holds: impl FnMut() -> bool) {
-    poll(TIMEOUT, 20, || holds().then_some(())).expect("the condition comes to hold");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -108,7 +103,7 @@ async fn files_and_trust_move_to_another_machine_by_export_and_by_backup() {
     assert_eq!(restored.ok("devices")["devices"].as_array().unwrap().len(), 3);
     restored.ok("sessions revoke-others");
     assert_eq!(restored.ok("sessions")["sessions"].as_array().unwrap().len(), 1);
-    wait_until(|| alice.ok("seen bob")["code"] == "seen-at");
+    assert!(comes_true(|| alice.ok("seen bob")["code"] == "seen-at"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

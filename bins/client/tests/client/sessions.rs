@@ -2,6 +2,7 @@
 
 use std::process::{Command, Stdio};
 
+use telegraph_test_support::{comes_true};
 use identity_store::IdentityStore;
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
 use telegraph_proto::rest::EndReason;
@@ -9,7 +10,6 @@ use telegraph_service::testing::Child;
 
 use crate::harness::{PASSWORD, Site, name, password};
 use crate::program::registered;
-use crate::safekeeping::wait_until;
 
 /// Moves the log time of a stopped manager ahead, with a command that sweeps expired sessions.
 fn pass_five_weeks(site: &Site) {
@@ -67,7 +67,7 @@ async fn an_unattended_program_fails_with_the_reason_when_its_session_is_revoked
         let mut command = alice.line(&format!("{line} --listen 127.0.0.1:0"));
         let mut child =
             Child(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
-        wait_until(|| alice.profile.join("control.sock").exists());
+        assert!(comes_true(|| alice.profile.join("control.sock").exists()));
         alice.does(&["sessions", "revoke", own["session_id"].as_str().unwrap()]);
         assert_eq!(child.wait_for_exit().code(), Some(6), "{line}");
         let said = std::io::read_to_string(child.stderr.take().unwrap()).unwrap();

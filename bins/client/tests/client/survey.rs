@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
-use telegraph_benches::Population;
+use telegraph_service::testing::Population;
 use telegraph_interface::view::online::Online;
 use telegraph_manager::Manager;
 use telegraph_proto::rest::HeartbeatRequest;

@@ -1,14 +1,9 @@
 //! Tests of `telegraph run` at a terminal: typing and pasting during other events.
 
-use std::fs::{File, OpenOptions};
-use std::io::{Read, Write};
-use std::process::{Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
-use std::time::Instant;
+use std::fs::File;
+use std::process::Stdio;
 
-use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
-use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
-use telegraph_service::testing::Child;
+use telegraph_test_support::{Terminal, clean_command};
 
 use crate::harness::{Site, TIMEOUT};
 use crate::program::{Person, Running, code, person, registered};
@@ -18,95 +13,17 @@ use crate::program::{Person, Running, code, person, registered};
 const ERASE: &str = "\x1b[J";
 const PASTE: [&str; 2] = ["\x1b[200~", "\x1b[201~"];
 
-/// Other end of a terminal at which a program runs.
-pub(crate) struct Terminal {
-    child: Child,
-    keys: File,
-    /// The program's end, through which its modes are read.
-    line: File,
-    output: Receiver<Vec<u8>>,
-    seen: Vec<u8>,
-    /// Position in `seen` at which the search continues.
-    read: usize,
+/// Starts `telegraph run`, and waits for its prompt.
+fn prompt(person: &Person, flags: &[&str]) -> Terminal {
+    let mut terminal = Terminal::start(&person.command(&[&["run", "--accept-all"], flags].concat()));
+    terminal.until("is online at");
+    terminal.until(&typed("(nobody chosen)> "));
+    terminal
 }
 
-impl Terminal {
-    fn run(person: &Person, flags: &[&str]) -> Self {
-        let mut terminal =
-            Self::start(&person.command(&[&["run", "--accept-all"], flags].concat()));
-        terminal.until("is online at");
-        terminal.until_typed("(nobody chosen)> ");
-        terminal
-    }
-
-    pub(crate) fn start(program: &Command) -> Self {
-        let keys = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
-        grantpt(&keys).unwrap();
-        unlockpt(&keys).unwrap();
-        tcsetwinsize(&keys, Winsize { ws_row: 24, ws_col: 80, ws_xpixel: 0, ws_ypixel: 0 })
-            .unwrap();
-        let name = ptsname(&keys, Vec::new()).unwrap().into_string().unwrap();
-        let line = OpenOptions::new().read(true).write(true).open(name).unwrap();
-        // The program runs in a session of its own. This is its controlling terminal, which sends
-        // signals.
-        let mut command = Command::new("setsid");
-        command.arg("--ctty").arg(program.get_program()).args(program.get_args());
-        for (name, value) in program.get_envs() {
-            match value {
-                Some(value) => command.env(name, value),
-                None => command.env_remove(name),
-            };
-        }
-        let end = || Stdio::from(line.try_clone().unwrap());
-        command.env("TERM", "xterm").stdin(end()).stdout(end()).stderr(end());
-        let child = Child(command.spawn().unwrap());
-        let keys = File::from(keys);
-        let (said, output) = channel();
-        let mut from = keys.try_clone().unwrap();
-        std::thread::spawn(move || {
-            let mut bytes = [0; 4096];
-            while let Ok(count @ 1..) = from.read(&mut bytes) {
-                if said.send(bytes[..count].to_vec()).is_err() {
-                    return;
-                }
-            }
-        });
-        Self { child, keys, line, output, seen: Vec::new(), read: 0 }
-    }
-
-    /// Reads output until `words` appear.
-    pub(crate) fn until(&mut self, words: &str) {
-        let end = Instant::now() + TIMEOUT;
-        loop {
-            let new = &self.seen[self.read..];
-            if let Some(at) = new.windows(words.len()).position(|part| part == words.as_bytes()) {
-                self.read += at + words.len();
-                return;
-            }
-            let left = end.saturating_duration_since(Instant::now());
-            match self.output.recv_timeout(left) {
-                Ok(bytes) => self.seen.extend(bytes),
-                Err(_) => panic!("no {words:?} in {}", String::from_utf8_lossy(new)),
-            }
-        }
-    }
-
-    /// Reads output until `line` is the line being typed.
-    fn until_typed(&mut self, line: &str) {
-        self.until(&format!("{ERASE}{line}\r"));
-    }
-
-    pub(crate) fn types(&mut self, bytes: impl AsRef<[u8]>) {
-        self.keys.write_all(bytes.as_ref()).unwrap();
-    }
-
-    /// Waits for the exit, and returns the exit code. The modes of the terminal must be restored.
-    fn ends(mut self) -> Option<i32> {
-        let status = self.child.wait_for_exit();
-        let modes = tcgetattr(&self.line).unwrap().local_modes;
-        assert!(modes.contains(LocalModes::ICANON | LocalModes::ECHO), "{modes:?}");
-        status.code()
-    }
+/// Returns the output that makes `line` the line being typed.
+fn typed(line: &str) -> String {
+    format!("{ERASE}{line}\r")
 }
 
 fn text_at(person: &Running) -> String {
@@ -120,46 +37,46 @@ async fn what_is_typed_and_pasted_goes_whole_to_whom_was_chosen() {
     let bob = registered(&site, "bob").run();
     // This username is also a common first word of a line.
     let yes = registered(&site, "yes");
-    let mut at_alice = Terminal::run(&alice, &[]);
+    let mut at_alice = prompt(&alice, &[]);
     assert_eq!(code(&yes.does(&["send", "alice", "hi there"])), 0);
     at_alice.until("yes: hi there");
     let yes = yes.run();
-    at_alice.types("who gets this?\r");
+    at_alice.keys("who gets this?\r");
     at_alice.until("nobody is chosen");
-    at_alice.types("/to bob\r");
-    at_alice.until_typed("to bob> ");
+    at_alice.keys("/to bob\r");
+    at_alice.until(&typed("to bob> "));
 
-    at_alice.types("yes the code");
-    at_alice.until_typed("to bob> yes the code");
+    at_alice.keys("yes the code");
+    at_alice.until(&typed("to bob> yes the code"));
     let mut bob = bob;
     bob.types("@alice interrupting");
     at_alice.until("bob: interrupting");
-    at_alice.until_typed("to bob> yes the code");
-    at_alice.types(" is 4711\r");
+    at_alice.until(&typed("to bob> yes the code"));
+    at_alice.keys(" is 4711\r");
     assert_eq!(text_at(&bob), "yes the code is 4711");
     at_alice.until("→ bob: yes the code is 4711");
 
     let long = format!("/quit\rtwo\r{}", "x".repeat(6000));
-    at_alice.types(format!("{}{long}{}\r", PASTE[0], PASTE[1]));
+    at_alice.keys(format!("{}{long}{}\r", PASTE[0], PASTE[1]));
     assert_eq!(text_at(&bob), long.replace('\r', "\n"));
-    at_alice.types("  typed: ");
-    at_alice.types([b'y'; 5000]);
-    at_alice.types("\r");
+    at_alice.keys("  typed: ");
+    at_alice.keys([b'y'; 5000]);
+    at_alice.keys("\r");
     assert_eq!(text_at(&bob), format!("  typed: {}", "y".repeat(5000)));
-    at_alice.types(format!("{}{}{}\r", PASTE[0], "z".repeat(20_000), PASTE[1]));
+    at_alice.keys(format!("{}{}{}\r", PASTE[0], "z".repeat(20_000), PASTE[1]));
     at_alice.until("at most 16384 bytes");
-    at_alice.types(b"caf\xe9\r");
+    at_alice.keys(b"caf\xe9\r");
     at_alice.until("not UTF-8");
-    at_alice.types("thre\x1b[D\x1b[Dx\x7f\x1b[Fe\r");
+    at_alice.keys("thre\x1b[D\x1b[Dx\x7f\x1b[Fe\r");
     assert_eq!(text_at(&bob), "three");
 
-    at_alice.types("@yes only this\r@yes /quit\rand this\r");
+    at_alice.keys("@yes only this\r@yes /quit\rand this\r");
     assert_eq!(text_at(&yes), "only this");
     assert_eq!(text_at(&yes), "/quit");
     assert_eq!(text_at(&bob), "and this");
-    at_alice.types("/to nobody.there\r");
-    at_alice.until_typed("(nobody chosen)> ");
-    at_alice.types("\x04");
+    at_alice.keys("/to nobody.there\r");
+    at_alice.until(&typed("(nobody chosen)> "));
+    at_alice.keys("\x04");
     assert_eq!(at_alice.ends(), Some(0));
 }
 
@@ -173,21 +90,21 @@ async fn managers_that_are_away_hold_up_neither_messages_nor_the_end() {
     });
     tokio::task::block_in_place(|| {
         // This timeout is longer than any wait in this test.
-        let mut at_alice = Terminal::run(&alice, &["--timeout", "3600"]);
+        let mut at_alice = prompt(&alice, &["--timeout", "3600"]);
         assert_eq!(text_at(&bob), "later");
         bob.types("@alice hello");
         at_alice.until("bob: hello");
         tokio::runtime::Handle::current().block_on(manager.halt());
-        at_alice.types("/peers\r@somebody.new a question\r/to bob\r");
-        at_alice.until_typed("to bob> ");
+        at_alice.keys("/peers\r@somebody.new a question\r/to bob\r");
+        at_alice.until(&typed("to bob> "));
         bob.types("@alice still there?");
         at_alice.until("bob: still there?");
-        at_alice.types("yes\rand now\r");
+        at_alice.keys("yes\rand now\r");
         assert_eq!(text_at(&bob), "yes");
         assert_eq!(text_at(&bob), "and now");
-        at_alice.types("half a li");
-        at_alice.until_typed("to bob> half a li");
-        at_alice.types("\x03");
+        at_alice.keys("half a li");
+        at_alice.until(&typed("to bob> half a li"));
+        at_alice.keys("\x03");
         at_alice.until("not sent to somebody.new: \"a question\"");
         at_alice.until("not sent: \"half a li\"");
         assert_eq!(at_alice.ends(), Some(0));
@@ -198,26 +115,26 @@ async fn managers_that_are_away_hold_up_neither_messages_nor_the_end() {
 async fn a_session_that_ends_takes_no_line_to_the_shell() {
     let (site, _manager) = Site::running().await;
     let alice = registered(&site, "alice");
-    let mut at_alice = Terminal::run(&alice, &[]);
-    at_alice.types("half a li");
-    at_alice.until_typed("(nobody chosen)> half a li");
+    let mut at_alice = prompt(&alice, &[]);
+    at_alice.keys("half a li");
+    at_alice.until(&typed("(nobody chosen)> half a li"));
     assert_eq!(code(&alice.does(&["logout"])), 0);
     at_alice.until("not sent: \"half a li\"");
     at_alice.until("another command has ended");
-    at_alice.types("ne\r");
+    at_alice.keys("ne\r");
     at_alice.until("not sent");
     assert_eq!(at_alice.child.try_wait().unwrap(), None, "the shell would take the rest");
-    at_alice.types("\r");
+    at_alice.keys("\r");
     assert_eq!(at_alice.ends(), Some(0));
 
     assert_eq!(code(&alice.does(&["login"])), 0);
-    let mut at_alice = Terminal::run(&alice, &[]);
+    let mut at_alice = prompt(&alice, &[]);
     let there = person(&site, "there");
     let mut login = there.command(&["login", "alice", "--manager", &there.manager]);
     assert_eq!(code(&login.arg("--ca").arg(&there.ca).output().unwrap()), 0);
     at_alice.until("newer login");
-    at_alice.until_typed("Enter leads back to the shell> ");
-    at_alice.types("\x03");
+    at_alice.until(&typed("Enter leads back to the shell> "));
+    at_alice.keys("\x03");
     assert_eq!(at_alice.ends(), Some(6));
 }
 
@@ -225,20 +142,20 @@ async fn a_session_that_ends_takes_no_line_to_the_shell() {
 async fn a_message_that_waits_is_said_to_wait_and_has_a_number() {
     let (site, _manager) = Site::running().await;
     let (alice, bob) = (registered(&site, "alice"), registered(&site, "bob"));
-    let mut at_alice = Terminal::run(&alice, &[]);
-    at_alice.types("/to bob\rone\rtwo\r");
+    let mut at_alice = prompt(&alice, &[]);
+    at_alice.keys("/to bob\rone\rtwo\r");
     at_alice.until("#2 to bob: pending");
-    at_alice.types("/quit\r");
+    at_alice.keys("/quit\r");
     at_alice.until("not delivered yet: 2 to bob");
     assert_eq!(at_alice.ends(), Some(0));
-    let mut at_alice = Terminal::run(&alice, &[]);
+    let mut at_alice = prompt(&alice, &[]);
     let _bob = bob.run();
     at_alice.until("#2 to bob: read");
     drop(at_alice);
     for signal in ["TERM", "HUP"] {
-        let mut at_alice = Terminal::run(&alice, &[]);
-        at_alice.types("begun");
-        at_alice.until_typed("(nobody chosen)> begun");
+        let mut at_alice = prompt(&alice, &[]);
+        at_alice.keys("begun");
+        at_alice.until(&typed("(nobody chosen)> begun"));
         at_alice.child.signal(signal);
         at_alice.until("not sent: \"begun\"");
         assert_eq!(at_alice.ends(), Some(0), "{signal}");
@@ -252,24 +169,24 @@ async fn whoever_stops_it_has_the_terminal_as_it_was_and_can_go_on() {
     let run = alice.command(&["run"]);
     let words = std::iter::once(run.get_program()).chain(run.get_args());
     let line: Vec<&str> = words.map(|word| word.to_str().unwrap()).collect();
-    let mut shell = Command::new("sh");
+    let mut shell = clean_command("sh");
     shell.arg("-i").env("PS1", "shell: ");
     let mut at_alice = Terminal::start(&shell);
     at_alice.until("shell: ");
-    at_alice.types(format!("{}\r", line.join(" ")));
-    at_alice.until_typed("(nobody chosen)> ");
-    at_alice.types("begun\x1a");
+    at_alice.keys(format!("{}\r", line.join(" ")));
+    at_alice.until(&typed("(nobody chosen)> "));
+    at_alice.keys("begun\x1a");
     at_alice.until("Stopped");
     at_alice.until("shell: ");
     // Some shells set their own modes for the prompt. Others need the previous ones.
-    at_alice.types("stty -a\r");
+    at_alice.keys("stty -a\r");
     at_alice.until(" icanon");
     at_alice.until("shell: ");
-    at_alice.types("fg\r");
-    at_alice.until_typed("(nobody chosen)> begun");
-    at_alice.types("\x03");
+    at_alice.keys("fg\r");
+    at_alice.until(&typed("(nobody chosen)> begun"));
+    at_alice.keys("\x03");
     at_alice.until("shell: ");
-    at_alice.types("exit 7\r");
+    at_alice.keys("exit 7\r");
     assert_eq!(at_alice.ends(), Some(7));
 }
 
@@ -299,18 +216,18 @@ async fn an_offer_is_notified_and_its_picture_is_drawn_once_accepted_also_withou
     image::RgbImage::from_pixel(2, 2, [255, 0, 0].into()).save(site.profile("red.png")).unwrap();
     let (_at_alice, mut at_bob) = (
         alice.run(),
-        Terminal::start(bob.command(&["run", "--notify", "desktop"]).env_remove("NO_COLOR")),
+        Terminal::start(&bob.command(&["run", "--notify", "desktop"])),
     );
     at_bob.until("is online at");
     alice.ok("files send bob red.png");
     at_bob.until("\x1b]9;Telegraph: message from alice");
     at_bob.until("not accepted yet");
     assert_eq!(bob.error("files show 1"), "error-not-stored");
-    at_bob.types("/files accept 1\r");
+    at_bob.keys("/files accept 1\r");
     at_bob.until("\x1b[38;2;255;0;0;48;2;255;0;0m▀");
     for (command, words) in [("show", "░░"), ("wait", "complete")] {
         let mut plain = Terminal::start(bob.command(&["files", command, "1"]).env("NO_COLOR", "1"));
         plain.until(words);
-        assert!(!plain.seen.contains(&0x1b));
+        assert!(!plain.has_written("\x1b"));
     }
 }

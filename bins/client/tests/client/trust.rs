@@ -2,12 +2,13 @@
 
 use std::fs::File;
 
+use telegraph_test_support::{comes_true};
 use peer_messaging::AccountKey;
 use telegraph_proto::identity::RosterEntry;
 
 use crate::harness::Site;
 use crate::program::{Person, person, registered};
-use crate::safekeeping::{contacts, wait_until};
+use crate::safekeeping::{contacts};
 
 impl Person {
     /// Checks that a command for people prints a text exactly once.
@@ -41,7 +42,7 @@ async fn a_new_key_keeps_history_and_archives_and_the_contact_sees_a_line() {
     assert_eq!(bob.ok(recover)["new_key"], true);
     bob.ok("send alice after");
     assert_eq!(at_alice.until("contact-rekeyed")["with"], "bob");
-    wait_until(|| alice.history().len() == 2);
+    assert!(comes_true(|| alice.history().len() == 2));
     alice.says_once("read bob", "; earlier messages may be someone else's");
     alice.says_once("read --language es", "bob tiene una clave nueva desde el ");
     let listed = alice.ok("contacts")["contacts"].take();
@@ -114,6 +115,6 @@ async fn a_key_with_too_few_signatures_is_refused_or_marked_until_it_is_confirme
     running.kill();
 
     manager.renew_roster(&site.authority).await.unwrap();
-    wait_until(|| alice.ok(send)["warnings"].is_null());
+    assert!(comes_true(|| alice.ok(send)["warnings"].is_null()));
     assert!(alice.ok("contacts")["contacts"][0]["unconfirmed"].is_null());
 }

@@ -1,5 +1,6 @@
 //! Accounts and invitations through the owner's socket, and the audit log.
 
+use telegraph_test_support::{until};
 use serde_json::{Value, json};
 use telegraph_manager::{RegistrationPolicy, admin};
 use telegraph_proto::admin::change_account_request::Action;
@@ -8,7 +9,7 @@ use telegraph_proto::admin::{
 };
 use telegraph_service::testing::files_below;
 
-use crate::harness::{LONG, TestEnvironment, alone, alone_with, leader, wait_until};
+use crate::harness::{LONG, TestEnvironment, alone, alone_with, leader};
 use crate::user::TestUser;
 
 fn change(account: &str, action: Action) -> ChangeAccountRequest {
@@ -35,7 +36,7 @@ async fn an_account_is_disabled_enabled_and_deleted_at_a_follower_and_each_act_i
     let mut wrong = alice.login_body();
     wrong["password"] = json!("wrong");
     assert_eq!(post("/login", wrong).await.kind(), "wrong-credentials", "strangers learn nothing");
-    wait_until("she is offline", async || !server.shows_online("alice")).await;
+    until("she is offline", async || !server.shows_online("alice")).await;
 
     operator.change_account(change(&alice.account_id(), Action::Enable)).await.unwrap();
     alice.login(server).await;

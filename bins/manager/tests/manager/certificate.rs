@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use raft_core::Tls;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -12,7 +13,7 @@ use telegraph_service::testing::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::harness::{TestEnvironment, client, read_response, wait_until};
+use crate::harness::{TestEnvironment, client, read_response};
 
 /// Returns the certificate that the manager at an address presents to clients.
 async fn presented_certificate(address: SocketAddr, authority: &Tls) -> CertificateDer<'static> {
@@ -38,7 +39,7 @@ async fn clients_are_shown_the_renewed_certificate_without_a_restart() {
     assert_eq!(presented_certificate(address, &old).await, is(&old));
     files.renew(&[]).unwrap();
     let new = files.read().unwrap();
-    wait_until("the new certificate is shown", async || {
+    until("the new certificate is shown", async || {
         presented_certificate(address, &old).await == is(&new)
     })
     .await;
@@ -61,7 +62,7 @@ async fn a_client_that_keeps_the_authorities_it_is_told_is_served_while_they_cha
         files.rotate().unwrap();
         let files = files.read().unwrap();
         let mut named = String::new();
-        wait_until("the changed files are in use", async || {
+        until("the changed files are in use", async || {
             let client = client(tls(&trusted.ca_pem, None), address);
             let answer = client.get(format!("{}/cluster", server.base)).send().await.unwrap();
             let answer = read_response(answer).await;

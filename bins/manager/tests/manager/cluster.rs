@@ -2,15 +2,16 @@
 
 use std::time::{Duration, Instant};
 
+use telegraph_test_support::{until};
 use serde_json::json;
 use telegraph_service::testing::Cluster;
 
-use crate::harness::{TestEnvironment, TestManager, leader, shut_down, wait_until};
+use crate::harness::{TestEnvironment, TestManager, leader, shut_down};
 use crate::user::TestUser;
 
 /// Waits until all managers have applied the same entries and hold the same state.
 async fn until_digests_agree(all: &[TestManager]) {
-    wait_until("all managers hold the same state", async || {
+    until("all managers hold the same state", async || {
         let states: Vec<_> = all
             .iter()
             .map(|server| {
@@ -43,7 +44,7 @@ async fn any_manager_serves_and_a_lost_leader_is_survived_and_comes_back() {
         let own = server.send_request("GET", "/account", Some(&token), None).await;
         assert_eq!(own.message()["public"]["username"], "alice", "{own:?}");
         for user in &users {
-            wait_until("each manager knows everybody", async || {
+            until("each manager knows everybody", async || {
                 let path = format!("/users/{}", user.username);
                 server.send_request("GET", &path, Some(&token), None).await.status == 200
             })
@@ -100,7 +101,7 @@ async fn an_address_is_announced_without_a_read_barrier_but_never_by_an_ended_se
         let counts = page.lines().filter(|it| it.starts_with("raft_read_barrier_seconds_count"));
         counts.map(str::to_owned).reduce(|all, line| all + &line).unwrap()
     };
-    wait_until("an announcement needs no barrier", async || {
+    until("an announcement needs no barrier", async || {
         let before = barriers();
         assert_eq!(announce(follower, moved()).await.status, 200);
         barriers() == before
@@ -131,7 +132,7 @@ async fn the_silent_go_offline_and_come_back_with_the_next_heartbeat() {
     let follower = &all[(leads + 1) % 3];
     let alice = TestUser::new("alice", follower.manager.node().cluster_id());
     let token = alice.register_and_connect(follower).await;
-    wait_until("alice is seen online everywhere", async || {
+    until("alice is seen online everywhere", async || {
         all.iter().all(|server| server.shows_online("alice"))
     })
     .await;
@@ -154,7 +155,7 @@ async fn the_silent_go_offline_and_come_back_with_the_next_heartbeat() {
             judged = 0;
         }
     }
-    wait_until("alice is seen offline everywhere", async || {
+    until("alice is seen offline everywhere", async || {
         all.iter().all(|server| !server.shows_online("alice"))
     })
     .await;
@@ -166,11 +167,11 @@ async fn the_silent_go_offline_and_come_back_with_the_next_heartbeat() {
     let watched = json!({ "username": "alice", "watch": ["alice", "mallory"] });
     let beat = follower.send_request("POST", "/heartbeat", Some(&token), Some(watched)).await;
     assert_eq!(beat.message()["watched"].as_array().unwrap().len(), 1);
-    wait_until("alice is back everywhere", async || {
+    until("alice is back everywhere", async || {
         all.iter().all(|server| server.shows_online("alice"))
     })
     .await;
-    wait_until("she goes again", async || !all[leads].shows_online("alice")).await;
+    until("she goes again", async || !all[leads].shows_online("alice")).await;
     until_digests_agree(&all).await;
     shut_down(all).await;
 }
@@ -183,9 +184,9 @@ async fn a_new_leader_grants_everybody_a_full_lease() {
     let alice = TestUser::new("alice", all[0].manager.node().cluster_id());
     let token = alice.register_and_connect(&all[0]).await;
     let online = || all.iter().all(|server| server.shows_online("alice"));
-    wait_until("a part of alice's lease passes, and not all of it", async || {
+    until("a part of alice's lease passes, and not all of it", async || {
         all[0].send_request("POST", "/heartbeat", Some(&token), Some(alice.heartbeat_body())).await;
-        wait_until("alice is seen online everywhere", async || online()).await;
+        until("alice is seen online everywhere", async || online()).await;
         // The rest of her lease would now end before a full one.
         tokio::time::sleep(lease / 3).await;
         online()
@@ -195,7 +196,7 @@ async fn a_new_leader_grants_everybody_a_full_lease() {
     let halted = all.remove(leads);
     let lost = Instant::now();
     halted.manager.halt().await;
-    wait_until("alice is seen offline", async || {
+    until("alice is seen offline", async || {
         all.iter().any(|server| !server.shows_online("alice"))
     })
     .await;

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use identity_store::{AdminAction, Command};
 use serde_json::json;
 use telegraph_manager::{Access, ManagerConfig, Route, routes, unix_ms};
 
 use crate::cases::{TestUsers, good_body, path_of};
-use crate::harness::{LONG, TestEnvironment, TestManager, alone, leader, wait_until};
+use crate::harness::{LONG, TestEnvironment, TestManager, alone, leader};
 use crate::user::TestUser;
 
 /// Name of the credential that any command may delete, which makes it an unknown one.
@@ -57,7 +58,7 @@ async fn invalid_credentials(server: &TestManager, users: &TestUsers) -> Vec<Ref
     user.register(server).await;
     let (expired, end) = (user.login_for_a_second(server).await, unix_ms() + 1000);
     used(&expired).await;
-    wait_until("its second is over", async || unix_ms() > end).await;
+    until("its second is over", async || unix_ms() > end).await;
     all.push((EXPIRED, Some(expired), "session-ended"));
     all
 }
@@ -149,7 +150,7 @@ async fn an_unknown_token_is_refused_without_the_other_managers() {
     let alice = TestUser::new("alice", first.manager.node().cluster_id());
     alice.register(first).await;
     // The first login sets the key, once all managers are known to support it.
-    wait_until("tokens are marked", async || {
+    until("tokens are marked", async || {
         alice.login(first).await;
         first.manager.reader().token_key().unwrap().is_some()
     })
@@ -158,7 +159,7 @@ async fn an_unknown_token_is_refused_without_the_other_managers() {
     gone.register(first).await;
     let forgotten = gone.login(first).await;
     let logged_in = unix_ms();
-    wait_until("time has passed", async || {
+    until("time has passed", async || {
         alice.login(first).await;
         first.manager.reader().log_time_unix_ms() > logged_in
     })

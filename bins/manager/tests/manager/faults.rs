@@ -6,14 +6,13 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use serde_json::json;
 use telegraph_manager::{Manager, ManagerConfig, ManagerError};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::harness::{
-    LONG, STEP_TIMEOUT, TestEnvironment, TestResponse, alone, alone_with, leader, wait_until,
-};
+use crate::harness::{LONG, STEP_TIMEOUT, TestEnvironment, TestResponse, alone, alone_with, leader};
 use crate::user::TestUser;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -36,12 +35,12 @@ async fn without_a_leader_people_are_found_and_changes_are_refused_as_not_done()
     };
     let token = alice.register_and_connect(first).await;
     let last = all.pop().unwrap();
-    wait_until("the last one knows alice", async || last.shows_online("alice")).await;
+    until("the last one knows alice", async || last.shows_online("alice")).await;
     for server in &all {
         server.manager.halt().await;
     }
     let ready = async || last.send_request("GET", "/readyz", None, None).await;
-    wait_until("the loss is noticed", async || ready().await.status == 503).await;
+    until("the loss is noticed", async || ready().await.status == 503).await;
     assert_eq!(ready().await.kind(), "no-leader");
     assert_eq!(last.send_request("GET", "/livez", None, None).await.status, 200);
 
@@ -102,7 +101,7 @@ async fn a_manager_that_hears_the_leader_and_cannot_call_it_is_not_ready() {
     let (address, to, cut) = links.swap_remove(leads);
     cut.abort();
     let ready = async || follower.send_request("GET", "/readyz", None, None).await;
-    wait_until("it says so", async || format!("{:?}", ready().await).contains("does not serve"))
+    until("it says so", async || format!("{:?}", ready().await).contains("does not serve"))
         .await;
     assert_eq!(all[leads].send_request("GET", "/readyz", None, None).await.status, 200);
     let _mended = link(address, to).await;
@@ -135,7 +134,7 @@ async fn a_manager_whose_data_was_wiped_is_not_ready_and_says_why() {
     drop(wiped);
     fs::remove_dir_all(environment.data_dir(3)).unwrap();
     let wiped = environment.start(3).await;
-    wait_until("it knows why it is refused", async || {
+    until("it knows why it is refused", async || {
         let ready = wiped.send_request("GET", "/readyz", None, None).await;
         let detail = format!("{ready:?}");
         ready.status == 503
@@ -209,7 +208,7 @@ async fn requests_beyond_the_limit_are_shed_but_health_is_answered() {
     .await;
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     alice.register(&server).await;
-    wait_until("a request beside a slow one is shed", async || {
+    until("a request beside a slow one is shed", async || {
         let slow = server.send_request("POST", "/login", None, Some(alice.login_body()));
         let (slow, other, live) = tokio::join!(
             slow,
@@ -237,7 +236,7 @@ async fn discovery_is_answered_while_the_manager_runs() {
     let socket = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let request = br#"{"action":"discover"}"#;
     let mut reply = [0; 1500];
-    wait_until("an answer", async || {
+    until("an answer", async || {
         socket.send_to(request, address).await.unwrap();
         let received = socket.recv_from(&mut reply);
         tokio::time::timeout(Duration::from_secs(1), received).await.is_ok()
@@ -255,7 +254,7 @@ async fn a_manager_whose_node_has_ended_sends_its_clients_elsewhere() {
     let alice = TestUser::new("alice", server.manager.node().cluster_id());
     let token = alice.register_and_connect(&server).await;
     server.manager.node().halt().await;
-    wait_until("the view is closed", async || server.manager.reader().counts().is_err()).await;
+    until("the view is closed", async || server.manager.reader().counts().is_err()).await;
     for path in ["/users/alice", "/account", "/metrics"] {
         let refused = server.send_request("GET", path, Some(&token), None).await;
         assert_eq!(refused.status, 503, "{path}: {refused:?}");

@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::Deref;
-use std::time::{Duration, Instant};
+use std::time::{Duration};
 
+use telegraph_test_support::{until};
 use rustls::ClientConfig;
 use serde_json::Value;
 use telegraph_manager::certs::SERVER_NAME;
@@ -147,7 +148,7 @@ impl Drop for TestManager {
 
 impl TestManager {
     pub(crate) async fn wait_until_ready(&self) {
-        wait_until("the manager is ready", async || {
+        until("the manager is ready", async || {
             self.client.get(format!("{}/readyz", self.base)).send().await.unwrap().status() == 200
         })
         .await;
@@ -195,7 +196,7 @@ pub(crate) async fn read_response(response: reqwest::Response) -> TestResponse {
 /// Returns the index of the leader, once all managers follow the same one.
 pub(crate) async fn leader(all: &[TestManager]) -> usize {
     let mut found = None;
-    wait_until("all follow one leader", async || {
+    until("all follow one leader", async || {
         let leaders: BTreeSet<_> = all.iter().map(|r| r.manager.node().status().leader).collect();
         let one = leaders.into_iter().collect::<Vec<_>>();
         let [Some(leader)] = one.as_slice() else { return false };
@@ -204,15 +205,6 @@ pub(crate) async fn leader(all: &[TestManager]) -> usize {
     })
     .await;
     found.unwrap()
-}
-
-/// Waits for a condition. After [`STEP_TIMEOUT`], the test fails and names it.
-pub(crate) async fn wait_until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let started = Instant::now();
-    while !holds().await {
-        assert!(started.elapsed() < STEP_TIMEOUT, "waited in vain: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }
 
 /// Creates a client of the manager at `address`.

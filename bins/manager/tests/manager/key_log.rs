@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use telegraph_test_support::{until};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use identity_store::{Command, IdentityStore, TrustCommand};
@@ -11,9 +12,7 @@ use telegraph_proto::account::DeviceId;
 use telegraph_proto::key_log::{self, Checkpoint, Head};
 use telegraph_proto::rest::Base64;
 
-use crate::harness::{
-    LONG, STEP_TIMEOUT, TestEnvironment, TestManager, alone, shut_down, wait_until,
-};
+use crate::harness::{LONG, STEP_TIMEOUT, TestEnvironment, TestManager, alone, shut_down};
 use crate::user::TestUser;
 
 /// Returns a registration as an older program proposes it, which begins no key log.
@@ -51,7 +50,7 @@ fn gauge(server: &TestManager, name: &str) -> u64 {
 /// Waits for the manager's head of this many entries; `None` if it refuses to sign.
 pub(crate) async fn signed(server: &TestManager, token: &str, size: u64) -> Option<Head> {
     let mut head = None;
-    wait_until("the manager signs or refuses", async || {
+    until("the manager signs or refuses", async || {
         let reply = server.send_request("GET", "/keys/checkpoint", Some(token), None).await;
         head = (reply.status == 200).then(|| {
             let checkpoint = Checkpoint::verify(&bytes(&reply.message()["checkpoint"])).unwrap();
@@ -80,7 +79,7 @@ fn rewrite_past(environment: &TestEnvironment, id: u64, user: &TestUser) {
 async fn a_manager_signs_no_snapshot_with_another_past_but_one_with_its_own() {
     let environment = TestEnvironment::new(3, LONG);
     let mut all = environment.start_all().await;
-    wait_until("the log begins", async || all[0].manager.finish_upgrade().await.is_ok()).await;
+    until("the log begins", async || all[0].manager.finish_upgrade().await.is_ok()).await;
     let [alice, bob] =
         ["alice", "bob"].map(|it| TestUser::new(it, all[0].manager.node().cluster_id()));
     alice.register(&all[0]).await;
@@ -104,15 +103,15 @@ async fn a_manager_signs_no_snapshot_with_another_past_but_one_with_its_own() {
         for server in &all {
             bob.login(server).await;
             server.manager.node().take_snapshot().await.unwrap();
-            wait_until("a purge", async || gauge(server, "raft_purged_index") >= missed).await;
+            until("a purge", async || gauge(server, "raft_purged_index") >= missed).await;
         }
         let third = environment.start(3).await;
-        wait_until("the third manager has judged the snapshot", async || {
+        until("the third manager has judged the snapshot", async || {
             gauge(&third, "telegraph_key_log_diverged") == u64::from(expected.is_none())
                 && third.manager.node().applied().index >= missed
         })
         .await;
-        wait_until("it answers so", async || signed(&third, &token, 2).await == expected).await;
+        until("it answers so", async || signed(&third, &token, 2).await == expected).await;
         third.manager.halt().await;
         drop(third);
         all.push(environment.start(3).await);
@@ -155,7 +154,7 @@ async fn a_manager_reports_a_log_that_has_become_shorter() {
     shut_down(vec![server]).await;
     rewrite_past(&environment, 1, &alice);
     let server = environment.start(1).await;
-    wait_until("the alarm", async || gauge(&server, "telegraph_key_log_diverged") == 1).await;
+    until("the alarm", async || gauge(&server, "telegraph_key_log_diverged") == 1).await;
     server.manager.shutdown().await.unwrap();
 }
 
@@ -191,12 +190,12 @@ async fn older_accounts_wait_for_the_operator_and_are_read_in_limited_pages() {
     assert_eq!(Some(head), end);
 
     let many = |path| join_all((0..16).map(move |_| get(path)));
-    wait_until("pages of 257 entries are limited", async || {
+    until("pages of 257 entries are limited", async || {
         many("/keys?from=3840").await.iter().any(|it| it.kind() == "too-many-requests")
     })
     .await;
     assert!(many("/keys?from=3841").await.iter().all(|it| it.status == 200));
-    wait_until("the limit passes", async || get("/keys").await.status == 200).await;
+    until("the limit passes", async || get("/keys").await.status == 200).await;
     server.manager.shutdown().await.unwrap();
 }
 

@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::Path;
 
+use telegraph_test_support::{until};
 use identity_store::{AdminAction, Command, IdentityStore};
 use sha2::{Digest as _, Sha256};
 
-use crate::harness::{STEP_TIMEOUT, TestEnvironment, TestManager, wait_until};
+use crate::harness::{STEP_TIMEOUT, TestEnvironment, TestManager};
 
 fn code(number: u16) -> [u8; 32] {
     Sha256::digest(number.to_be_bytes()).into()
@@ -39,7 +40,7 @@ async fn is_rebuilt(server: &TestManager, invitations: u16) {
     let reader = server.manager.reader();
     assert_eq!(reader.rebuilds(), 1);
     let is_open = |number| reader.has_invitation(&code(number)).unwrap();
-    wait_until("the view is rebuilt", async || (0..invitations).rev().all(is_open)).await;
+    until("the view is rebuilt", async || (0..invitations).rev().all(is_open)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

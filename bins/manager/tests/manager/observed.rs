@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
+use telegraph_test_support::{until};
 use serde_json::Value;
 use telegraph_manager::certs::SERVER_NAME;
 use telegraph_manager::{BackupSchedule, LoginLimit, ManagerConfig, routes, unix_ms};
 use telegraph_service::testing::tls;
 
 use crate::cases::{TestUsers, good_body, path_of};
-use crate::harness::{LONG, TestEnvironment, alone, alone_with, client, read_response, wait_until};
+use crate::harness::{LONG, TestEnvironment, alone, alone_with, client, read_response};
 use crate::user::TestUser;
 
 /// Returns the rows of the table in the documentation for a page of metrics.
@@ -41,7 +42,7 @@ async fn the_documented_metrics_are_those_of_the_page() {
     let documented: BTreeSet<&str> = documented.filter(|line| line.starts_with("| `")).collect();
     // Some appear only at a leader, or with the first backup.
     let mut missing = documented.clone();
-    wait_until("all documented metrics have appeared", async || {
+    until("all documented metrics have appeared", async || {
         for server in &all {
             let page = server.send_request("GET", "/metrics", None, None).await;
             for row in rows_of(page.body.as_str().unwrap()) {

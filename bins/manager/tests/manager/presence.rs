@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use telegraph_manager::ManagerConfig;
 
-use crate::harness::{
-    LONG, TestEnvironment, TestManager, alone_with, leader, shut_down, wait_until,
-};
+use crate::harness::{LONG, TestEnvironment, TestManager, alone_with, leader, shut_down};
 use crate::user::TestUser;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -18,14 +17,14 @@ async fn who_leaves_is_offline_at_once_everywhere_and_comes_back_with_a_heartbea
     let alice = TestUser::new("alice", follower.manager.node().cluster_id());
     let token = alice.register_and_connect(follower).await;
     let is = |online: bool| all.iter().all(|server| server.shows_online("alice") == online);
-    wait_until("alice is seen everywhere", async || is(true)).await;
+    until("alice is seen everywhere", async || is(true)).await;
     let left = follower.send_request("DELETE", "/heartbeat", Some(&token), None).await;
     assert_eq!(left.status, 200, "{left:?}");
-    wait_until("she is gone everywhere", async || is(false)).await;
+    until("she is gone everywhere", async || is(false)).await;
     let beat = Some(alice.heartbeat_body());
     let beat = follower.send_request("POST", "/heartbeat", Some(&token), beat).await;
     assert_eq!(beat.status, 200, "her session lives on: {beat:?}");
-    wait_until("she is back everywhere", async || is(true)).await;
+    until("she is back everywhere", async || is(true)).await;
     shut_down(all).await;
 }
 
@@ -66,7 +65,7 @@ async fn a_session_in_use_lives_on_for_another_lifetime() {
     let server = environment.start_with(config).await;
     server.wait_until_ready().await;
     assert_eq!(expires(&server).await, before, "looking is no use of it");
-    wait_until("the session was extended", async || {
+    until("the session was extended", async || {
         let beat = Some(alice.heartbeat_body());
         assert_eq!(server.send_request("POST", "/heartbeat", Some(&token), beat).await.status, 200);
         expires(&server).await > before
@@ -86,7 +85,7 @@ async fn a_session_that_expires_while_nothing_is_written_is_over_and_says_so() {
     alice.register(&server).await;
     let token = alice.login_for_a_second(&server).await;
     let mut detail = String::new();
-    wait_until("it is over", async || {
+    until("it is over", async || {
         let response = server.send_request("GET", "/account", Some(&token), None).await;
         detail = response.body["detail"].as_str().unwrap_or_default().to_owned();
         response.status == 401
@@ -94,7 +93,7 @@ async fn a_session_that_expires_while_nothing_is_written_is_over_and_says_so() {
     .await;
     assert!(detail.contains("it expired at 20"), "{detail}");
     // If it has expired in the middle of that request, the next one removes it.
-    wait_until("it is forgotten", async || {
+    until("it is forgotten", async || {
         let response = server.send_request("GET", "/account", Some(&token), None).await;
         assert_eq!(response.status, 401);
         response.body["detail"].as_str().unwrap().contains("has expired")
@@ -136,7 +135,7 @@ async fn pages_neither_skip_nor_repeat_those_who_stay_while_others_come_and_go()
         for (user, token) in users.iter().skip(1).step_by(2) {
             if turn % 2 == 0 {
                 server.send_request("DELETE", "/heartbeat", Some(token), None).await;
-                wait_until("one has left", async || !server.shows_online(&user.username)).await;
+                until("one has left", async || !server.shows_online(&user.username)).await;
             } else {
                 user.come_online(&server, token).await;
             }

@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use telegraph_test_support::{until};
 use http_body_util::Empty;
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
@@ -23,10 +24,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use crate::harness::{
-    LONG, STEP_TIMEOUT, TestEnvironment, TestManager, TestResponse, alone_with, client,
-    read_response, wait_until,
-};
+use crate::harness::{LONG, STEP_TIMEOUT, TestEnvironment, TestManager, TestResponse, alone_with, client, read_response};
 use crate::user::TestUser;
 
 /// Connects from the given loopback address.
@@ -86,7 +84,7 @@ async fn health_is_answered_when_every_place_is_taken_by_work() {
     })
     .await;
     let login = TestUser::new("nobody", server.manager.node().cluster_id()).login_body();
-    wait_until("others are refused, and health is not", async || {
+    until("others are refused, and health is not", async || {
         let slow =
             stranger(&environment, &server).post(format!("{}/login", server.base)).json(&login);
         let slow = tokio::spawn(slow.send());
@@ -125,7 +123,7 @@ async fn whoever_does_not_take_an_answer_is_cut_off_though_he_asks_on() {
         environment.start_with(ManagerConfig { idle_timeout, ..environment.config(1) }).await;
     let mut sender = connect_without_reading(&environment, &server, "127.0.0.9").await;
     let unread = send_request(&mut sender, &server, "/cluster").await;
-    wait_until("the connection is closed", async || {
+    until("the connection is closed", async || {
         send_request(&mut sender, &server, "/livez").await.is_err()
     })
     .await;
@@ -145,11 +143,11 @@ async fn whoever_does_not_take_an_answer_gives_way_to_others_when_there_is_no_pl
         unread.push(send_request(&mut sender, &server, "/cluster").await.unwrap());
         senders.push(sender);
     }
-    wait_until("somebody else is answered", async || {
+    until("somebody else is answered", async || {
         status_for_new_client(&environment, &server, "/cluster").await == 200
     })
     .await;
-    wait_until("it was in the place of one of them", async || {
+    until("it was in the place of one of them", async || {
         senders.iter().any(http2::SendRequest::is_closed)
     })
     .await;

@@ -1,12 +1,13 @@
 //! Sealed keys are only returned to their owner.
 
+use telegraph_test_support::{until};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use telegraph_proto::identity::SealedKeys;
 use telegraph_proto::statement::sealed_keys_hash;
 
-use crate::harness::{TestManager, alone, wait_until};
+use crate::harness::{TestManager, alone};
 use crate::user::TestUser;
 
 /// Collects all texts of a response: as they are, and decoded from Base64 and hexadecimal.
@@ -112,7 +113,7 @@ async fn only_a_recovery_replaces_the_code_and_it_can_be_repeated() {
     assert!(format!("{refused:?}").contains("only a recovery"), "{refused:?}");
 
     // A new cluster first has to learn that all its members read the command.
-    wait_until("the version is agreed", async || {
+    until("the version is agreed", async || {
         !format!("{:?}", post("/recovery", recovery.clone()).await).contains("/problems/updating")
     })
     .await;

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 
+use telegraph_test_support::{until};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ed25519_dalek::{Signer as _, SigningKey};
@@ -19,7 +20,7 @@ use telegraph_proto::rest::Base64;
 use telegraph_proto::statement::{self, sealed_keys_hash};
 use telegraph_proto::verifier::with_verifier;
 
-use crate::harness::{STEP_TIMEOUT, TestManager, wait_until};
+use crate::harness::{STEP_TIMEOUT, TestManager};
 
 pub(crate) struct TestUser {
     pub(crate) username: String,
@@ -57,12 +58,12 @@ impl TestUser {
     /// Sends the first heartbeat after a login. The login alone does not make a user online.
     pub(crate) async fn come_online(&self, server: &TestManager, token: &str) {
         let name = &self.username;
-        wait_until("who only logged in is offline", async || !server.shows_online(name)).await;
+        until("who only logged in is offline", async || !server.shows_online(name)).await;
         let beat = server
             .send_request("POST", "/heartbeat", Some(token), Some(self.heartbeat_body()))
             .await;
         assert_eq!(beat.status, 200, "{beat:?}");
-        wait_until("who is heard is online", async || server.shows_online(name)).await;
+        until("who is heard is online", async || server.shows_online(name)).await;
     }
 
     pub(crate) async fn register(&self, server: &TestManager) {

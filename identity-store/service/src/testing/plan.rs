@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use telegraph_test_support::{reserve};
 use raft_core::membership::Member;
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
@@ -11,7 +12,6 @@ use tokio::net::TcpSocket;
 use crate::certs::{Authority, generate_authority};
 use crate::config::ManagerConfig;
 use crate::limits::limiter::LoginLimit;
-use crate::testing::network::reserve;
 
 /// Managers with the ids from 1. Their ports stay reserved until this value is dropped.
 #[derive(Debug)]

@@ -6,13 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::time::Duration;
 
+use telegraph_test_support::{run, text, Process, wait_until, free_address};
+
 use crate::certs::Files;
 use crate::config::relays::create_key_if_missing;
-use crate::testing::child::run;
-use crate::testing::files::text;
-use crate::testing::network::free_address;
-use crate::testing::process::Process;
-use crate::testing::waiting::wait_until;
 
 /// Part of every user's password, so that one search finds all of them.
 pub const CANARY_PASSWORD: &str = "canary-password-7f3a";

@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
+use telegraph_test_support::{spin_until};
 use raft_core_discovery::{
     AddressRange, Candidate, Discovery, DiscoveryError, DiscoveryReply, Responder, Source, Sweep,
 };
@@ -59,15 +60,11 @@ async fn searcher(to: SocketAddr) -> UdpSocket {
 
 /// Waits until the responder has handled `datagrams` datagrams.
 async fn until_handled(responder: &Responder, datagrams: u64) {
-    let start = Instant::now();
-    loop {
+    spin_until(|| {
         let stats = responder.stats();
-        if stats.answered + stats.ignored + stats.limited >= datagrams {
-            return;
-        }
-        assert!(start.elapsed() < TIMEOUT, "{stats:?}, waiting for {datagrams}");
-        tokio::task::yield_now().await;
-    }
+        stats.answered + stats.ignored + stats.limited >= datagrams
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -1,6 +1,5 @@
 //! The change feed at one node.
 
-use rustix::process::Signal;
 use serde_json::json;
 
 use crate::support::{Feed, STORES, Site, ok, refused, send};
@@ -33,7 +32,7 @@ async fn a_feed_has_each_command_once_and_says_why_it_ends() {
         send(node.post("commands", json!("Grid"))).await;
         assert_eq!(live.next().await.1["command"], "Grid");
 
-        node.signal(Signal::TERM);
+        node.process.signal("TERM");
         let (head, problem) = live.next().await;
         assert_eq!((&*head, &problem["code"]), ("event: end", &json!("unavailable")));
         assert_eq!(node.exit_code().await, Some(0));

@@ -2,10 +2,11 @@
 
 use std::fs;
 
+use telegraph_test_support::{until};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
-use crate::support::{Feed, Node, STORES, Site, ok, refused, send, until};
+use crate::support::{Feed, Node, STORES, Site, ok, refused, send};
 
 async fn three(site: &Site, flags: &str) -> [Node; 3] {
     let nodes = join_all([0, 1, 2].map(|nth| site.start(nth, 3, flags).ready())).await;

@@ -1,7 +1,7 @@
 //! The host as its users get it: processes on real sockets and disks.
 
 #![cfg(test)]
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "shows what the processes print")]
+#![expect(clippy::print_stdout, reason = "a process marks where its output begins")]
 
 mod calls;
 mod changes;

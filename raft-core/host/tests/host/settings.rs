@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use rustix::process::Signal;
+use telegraph_test_support::{until};
 use serde_json::json;
 
-use crate::support::{Site, ok, until};
+use crate::support::{Site, ok};
 
 #[tokio::test]
 async fn a_flag_overrides_a_variable_which_overrides_the_file() {
@@ -65,9 +65,9 @@ async fn a_node_without_its_cluster_lives_but_is_not_ready() {
     let site = Site::new("memory");
     let mut node = site.start(0, 3, "");
     until("the node lives", async || site.run("health --live --data-dir n0").0 == 0).await;
-    node.signal(Signal::HUP);
+    node.process.signal("HUP");
     site.ends("health --data-dir n0", 3, "not ready");
     site.ends("status --data-dir n0", 3, "waiting");
-    node.signal(Signal::INT);
+    node.process.signal("INT");
     assert_eq!(node.exit_code().await, Some(0));
 }

@@ -1,19 +1,16 @@
 //! Starts the program and calls it.
 
-use std::fs::{self, File};
+use std::fs;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::process::Command;
 
+use telegraph_test_support::{PATIENCE, Process, this_test_program, until, until_some};
 use reqwest::{Client, RequestBuilder, Response};
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 pub(crate) const STORES: [&str; 2] = ["memory", "tables"];
-
-const PATIENCE: Duration = Duration::from_mins(2);
 
 /// A working directory with certificates and tokens, and a loopback address of its own.
 pub(crate) struct Site {
@@ -25,8 +22,7 @@ pub(crate) struct Site {
 }
 
 pub(crate) struct Node {
-    process: Child,
-    log: PathBuf,
+    pub(crate) process: Process,
     token: String,
     pub(crate) url: String,
     pub(crate) client: Client,
@@ -34,15 +30,6 @@ pub(crate) struct Node {
 
 /// Reader of server-sent events.
 pub(crate) struct Feed(Response, String);
-
-pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, waiting).await.expect(what);
-}
 
 /// Returns status and body. A body that is not JSON becomes a string.
 pub(crate) async fn send(request: RequestBuilder) -> (u16, Value) {
@@ -97,7 +84,7 @@ impl Site {
     }
 
     fn command(&self, arguments: &str) -> Command {
-        let mut command = Command::new(std::env::current_exe().unwrap());
+        let mut command = this_test_program();
         command
             .args(["--exact", "program::main", "--ignored", "--nocapture"])
             .current_dir(&self.directory);
@@ -151,12 +138,13 @@ impl Site {
     }
 
     fn serve(&self, scheme: &str, nth: usize, flags: &str) -> Node {
-        let (log, mut command) =
-            (self.path(&format!("{nth}.log")), self.command(&format!("serve {flags}")));
-        let process =
-            command.stdout(Stdio::null()).stderr(File::create(&log).unwrap()).spawn().unwrap();
+        let command = self.command(&format!("serve {flags}"));
+        let log = self.path(&format!("{nth}.log"));
+        fs::write(&log, "").unwrap();
+        let mut process = Process::of(command, log);
+        process.start();
         let url = format!("{scheme}://{}:1800{nth}", self.ip);
-        Node { process, log, token: self.token.clone(), url, client: self.client([127, 0, 0, 1]) }
+        Node { process, token: self.token.clone(), url, client: self.client([127, 0, 0, 1]) }
     }
 
     /// Returns a client that calls from an address, and trusts the present CA.
@@ -176,7 +164,7 @@ impl Site {
 impl Node {
     pub(crate) async fn ready(mut self) -> Node {
         until("readiness", async || {
-            assert_eq!(self.process.try_wait().unwrap(), None);
+            self.process.assert_running();
             self.get("/readyz").send().await.is_ok_and(|it| it.status() == 200)
         })
         .await;
@@ -212,26 +200,12 @@ impl Node {
         .await;
     }
 
-    pub(crate) fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(&self.process), signal).unwrap();
-    }
-
     pub(crate) async fn exit_code(&mut self) -> Option<i32> {
-        until("the end of the process", async || self.process.try_wait().unwrap().is_some()).await;
-        self.process.wait().unwrap().code()
+        until_some("the end of the process", async || self.process.ended()).await.code()
     }
 
     pub(crate) fn log(&self) -> String {
-        fs::read_to_string(&self.log).unwrap_or_default()
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.process.kill().and_then(|()| self.process.wait());
-        if std::thread::panicking() {
-            eprintln!("{}:\n{}", self.url, self.log());
-        }
+        self.process.log()
     }
 }
 

@@ -2,10 +2,11 @@
 
 use std::fs;
 
+use telegraph_test_support::{until};
 use reqwest::Method;
 use serde_json::json;
 
-use crate::support::{Feed, Site, ok, refused, send, until};
+use crate::support::{Feed, Site, ok, refused, send};
 
 const SCOPES: [&str; 4] = ["commands", "queries", "changes", "metrics"];
 

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use telegraph_test_support::{until};
 use raft_core::command::codec::{self, Undecodable};
 use raft_core::testing::{MachineSuite, Random};
 use raft_core::{Context, Node, StateMachine};
 use raft_core_redb::{MachineError, RedbMachine, Store, Stored, Table};
 use serde::{Deserialize, Serialize};
 
-use super::member::{TIMEOUT, Trio, differs, fresh_key, until};
+use super::member::{TIMEOUT, Trio, differs, fresh_key};
 
 type Tags = HashMap<u8, HashSet<u8>>;
 

@@ -1,8 +1,9 @@
 //! The example, as processes that are killed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{SocketAddr, TcpListener};
+use std::net::{SocketAddr};
 
+use telegraph_test_support::{Process, free_address, until};
 use clap::Parser as _;
 use raft_core::testing::Cluster;
 use raft_core::{Position, ReadLevel};
@@ -10,8 +11,8 @@ use raft_core_redb::{RedbQueries as _, Store};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::member::{TIMEOUT, assert_names, start, until};
-use super::process::{Process, child_arguments};
+use super::member::{TIMEOUT, assert_names, start};
+use super::process::{child_arguments, start_child};
 use crate::example::{Arguments, Command, Found, Query, Queue, Remote, Reply, connect, run};
 
 const ROUNDS: u64 = 3;
@@ -28,10 +29,7 @@ struct System {
 
 impl System {
     async fn start() -> System {
-        // Below the ports that the system hands out, so that they stay free during a restart.
-        let ports = 12_000 + (std::process::id() % 4000) as u16 * 4..32_000;
-        let free = ports.filter_map(|it| TcpListener::bind(("127.0.0.1", it)).ok());
-        let addresses = free.take(3).map(|socket| socket.local_addr().unwrap()).collect();
+        let addresses = vec![free_address(), free_address(), free_address()];
         let (members, directory) = (BTreeMap::new(), tempfile::tempdir().unwrap());
         let mut system = System { processes: Vec::new(), members, addresses, directory };
         for id in 1..=3 {
@@ -43,7 +41,7 @@ impl System {
     fn spawn(&mut self, role: &[&str]) -> usize {
         let members = Vec::from_iter(self.addresses.iter().map(ToString::to_string)).join(",");
         let arguments = [&["job_queue", "--members", &members], role].concat();
-        self.processes.push(Process::start("no_job_is_lost", &arguments));
+        self.processes.push(start_child("no_job_is_lost", &arguments));
         self.processes.len() - 1
     }
 

@@ -51,15 +51,6 @@ pub(super) fn image(store: &mut impl OnDiskStateMachine) -> Vec<u8> {
     bytes
 }
 
-pub(super) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(2 * TIMEOUT, waiting).await.expect(what);
-}
-
 #[track_caller]
 pub(super) fn assert_names(error: impl ToString, part: &str) {
     assert!(error.to_string().contains(part), "no `{part}` in: {}", error.to_string());

@@ -22,7 +22,7 @@ use url::Url;
 use uuid::Uuid;
 
 use super::member::{TIMEOUT, assert_names, start, start_in_memory};
-use super::process::{Process, child_arguments};
+use super::process::{child_arguments, start_child};
 use super::values::Payment;
 
 /// Declares types that can be keys.
@@ -268,7 +268,7 @@ async fn a_node_warns_of_such_types_before_a_value_fails_and_keeps_serving() {
         return std::future::pending().await;
     }
     let directory = tempfile::tempdir().unwrap();
-    let mut child = Process::start("a_node_warns_of_such", &[directory.path().to_str().unwrap()]);
+    let mut child = start_child("a_node_warns_of_such", &[directory.path().to_str().unwrap()]);
     child.says("served", 1).await;
     for part in ["`Payment::Deposit` would be read as another", "Sparse)`, `note` is left out"] {
         assert_names(child.said(" WARN").concat(), part);

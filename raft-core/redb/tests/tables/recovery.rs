@@ -10,7 +10,7 @@ use raft_core_redb::{RedbNode, Store};
 
 use super::bank::{Bank, payment};
 use super::member::{TIMEOUT, UNUSED, alone, apply, assert_names, image, start};
-use super::process::{Process, child_arguments};
+use super::process::{child_arguments, start_child};
 
 async fn audit(node: &RedbNode<Bank>) -> u64 {
     node.read(TIMEOUT, Bank::audit).await.unwrap().value
@@ -51,7 +51,7 @@ async fn kills_between_and_during_snapshots_lose_and_repeat_no_payment() {
     }
     let (directory, mut paid) = (tempfile::tempdir().unwrap(), 0_u64);
     for payments in [40, 1, 2, 3, 5, 7, 8, 13, 21, 1] {
-        let mut member = Process::start("kills_between", &[directory.path().to_str().unwrap()]);
+        let mut member = start_child("kills_between", &[directory.path().to_str().unwrap()]);
         member.says("paid ", payments).await;
         member.kill();
         let found: u64 = member.said("found ")[0].parse().unwrap();

@@ -1,10 +1,11 @@
 //! Regular restarts postpone no snapshot, although they replay nothing.
 
+use telegraph_test_support::{until};
 use raft_core::{Config, Node};
 use raft_core_redb::Store;
 
 use super::bank::Bank;
-use super::member::{TIMEOUT, UNUSED, until};
+use super::member::{TIMEOUT, UNUSED};
 
 /// Runs a member several times. Each run writes so many commands of this size, which the tables
 /// refuse. Returns the node of the last run.

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::member::{TIMEOUT, Trio, alone, assert_names, fresh_key, start};
 use super::ordinary_types::Price;
-use super::process::{Process, child_arguments};
+use super::process::{child_arguments, start_child};
 use super::values::{Address, Agenda, at};
 
 /// Hides strict mode from the engine, as a release before 0.1.1 lacks it.
@@ -123,7 +123,7 @@ async fn the_start_warns_and_a_switch_that_would_lose_a_row_is_refused() {
     let node = earlier(alone(directory.path()), directory.path()).await;
     assert_eq!([toggle(&node, "1.5").await, toggle(&node, "1.50").await], [1, 2]);
     node.shutdown().await.unwrap();
-    let mut child = Process::start("would_lose_a_row", &[directory.path().to_str().unwrap()]);
+    let mut child = start_child("would_lose_a_row", &[directory.path().to_str().unwrap()]);
     child.says("started", 1).await;
     child.kill();
     for part in ["`Node::enable_strict_mode`", "::Price"] {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::Path;
 
+use telegraph_test_support::{until};
 use raft_core::command::codec::{self, Undecodable};
 use raft_core::error::{CommandError, ProposeError};
 use raft_core::membership::Member;
@@ -13,7 +14,7 @@ use raft_core_redb::{MachineError, RedbMachine, RedbNode, Store, Stored, Table};
 use serde::{Deserialize, Serialize};
 
 use super::bank::{Bank, Payment, payment};
-use super::member::{TIMEOUT, assert_names, refusal, start, until};
+use super::member::{TIMEOUT, assert_names, refusal, start};
 
 /// One table has moved, one has other keys and values, and one is new. Commands have a note.
 #[derive(Serialize, Deserialize)]

@@ -6,7 +6,6 @@ use std::net::Ipv4Addr;
 use serde_json::json;
 use telegraph_service::testing::{run, text};
 use telegraph_system_tests::site::{Site, link, password};
-use telegraph_system_tests::terminal::Terminal;
 
 use super::browser::Browser;
 
@@ -111,7 +110,7 @@ fn a_stolen_password_gets_a_new_key_and_the_open_conversation_follows() {
     bob.see(".message", "I see.");
     alice.until("$$('#list .entry').length == 1").check("new-key");
     assert!(at_alice.terminate().success());
-    Terminal::start(&site, "alice", &[]).see("bob has a new key since").see("else's");
+    site.chat("alice", &[]).see("bob has a new key since").see("else's");
 }
 
 fn change_and_delete(page: &Browser, old: &str, new: &str) {

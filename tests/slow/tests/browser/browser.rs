@@ -5,12 +5,13 @@ use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use telegraph_test_support::{comes_true};
 use fantoccini::wd::WebDriverCompatibleCommand;
 use fantoccini::{Client, ClientBuilder, Locator};
 use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::{Value, json};
 use telegraph_service::testing::Process;
-use telegraph_system_tests::site::{eventually, link};
+use telegraph_system_tests::site::{link};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
@@ -138,7 +139,7 @@ impl Browser {
     /// Goes on in the other of two windows.
     pub(crate) fn switch_window(&self) {
         let (own, mut other) = (self.runtime.block_on(self.client.window()).unwrap(), None);
-        assert!(eventually(|| {
+        assert!(comes_true(|| {
             other = self
                 .runtime
                 .block_on(self.client.windows())
@@ -182,7 +183,7 @@ impl Browser {
     #[track_caller]
     pub(crate) fn until(&self, condition: &str) -> &Self {
         assert!(
-            eventually(|| self.try_eval(&format!("!!({condition})")) == Ok(true.into())),
+            comes_true(|| self.try_eval(&format!("!!({condition})")) == Ok(true.into())),
             "never: {condition}"
         );
         self
@@ -237,7 +238,7 @@ impl Browser {
                 .find_map(|_| self.try_eval("(window.aim?.abort(), !!sessionStorage.clicked)").ok())
                 == Some(true.into())
         };
-        assert!(eventually(|| attempt().is_some() & has_hit()), "cannot click {css} {text}");
+        assert!(comes_true(|| attempt().is_some() & has_hit()), "cannot click {css} {text}");
         self
     }
 
@@ -320,7 +321,7 @@ impl Browser {
     pub(crate) fn downloaded(&self, name: &str) -> PathBuf {
         let path = self.folder.path().join(name);
         assert!(
-            eventually(|| path.metadata().is_ok_and(|it| it.len() > 0)),
+            comes_true(|| path.metadata().is_ok_and(|it| it.len() > 0)),
             "{name} is not downloaded"
         );
         path

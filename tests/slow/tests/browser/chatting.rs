@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use telegraph_test_support::{comes_true};
 use serde_json::json;
 use telegraph_sdk::messaging::AccountKey;
 use telegraph_sdk::messaging::link::ContactLink;
@@ -48,7 +49,7 @@ fn two_people_write_reply_edit_react_and_delete() {
         .see("dl code", site.ok("bob", &["whoami"])["account_id"].as_str().unwrap())
         .check("details")
         .keys("<esc>");
-    assert!(telegraph_system_tests::site::eventually(|| {
+    assert!(comes_true(|| {
         bob.click("#text", "").keys("a");
         alice.text("#heading").contains("typing…")
     }));

@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use telegraph_test_support::{comes_true};
 use telegraph_service::testing::text;
-use telegraph_system_tests::site::{Site, eventually};
+use telegraph_system_tests::site::{Site};
 
 use super::browser::Browser;
 
@@ -61,6 +62,6 @@ fn media_show_in_place_and_quitting_warns_of_undelivered_messages() {
     page.say("Later").see("#m6", "Later").dialog("account").press("Quit Telegraph");
     page.see("dialog", "1 message to bob is not delivered").check("quit").press("Stay online");
     page.dialog("account").press("Quit Telegraph").press("Quit anyway");
-    assert!(eventually(|| program.ended().is_some_and(|it| it.success())));
+    assert!(comes_true(|| program.ended().is_some_and(|it| it.success())));
     assert!(fs::read_to_string(site.system.log("alice")).unwrap().contains("1 message waiting"));
 }

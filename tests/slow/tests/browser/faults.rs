@@ -1,7 +1,8 @@
 //! The pages while contacts, managers and their own programs are killed.
 
+use telegraph_test_support::{comes_true};
 use telegraph_service::testing::text;
-use telegraph_system_tests::site::{Site, eventually, link};
+use telegraph_system_tests::site::{Site, link};
 
 use super::browser::Browser;
 
@@ -73,11 +74,11 @@ fn no_kill_loses_typed_text_or_sends_it_twice() {
             .map(|it| it["text"].clone())
             .collect::<Vec<_>>()
     };
-    assert!(eventually(|| received() == sent), "{:?}", received());
+    assert!(comes_true(|| received() == sent), "{:?}", received());
 
     // The profile has the draft, too, and a refused message stays until it is dealt with.
     page.keys("later");
-    assert!(eventually(
+    assert!(comes_true(
         || site.ok("alice", &["conversations"])["conversations"][0]["draft"] == "later"
     ));
     program.kill();

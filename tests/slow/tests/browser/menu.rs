@@ -1,7 +1,8 @@
 //! The menu at a message, emoji, links, names, and the deletion of a conversation.
 
+use telegraph_test_support::{comes_true};
 use serde_json::json;
-use telegraph_system_tests::site::{Site, eventually};
+use telegraph_system_tests::site::{Site};
 
 use super::browser::Browser;
 
@@ -55,7 +56,7 @@ fn each_action(site: &Site, page: &Browser, text: &str, press: impl Fn(&str)) {
         press(&format!("#menu {item}"));
     };
     let at_bob = |field, value: &str| {
-        assert!(eventually(|| site.history("bob", "alice", field).pop().unwrap() == value));
+        assert!(comes_true(|| site.history("bob", "alice", field).pop().unwrap() == value));
     };
     choose(".emoji > :first-child");
     at_bob("their_reaction", "👍");

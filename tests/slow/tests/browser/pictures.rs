@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::PathBuf;
 
+use telegraph_test_support::{comes_true};
 use telegraph_service::testing::text;
-use telegraph_system_tests::site::{Site, eventually};
+use telegraph_system_tests::site::{Site};
 
 use super::browser::Browser;
 
@@ -27,7 +28,7 @@ fn photo(page: &Browser) -> Vec<u8> {
 /// Returns the file of bob's message, once the page has fetched it unasked.
 fn received(site: &Site, number: usize) -> Vec<u8> {
     let transfer = || site.history("bob", "alice", "transfer").get(number - 1).cloned();
-    assert!(eventually(|| transfer().is_some_and(|it| it["stored"] == true)));
+    assert!(comes_true(|| transfer().is_some_and(|it| it["stored"] == true)));
     let path = site.root.path().join(format!("received-{number}"));
     site.ok("bob", &["files", "save", &number.to_string(), text(&path)]);
     fs::read(path).unwrap()
@@ -76,7 +77,7 @@ fn photos_lose_their_location_appear_by_themselves_and_enlarge() {
 
         page.dialog("settings").click("[name=pictures]", "").click("dialog .primary", "");
         let saved = || fs::read_to_string(site.system.profile("alice").join("config.toml"));
-        assert!(eventually(|| saved().is_ok_and(|it| it == "pictures = false\n")));
+        assert!(comes_true(|| saved().is_ok_and(|it| it == "pictures = false\n")));
         page.gone("dialog");
         offer();
         site.ok("bob", &["send", "alice", "See it?", "--wait=read"]);

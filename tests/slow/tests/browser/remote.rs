@@ -4,10 +4,11 @@ use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
 use std::process::Command;
 
+use telegraph_test_support::{comes_true};
 use serde_json::json;
 use telegraph_service::testing::{Process, free_port, text};
 use telegraph_system_tests::remote::Host;
-use telegraph_system_tests::site::{Site, eventually, password};
+use telegraph_system_tests::site::{Site, password};
 
 use super::browser::Browser;
 
@@ -21,7 +22,7 @@ fn site(language: &'static str) -> Site {
 fn launch(host: &Host, port: u16, command: &[&str]) -> Process {
     let mut proxy = Process::unattended("env", command, host.site.system.log("proxy"));
     proxy.start();
-    assert!(eventually(|| {
+    assert!(comes_true(|| {
         proxy.assert_running();
         TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
     }));
@@ -142,7 +143,7 @@ fn sleep_outages_and_restarts_lose_and_repeat_nothing_behind_nginx() {
         return new Promise((_, fail) => options.signal.addEventListener('abort', fail)); } }"#,
     );
     write(write(&phone, "one").until("isLost"), "three").see("#outbox", "three");
-    assert!(eventually(|| site.history("bob", "alice", "text") == ["one"]));
+    assert!(comes_true(|| site.history("bob", "alice", "text") == ["one"]));
     phone.devtools("Emulation.setFocusEmulationEnabled", json!({ "enabled": false }));
     phone.devtools("Page.setWebLifecycleState", json!({ "state": "frozen" }));
     site.ok("bob", &["send", "alice", "two"]);

@@ -4,8 +4,9 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
+use telegraph_test_support::{comes_true};
 use serde_json::json;
-use telegraph_system_tests::site::{Site, eventually, link, password};
+use telegraph_system_tests::site::{Site, link, password};
 
 use super::browser::Browser;
 
@@ -85,7 +86,7 @@ fn another_page_can_neither_read_nor_send_nor_mark() {
     let (_, heads) =
         other_server(page.see("#disconnected", "").eval("+location.port").as_u64().unwrap());
     page.keys("secret\n");
-    assert!(eventually(|| heads.lock().unwrap().matches("/api/events").count() >= 2));
+    assert!(comes_true(|| heads.lock().unwrap().matches("/api/events").count() >= 2));
     assert!(!heads.lock().unwrap().contains("POST"));
     page.see("#disconnected", "").see("#outbox", "secret").keys("<ctrl><shift>l").gone("#app");
 }

@@ -1,8 +1,9 @@
 //! The page over days: notifications, its lock, a bookmark, and other programs on its profile.
 
+use telegraph_test_support::{comes_true};
 use serde_json::json;
 use telegraph_service::testing::Process;
-use telegraph_system_tests::site::{Site, eventually, link, password};
+use telegraph_system_tests::site::{Site, link, password};
 
 use super::browser::Browser;
 
@@ -69,7 +70,7 @@ fn the_page_offers_notifications_counts_while_locked_and_opens_from_a_bookmark()
         page.fill(&["a wrong one"]).see(".outcome.bad", "").fill(&[&password("alice")]);
         page.see("[data-lock-after='3600000']", "mango").dialog("account");
         page.click("[data-do=quit]", "").see("#disconnected", "").gone("#app");
-        assert!(eventually(|| program.ended().is_some_and(|it| it.success())));
+        assert!(comes_true(|| program.ended().is_some_and(|it| it.success())));
     });
 }
 
@@ -91,7 +92,7 @@ fn the_page_follows_the_program_that_holds_the_profile() {
         let mut after = |change: &mut dyn FnMut()| {
             let old = link(&mut program);
             change();
-            assert!(eventually(|| link(&mut program) != old));
+            assert!(comes_true(|| link(&mut program) != old));
             follow_bookmark(&page, &address).see("#return", "")
         };
         after(&mut || holder.kill());

@@ -6,7 +6,6 @@ use std::process::Command;
 
 use telegraph_service::testing::shown;
 use telegraph_system_tests::site::Site;
-use telegraph_system_tests::terminal::Terminal;
 use telegraph_system_tests::ways::{add_relay, prints, prompt_says, walled_in};
 use tokio::runtime::Runtime;
 
@@ -28,7 +27,7 @@ fn who_cannot_be_reached_is_told_so_until_a_relay_helps() {
     site.listen = "--listen=10.9.9.2:0";
     site.ok("alice", &["accept", "bob"]);
     prompt_says(&site, &[], "operator for a relay, or try --port-mapping");
-    let screen = Terminal::start(&site, "alice", &[]);
+    let screen = site.chat("alice", &[]);
     screen.see("Others cannot reach you");
     prints(&site, &["status", "--language=es"], "Nadie puede conectar contigo");
     drop(screen);

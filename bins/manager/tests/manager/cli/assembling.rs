@@ -2,9 +2,10 @@
 
 use std::fs;
 
+use telegraph_test_support::{PATIENCE, wait_until};
 use serde_json::Value;
 
-use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name, wait_until};
+use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name};
 use super::{output, text};
 
 #[test]
@@ -12,7 +13,7 @@ fn managers_form_one_cluster_take_back_one_without_its_disk_and_move_all_at_once
     let mut fleet = Fleet::new();
     fleet.start("manager-1", 1);
     fleet.start("manager-2", 2);
-    wait_until("two of three to wait", || {
+    wait_until("two of three to wait", PATIENCE, || {
         let log = fs::read_to_string(fleet.log("manager-1")).unwrap();
         log.contains("2/3 nodes seen: manager-1, manager-2")
     });
@@ -72,7 +73,7 @@ fn a_manager_that_does_not_belong_says_why_and_changes_nothing() {
         let own = address(host);
         let settings = [&["--name", name, "--advertise", &own], search.as_slice()].concat();
         fleet.serve(manager, host, &settings);
-        wait_until(reason, || fs::read_to_string(fleet.log(manager)).unwrap().contains(reason));
+        wait_until(reason, PATIENCE, || fs::read_to_string(fleet.log(manager)).unwrap().contains(reason));
         fleet.kill(host);
         assert_eq!(fleet.cluster_of(hosts), cluster);
     };
@@ -105,8 +106,8 @@ fn a_follower_that_is_given_a_priority_becomes_the_leader() {
     let favourite = fleet.status(233)["cluster"]["node_id"].as_u64().unwrap();
     fleet.kill(233);
     let leader = |fleet: &Fleet| fleet.status(231)["cluster"]["leader"].as_u64().unwrap_or(0);
-    wait_until("another leader", || ![0, favourite].contains(&leader(&fleet)));
+    wait_until("another leader", PATIENCE, || ![0, favourite].contains(&leader(&fleet)));
     let file = fleet.path("manager-3.toml");
     fleet.serve("manager-3", 233, &["--config", &file, "--leader-priority", "9"]);
-    wait_until("the favourite", || leader(&fleet) == favourite);
+    wait_until("the favourite", PATIENCE, || leader(&fleet) == favourite);
 }

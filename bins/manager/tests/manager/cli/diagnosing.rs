@@ -5,10 +5,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
+use telegraph_test_support::{PATIENCE, wait_until};
 use rustix::process::{Pid, Resource, Rlimit, geteuid, prlimit};
 use telegraph_manager::probe::Probe;
 
-use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name, wait_until};
+use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name};
 use super::{STEP_TIMEOUT, output, text};
 
 #[test]
@@ -44,7 +45,7 @@ fn a_manager_of_a_fixed_list_says_whom_it_waits_for() {
     let member = |host| format!("--member={host}={0}:{RAFT_PORT}/{0}:{REST_PORT}", address(host));
     fleet.serve("listed", 174, &["--node-id=174", &member(174), &member(175)]);
     let awaited = format!("no answer from {}:{RAFT_PORT}", address(175));
-    wait_until(&awaited, || {
+    wait_until(&awaited, PATIENCE, || {
         text(&output(&["status", "--data-dir", &fleet.path("listed")]).stdout).contains(&awaited)
     });
 }

@@ -6,6 +6,7 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
+use telegraph_test_support::{PATIENCE, wait_until};
 use serde_json::Value;
 use telegraph_service::testing::{Child, Ports, Process, eventually};
 use tempfile::TempDir;
@@ -124,7 +125,7 @@ impl Fleet {
         let mut expected = hosts.map(|host| format!("{}:{REST_PORT}", address(host)));
         expected.sort();
         let mut found = Vec::new();
-        wait_until(&format!("a cluster of {expected:?}"), || {
+        wait_until(&format!("a cluster of {expected:?}"), PATIENCE, || {
             found = hosts.map(|host| self.status(host)).to_vec();
             found.iter().all(|status| {
                 let managers = status["cluster"]["managers"].as_array().into_iter().flatten();
@@ -148,8 +149,4 @@ pub(crate) fn address(host: u8) -> String {
 /// Name of the manager that first has this address.
 pub(crate) fn name(host: u8) -> String {
     format!("manager-{}", host % 10)
-}
-
-pub(crate) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    eventually(what, || holds().then_some(()));
 }

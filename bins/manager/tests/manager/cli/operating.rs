@@ -6,12 +6,13 @@ use std::net::{TcpStream, UdpSocket};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use telegraph_test_support::{PATIENCE, wait_until};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, StreamOwned};
 use serde_json::Value;
 use telegraph_service::testing::tls;
 
-use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name, wait_until};
+use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name};
 use super::{Development, output, text};
 
 /// Runs a command with the data directory of a manager. Returns its exit code, and its output as
@@ -44,7 +45,7 @@ fn managers_are_promoted_removed_and_made_leader_while_a_majority_is_left() {
     }
     fleet.cluster_of([21, 22, 23]);
     fleet.start("manager-4", 24);
-    wait_until("the fourth to stand by", || {
+    wait_until("the fourth to stand by", PATIENCE, || {
         let standby = ("manager-4".to_owned(), false, "standby".to_owned());
         roles(&fleet, "manager-1").contains(&standby)
     });
@@ -77,7 +78,7 @@ fn managers_are_promoted_removed_and_made_leader_while_a_majority_is_left() {
     assert_eq!(fleet.ended(22), Some(4));
 
     fleet.kill(21);
-    wait_until("the first to be missed", || {
+    wait_until("the first to be missed", PATIENCE, || {
         let away = ("manager-1".to_owned(), true, "away".to_owned());
         roles(&fleet, "manager-3").contains(&away)
     });
@@ -111,10 +112,10 @@ fn a_manager_that_is_needed_goes_on_until_another_returns() {
     // The first of these signals is for certificates, and ends nothing.
     fleet.signal(51, "HUP");
     fleet.signal(51, "TERM");
-    wait_until("a reason to go on", || {
+    wait_until("a reason to go on", PATIENCE, || {
         fs::read_to_string(fleet.log("manager-1")).unwrap().contains("delaying shutdown")
     });
-    wait_until("the two to be ready", || {
+    wait_until("the two to be ready", PATIENCE, || {
         [51, 52].iter().all(|it| fleet.status(*it)["ready"] == true)
     });
     start(&mut fleet, 53);
@@ -177,7 +178,7 @@ fn backups_are_made_by_schedule_and_replace_only_intact_ones_of_their_own_cluste
         let _manager = start();
         let all = || fs::read_dir(&backups).into_iter().flatten().map(|it| it.unwrap().path());
         let made = || all().find(|path| path.extension().unwrap() == "backup");
-        wait_until("a backup", || made().is_some());
+        wait_until("a backup", PATIENCE, || made().is_some());
         let bytes = fs::read(made().unwrap()).unwrap();
         fs::remove_dir_all(&backups).unwrap();
         bytes
@@ -211,7 +212,7 @@ fn backups_are_made_by_schedule_and_replace_only_intact_ones_of_their_own_cluste
         put("20990101T000000Z.backup", &own, now + days),
     ];
     let _manager = start();
-    wait_until("the end of the old backups", || !deleted.iter().any(|path| path.exists()));
+    wait_until("the end of the old backups", PATIENCE, || !deleted.iter().any(|path| path.exists()));
     assert!(kept.iter().all(|path| path.exists()));
     assert_eq!(fs::read_dir(&backups).unwrap().count(), kept.len() + 1);
 }
@@ -249,7 +250,7 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
     assert!(restored.status.success(), "{restored:?}");
     // The empty ones find each other first, and must go on searching.
     managers[1..].iter().for_each(|(name, host)| fleet.start(name, *host));
-    wait_until("two to wait", || {
+    wait_until("two to wait", PATIENCE, || {
         [32, 33].iter().all(|it| fleet.status(*it).to_string().contains("2/3 nodes seen"))
     });
     fleet.start("manager-1", 31);
@@ -257,9 +258,9 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
     assert_eq!(fleet.cluster_of(hosts), cluster);
     assert!(text(&restored.stdout).contains("roster renew --force"), "{restored:?}");
     let doctor = || text(&output(&[&["doctor"], settings.as_slice()].concat()).stdout);
-    wait_until("the roster to be missed", || doctor().contains("WRONG  roster"));
+    wait_until("the roster to be missed", PATIENCE, || doctor().contains("WRONG  roster"));
     assert_eq!(command(&fleet, "manager-1", &renew).0, Some(0));
-    wait_until("the new roster", || doctor().contains("ok     roster"));
+    wait_until("the new roster", PATIENCE, || doctor().contains("ok     roster"));
 
     // A majority runs, so nothing is lost.
     let other = [&["recover", "--accept-loss", "--discovery-host", &address(32)], &settings[..]];
@@ -300,7 +301,7 @@ fn status_of_a_sole_voter_succeeds_and_notes_the_lack_of_redundancy() {
     let local = ["status", "--data-dir", development.data.to_str().unwrap()];
     let remote = ["status", "--manager", &development.manager, "--ca", &development.ca];
     for arguments in [&local[..], &remote[..]] {
-        wait_until("a ready manager", || output(arguments).status.success());
+        wait_until("a ready manager", PATIENCE, || output(arguments).status.success());
         let said = text(&output(arguments).stdout);
         assert!(said.contains("no redundancy"), "{said}");
     }

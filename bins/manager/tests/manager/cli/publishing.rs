@@ -2,7 +2,9 @@
 
 use std::fs;
 
-use super::fleet::{Fleet, address, wait_until};
+use telegraph_test_support::{PATIENCE, wait_until};
+
+use super::fleet::{Fleet, address};
 use super::{output, text};
 
 /// Runs a command, and returns its exit code and all that it prints.
@@ -21,7 +23,7 @@ fn a_standby_that_never_votes_forms_no_cluster_and_its_backups_are_verified_afte
         fleet.serve(name, own, &Vec::from_iter(line.split(' ').chain(["--bootstrap-expect=1"])));
     };
     let says = |command: &str, words: &str| {
-        wait_until(words, || run(&format!("{command} --data-dir {data}")).1.contains(words));
+        wait_until(words, PATIENCE, || run(&format!("{command} --data-dir {data}")).1.contains(words));
     };
     start("a-public", 226, 227, "--never-votes=true");
     says("status", "it never votes");
@@ -31,7 +33,7 @@ fn a_standby_that_never_votes_forms_no_cluster_and_its_backups_are_verified_afte
     says(&format!("account revoke-invitation {}", link.trim()), "is revoked");
 
     let list = || run(&format!("backups {backups}"));
-    wait_until("a backup", || list().0 == Some(0));
+    wait_until("a backup", PATIENCE, || list().0 == Some(0));
     fleet.kill(227);
     let whole = fs::read(list().1.split_whitespace().last().unwrap()).unwrap();
     fs::write(format!("{backups}/cut.backup"), &whole[..whole.len() - 1]).unwrap();

@@ -3,12 +3,13 @@
 use std::fs;
 use std::process::Stdio;
 
+use telegraph_test_support::{PATIENCE, wait_until};
 use ed25519_dalek::SigningKey;
 use serde_json::{Value, json};
 use telegraph_proto::roster::Roster;
 use telegraph_service::testing::eventually;
 
-use super::fleet::{Fleet, address, wait_until};
+use super::fleet::{Fleet, address};
 use super::{Development, output, program, text};
 
 /// Runs a command in the fleet's directory. Returns its output, or its error.
@@ -57,7 +58,7 @@ fn a_replaced_manager_is_noticed_and_one_command_mends_the_roster() {
     for command in ["status", "doctor"] {
         let words = "2 of 3 voters are among the roster's 3 managers, and 2 must sign: \
                      run `telegraph-manager roster";
-        wait_until("success", || fleet.says(221, command, words).0 == Some(0));
+        wait_until("success", PATIENCE, || fleet.says(221, command, words).0 == Some(0));
     }
     assert_refused(run(&fleet, &format!("{renew} --unattended"), b""), "too few managers vouch");
     assert!(run(&fleet, renew, b"").unwrap().contains("strict    on"));
@@ -80,7 +81,7 @@ fn an_authority_only_for_rosters_signs_through_pipes() {
     fs::write(fleet.path("certs/ca.pem"), both.concat()).unwrap();
     let own = address(224);
     fleet.serve("data", 224, &["--name=alone", "--bootstrap-expect=1", "--advertise", &own]);
-    wait_until("the request for a roster", || {
+    wait_until("the request for a roster", PATIENCE, || {
         let status = output(&["status", "--data-dir", &fleet.path("data")]);
         status.status.success() && text(&status.stdout).contains("roster renew")
     });
@@ -186,5 +187,5 @@ fn each_step_of_a_rotation_warns_that_all_managers_need_the_one_before() {
 fn a_development_manager_signs_its_own_roster() {
     let development = Development::start(&[]);
     let status = || output(&["status", "--data-dir", development.data.to_str().unwrap()]);
-    wait_until("a roster", || text(&status().stdout).contains("1 of its 1 managers confirm"));
+    wait_until("a roster", PATIENCE, || text(&status().stdout).contains("1 of its 1 managers confirm"));
 }

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use telegraph_test_support::{spin_until};
 use bytes::Bytes;
 use telegraph_proto::raft::proposal_refused::Reason;
 use telegraph_proto::raft::raft_service_server::{RaftService, RaftServiceServer};
@@ -108,11 +109,11 @@ impl Member {
     pub(crate) async fn kill(mut self) {
         self.runtime.take().unwrap().shutdown_background();
         // All service instances share the script. The last connection drops the last instance.
-        until(|| Arc::strong_count(&self.script) == 1).await;
+        spin_until(|| Arc::strong_count(&self.script) == 1).await;
     }
 
     pub(crate) async fn proposed(&self, times: u64) {
-        until(|| self.proposals() >= times).await;
+        spin_until(|| self.proposals() >= times).await;
     }
 
     pub(crate) fn proposals(&self) -> u64 {
@@ -146,14 +147,6 @@ impl Drop for Member {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
-    }
-}
-
-async fn until(condition: impl Fn() -> bool) {
-    let start = Instant::now();
-    while !condition() {
-        assert!(start.elapsed() < Duration::from_secs(300), "it did not happen");
-        tokio::task::yield_now().await;
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use telegraph_test_support::{wait_until};
 use raft_core_disk::RealDisk;
 
 use super::*;
@@ -10,14 +11,6 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 
 fn open_real(dir: &Path, config: WalConfig) -> (Wal, Recovery) {
     Wal::open(dir, Arc::new(RealDisk), config).unwrap()
-}
-
-fn until(what: &str, condition: impl Fn() -> bool) {
-    let deadline = Instant::now() + TIMEOUT;
-    while !condition() {
-        assert!(Instant::now() < deadline, "{what} did not come about");
-        thread::yield_now();
-    }
 }
 
 #[test]
@@ -46,7 +39,7 @@ fn callers_on_many_threads_share_syncs_and_lose_nothing() {
             }
         });
         scope.spawn(|| {
-            until("the last entry", || {
+            wait_until("the last entry", TIMEOUT, || {
                 let read = wal.read(1, 501, usize::MAX).unwrap();
                 assert!(entries(1..=500, 1).starts_with(&read));
                 read.len() == 500
@@ -89,7 +82,7 @@ fn disk_space_comes_back_after_a_purge_while_entries_are_read() {
             result.recv_timeout(TIMEOUT).unwrap().unwrap();
         }
     });
-    until("the removal", || wal.stats().disk_bytes * 5 <= before.disk_bytes);
+    wait_until("the removal", TIMEOUT, || wal.stats().disk_bytes * 5 <= before.disk_bytes);
     wal.close().unwrap();
     let on_disk: u64 = RealDisk.list(dir.path()).unwrap().iter().map(|entry| entry.bytes).sum();
     assert!(on_disk * 5 <= before.disk_bytes, "{on_disk} of {}", before.disk_bytes);
@@ -138,7 +131,7 @@ fn the_last_handle_may_be_dropped_by_a_callback() {
     );
     drop(wal);
     result.recv_timeout(TIMEOUT).unwrap().unwrap();
-    until("the lock to be free", || Wal::open(dir.path(), Arc::new(RealDisk), small()).is_ok());
+    wait_until("the lock to be free", TIMEOUT, || Wal::open(dir.path(), Arc::new(RealDisk), small()).is_ok());
 }
 
 #[test]

@@ -4,10 +4,11 @@ use std::fs;
 use std::io::BufRead;
 use std::net::TcpStream;
 
+use telegraph_test_support::{comes_true};
 use serde_json::{Value, json};
 use telegraph_service::testing::shown;
 use telegraph_system_tests::remote::Host;
-use telegraph_system_tests::site::{eventually, password};
+use telegraph_system_tests::site::{password};
 
 use super::http::{Caller, rest, status};
 
@@ -82,7 +83,7 @@ pub(super) fn guesses_are_counted_across_a_kill(host: &mut Host, owner: &Caller)
     // An attempt that fails for another reason than its password is no guess.
     let run = host.site.arguments("alice", &["run"]);
     let mut holder = host.site.launch("telegraph", "holder", run);
-    assert!(eventually(|| host.site.system.profile("alice").join("page.sock").exists()));
+    assert!(comes_true(|| host.site.system.profile("alice").join("page.sock").exists()));
     (0..6).for_each(|_| assert_eq!(owner.try_password(&right).0, 422));
     holder.kill();
     let owner = owner.unlock();

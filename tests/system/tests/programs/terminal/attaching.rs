@@ -4,44 +4,45 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixListener;
 
+use telegraph_system_tests::terminal::Golden as _;
+use telegraph_test_support::{Terminal, comes_true};
 use serde_json::json;
-use telegraph_system_tests::site::{Site, eventually, link};
-use telegraph_system_tests::terminal::Terminal;
+use telegraph_system_tests::site::{Site, link};
 
 #[test]
 fn an_attached_screen_chats_in_its_own_language_and_folder_and_leaves_the_holder_online() {
     let site = Site::with_contacts();
-    let (mut holder, bob) = (site.online("alice"), Terminal::start(&site, "bob", &[]));
-    let mut alice = Terminal::attach(&site, "es");
+    let (mut holder, bob) = (site.online("alice"), site.chat("bob", &[]));
+    let mut alice = site.attach("es");
     alice.see("● en línea").keys("¿Vienes?\r").see("✓✓ leído");
     bob.see("▎ ¿Vienes?").keys("/reply 1 Yes\r").see("✓✓ read");
     alice.see("↪ Tú: ¿Vienes?");
     for (writer, reader, sign) in [(&alice, &bob, "typing…"), (&bob, &alice, "escribiendo…")] {
-        assert!(eventually(|| {
+        assert!(comes_true(|| {
             writer.keys("x\x7f");
             reader.text().contains(sign)
         }));
     }
     site.file("plan.txt", b"north");
     alice.keys("/files send plan.txt\r").see("#3").keys("/files save 3 copy.txt\r");
-    assert!(eventually(|| site.root.path().join("copy.txt").exists()));
+    assert!(comes_true(|| site.root.path().join("copy.txt").exists()));
     assert_eq!(fs::read(site.root.path().join("copy.txt")).unwrap(), b"north");
     alice.keys("\x06vien\r").see("› 2026").keys("\r").see("▶ ¿Vienes?");
     alice.keys("/to alice\r").see("╭ Notas");
     assert!(!alice.has_written("\x07"));
     bob.see("plan.txt").keys("Ring\r");
-    assert!(eventually(|| alice.has_written("\x07")));
+    assert!(comes_true(|| alice.has_written("\x07")));
     alice.see("(1) bob").keys("\x1buluego").see("│luego").keys("\x03");
     assert!(alice.child.wait_for_exit().success());
     site.ok("bob", &["send", "alice", "Still there?", "--wait=delivered"]);
     holder.assert_running();
-    Terminal::attach(&site, "en").see("▎ Still there?").see("│luego");
+    site.attach("en").see("▎ Still there?").see("│luego");
 }
 
 /// Sends the composer's text to a suspended holder, which resumes once the screen has given up.
 fn send_unanswered(screen: &Terminal, holder: &Terminal, text: &str) {
     // A screen that was reloading notices the silence before it takes the key, and sends nothing.
-    assert!(eventually(|| {
+    assert!(comes_true(|| {
         holder.child.signal("STOP");
         screen.keys("\r!").see("does not answer").see(&format!("│{text}!"));
         screen.keys("\x7f").see_no(&format!("│{text}!"));
@@ -54,7 +55,7 @@ fn send_unanswered(screen: &Terminal, holder: &Terminal, text: &str) {
 fn typed_text_outlasts_each_kind_of_holder() {
     let site = Site::with_contacts();
     let mut web = site.online("alice");
-    let (mut alice, spanish) = (Terminal::attach(&site, "en"), Terminal::attach(&site, "es"));
+    let (mut alice, spanish) = (site.attach("en"), site.attach("es"));
     spanish.see("Salir").resize(40, 24);
     alice.see("Quit").keys("one").see("│one");
     assert!(web.terminate().success());
@@ -67,7 +68,7 @@ fn typed_text_outlasts_each_kind_of_holder() {
     run.kill();
     alice.see("has ended");
 
-    let chat = Terminal::start(&site, "alice", &[]);
+    let chat = site.chat("alice", &[]);
     alice.see_no("has ended").keys("four").see("│four");
     send_unanswered(&alice, &chat, "four");
     alice.keys("\rfive").see("│five");
@@ -83,12 +84,12 @@ fn typed_text_outlasts_each_kind_of_holder() {
 #[test]
 fn an_attached_screen_is_as_private_as_it_is_asked_to_be() {
     let site = Site::with_contacts();
-    let (_holder, bob) = (site.online("alice"), Terminal::start(&site, "bob", &[]));
-    let mut hidden = Terminal::spawn(&site, &site.arguments("alice", &["chat", "--hidden"]), &[]);
+    let (_holder, bob) = (site.online("alice"), site.chat("bob", &[]));
+    let mut hidden = site.at_terminal(&site.arguments("alice", &["chat", "--hidden"]), &[]);
     hidden.see("--hidden");
     assert!(!hidden.child.wait_for_exit().success());
     site.ok("alice", &["send", "bob", "Connected", "--wait=read"]);
-    let alice = Terminal::start(&site, "alice", &[("TELEGRAPH_TYPING", "off")]);
+    let alice = site.chat("alice", &[("TELEGRAPH_TYPING", "off")]);
     alice.keys("Quietly").see("│Quietly");
     bob.keys("Hello").see("│Hello").keys("\r");
     alice.see("▎ Hello").keys("\r");
@@ -99,7 +100,7 @@ fn an_attached_screen_is_as_private_as_it_is_asked_to_be() {
 #[test]
 fn the_end_of_the_session_is_told_from_that_of_the_holder() {
     let site = Site::start(&["alice"]);
-    let (_holder, alice) = (Terminal::start(&site, "alice", &[]), Terminal::attach(&site, "en"));
+    let (_holder, alice) = (site.chat("alice", &[]), site.attach("en"));
     alice.see("Quit").keys("kept\x18logout\r").see("the session has ended").see("│kept");
 }
 
@@ -116,7 +117,7 @@ fn an_older_holder_is_named_as_the_obstacle() {
         }
     });
     for (language, text) in [("en", "another version"), ("es", "otra versión")] {
-        let mut alice = Terminal::attach(&site, language);
+        let mut alice = site.attach(language);
         alice.see(text);
         assert!(!alice.child.wait_for_exit().success());
     }
@@ -125,7 +126,7 @@ fn an_older_holder_is_named_as_the_obstacle() {
 #[test]
 fn a_page_with_the_password_stays_online_when_the_screen_is_closed() {
     let site = Site::with_contacts();
-    let mut screen = Terminal::start(&site, "alice", &[]);
+    let mut screen = site.chat("alice", &[]);
     let hidden = site.system.command("alice", &["web", "--no-open", "--hidden"]);
     assert!(String::from_utf8_lossy(&hidden.stdout).contains("error-less-private"), "{hidden:?}");
     let mut program = site.web("alice");
@@ -134,7 +135,7 @@ fn a_page_with_the_password_stays_online_when_the_screen_is_closed() {
     assert!(said.contains("Another Telegraph holds this profile"), "{said}");
     screen.keys("\x03");
     assert!(screen.child.wait().unwrap().success());
-    assert!(eventually(|| link(&mut program) != first));
+    assert!(comes_true(|| link(&mut program) != first));
     assert_eq!(link(&mut program).split('#').next(), first.split('#').next());
     assert_eq!(site.ok("bob", &["send", "alice", "Still there?"])["stage"], "delivered");
 }
@@ -142,10 +143,10 @@ fn a_page_with_the_password_stays_online_when_the_screen_is_closed() {
 #[test]
 fn a_page_does_not_reveal_a_user_whose_hidden_screen_is_closed() {
     let site = Site::with_contacts();
-    let screen = Terminal::start(&site, "alice", &[("TELEGRAPH_HIDDEN", "on")]);
+    let screen = site.chat("alice", &[("TELEGRAPH_HIDDEN", "on")]);
     let mut program = site.web("alice");
     let first = link(&mut program);
     screen.keys("\x03");
-    assert!(eventually(|| link(&mut program) != first));
+    assert!(comes_true(|| link(&mut program) != first));
     assert!(!site.system.profile("alice").join("control.sock").exists());
 }

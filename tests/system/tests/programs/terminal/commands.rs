@@ -3,7 +3,6 @@
 use std::fs;
 
 use telegraph_system_tests::site::Site;
-use telegraph_system_tests::terminal::Terminal;
 
 #[test]
 fn tab_completes_commands_names_paths_and_emoji() {
@@ -14,7 +13,7 @@ fn tab_completes_commands_names_paths_and_emoji() {
     }
     let _holder = site.online("alice");
     for (number, language, folder, none) in [(1, "en", "", "Nothing to"), (2, "es", "~/", "Nada")] {
-        let alice = Terminal::attach(&site, language);
+        let alice = site.attach(language);
         alice.see("╭ bob").keys("a\tb @b\t!").see("│a   b @bob !");
         alice.keys("\x15/fi\t").see(" file  files").keys("s se\t").see_no(" file  files");
         alice.keys(&format!("{folder}mis\tx\t")).see("x\\u{1b}]0;title").see("años/x ");
@@ -26,18 +25,18 @@ fn tab_completes_commands_names_paths_and_emoji() {
     }
     assert_eq!(site.history("alice", "bob", "own_reaction"), ["🎉"; 2]);
     assert_eq!(site.history("alice", "bob", "text"), ["Look"; 2]);
-    let alice = Terminal::attach(&site, "es");
+    let alice = site.attach("es");
     alice.see("Salir").keys("/to alice\r/\t").see(" accept-key ").see(" whoami");
     alice.resize(40, 14).see(" más\n╭ Notas").see_no("whoami");
     fs::write(site.system.profile("alice").join("keys.toml"), "help = ['tab']").unwrap();
-    Terminal::attach(&site, "en").see("Quit").keys("/fi\t").see("╭ Help");
+    site.attach("en").see("Quit").keys("/fi\t").see("╭ Help");
 }
 
 #[test]
 fn a_deleted_conversation_gives_way_to_the_notes_unless_text_is_typed() {
     let site = Site::with_contacts();
-    let alice = Terminal::start(&site, "alice", &[]);
-    let spanish = Terminal::attach(&site, "es");
+    let alice = site.chat("alice", &[]);
+    let spanish = site.attach("es");
     alice.keys("Secret\r/delete-c\t\r").see("--yes").see("▎ Secret");
     spanish.see("▎ Secret");
     alice.keys("/delete-conversation --yes\r").see("╭ Notes").see_no("  bob  ");
@@ -52,8 +51,8 @@ fn a_deleted_conversation_gives_way_to_the_notes_unless_text_is_typed() {
 #[test]
 fn a_friend_is_no_stranger_and_has_a_display_name_beside_the_username() {
     let site = Site::start(&["alice", "bob"]);
-    let alice = Terminal::start(&site, "alice", &[]);
-    let spanish = Terminal::attach(&site, "es");
+    let alice = site.chat("alice", &[]);
+    let spanish = site.attach("es");
     spanish.see("Salir");
     for (screen, state) in [(&alice, "No messages yet"), (&spanish, "Aún no hay mensajes")] {
         screen.keys("/to bob\rHi").see("│Hi").keys("\x0f").see(state).keys("bo\r");

@@ -2,9 +2,10 @@
 
 use std::fs;
 
+use telegraph_system_tests::terminal::Golden as _;
+use telegraph_test_support::{comes_true};
 use telegraph_service::testing::text;
-use telegraph_system_tests::site::{Site, eventually};
-use telegraph_system_tests::terminal::Terminal;
+use telegraph_system_tests::site::{Site};
 use vt100::{Color, MouseProtocolMode};
 
 #[test]
@@ -12,7 +13,7 @@ fn a_request_becomes_a_conversation_with_replies_files_and_verification() {
     let site = Site::start(&["alice", "bob"]);
     // The first lookup leaves a warning on the screen if a manager is slow.
     site.ok("alice", &["verify", "bob"]);
-    let (_bob, mut alice) = (site.online("bob"), Terminal::start(&site, "alice", &[]));
+    let (_bob, mut alice) = (site.online("bob"), site.chat("alice", &[]));
     alice.see("/to NAME");
     site.ok("bob", &["send", "alice", "Are we still on for Saturday?", "--wait=pending"]);
     alice.see("(1) bob").keys("\x1b[<0;5;1M").matches("request");
@@ -64,7 +65,7 @@ fn a_request_becomes_a_conversation_with_replies_files_and_verification() {
     site.ok("bob", &["send", "alice", "\x1b[2Jplain"]);
     alice.see("\\u{1b}[2Jplain").keys("\x1b[200~/quit\rnow\x1b[201~\r").see("▎ /quit").keys("\x03");
     assert!(alice.child.wait().unwrap().success());
-    assert!(eventually(|| !alice.screen().alternate_screen()
+    assert!(comes_true(|| !alice.screen().alternate_screen()
         && alice.screen().mouse_protocol_mode() == MouseProtocolMode::None));
 }
 
@@ -72,10 +73,10 @@ fn a_request_becomes_a_conversation_with_replies_files_and_verification() {
 fn what_the_composer_has_shown_survives_kills() {
     let (mut site, mut typed) = (Site::with_contacts(), String::from("│"));
     for word in ["one", " two", " three"] {
-        Terminal::start(&site, "alice", &[]).see(&typed).keys(word).see(&format!("{typed}{word}"));
+        site.chat("alice", &[]).see(&typed).keys(word).see(&format!("{typed}{word}"));
         typed += word;
     }
-    let alice = Terminal::start(&site, "alice", &[]);
+    let alice = site.chat("alice", &[]);
     alice.keys("\rfour").see("queued").see("bob is offline");
     site.system.managers.iter_mut().for_each(|it| it.kill());
     alice.see("0 of 3").see("status unknown").keys("\r").see("2 messages waiting");
@@ -89,16 +90,16 @@ fn scrolling_keys_themes_and_notifications_work() {
     site.fill(&[120]);
     fs::write(site.system.profile("alice").join("keys.toml"), "latest = ['f2']").unwrap();
     let dark = ("TELEGRAPH_THEME", "dark");
-    let plain = Terminal::start(&site, "alice", &[dark, ("NO_COLOR", "1")]);
+    let plain = site.chat("alice", &[dark, ("NO_COLOR", "1")]);
     assert!(!plain.has_written("8;5;"));
     drop(plain);
-    let alice = Terminal::start(&site, "alice", &[dark, ("TELEGRAPH_NOTIFY", "desktop")]);
+    let alice = site.chat("alice", &[dark, ("TELEGRAPH_NOTIFY", "desktop")]);
     assert_eq!(alice.screen().cell(10, 10).unwrap().bgcolor(), Color::Idx(234));
     alice.see("#120").keys("\x1b[<64;50;9M").see("f2 Latest");
     alice.keys(&"\x1b[5~".repeat(40)).see("#1\n").keys("away").see("away");
     site.ok("user0", &["send", "alice", "Hello"]);
     alice.see("↓ 1 new").see("#1\n");
-    assert!(eventually(|| alice.has_written("\x1b]9;Telegraph: message from user0\x1b\\\x07")));
+    assert!(comes_true(|| alice.has_written("\x1b]9;Telegraph: message from user0\x1b\\\x07")));
     alice.keys("\x1bOQ").see("New messages").see("▎ Hello").see("› user0");
     // The answer comes after the report that the window has lost the focus.
     alice.keys("\x18name Alice\r\x1b[O").see("gets the name");
@@ -113,8 +114,8 @@ fn scrolling_keys_themes_and_notifications_work() {
     for (columns, rows) in [(2, 2), (5, 6), (3, 20), (80, 24)] {
         alice.resize(columns, rows).keys("!");
         let draft = || site.ok("alice", &["conversations"])["conversations"][0]["draft"].clone();
-        assert!(eventually(|| draft() == "away!"));
+        assert!(comes_true(|| draft() == "away!"));
         alice.keys("\x7f");
-        assert!(eventually(|| draft() == "away"));
+        assert!(comes_true(|| draft() == "away"));
     }
 }

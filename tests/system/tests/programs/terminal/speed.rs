@@ -4,7 +4,6 @@ use std::time::Instant;
 
 use telegraph_service::testing::poll;
 use telegraph_system_tests::site::{Site, patience};
-use telegraph_system_tests::terminal::Terminal;
 
 #[test]
 #[ignore = "a measurement: faces.sh terminal::speed"]
@@ -12,7 +11,7 @@ fn the_speed_of_opening_depends_little_on_the_history_and_on_attaching() {
     let site = Site::start(&[]);
     let count = std::env::var("MESSAGES").map_or(100_000, |it| it.parse().unwrap());
     site.fill(&[100, count]);
-    let (own, attached) = (Terminal::start(&site, "alice", &[]), Terminal::attach(&site, "en"));
+    let (own, attached) = (site.chat("alice", &[]), site.attach("en"));
     let medians = [own.see("Quit"), attached.see("Quit")].map(|screen| {
         let open = |last: usize| {
             let (start, sign) = (Instant::now(), format!("#{last}"));

@@ -2,9 +2,9 @@
 
 use std::net::Ipv4Addr;
 
+use telegraph_test_support::{comes_true};
 use serde_json::json;
-use telegraph_system_tests::site::{Site, eventually};
-use telegraph_system_tests::terminal::Terminal;
+use telegraph_system_tests::site::{Site};
 use telegraph_system_tests::ways::{add_relay, prints, prompt_says, walled_in};
 use tokio::runtime::Runtime;
 
@@ -17,9 +17,9 @@ fn screen_and_commands_name_the_obstacle_and_then_the_path() {
     site.ok("bob", &["accept", "alice"]);
     let _bob = walled_in(&site);
     let homes = json!([{ "address": relay.local_addr(), "connected": true }]);
-    assert!(eventually(|| site.ok("bob", &["status"])["homes"] == homes));
+    assert!(comes_true(|| site.ok("bob", &["status"])["homes"] == homes));
 
-    let alice = Terminal::start(&site, "alice", &[("TELEGRAPH_USE_RELAY", "off")]);
+    let alice = site.chat("alice", &[("TELEGRAPH_USE_RELAY", "off")]);
     alice.keys("Hello\r").see("bob shows as online");
     let status = site.ok("alice", &["status"]);
     assert!(status["relay"] == false && status["homes"] == json!([]), "{status}");
@@ -30,7 +30,7 @@ fn screen_and_commands_name_the_obstacle_and_then_the_path() {
     prompt_says(&site, &["--relay=off", "--json"], "obstacle-no-relay");
     prompt_says(&site, &[], "to bob through the relay");
 
-    let alice = Terminal::start(&site, "alice", &[]);
+    let alice = site.chat("alice", &[]);
     alice.keys("Now\r").see("Not verified · through the relay");
     assert_eq!(site.ok("alice", &["contacts"])["contacts"][0]["path"], "relayed");
     prints(&site, &["contacts", "--language=es"], "por el repetidor");

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{self, Command, ExitStatus, Output, Stdio};
 use std::sync::OnceLock;
 
-use crate::testing::waiting::{PATIENCE, poll};
+use crate::environment::clean_command;
+use crate::waiting::{PATIENCE, poll};
 
 /// Child process that is killed when it is dropped.
 #[derive(Debug)]
@@ -51,18 +52,6 @@ pub fn signal(name: &str, process: u32) -> anyhow::Result<()> {
     let status = Command::new("sh").args(["-c", &format!("kill -s {name} {process}")]).status()?;
     anyhow::ensure!(status.success(), "no signal could be sent to process {process}");
     Ok(())
-}
-
-/// Prepares a program, ours or etcd, without the settings in the user's environment.
-pub fn clean_command(program: impl AsRef<OsStr>) -> Command {
-    let mut command = Command::new(program);
-    for (name, _) in std::env::vars_os() {
-        let text = name.to_string_lossy();
-        if ["TELEGRAPH_", "ETCD_", "RUST_LOG"].iter().any(|prefix| text.starts_with(prefix)) {
-            command.env_remove(&name);
-        }
-    }
-    command
 }
 
 /// Runs one of our programs until it ends.
