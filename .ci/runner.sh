@@ -51,7 +51,7 @@ reason_to_leave_out() {
 }
 
 report() {
-  summary+=("$(printf '%-14s %s' "$1" "$2")")
+  summary+=("$(printf '%-15s %s' "$1" "$2")")
   echo "== ${summary[-1]}"
 }
 
@@ -117,7 +117,7 @@ gate() {
     1:--list)
       for name in "${stages[@]}"; do
         reason=$(reason_to_leave_out "$name")
-        printf '%-14s %s\n' "$name" "${reason:-due}"
+        printf '%-15s %s\n' "$name" "${reason:-due}"
       done
       return ;;
     '3:--full --from '*)

@@ -2,6 +2,8 @@
 # The commands of the stages that `.ci/run` lists. As root on Debian, each installs what it needs.
 
 tools=$PWD/target/tmp
+# The runner sets it.
+declare scratch
 
 # Cargo passes /dev/null to rustc as a program to read. If it is missing, the first redirection of
 # root creates an ordinary file, which then fills with the error messages of compiler probes.
@@ -33,14 +35,31 @@ stage_scripts() {
   linted '*.py' | xargs --no-run-if-empty mypy --strict --cache-dir "$tools/mypy"
 }
 
+# The settings are those of a user who is not like us. No test may notice them.
 stage_tests() {
   need_compiler
-  # The tests that use these pass without them, and show nothing.
-  local lacking=()
-  have strace strace || lacking+=(strace)
-  have ip iproute2 || lacking+=(ip)
-  cargo test --locked
-  ((${#lacking[@]} == 0)) || missing "${lacking[*]} for a few tests; the others have passed"
+  local nowhere=http://127.0.0.1:9
+  # Cargo has fetched all that it needs before the proxy is set.
+  cargo fetch --locked
+  env -u LC_ALL -u LC_MESSAGES LANG=es_ES.UTF-8 TZ='<+1345>-13:45' NO_COLOR=1 \
+    {http,https,all}_proxy=$nowhere {HTTP,HTTPS,ALL}_PROXY=$nowhere TELEGRAPH_PROXY=$nowhere \
+    TELEGRAPH_JSON=on TELEGRAPH_LANGUAGE=es TELEGRAPH_{CONFIG,PROFILE,DATA_DIR,CA}=/nonexistent \
+    TELEGRAPH_{TIMEOUT,LISTEN,MANAGER,LEASE}='not valid' cargo test --locked
+}
+
+stage_tool_tests() {
+  need_compiler
+  need git git
+  need strace strace
+  need exiftool libimage-exiftool-perl
+  run_ignored tool-tests
+}
+
+stage_root_tests() {
+  need_compiler
+  need_namespaces
+  need ip iproute2
+  run_ignored root-tests unshare --mount
 }
 
 # The README's first command and `cargo build` use the libraries that `cargo test` has compiled.
@@ -94,6 +113,11 @@ stage_large_counts() {
   need_compiler
   KILLS=30 ORDERS=20 cargo test --locked --lib --test={client,nodes,programs} -- --include-ignored five_nodes_started \
     a_million_generated every_three_changes of_ten_thousand_messages kills_of_either_side killing_any_process
+}
+
+stage_killed_commands() {
+  need_compiler
+  run_ignored killed-commands
 }
 
 stage_alerts() {
@@ -200,6 +224,7 @@ stage_real_faults() {
 stage_containers() {
   need_compiler
   docker info >/dev/null 2>&1 || missing "a Docker engine"
+  docker compose version >/dev/null 2>&1 || need docker-compose docker-compose
   # Builds the programs as the tests do.
   cargo test --locked --no-run --test client --test manager --test relay
   timeout --kill-after 60 900 deploy/test-swarm.sh --programs "${CARGO_TARGET_DIR:-target}/debug"
@@ -234,6 +259,15 @@ stage_releases() {
   [[ $(git rev-parse --is-shallow-repository) == false ]] || missing "the history: git fetch --unshallow"
   need faketime faketime
   tests/compatibility/mixed.sh
+}
+
+# Managers as processes on a network that is cut and renumbered.
+stage_drills() {
+  need_compiler
+  need_namespaces
+  need ip iproute2
+  cargo build --locked --bins --test drills
+  cargo test --locked --test drills -- --ignored
 }
 
 stage_rustdoc() {
@@ -282,6 +316,18 @@ stage_systems() {
   PATH=$tools/cross/bin:$PATH
   bins/release/test-systems.sh macos
   bins/release/test-systems.sh windows
+}
+
+# Runs each test that is ignored with a reason that ends in `.ci/run STAGE`, and fails unless all of
+# them have passed. Further arguments are a command that starts cargo.
+run_ignored() {
+  local names passed
+  mapfile -t names < <(files '*.rs' | xargs grep -hA3 "^ *#\[ignore = .*\.ci/run $1\"\]" |
+    sed -nE 's/^ *(async )?fn (\w+).*/\2/p')
+  ((${#names[@]})) || { echo "no test names the stage $1"; return 1; }
+  "${@:2}" cargo test --locked --tests -- --ignored "${names[@]}" | tee "$scratch/ignored"
+  passed=$(awk '/^test result:/ { passed += $4 } END { print passed }' "$scratch/ignored")
+  ((passed == ${#names[@]})) || { echo "${#names[@]} tests name the stage $1, but $passed ran"; return 1; }
 }
 
 # Runs a cargo command, and prints the package and the file of each library that it uses.

@@ -280,7 +280,7 @@ ip_of() { docker inspect --format '{{range .NetworkSettings.Networks}}{{.IPAddre
 has_received() { telegraph "$1" read --peek | grep --fixed-strings "$2"; }
 
 drill_compose() {
-  compose version >/dev/null 2>&1 || { echo "not tested: there is no Docker Compose here"; return; }
+  compose version >/dev/null 2>&1 || { echo "not tested: there is no Docker Compose here"; return 1; }
   trap 'quietly compose down --volumes --timeout 0' EXIT
   # The second call changes nothing, and has to succeed.
   compose up --detach

@@ -139,7 +139,7 @@ drill_relay() {
 has_line() { [[ $(relay metrics) == *$'\n'"telegraph_relay_lines "[1-9]* ]]; }
 
 drill_compose_relay() {
-  compose version >/dev/null 2>&1 || { echo "not tested: there is no Docker Compose here"; return; }
+  compose version >/dev/null 2>&1 || { echo "not tested: there is no Docker Compose here"; return 1; }
   local file=(--file "$deploy/compose-relay.yml")
   TELEGRAPH_RELAYS=$(gateway_of docker_gwbridge):17444
   export TELEGRAPH_RELAYS TELEGRAPH_RELAY_PORT=17444

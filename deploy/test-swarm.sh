@@ -10,8 +10,8 @@
 # With TELEGRAPH_OTHER_IMAGE set to the image of another version, rolling_update mixes the two.
 set -euo pipefail
 if ! docker info >/dev/null 2>&1; then
-  echo "SKIPPED: no Docker engine runs here, so nothing was tested"
-  exit 0
+  echo "no Docker engine runs here, so nothing was tested" >&2
+  exit 1
 fi
 export TELEGRAPH_STACK=telegraph-test TELEGRAPH_SUBNET=10.98.0.0/24
 TELEGRAPH_CREATED=$(mktemp -d)

@@ -7,5 +7,7 @@ cd "$(dirname "$0")/../.."
 cargo build --locked --bins --example upgrade-build-1 --example kv_service --example job_queue --test compatibility
 for commit in ${RELEASE:-4261216 9dc68c5}; do
   release=$(tests/compatibility/build-release.sh "$commit")
-  RELEASE_PROGRAMS=$release/programs cargo test --locked --test compatibility -- --ignored mixed:: "$@"
+  tests=(--ignored mixed::)
+  [[ -e $release/programs/examples/job_queue ]] || tests+=(--skip mixed::tables::)
+  RELEASE_PROGRAMS=$release/programs cargo test --locked --test compatibility -- "${tests[@]}" "$@"
 done

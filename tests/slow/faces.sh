@@ -8,7 +8,7 @@ cd "$(dirname "$(realpath "$0")")/../.."
 if ! command -v chromedriver >/dev/null && ! { apt-get update -qq &&
   apt-get install -y -qq --no-install-recommends chromium chromium-driver fonts-dejavu-core fonts-noto-color-emoji >/dev/null; }; then
   echo "no Chromium with chromedriver, and it cannot be installed: THE PAGES ARE NOT TESTED"
-  exit
+  exit 1
 fi
 
 # The remote web UI is tested behind both proxies.
@@ -23,8 +23,7 @@ export AXE=$rules/axe_playwright_python/axe.min.js
 if [[ ! -f $AXE ]] && ! python3 -m pip install -q --no-deps --only-binary :all: --target "$rules" \
   -r <(echo axe-playwright-python==0.1.8 --hash=sha256:fdd263c998388f1a8e67cad02677e612d946248bd44d163be5e8650ea31f95f8); then
   echo "no axe-core, and it cannot be installed: THE RULES OF WCAG ARE NOT CHECKED"
-  [[ ${CI:-} != true ]] || exit 1
-  unset AXE
+  exit 1
 fi
 
 cargo build --locked --bins

@@ -1,8 +1,9 @@
 //! Tests of the demo as a user runs it: the program, its output and its exit code.
 
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
+use telegraph_test_support::{clean_command};
 use serde_json::Value;
 use telegraph_service::testing::Child;
 
@@ -12,7 +13,7 @@ const DEMO: &str = env!("CARGO_BIN_EXE_telegraph-demo");
 #[test]
 fn the_story_holds_and_says_so_as_json() {
     for (arguments, managers, stopped) in [(&[][..], 3, 1), (&["--managers", "5"], 5, 2)] {
-        let told = Command::new(DEMO).arg("--json").args(arguments).output();
+        let told = clean_command(DEMO).arg("--json").args(arguments).output();
         let result = check(&told.expect("the demo runs"));
         assert_eq!(
             (&result["managers"], &result["managers_stopped"]),
@@ -20,7 +21,7 @@ fn the_story_holds_and_says_so_as_json() {
         );
     }
     for even in ["4", "1", "x"] {
-        let refused = Command::new(DEMO).args(["--managers", even]).output().expect("it runs");
+        let refused = clean_command(DEMO).args(["--managers", even]).output().expect("it runs");
         assert_eq!(refused.status.code(), Some(2), "{even}");
     }
 }
@@ -45,7 +46,7 @@ fn check(told: &Output) -> Value {
 #[test]
 fn kept_managers_say_how_to_reach_them_and_stop_at_an_interrupt() {
     let demo =
-        Command::new(DEMO).arg("--keep").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
+        clean_command(DEMO).arg("--keep").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
     let mut demo = Child(demo.expect("the demo starts"));
     let mut lines = BufReader::new(demo.stdout.take().expect("a pipe")).lines();
     let register = lines

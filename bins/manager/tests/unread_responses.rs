@@ -2,9 +2,10 @@
 #![allow(clippy::unwrap_used, reason = "what a test cannot go on without")]
 
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::{Stdio};
 use std::sync::Arc;
 
+use telegraph_test_support::{clean_command};
 use http_body_util::Empty;
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
@@ -32,7 +33,7 @@ struct Program {
 
 impl Program {
     fn start() -> Self {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_telegraph-manager"));
+        let mut command = clean_command(env!("CARGO_BIN_EXE_telegraph-manager"));
         command.args(["serve", "--dev", "--rest-listen", "127.0.0.1:0", "--bcrypt-cost", "4"]);
         let mut child =
             Child(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap());

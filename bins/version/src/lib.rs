@@ -55,12 +55,12 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "needs git: .ci/run tool-tests"]
     fn commits_and_edits_change_the_version_and_a_copy_has_none() {
         let folder = tempfile::tempdir().unwrap();
         let root = folder.path();
         assert_eq!((commit(root), head_files(root)), (None, Vec::new()));
-        // A machine that builds from an archive need not have git.
-        let Some(_) = git(root, &["init"]) else { return };
+        git(root, &["init"]).expect("this test needs git");
         let [first, second] = ["a", "b"].map(|text| {
             fs::write(root.join("file"), text).unwrap();
             git(root, &["add", "file"]).unwrap();

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::{Stdio};
 use std::time::Duration;
 
-use telegraph_test_support::{until_some};
+use telegraph_test_support::{this_test_program, until_some};
 use raft_core_disk::sim::{Crash, Fault, Flaw, SimDisk};
 
 use crate::model::conversation::Page;
@@ -119,7 +119,7 @@ const PASSED_ON: [u8; 32] = [8; 32];
 #[tokio::test]
 #[ignore = "only as a child of another test"]
 async fn a_child_that_talks_until_it_is_killed() {
-    let Ok(arguments) = std::env::var(CHILD) else { return };
+    let arguments = std::env::var(CHILD).expect("another test starts this one");
     let mut arguments = arguments.split(' ');
     let mut next = || arguments.next().unwrap().to_owned();
     let (path, round) = (next(), next());
@@ -152,7 +152,7 @@ fn nothing_accepted_is_lost_when_the_process_is_killed() {
     let mut accepted: Vec<String> = Vec::new();
     for round in 0..10 {
         let arguments = format!("{} {round} {}", path.display(), keys.join(" "));
-        let mut child = Command::new(std::env::current_exe().unwrap())
+        let mut child = this_test_program()
             .args(["tests::crash::a_child_that_talks_until_it_is_killed", "--exact"])
             .args(["--ignored", "--nocapture"])
             .env(CHILD, arguments)

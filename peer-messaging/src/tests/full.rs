@@ -2,9 +2,8 @@
 //! files takes the place of a full disk.
 
 use std::path::PathBuf;
-use std::process::Command;
 
-use telegraph_test_support::{until_some};
+use telegraph_test_support::{assert_one_passes, this_test_program, until_some, wrapped};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::timeout;
 
@@ -18,16 +17,9 @@ const CHILD: &str = "PEER_MESSAGING_TEST_FULL";
 /// Runs one of the tests below in a separate process. The trap makes it ignore the signal SIGXFSZ,
 /// which would otherwise end the process instead of refusing the write.
 fn in_a_child(test: &str) {
-    let run = Command::new("sh")
-        .args(["-c", "trap '' XFSZ; exec \"$0\" \"$@\""])
-        .arg(std::env::current_exe().unwrap())
-        .args([test, "--exact", "--ignored", "--nocapture"])
-        .env(CHILD, "1")
-        .output()
-        .unwrap();
-    let output = [run.stdout, run.stderr].concat();
-    let output = String::from_utf8_lossy(&output);
-    assert!(run.status.success() && output.contains("1 passed"), "{output}");
+    let mut child = this_test_program();
+    child.args([test, "--exact", "--ignored", "--nocapture"]).env(CHILD, "1");
+    assert_one_passes(wrapped(&["sh", "-c", "trap '' XFSZ; exec \"$0\" \"$@\""], &child));
 }
 
 /// Limits the length of all files to `bytes`. `None` removes the limit.
@@ -44,9 +36,7 @@ fn a_store_goes_on_by_itself_when_there_is_room_again() {
 #[tokio::test]
 #[ignore = "only as a child of another test"]
 async fn a_child_without_room() {
-    if std::env::var_os(CHILD).is_none() {
-        return;
-    }
+    std::env::var_os(CHILD).expect("another test starts this one");
     let (mut alice, bob) = only_alice_online().await;
     let path = store_of(&alice);
     let mut health = alice.messenger().store_health();
@@ -84,9 +74,7 @@ fn messages_come_in_by_themselves_when_there_is_room_again() {
 #[tokio::test]
 #[ignore = "only as a child of another test"]
 async fn a_child_that_receives_without_room() {
-    if std::env::var_os(CHILD).is_none() {
-        return;
-    }
+    std::env::var_os(CHILD).expect("another test starts this one");
     let directory = TestDirectory::new();
     let mut alice = Person::new(&directory, "alice");
     // The timer is disabled. Only the announcement of bob, who can write again, triggers the next
@@ -119,9 +107,7 @@ fn a_store_that_is_damaged_is_given_up_with_the_reason() {
 #[tokio::test]
 #[ignore = "only as a child of another test"]
 async fn a_child_with_a_damaged_store() {
-    if std::env::var_os(CHILD).is_none() {
-        return;
-    }
+    std::env::var_os(CHILD).expect("another test starts this one");
     let (mut alice, bob) = only_alice_online().await;
     alice.send(&bob, "while it was well").await;
     let file = std::fs::OpenOptions::new().write(true).open(store_of(&alice)).unwrap();

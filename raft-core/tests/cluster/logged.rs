@@ -2,9 +2,9 @@
 //! log.
 
 use std::io;
-use std::process::Command;
 use std::sync::{Arc, Mutex};
 
+use telegraph_test_support::{assert_one_passes, this_test_program};
 use raft_core::testing::{Cluster as SimulatedCluster, LogKind};
 use raft_core::{Context, Event, StateMachine};
 use tracing_subscriber::EnvFilter;
@@ -40,12 +40,9 @@ impl Lines {
 
 /// Runs one test again in a separate process with the given log filter.
 fn run_alone(test: &str, filter: &str) {
-    let program = std::env::current_exe().unwrap();
-    let test = format!("cluster::logged::{test}");
-    let output = Command::new(program).args(["--exact", &test]).env(FILTER, filter).output();
-    let output = output.unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
-    assert!(String::from_utf8_lossy(&output.stdout).contains("1 passed"));
+    let mut alone = this_test_program();
+    alone.args(["--exact", &format!("cluster::logged::{test}")]).env(FILTER, filter);
+    assert_one_passes(alone);
 }
 
 /// Installs the log filter in this process and returns the log.

@@ -62,8 +62,9 @@ async fn until_accepted(cluster: &Cluster, id: NodeId, command: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
 async fn full_disks_refuse_commands_and_nothing_else_until_there_is_room_again() {
-    let Some((rooms, cluster)) = cramped(marked).await else { return };
+    let (rooms, cluster) = cramped(marked).await;
     let leader = cluster.leader().await;
     let follower = cluster.follower().await;
     let term = cluster.node(leader).status().term;
@@ -103,8 +104,9 @@ async fn full_disks_refuse_commands_and_nothing_else_until_there_is_room_again()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
 async fn a_leader_that_alone_is_low_hands_over_to_a_member_with_room() {
-    let Some((rooms, cluster)) = cramped(marked).await else { return };
+    let (rooms, cluster) = cramped(marked).await;
     let first = cluster.leader().await;
     let mut commands = cluster.propose_many(first, "before", 5).await;
     room(&rooms, first).fill(MARK - MIB);
@@ -132,8 +134,9 @@ async fn a_leader_that_alone_is_low_hands_over_to_a_member_with_room() {
 
 /// databend#18988, raft-engine#344: nodes could not start after their disk had been full.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
 async fn a_member_whose_disk_is_full_to_the_last_byte_starts_and_takes_part() {
-    let Some((rooms, mut cluster)) = cramped(marked).await else { return };
+    let (rooms, mut cluster) = cramped(marked).await;
     let mut commands = cluster.propose_many(1, "before", 20).await;
     cluster.agree_on(&commands).await;
     let reserve = |cluster: &Cluster, id| cluster.data_dir(id).join("reserve").exists();
@@ -163,8 +166,9 @@ async fn a_member_whose_disk_is_full_to_the_last_byte_starts_and_takes_part() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
 async fn a_follower_that_runs_full_stops_and_comes_back_when_there_is_room() {
-    let Some((rooms, cluster)) = cramped(marked).await else { return };
+    let (rooms, cluster) = cramped(marked).await;
     let leader = cluster.leader().await;
     let full = cluster.follower().await;
     room(&rooms, full).fill(MIB);

@@ -32,8 +32,9 @@ async fn propose_large(cluster: &Cluster, id: NodeId, name: &str, count: usize) 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
 async fn a_snapshot_for_which_there_is_no_room_waits_and_is_written_when_there_is() {
-    let Some((rooms, cluster)) = cramped(unmarked).await else { return };
+    let (rooms, cluster) = cramped(unmarked).await;
     let leader = cluster.leader().await;
     let mut commands = propose_large(&cluster, leader, "large", 32).await;
     cluster.agree_on(&commands).await;
@@ -65,12 +66,13 @@ async fn a_snapshot_for_which_there_is_no_room_waits_and_is_written_when_there_i
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
 async fn a_leader_whose_log_finds_no_room_stops_and_another_one_leads() {
     let adjust = |config: &mut Config| {
         unmarked(config);
         miss_after(config, SOON);
     };
-    let Some((rooms, cluster)) = cramped(adjust).await else { return };
+    let (rooms, cluster) = cramped(adjust).await;
     let full = cluster.leader().await;
     let edge = cluster.follower().await;
     let session = cluster.node(edge).open_session(TIMEOUT).await.unwrap();
@@ -114,12 +116,12 @@ async fn a_leader_whose_log_finds_no_room_stops_and_another_one_leads() {
 
 /// Starts a cluster with a member that is down and needs a snapshot of 8 MiB, whichever other
 /// member is leader. Also returns the commands that the others hold.
-async fn one_behind() -> Option<(Vec<Room>, Cluster, NodeId, Vec<String>)> {
+async fn one_behind() -> (Vec<Room>, Cluster, NodeId, Vec<String>) {
     let adjust = |config: &mut Config| {
         unmarked(config);
         config.keep_entries = 0;
     };
-    let (rooms, cluster) = cramped(adjust).await?;
+    let (rooms, cluster) = cramped(adjust).await;
     let away = cluster.follower().await;
     cluster.halt(away).await;
     let leader = cluster.leader().await;
@@ -129,7 +131,7 @@ async fn one_behind() -> Option<(Vec<Room>, Cluster, NodeId, Vec<String>)> {
         cluster.node(id).take_snapshot().await.unwrap();
         until("a purge", async || purged(&cluster, id) > 32).await;
     }
-    Some((rooms, cluster, away, commands))
+    (rooms, cluster, away, commands)
 }
 
 async fn delayed(cluster: &Cluster, id: NodeId) {
@@ -139,8 +141,9 @@ async fn delayed(cluster: &Cluster, id: NodeId) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
 async fn a_follower_without_room_for_a_snapshot_goes_on_and_takes_it_when_there_is() {
-    let Some((rooms, cluster, away, mut commands)) = one_behind().await else { return };
+    let (rooms, cluster, away, mut commands) = one_behind().await;
     room(&rooms, away).fill(3 * MIB);
     cluster.start(away).await;
     delayed(&cluster, away).await;
@@ -165,8 +168,9 @@ async fn a_follower_without_room_for_a_snapshot_goes_on_and_takes_it_when_there_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
 async fn a_snapshot_that_comes_when_the_room_is_used_up_gives_back_what_it_took() {
-    let Some((rooms, cluster, away, mut commands)) = one_behind().await else { return };
+    let (rooms, cluster, away, mut commands) = one_behind().await;
     cluster.proxy(away).set(Mode::Slow);
     cluster.start(away).await;
     let part = || snapshot_files(&cluster, away, "part").pop();

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::SystemTime;
 
-use telegraph_test_support::{until};
+use telegraph_test_support::{clean_command, until};
 use raft_core::error::StartError;
 use raft_core::membership::NodeId;
 use raft_core::offline::backup::verify_backup;
@@ -30,7 +29,7 @@ struct Ended {
 }
 
 fn run(arguments: &[&str]) -> Ended {
-    let output = Command::new(env!("CARGO_BIN_EXE_raft-core")).args(arguments).output().unwrap();
+    let output = clean_command(env!("CARGO_BIN_EXE_raft-core")).args(arguments).output().unwrap();
     Ended {
         code: output.status.code().expect("it was not killed"),
         out: String::from_utf8(output.stdout).unwrap(),

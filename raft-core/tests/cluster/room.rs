@@ -6,17 +6,15 @@ use raft_core::membership::NodeId;
 use super::harness::Cluster;
 pub(crate) use crate::mounted::{MIB, Room};
 
-/// Forms a cluster whose members have a file system of 32 MiB each. Returns `None` if mounting is
-/// not permitted.
+/// Forms a cluster whose members have a file system of 32 MiB each.
 pub(crate) async fn cramped(
     adjust: impl Fn(&mut Config) + Send + Sync + 'static,
-) -> Option<(Vec<Room>, Cluster)> {
+) -> (Vec<Room>, Cluster) {
     let cluster = Cluster::prepare_on_tcp(3, adjust).await;
-    let rooms: Option<Vec<Room>> =
+    let rooms =
         (1..=3).map(|id| Room::mount(&cluster.data_dir(id), 32 * MIB)).collect();
-    let rooms = rooms?;
     cluster.form().await;
-    Some((rooms, cluster))
+    (rooms, cluster)
 }
 
 /// Returns the file system of a member.

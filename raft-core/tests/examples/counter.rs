@@ -1,10 +1,11 @@
-use std::process::Command;
+
+use telegraph_test_support::{clean_command};
 
 use super::program;
 
 #[test]
 fn the_counter_counts_on_three_nodes() {
-    let output = Command::new(program::path("counter")).output().unwrap();
+    let output = clean_command(program::path("counter")).output().unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
     let complaint = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.success(), "{printed}{complaint}");

@@ -292,9 +292,10 @@ fn a_member_that_was_put_back_from_a_copy_ends_with_a_code_of_its_own_at_every_s
 }
 
 #[test]
+#[ignore = "needs root: .ci/run root-tests"]
 fn a_member_whose_disk_is_full_starts_and_serves() {
     let mut service = Service::prepare();
-    let Some(room) = Room::mount(&service.data(1), 64 * MIB) else { return };
+    let room = Room::mount(&service.data(1), 64 * MIB);
     (1..=3).for_each(|id| service.run(id));
     let leader = service.leader();
     assert_eq!(service.insist(leader, "PUT", "/kv/key", "value").0, 201);

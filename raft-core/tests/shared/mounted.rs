@@ -14,24 +14,16 @@ pub(crate) struct Room {
 }
 
 impl Room {
-    /// Mounts a file system of `bytes` bytes. If this process lacks the permission, prints a
-    /// message and returns `None`.
-    #[allow(clippy::print_stderr, reason = "a skipped test must be seen")]
-    pub(crate) fn mount(path: &Path, bytes: u64) -> Option<Room> {
+    /// Mounts a file system of `bytes` bytes, which needs root.
+    pub(crate) fn mount(path: &Path, bytes: u64) -> Room {
         fs::create_dir_all(path).unwrap();
         let mounted = Command::new("mount")
             .args(["-t", "tmpfs", "-o", &format!("size={bytes},mode=0700"), "tmpfs"])
             .arg(path)
-            .output();
-        match mounted {
-            Ok(output) if output.status.success() => Some(Room { path: path.to_owned() }),
-            refused => {
-                eprintln!(
-                    "SKIPPED: mounting is not permitted here, nothing is tested: {refused:?}"
-                );
-                None
-            }
-        }
+            .output()
+            .unwrap();
+        assert!(mounted.status.success(), "this test needs root to mount: {mounted:?}");
+        Room { path: path.to_owned() }
     }
 
     /// Fills the file system until only about `left_bytes` bytes are free.

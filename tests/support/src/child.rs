@@ -66,6 +66,14 @@ pub fn succeed(binary: &str, arguments: &[impl AsRef<OsStr>]) {
     assert!(output.status.success(), "{}", shown(&output));
 }
 
+/// Runs a test program for one test, which must pass. A filter that matches none is a failure.
+#[track_caller]
+pub fn assert_one_passes(mut tests: Command) {
+    let output = tests.output().expect("the test program starts");
+    let text = shown(&output);
+    assert!(output.status.success() && text.contains("ok. 1 passed"), "{text}");
+}
+
 /// Formats a program's output for a failing test.
 pub fn shown(output: &Output) -> String {
     let out = String::from_utf8_lossy(&output.stdout);

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use telegraph_test_support::{comes_true};
+use telegraph_test_support::{clean_command, comes_true};
 use futures_util::FutureExt as _;
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::messaging::{ComposeError, DeliveryStage, Direction};
@@ -27,7 +27,7 @@ fn example() -> PathBuf {
 }
 
 fn start(site: &Site) -> Running {
-    let mut bot = Command::new(std::env::var_os("ECHO_BOT").map_or_else(example, PathBuf::from));
+    let mut bot = clean_command(std::env::var_os("ECHO_BOT").map_or_else(example, PathBuf::from));
     bot.args(["echo", site.rest_address(), &site.fingerprint()]);
     bot.arg(site.profile("echo")).arg(site.file("password", PASSWORD.as_bytes()));
     Person::spawn(bot)

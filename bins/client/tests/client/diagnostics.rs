@@ -1,7 +1,9 @@
 //! Tests of the program's output after wrong calls or settings.
 
 use std::io::Write;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
+
+use telegraph_test_support::{clean_command};
 
 use crate::harness::Site;
 use crate::program::{code, json, person, registered};
@@ -67,7 +69,7 @@ fn switches_and_help_are_read_as_people_write_them() {
         assert_eq!((code(&output), !output.stdout.is_empty()), (4, json), "{value}: {output:?}");
     }
     for asked in [&["--help"][..], &["help"], &["help", "--help"], &["help", "-h"]] {
-        let help = Command::new(env!("CARGO_BIN_EXE_telegraph")).args(asked).output().unwrap();
+        let help = clean_command(env!("CARGO_BIN_EXE_telegraph")).args(asked).output().unwrap();
         let text = String::from_utf8_lossy(&help.stdout).into_owned();
         assert_eq!((code(&help), text.contains("69  no server available")), (0, true), "{help:?}");
     }

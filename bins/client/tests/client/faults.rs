@@ -226,7 +226,7 @@ fn kill_ever_later(person: &Person, line: &str, is_done: impl Fn(&[u8]) -> bool)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes minutes: every attempt derives a key from the passphrase"]
+#[ignore = "derives a key for each of many attempts: .ci/run killed-commands"]
 #[expect(clippy::print_stdout, reason = "the figures are for the ledger")]
 async fn killed_backups_restores_recoveries_exports_and_imports_can_be_repeated() {
     let (site, _manager) = Site::running().await;

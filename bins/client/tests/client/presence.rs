@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Command;
 use std::time::Duration;
 
+use telegraph_test_support::{assert_one_passes, this_test_program, wrapped};
 use telegraph_client::client::Client;
 use telegraph_client::event::ClientEvent;
 use telegraph_client::managers::error::ManagerError;
@@ -122,29 +123,20 @@ async fn whoami_says_what_the_managers_say_of_the_session() {
     assert!(matches!(unconfirmed, SessionState::Unconfirmed { .. }), "{unconfirmed:?}");
 }
 
-#[test]
-fn who_starts_before_the_network_is_there_is_announced_once_it_is() {
-    let apart = |command: &str| {
-        let mut unshare = Command::new("unshare");
-        unshare.args(["--map-root-user", "--net", command]);
-        unshare
-    };
-    if !apart("ip").arg("link").output().is_ok_and(|output| output.status.success()) {
-        // This system lacks `ip`, or does not allow a separate network. The tests in
-        // `presence/address.rs` check the rules.
-        return;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs ip and namespaces: .ci/run root-tests"]
+async fn who_starts_before_the_network_is_there_is_announced_once_it_is() {
+    const INSIDE: &str = "TEST_HAS_OWN_NETWORK";
+    if std::env::var_os(INSIDE).is_some() {
+        return Box::pin(start_before_the_network()).await;
     }
-    let program = std::env::current_exe().unwrap();
-    let mut inside = apart(program.to_str().unwrap());
-    let output =
-        inside.args(["--ignored", "--exact", "presence::within_a_network_of_its_own"]).output();
-    let output = output.unwrap();
-    assert!(output.status.success(), "{output:?}");
+    let mut inside = this_test_program();
+    inside.args(["--ignored", "presence::who_starts_before_the_network"]).env(INSIDE, "1");
+    assert_one_passes(wrapped(&["unshare", "--map-root-user", "--net"], &inside));
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "changes addresses of the machine: run by the test above, where that harms nobody"]
-async fn within_a_network_of_its_own() {
+/// Changes the addresses of the machine, so it needs a network of its own.
+async fn start_before_the_network() {
     let ip = |what: &str| {
         let done = Command::new("ip").args(what.split(' ')).status().unwrap();
         assert!(done.success(), "ip {what}");

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use telegraph_test_support::{until};
+use telegraph_test_support::{clean_command, until};
 use serde_json::json;
 use telegraph_manager::{Manager, ManagerConfig, ManagerError};
 use tokio::net::{TcpListener, TcpStream};
@@ -268,7 +268,7 @@ async fn a_backup_by_command_counts_as_the_last_one() {
     server.wait_until_ready().await;
     let has = |line| server.manager.metrics().unwrap().lines().any(|it| it.starts_with(line));
     assert!(has("telegraph_manager_votes 1") && !has("telegraph_last_backup"));
-    let mut backup = Command::new(env!("CARGO_BIN_EXE_telegraph-manager"));
+    let mut backup = clean_command(env!("CARGO_BIN_EXE_telegraph-manager"));
     backup.arg("backup").arg(data.join("copy")).arg("--data-dir").arg(data);
     assert!(backup.output().unwrap().status.success());
     assert!(has("telegraph_last_backup"));
@@ -281,7 +281,7 @@ async fn a_backup_is_audited_with_the_outcome_of_its_copy() {
     server.wait_until_ready().await;
     // Unlike a missing permission, a name that is too long also stops root.
     for (file, code, outcome) in [("x".repeat(300), 1, "failed: "), ("copy".into(), 0, "done")] {
-        let mut backup = Command::new(env!("CARGO_BIN_EXE_telegraph-manager"));
+        let mut backup = clean_command(env!("CARGO_BIN_EXE_telegraph-manager"));
         backup.arg("backup").arg(data.join(file)).arg("--data-dir").arg(&data);
         assert_eq!(backup.output().unwrap().status.code(), Some(code));
         let log = fs::read_to_string(data.join("audit.log")).unwrap();
@@ -301,7 +301,7 @@ async fn a_backup_to_a_wrong_destination_is_not_audited() {
     let (server, data) = (environment.start(1).await, environment.data_dir(1));
     server.wait_until_ready().await;
     let backs_up = |file: &str| {
-        let mut backup = Command::new(env!("CARGO_BIN_EXE_telegraph-manager"));
+        let mut backup = clean_command(env!("CARGO_BIN_EXE_telegraph-manager"));
         backup.current_dir(&data).args(["backup", file, "--data-dir"]).arg(&data);
         backup.output().unwrap().status.success()
     };

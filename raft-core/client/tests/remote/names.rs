@@ -1,10 +1,10 @@
 //! Members and clients that know each other by names, while the first name server is silent.
 
 use std::net::{Ipv4Addr, UdpSocket};
-use std::process::Command;
 use std::time::Duration;
 use std::{env, fs, thread};
 
+use telegraph_test_support::{assert_one_passes, text, this_test_program, wrapped};
 use raft_core::Node;
 use raft_core::membership::Assembly;
 use raft_core_client::{Client, ClientConfig};
@@ -18,27 +18,21 @@ const INSIDE: &str = "TEST_HAS_OWN_NAME_SERVERS";
 const PATIENCE: Duration = Duration::from_secs(90);
 
 #[tokio::test]
+#[ignore = "needs ip and namespaces: .ci/run root-tests"]
 async fn a_cluster_forms_and_is_found_behind_a_silent_name_server() {
     if env::var_os(INSIDE).is_some() {
         return Box::pin(form_and_find()).await;
     }
     let settings = tempfile::NamedTempFile::new().unwrap();
     fs::write(&settings, "nameserver 127.0.0.2\nnameserver 127.0.0.3\n").unwrap();
-    let apart = || {
-        // An empty file leaves out local resolvers, which the namespaces do not contain.
-        let script = r#"ip link set lo up && mount --bind "$0" /etc/resolv.conf &&
-            mount --bind /dev/null /etc/nsswitch.conf && exec "$@""#;
-        let mut unshare = Command::new("unshare");
-        unshare.args(["--map-root-user", "--net", "--mount", "sh", "-c", script]);
-        unshare.arg(settings.path()).env(INSIDE, "1").env("RES_OPTIONS", "timeout:2");
-        unshare
-    };
-    if !apart().arg("true").output().is_ok_and(|output| output.status.success()) {
-        // This system lacks `ip` or namespaces. The resolver's unit tests check the rules.
-        return;
-    }
-    let output = apart().arg(env::current_exe().unwrap()).arg("names::").output().unwrap();
-    assert!(output.status.success(), "{output:?}");
+    // An empty file leaves out local resolvers, which the namespaces do not contain.
+    let script = r#"ip link set lo up && mount --bind "$0" /etc/resolv.conf &&
+        mount --bind /dev/null /etc/nsswitch.conf && exec "$@""#;
+    let mut inside = this_test_program();
+    inside.args(["--ignored", "names::"]).env(INSIDE, "1").env("RES_OPTIONS", "timeout:2");
+    let unshare = ["unshare", "--map-root-user", "--net", "--mount"];
+    let shell = ["sh", "-c", script, text(settings.path())];
+    assert_one_passes(wrapped(&[unshare, shell].concat(), &inside));
 }
 
 async fn form_and_find() {

@@ -129,7 +129,7 @@ fn run(host: HostBuilder<impl Service>, arguments: &str) -> ExitCode {
 #[test]
 #[ignore = "the other tests start it as a process"]
 fn main() {
-    let Ok(arguments) = std::env::var("ARGUMENTS") else { return };
+    let arguments = std::env::var("ARGUMENTS").expect("another test starts this one");
     println!("<output>");
     let allows = |_: &Caller, command: &Command| !matches!(command, Command::Internal);
     let code = match std::env::var("STORE").unwrap().as_str() {

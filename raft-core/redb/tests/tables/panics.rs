@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use telegraph_test_support::{this_test_program};
 use raft_core::error::StartError;
 use raft_core::membership::Member;
 use raft_core::offline::backup::backup_before;
@@ -109,7 +110,7 @@ async fn a_process_that_does_not_unwind_reports_the_same() {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
-    let mut child = Command::new(std::env::current_exe().unwrap());
+    let mut child = this_test_program();
     child.args(["does_not_unwind", "--nocapture"]).env(DIRECTORY, directory.path());
     let output = child.output().unwrap();
     assert_eq!(output.status.code(), Some(134));

@@ -22,19 +22,14 @@ gate "$@"
 struct Repository(TempDir);
 
 impl Repository {
-    /// Returns `None` without git, which the gate needs and the other tests do not.
-    #[allow(clippy::print_stderr, reason = "a skipped test must be seen")]
-    fn new() -> Option<Repository> {
+    fn new() -> Repository {
         let repository = Repository(tempfile::tempdir().unwrap());
-        let Ok(created) = repository.command("git").arg("init").output() else {
-            eprintln!("SKIPPED: the gate needs git");
-            return None;
-        };
+        let created = repository.command("git").arg("init").output().expect("this test needs git");
         assert!(created.status.success(), "{created:?}");
         for (path, text) in [(".ci/run", RUN), ("deploy/a/code", "1"), ("b/code", "1")] {
             repository.write(path, text);
         }
-        Some(repository)
+        repository
     }
 
     fn write(&self, path: &str, text: &str) {
@@ -65,8 +60,9 @@ impl Repository {
 }
 
 #[test]
+#[ignore = "needs git: .ci/run tool-tests"]
 fn a_slow_stage_runs_when_its_files_or_its_commands_have_changed() {
-    let Some(repository) = Repository::new() else { return };
+    let repository = Repository::new();
     assert!(repository.expect("gate", 0, "quick long short").contains("left out: only with"));
     repository.write("deploy/a/README.md", "text");
     assert!(repository.expect("git add . && gate", 0, "quick").contains("left out: unchanged"));
@@ -78,8 +74,9 @@ fn a_slow_stage_runs_when_its_files_or_its_commands_have_changed() {
 }
 
 #[test]
+#[ignore = "needs git: .ci/run tool-tests"]
 fn a_stage_beyond_the_budget_is_named_and_stays_due() {
-    let Some(repository) = Repository::new() else { return };
+    let repository = Repository::new();
     let output = repository.expect("GATE_BUDGET=50000 gate", 0, "quick short");
     assert!(output.contains("beyond the time budget; run .ci/run long"), "{output}");
     repository.expect("GATE_BUDGET=0 gate", 0, "quick");
@@ -87,8 +84,9 @@ fn a_stage_beyond_the_budget_is_named_and_stays_due() {
 }
 
 #[test]
+#[ignore = "needs git: .ci/run tool-tests"]
 fn stages_run_alone_all_together_or_from_one_on() {
-    let Some(repository) = Repository::new() else { return };
+    let repository = Repository::new();
     assert!(repository.expect("gate short", 0, "short").contains("passed in "));
     repository.expect("GATE_BUDGET=0 gate --full", 0, "quick long short rare");
     repository.expect("gate --full --from short", 0, "short rare");
@@ -98,16 +96,18 @@ fn stages_run_alone_all_together_or_from_one_on() {
 }
 
 #[test]
+#[ignore = "needs git: .ci/run tool-tests"]
 fn the_first_failed_command_ends_the_gate_and_makes_its_stage_due() {
-    let Some(repository) = Repository::new() else { return };
+    let repository = Repository::new();
     repository.expect("gate", 0, "quick long short");
     assert!(repository.expect("touch broken && gate --full", 1, "quick").contains("--from long"));
     repository.expect("rm broken && GATE_BUDGET=0 gate", 0, "quick long");
 }
 
 #[test]
+#[ignore = "needs git: .ci/run tool-tests"]
 fn a_stage_whose_filter_matches_no_test_fails() {
-    let Some(repository) = Repository::new() else { return };
+    let repository = Repository::new();
     for (count, code) in [(0, 1), (10, 0)] {
         let stage = format!("echo 'test result: ok. {count} passed; 0 failed'; echo rare");
         repository.write(".ci/run", &RUN.replace("echo rare", &stage));
@@ -116,8 +116,9 @@ fn a_stage_whose_filter_matches_no_test_fails() {
 }
 
 #[test]
+#[ignore = "needs git: .ci/run tool-tests"]
 fn a_stage_that_cannot_run_says_why_and_fails_only_in_ci() {
-    let Some(repository) = Repository::new() else { return };
+    let repository = Repository::new();
     let output = repository.expect("touch bare && gate --full", 0, "quick long rare");
     assert!(output.contains("CANNOT RUN: it needs a tool"), "{output}");
     repository.expect("CI=true gate", 1, "quick");

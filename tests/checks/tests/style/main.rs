@@ -14,6 +14,7 @@ mod imports;
 mod links;
 mod rooms;
 mod size;
+mod skips;
 mod source;
 mod words;
 
@@ -60,6 +61,12 @@ fn a_file_is_named_after_what_it_holds() {
 #[test]
 fn files_and_components_of_a_crate_do_not_import_each_other_in_cycles() {
     none(imports::check(&rust_sources()));
+}
+
+#[test]
+fn no_test_passes_by_skipping() {
+    let gate = std::fs::read_to_string(root().join(".ci/run")).unwrap();
+    none(rust_sources().iter().flat_map(|source| skips::check(source, &gate)).collect());
 }
 
 #[test]

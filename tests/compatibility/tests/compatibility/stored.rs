@@ -124,8 +124,8 @@ fn a_member_without_its_store_reads_snapshot_and_log() {
 fn log_time_and_strict_mode_are_kept_replayed_and_restored() {
     let without_tables = |it: &Members| fs::remove_file(it.data(1).join("tables.redb")).unwrap();
     let changes: [fn(&Members); 3] = [|_| {}, without_tables, Members::restore];
-    for_each_release(|records| {
-        for change in changes.iter().filter(|_| records.has_clocks()) {
+    for_each_release_with("clock", |records| {
+        for change in changes {
             let root = records.unpack("clock");
             let mut members = Members::prepare(root.path(), Kind::Tables, New);
             change(&members);

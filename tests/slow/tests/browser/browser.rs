@@ -348,7 +348,7 @@ impl Browser {
         let console = self.console();
         assert!(!console.contains("Uncaught") && !console.contains("Security Policy"), "{console}");
         self.until("document.documentElement.scrollWidth <= innerWidth");
-        let Ok(rules) = std::env::var("AXE") else { return self };
+        let rules = std::env::var("AXE").expect("faces.sh names the script of axe-core");
         if self.eval("!window.axe") == true {
             self.devtools(
                 "Runtime.evaluate",

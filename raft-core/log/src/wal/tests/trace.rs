@@ -2,12 +2,12 @@
 //!
 //! The test runs itself again under strace, as a process that appends, rolls and purges, replaces
 //! a whole file, and records every acknowledgement. Then it checks the order of the calls
-//! (`traced.rs`). Without strace, or if tracing is forbidden, only the simulated disk
-//! shows this order (`behaviour.rs`).
+//! (`traced.rs`). `behaviour.rs` checks the same order on the simulated disk.
 
 use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::path::Path;
 
 use raft_core_disk::RealDisk;
 
@@ -17,9 +17,7 @@ use crate::wal::tests::traced::{self, Call};
 /// Last bytes of an end mark, as strace shows them.
 const END_MARK: &str = r#"\4\0\0\0\0\0\0\0", 48, "#;
 
-#[test]
-fn the_traced_process() {
-    let Some(dir) = traced::directory() else { return };
+fn write_and_acknowledge(dir: &Path) {
     let acknowledged = Arc::new(Mutex::new(File::create(dir.join("acknowledged")).unwrap()));
     let config = WalConfig { spare_min_free_bytes: 0, ..small() };
     let (wal, _) = Wal::open(&dir.join("log"), Arc::new(RealDisk), config).unwrap();
@@ -54,10 +52,15 @@ fn the_traced_process() {
 /// hiqlite#361: entries were reported as durable too early. fluree/db#1459: a directory without a
 /// sync lost its newest file.
 #[test]
+#[ignore = "needs strace: .ci/run tool-tests"]
 fn as_the_system_sees_it_every_acknowledgement_follows_a_sync_of_all_that_was_written() {
+    if let Some(dir) = traced::directory() {
+        return write_and_acknowledge(&dir);
+    }
     let keep = tempfile::tempdir().unwrap();
     let dir = fs::canonicalize(keep.path()).unwrap();
-    let Some(calls) = traced::run(the_traced_process, &dir) else { return };
+    let test = as_the_system_sees_it_every_acknowledgement_follows_a_sync_of_all_that_was_written;
+    let calls = traced::run(test, &dir);
     let [log, whole] = ["log", "whole"].map(|name| dir.join(name).to_str().unwrap().to_owned());
     let (mut unsynced, mut names_unsynced) = (HashSet::new(), false);
     let (mut acknowledged, mut created, mut removed, mut syncs, mut renamed) = (0, 0, 0, 0, 0);

@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+
+use telegraph_test_support::{shown, text, this_test_program, wrapped};
 
 /// Environment variable with the working directory of the traced process.
 const VARIABLE: &str = "RAFT_CORE_TRACED";
@@ -21,33 +22,22 @@ pub(crate) struct Call {
 }
 
 /// Returns the working directory of the traced process, which writes its acknowledgements to a file
-/// `acknowledged` there; `None` if the test runs normally.
+/// `acknowledged` there; `None` outside that process.
 pub(crate) fn directory() -> Option<PathBuf> {
     std::env::var_os(VARIABLE).map(PathBuf::from)
 }
 
 /// Runs the test `_test` in another process, under strace, in `dir`. Returns the successful calls
-/// in the order of their completion; `None` if the machine does not allow tracing.
-pub(crate) fn run<Test: Fn()>(_test: Test, dir: &Path) -> Option<Vec<Call>> {
+/// in the order of their completion.
+pub(crate) fn run<Test: Fn()>(_test: Test, dir: &Path) -> Vec<Call> {
     let (_, test) = std::any::type_name::<Test>().split_once("::").unwrap();
-    let output = dir.join("trace");
-    let status = Command::new("strace")
-        .args(["-f", "-y", "-s", "64", "-e", CALLS, "-o"])
-        .arg(&output)
-        .arg(std::env::current_exe().unwrap())
-        .args(["--exact", test, "--test-threads=1"])
-        .env(VARIABLE, dir)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status();
-    let text = fs::read_to_string(output).unwrap_or_default();
-    match status {
-        Ok(status) if status.success() => Some(calls(&text)),
-        // The test never started: strace is missing, or tracing is forbidden.
-        _ if !text.contains("acknowledged") => None,
-        other => panic!("the traced process failed: {other:?}"),
-    }
+    let trace = dir.join("trace");
+    let mut traced = this_test_program();
+    traced.args(["--exact", test, "--ignored", "--test-threads=1"]).env(VARIABLE, dir);
+    let strace = ["strace", "-f", "-y", "-s", "64", "-e", CALLS, "-o", text(&trace)];
+    let output = wrapped(&strace, &traced).output().expect("this test needs strace");
+    assert!(output.status.success(), "{}", shown(&output));
+    calls(&fs::read_to_string(trace).unwrap())
 }
 
 fn calls(trace: &str) -> Vec<Call> {

@@ -7,15 +7,14 @@ use telegraph_service::testing::{eventually, free_address};
 
 use crate::site::programs::Programs::New;
 use crate::site::{Site, request};
-use crate::stored::records::for_each_release;
+use crate::stored::records::for_each_release_with;
 
 /// The test takes the place of the proxy, so this name occurs only in headers.
 const URL: &str = "https://chat.test";
 
 #[test]
 fn a_paired_browser_unlocks() {
-    for_each_release(|records| {
-        if records.archive("browser").exists() {
+    for_each_release_with("browser", |records| {
             let root = records.unpack("browser");
             let mut site = Site::prepare(root.path(), New);
             site.start(&[]);
@@ -23,7 +22,6 @@ fn a_paired_browser_unlocks() {
             let link = site.ask("alice browsers pair tablet");
             assert!(link["link"].as_str().unwrap().starts_with(URL), "the URL was saved: {link}");
             unlock(&site, &fs::read_to_string(site.root.join("browser.key")).unwrap());
-        }
     });
 }
 

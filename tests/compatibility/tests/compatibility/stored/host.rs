@@ -8,7 +8,7 @@ use telegraph_service::testing::{Process, eventually, free_address, shown, text}
 
 use crate::site::programs::Programs;
 use crate::site::request;
-use crate::stored::records::for_each_release;
+use crate::stored::records::for_each_release_with;
 
 const PROGRAM: &str = "examples/seats";
 
@@ -20,10 +20,7 @@ pub(super) struct Seats {
 
 #[test]
 fn a_host_knows_its_tokens_and_idempotency_keys() {
-    for_each_release(|records| {
-        if !records.archive("host").exists() {
-            return;
-        }
+    for_each_release_with("host", |records| {
         let root = records.unpack("host");
         let mut seats = Seats::start(root.path(), Programs::New);
         records.compare("host", |name| seats.buy(name));

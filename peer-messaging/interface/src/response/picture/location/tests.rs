@@ -88,19 +88,30 @@ fn what_is_cut_short_or_not_understood_is_refused() {
     assert!(!is_photo(b"%PDF-1.7") && !is_photo(b"\0\0\0\x10ftypmp42\0\0\0\0"));
 }
 
+/// `PHOTOS` may name a folder of further photos with a position, such as those of real phones.
 #[test]
-#[ignore = "needs exiftool, and photos with a position in the folder PHOTOS"]
+#[ignore = "needs exiftool: .ci/run tool-tests"]
 fn exiftool_finds_no_position_in_the_copies() {
     let has_position = |path: &Path| {
         let tags = Command::new("exiftool").args(["-ee", "-a", "-s"]).arg(path).output();
         has(&tags.unwrap().stdout, "GPS")
     };
-    for entry in fs::read_dir(std::env::var("PHOTOS").unwrap()).unwrap() {
-        let photo = entry.unwrap().path();
-        let copy = photo.with_added_extension("clean");
-        if photo.extension() != copy.extension() {
-            fs::write(&copy, remove(fs::read(&photo).unwrap()).unwrap()).unwrap();
-            assert!(has_position(&photo) && !has_position(&copy), "{photo:?}");
-        }
+    let folder = tempfile::tempdir().unwrap();
+    let mut photos = Vec::new();
+    for name in ["photo.jpg", "photo.png", "photo.webp"] {
+        let photo = folder.path().join(name);
+        RgbImage::new(16, 8).save(&photo).unwrap();
+        let position = ["-GPSLatitude=40.4", "-XMP:GPSLongitude=3.7"];
+        let written = Command::new("exiftool").args(position).arg(&photo).output().unwrap();
+        assert!(written.status.success(), "{written:?}");
+        photos.push(photo);
+    }
+    if let Some(further) = std::env::var_os("PHOTOS") {
+        photos.extend(fs::read_dir(further).unwrap().map(|entry| entry.unwrap().path()));
+    }
+    for photo in photos {
+        let copy = folder.path().join("copy");
+        fs::write(&copy, remove(fs::read(&photo).unwrap()).unwrap()).unwrap();
+        assert!(has_position(&photo) && !has_position(&copy), "{photo:?}");
     }
 }
