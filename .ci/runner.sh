@@ -1,11 +1,14 @@
 # shellcheck shell=bash
 # Chooses, runs and times the stages that `.ci/run` lists. Stage `a-b` is the function `stage_a_b`.
 
-stages=() summary=()
+stages=() summary=() still_due=() unable=()
 declare -A kinds costs subjects
+budget=${GATE_BUDGET:-1400}
 
 always() { stages+=("$1") kinds[$1]=always; }
 changed() { stages+=("$1") kinds[$1]=changed costs[$1]=$2 subjects[$1]=${*:3}; }
+# A stage that runs whenever it is due, whatever is left of the budget.
+vital() { changed "$1" 0 "${@:2}"; }
 full() { stages+=("$1") kinds[$1]=full; }
 
 # Ends a stage that cannot run on this machine.
@@ -45,7 +48,7 @@ reason_to_leave_out() {
     return
   elif ! is_due "$1"; then
     echo "unchanged since it passed"
-  elif ((SECONDS + costs[$1] > ${GATE_BUDGET:-1400})); then
+  elif [[ -n $budget ]] && ((costs[$1] > 0 && SECONDS + costs[$1] > budget)); then
     echo "DUE, but beyond the time budget; run .ci/run $1"
   fi
 }
@@ -76,6 +79,7 @@ run_stage() {
     [[ -z $line ]] || record "$1" "$line"
   elif [[ -f $scratch/missing ]]; then
     report "$1" "CANNOT RUN: it needs $(<"$scratch/missing")"
+    unable+=("$1")
     [[ ${CI:-} != true ]] || exit 1
   else
     report "$1" "FAILED after $((SECONDS - begun)) s; repeat it with .ci/run $1, or resume with .ci/run --full --from $1"
@@ -91,6 +95,8 @@ record() {
 
 conclude() {
   printf '%s\n' '' "${summary[@]}" "in all $SECONDS s"
+  ((${#unable[@]} == 0)) || echo "NOT CHECKED, because this machine cannot run them: ${unable[*]}"
+  ((${#still_due[@]} == 0)) || echo "NOT CHECKED, although due: ${still_due[*]}; run .ci/run --due"
   awk '/^test result:/ { passed += $4; failed += $6; ran = 1 }
     END { if (ran) print passed " passed, " failed " failed" }' "$scratch/output"
   rm -rf "$scratch"
@@ -110,6 +116,7 @@ check_names() {
 
 gate() {
   local chosen=("${stages[@]}") name reason
+  if [[ $* == --due ]]; then budget=''; shift; fi
   [[ ${GATE_BUDGET:-0} =~ ^(0|[1-9][0-9]*)$ ]] || { echo "GATE_BUDGET is a number of seconds" >&2; exit 2; }
   case "$#:$*" in
     0: | 1:--full) ;;
@@ -131,6 +138,7 @@ gate() {
   for name in "${chosen[@]}"; do
     reason=''
     (($#)) || reason=$(reason_to_leave_out "$name")
+    [[ $reason != DUE* ]] || still_due+=("$name")
     if [[ -n $reason ]]; then report "$name" "left out: $reason"; else run_stage "$name"; fi
   done
 }

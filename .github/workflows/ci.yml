@@ -14,7 +14,7 @@ permissions:
 jobs:
   gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@v4
         with:
@@ -23,5 +23,6 @@ jobs:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
-      # Stages install packages, and create network namespaces and loop devices.
-      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ github.event_name == 'schedule' && '--full' || '' }}
+      # Every due stage runs, whatever it costs. Stages install packages, and create network
+      # namespaces and loop devices.
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ github.event_name == 'schedule' && '--full' || '--due' }}

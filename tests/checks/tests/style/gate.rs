@@ -85,6 +85,25 @@ fn a_stage_beyond_the_budget_is_named_and_stays_due() {
 
 #[test]
 #[ignore = "needs git: .ci/run tool-tests"]
+fn a_vital_stage_ignores_the_budget_and_the_last_lines_name_the_others() {
+    let repository = Repository::new();
+    repository.write(".ci/run", &RUN.replace("changed long 100000", "vital long"));
+    repository.expect("touch broken && GATE_BUDGET=0 CI=true gate", 1, "quick");
+    let output = repository.expect("rm broken .ci/passed; GATE_BUDGET=0 gate", 0, "quick long");
+    assert!(output.ends_with("NOT CHECKED, although due: short; run .ci/run --due\n"), "{output}");
+    let output = repository.expect("GATE_BUDGET=0 gate --due", 0, "quick short");
+    assert!(!output.contains("NOT CHECKED"), "{output}");
+}
+
+#[test]
+fn the_simulation_is_vital_and_the_workflow_has_no_budget() {
+    let read = |path| fs::read_to_string(crate::root().join(path)).unwrap();
+    assert!(read(".ci/run").contains("\nvital   simulation "));
+    assert!(read(".github/workflows/ci.yml").contains("'--full' || '--due'"));
+}
+
+#[test]
+#[ignore = "needs git: .ci/run tool-tests"]
 fn stages_run_alone_all_together_or_from_one_on() {
     let repository = Repository::new();
     assert!(repository.expect("gate short", 0, "short").contains("passed in "));
@@ -121,6 +140,7 @@ fn a_stage_that_cannot_run_says_why_and_fails_only_in_ci() {
     let repository = Repository::new();
     let output = repository.expect("touch bare && gate --full", 0, "quick long rare");
     assert!(output.contains("CANNOT RUN: it needs a tool"), "{output}");
+    assert!(output.ends_with("this machine cannot run them: short\n"), "{output}");
     repository.expect("CI=true gate", 1, "quick");
 }
 
