@@ -245,7 +245,7 @@ fn require(holds: bool, otherwise: &str) -> Result<(), WrongSettings> {
 }
 
 pub(crate) fn duration(text: &str) -> Result<Duration, &'static str> {
-    let time = telegraph_input::duration(text).filter(|it| *it <= Duration::from_hours(366 * 24));
+    let time = raft_core_input::duration(text).filter(|it| *it <= Duration::from_hours(366 * 24));
     time.ok_or("expected a time of up to a year, such as 250ms, 15s, 10min or 30d")
 }
 
@@ -254,6 +254,6 @@ fn count(text: &str) -> Result<usize, &'static str> {
 }
 
 fn address<const PORT: u16>(text: &str) -> Result<SocketAddr, &'static str> {
-    telegraph_input::socket_address(text, PORT)
+    raft_core_input::socket_address(text, PORT)
         .ok_or("expected an IP address, such as 0.0.0.0:8000")
 }

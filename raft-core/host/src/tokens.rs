@@ -200,7 +200,7 @@ fn parse(line: &str) -> anyhow::Result<Caller> {
     if let Some(other) = scopes.iter().find(|scope| !SCOPES.contains(scope)) {
         bail!("unknown token scope `{other}`; use one of {}", SCOPES.join(", "));
     }
-    let hash = telegraph_input::fingerprint(digits)
+    let hash = raft_core_input::fingerprint(digits)
         .context("the line must end with the token's hash, as `token add` writes it")?;
     Ok(Caller(Grant { name: (*name).into(), scopes: scopes.join(","), hash }.into()))
 }

@@ -21,7 +21,7 @@ pub(super) fn parse(command: Command, arguments: &[OsString]) -> anyhow::Result<
     let config = Arg::new("config").long("config").env(variable("config")).global(true);
     let help = "TOML file whose keys are the flags of `serve`. Variables and flags override it";
     let config = config.value_name("FILE").value_parser(value_parser!(PathBuf)).help(help);
-    let command = telegraph_input::any_case(command.arg(config));
+    let command = raft_core_input::any_case(command.arg(config));
     let line = || std::iter::once(OsString::from(&name)).chain(arguments.iter().cloned());
 
     let serve = command.find_subcommand("serve").into_iter().flat_map(Command::get_arguments);

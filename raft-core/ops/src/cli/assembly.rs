@@ -6,7 +6,7 @@ use std::str::FromStr;
 use raft_core::membership::Assembly;
 use raft_core_discovery::{AddressRange, Discovery, DnsAlias, Sweep};
 use serde::Deserialize;
-use telegraph_input::Host;
+use raft_core_input::Host;
 
 /// Port for other nodes' calls, unless another one is given.
 pub const RAFT_PORT: u16 = 7000;

@@ -19,18 +19,21 @@ struct Rule {
 }
 
 const RULES: &[Rule] = &[
-    Rule { name: "telegraph-input", uses: "", not_itself: "", not_at_all: "tokio" },
+    Rule { name: "raft-core-input", uses: "", not_itself: "", not_at_all: "tokio" },
+    Rule { name: "telegraph-test-support", uses: "", not_itself: "", not_at_all: "" },
+    Rule { name: "telegraph-input", uses: "raft-core-input", not_itself: "", not_at_all: "tokio" },
     Rule { name: "telegraph-version", uses: "", not_itself: "", not_at_all: "" },
     Rule {
         name: "telegraph-features",
-        uses: "raft-core raft-core-host raft-core-redb telegraph-relay",
+        uses: "raft-core raft-core-host raft-core-redb telegraph-relay telegraph-test-support",
         not_itself: "",
         not_at_all: "",
     },
     Rule { name: "telegraph-slow-tests", uses: "", not_itself: "", not_at_all: "" },
     Rule {
         name: "telegraph-system-tests",
-        uses: "identity-store raft-core telegraph-relay telegraph-sdk telegraph-service",
+        uses: "identity-store raft-core telegraph-relay telegraph-sdk telegraph-service \
+               telegraph-test-support",
         not_itself: "",
         not_at_all: "",
     },
@@ -106,7 +109,7 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "raft-core-ops",
-        uses: "raft-core raft-core-discovery raft-core-disk raft-core-net telegraph-input \
+        uses: "raft-core raft-core-discovery raft-core-disk raft-core-input raft-core-net \
                telegraph-proto",
         not_itself: "openraft tracing",
         not_at_all: "sled redb",
@@ -114,7 +117,7 @@ const RULES: &[Rule] = &[
     Rule {
         name: "raft-core-host",
         uses: "raft-core raft-core-disk raft-core-metrics raft-core-net raft-core-ops \
-               raft-core-redb raft-core-types telegraph-input telegraph-proto",
+               raft-core-redb raft-core-types raft-core-input telegraph-proto",
         not_itself: "openraft redb",
         not_at_all: "sled",
     },
@@ -165,7 +168,8 @@ const RULES: &[Rule] = &[
     Rule {
         name: "telegraph-service",
         uses: "raft-core raft-core-discovery raft-core-disk raft-core-metrics raft-core-net \
-               raft-core-ops identity-store telegraph-proto telegraph-input telegraph-circuit",
+               raft-core-ops identity-store telegraph-proto telegraph-input telegraph-circuit \
+               telegraph-test-support",
         not_itself: "openraft sled",
         not_at_all: "peer-messaging redb maud telegraph-relay",
     },
@@ -266,7 +270,11 @@ pub(crate) fn check(metadata: &Value) -> Vec<Violation> {
                 wrong(format!("`{}` must not depend on `{name}` itself", rule.name));
             }
         }
+        let is_engine = graph.manifest(member).starts_with("raft-core/");
         for linked in graph.linked(member) {
+            if is_engine && graph.manifest(linked).starts_with("peer-messaging/") {
+                wrong(format!("`{}` must not link `{}`", rule.name, graph.name(linked)));
+            }
             if has(rule.not_at_all, graph.name(linked)) {
                 wrong(format!("`{}` must not link `{}`", rule.name, graph.name(linked)));
             }
@@ -392,6 +400,13 @@ fn what_is_linked_by_a_detour_is_found_and_what_tests_need_is_not() {
     assert_eq!(found(&names, 1, &built), [what]);
     let tested = [("telegraph-client", "between", Some("dev")), ("between", "sled", None)];
     assert_eq!(found(&names, 1, &tested), Vec::<String>::new());
+}
+
+#[test]
+fn a_library_of_the_engine_that_links_the_messenger_is_found() {
+    let edges = [("raft-core", "peer-messaging", None)];
+    let what = "raft-core/Cargo.toml:1 `raft-core` must not link `peer-messaging`";
+    assert_eq!(found(&["raft-core", "peer-messaging"], 1, &edges), [what]);
 }
 
 #[test]

@@ -9,7 +9,13 @@ from pathlib import Path
 from items import Json, Libraries
 from pins import Pins
 
-INTERNAL_PACKAGES = {"telegraph-benches", "telegraph-features", "telegraph-system-tests"}
+INTERNAL_PACKAGES = {
+    "raft-core-benches",
+    "telegraph-benches",
+    "telegraph-features",
+    "telegraph-system-tests",
+    "telegraph-test-support",
+}
 INTERNAL_FEATURES = {"fuzzing"}
 # These add no public path, and the tests are built without them.
 PROGRAM_FEATURES = {"otlp", "tools"}
