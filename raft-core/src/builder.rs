@@ -22,6 +22,7 @@ use crate::typed::queries::Queries;
 use crate::typed::shared::Shared;
 use crate::typed::state_machine::StateMachine;
 use crate::types::assembly::Assembly;
+use crate::types::start_options::StartOptions;
 
 /// Builds a [`Config`] step by step and starts a node with it.
 ///
@@ -37,7 +38,7 @@ pub struct NodeBuilder {
     services: Routes,
     environment: Environment,
     leader_priority: u8,
-    never_votes: bool,
+    options: StartOptions,
 }
 
 impl Node {
@@ -61,7 +62,7 @@ impl From<Config> for NodeBuilder {
             services: Routes::default(),
             environment: Environment::default(),
             leader_priority: 0,
-            never_votes: false,
+            options: StartOptions::default(),
         }
     }
 }
@@ -155,7 +156,23 @@ impl NodeBuilder {
     /// joins a cluster that others have formed. A node that has a vote already keeps it, and
     /// leaders of version 0.1.0 ignore the setting.
     pub fn never_votes(mut self, never_votes: bool) -> NodeBuilder {
-        self.never_votes = never_votes;
+        self.options.never_votes = never_votes;
+        self
+    }
+
+    /// Allows commands and queries to be [nested](crate::guide::types#nesting) more deeply than the
+    /// default of 256 levels. A lower value has no effect. The leader decides for commands, so give
+    /// all members the same value.
+    pub fn max_nesting(mut self, levels: u32) -> NodeBuilder {
+        self.options.max_nesting = levels.max(StartOptions::default().max_nesting);
+        self
+    }
+
+    /// Allows more streams of queries on one connection than the default of 32, for clients that
+    /// open one for each query. A lower value has no effect. Each stream whose client does not read
+    /// can hold one more answer in memory.
+    pub fn max_query_streams(mut self, streams: u16) -> NodeBuilder {
+        self.options.max_query_streams = streams.max(StartOptions::default().max_query_streams);
         self
     }
 
@@ -218,7 +235,7 @@ impl NodeBuilder {
             services,
             mut environment,
             leader_priority,
-            never_votes,
+            options,
         } = self;
         if let Some(listener) = listener {
             let listening = BoundListener::new(listener)
@@ -227,7 +244,7 @@ impl NodeBuilder {
             environment.transport = Arc::new(listening);
         }
         let node =
-            Node::start_as(config, Box::new(machine), services, environment, never_votes).await?;
+            Node::start_as(config, Box::new(machine), services, environment, options).await?;
         node.set_leader_priority(leader_priority);
         Ok(node)
     }

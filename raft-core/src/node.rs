@@ -78,6 +78,7 @@ use crate::telemetry::event::Event;
 use crate::telemetry::metrics::labels::PeerLabels;
 use crate::telemetry::metrics::node_page::{self, PageInput};
 use crate::types::status::Status;
+use crate::types::start_options::StartOptions;
 
 /// A running member of a cluster. The handle is cheap to clone; dropping the last clone halts the
 /// node.
@@ -111,19 +112,19 @@ impl Node {
         services: Routes,
         environment: Environment,
     ) -> BoxFuture<'static, Result<Node, StartError>> {
-        Node::start_as(config, machine, services, environment, false)
+        Node::start_as(config, machine, services, environment, StartOptions::default())
     }
 
-    /// [`Node::start_with`], for a node that may have to stay a learner.
+    /// [`Node::start_with`], with the further settings of a builder.
     pub(crate) fn start_as(
         config: Config,
         machine: Box<dyn OnDiskStateMachine>,
         services: Routes,
         environment: Environment,
-        never_votes: bool,
+        options: StartOptions,
     ) -> BoxFuture<'static, Result<Node, StartError>> {
         Box::pin(async move {
-            let started = start::start(config, machine, services, environment, never_votes);
+            let started = start::start(config, machine, services, environment, options);
             let running = Box::pin(started.instrument(tasks::node_span())).await?;
             Ok(Node { running: Arc::new(running) })
         })

@@ -23,6 +23,7 @@ pub(crate) mod name;
 pub(crate) mod query_error;
 pub(crate) mod read_level;
 pub(crate) mod rejection;
+pub(crate) mod start_options;
 pub(crate) mod status;
 pub(crate) mod strict_mode;
 pub(crate) mod timers;

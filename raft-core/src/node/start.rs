@@ -44,6 +44,7 @@ use crate::transport::listener::{self, ConnectionLimits};
 use crate::transport::socket::Socket;
 use crate::types::membership::MemberRecord;
 use crate::types::status::{Role, Status};
+use crate::types::start_options::StartOptions;
 
 /// Starts a node. If a step fails, the earlier ones are undone.
 #[expect(clippy::too_many_lines, reason = "older than this check")]
@@ -52,7 +53,7 @@ pub(crate) async fn start(
     machine: Box<dyn OnDiskStateMachine>,
     services: Routes,
     environment: Environment,
-    never_votes: bool,
+    options: StartOptions,
 ) -> Result<Running, StartError> {
     config.validate()?;
     let mut config = with_effective_heartbeat(config);
@@ -66,7 +67,7 @@ pub(crate) async fn start(
     // If this call is dropped, the task keeps the data directory until the write has ended.
     let restored = tokio::spawn(storage.restore_vote().in_current_span()).await;
     let mut storage = restored.map_err(|error| StartError::Engine(error.into()))??;
-    storage.observer.never_votes = never_votes;
+    storage.observer.never_votes = options.never_votes;
     let listener = environment
         .transport
         .listen(config.listen)
@@ -140,9 +141,10 @@ pub(crate) async fn start(
     }
     let sockets = listener::accept(listener, credentials, timeout, &connection_limits, &tasks);
     let (status, status_seen) = watch::channel(first_status(&config, &members, &engine));
-    let queries = query_types.map(|types| Arc::new(QueryRunner::new(&types, &engine, &machine)));
+    let queries = query_types.map(|types| Arc::new(QueryRunner::new(&types, &engine, &machine, options)));
     let parts = NodeParts {
         config,
+        options,
         storage,
         members,
         engine,
@@ -209,8 +211,8 @@ fn open(
 ) -> Running {
     let NodeParts { config, storage, members, engine, tasks, .. } = &parts;
     let (observer, end_of_tasks) = (storage.observer.clone(), tasks.ended().clone());
-    let proposer =
-        Arc::new(Proposer::new(config, engine.clone(), members, parts.machine.typed.clone()));
+    let typed = parts.machine.typed.clone();
+    let proposer = Arc::new(Proposer::new(config, parts.options, engine.clone(), members, typed));
     let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
     let assembly = formation::assembling(&parts);
     let service = Service {

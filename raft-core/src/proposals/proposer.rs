@@ -8,9 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft_core_rpc::reply::Outcome;
 use raft_core_types::applied::Applied;
-use raft_core_types::codec::within_limits;
+use raft_core_types::codec::{with_nesting_levels, within_limits};
 use raft_core_types::error::ProposeError;
-use raft_core_types::limits::NESTING_LEVELS;
 use raft_core_types::member::{Member, NodeId};
 use telegraph_proto::raft::Command;
 use tokio::time::{Instant, timeout_at};
@@ -25,6 +24,7 @@ use crate::membership::registry::MemberRegistry;
 use crate::storage::disk_space::LowDisk;
 use crate::types::checked_types::CheckedTypes;
 use crate::types::typed_support::TypedSupport;
+use crate::types::start_options::StartOptions;
 
 /// Length of a session id, in bytes.
 const CLIENT_ID_BYTES: usize = 16;
@@ -48,6 +48,7 @@ pub(crate) struct Proposer {
     registry: Arc<MemberRegistry>,
     pub(crate) in_flight: Arc<InFlight>,
     entry_bytes: usize,
+    max_nesting: u32,
     low_disk: Arc<LowDisk>,
     types: Option<Arc<CheckedTypes>>,
     pub(crate) typed: Option<Arc<TypedSupport>>,
@@ -60,6 +61,7 @@ impl Proposer {
     /// Creates a proposer with the configured limits.
     pub(crate) fn new(
         config: &Config,
+        options: StartOptions,
         engine: Engine,
         members: &MemberClient,
         typed: Option<Arc<TypedSupport>>,
@@ -75,6 +77,7 @@ impl Proposer {
             awaited_versions: Mutex::default(),
             in_flight: InFlight::new(Load { commands, bytes }),
             entry_bytes: config.max_entry_bytes,
+            max_nesting: options.max_nesting,
         }
     }
 
@@ -235,11 +238,12 @@ impl Proposer {
             return Ok(None);
         }
         let unchecked = self.typed.as_ref().map(|typed| typed.reads_command);
-        let reads = within_limits(|| match &self.types {
+        let read = || match &self.types {
             Some(types) => types.types.reads_command(version, payload),
             None => unchecked.is_some_and(|read| catch_unwind(|| read(version, payload)).is_ok()),
-        });
-        let reads = reads.ok_or(ProposeError::TooDeep { limit: NESTING_LEVELS })?;
+        };
+        let reads = with_nesting_levels(self.max_nesting, || within_limits(read));
+        let reads = reads.ok_or(ProposeError::TooDeep { limit: self.max_nesting })?;
         let Some(types) = &self.types else { return Ok(None) };
         if !reads {
             return Ok(Some(false));

@@ -7,6 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raft_core_types::codec::with_nesting_levels;
 use bytes::Bytes;
 use prost::Message as _;
 use raft_core_rpc::query::{ANSWER_BYTES, MESSAGE_BYTES, QUERY_BYTES, WINDOW};
@@ -26,6 +27,7 @@ use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::tasks::panic_text;
 use crate::state_machine::OnDiskStateMachine;
 use crate::types::query_error::QueryError;
+use crate::types::start_options::StartOptions;
 
 /// Places for the queries of all clients: sixteen full streams, and at most 128 MiB.
 const PLACES: usize = 16 * WINDOW as usize;
@@ -50,6 +52,7 @@ pub(crate) struct QueryRunner {
     pub(crate) places: Arc<Semaphore>,
     pub(crate) streams: QueryStreams,
     layouts: Arc<QueryTypes>,
+    max_nesting: u32,
     engine: Engine,
     machine: Machine,
     /// Held while a turn is queued or runs, so that commands wait for at most one.
@@ -65,7 +68,7 @@ pub(crate) struct ReadyQuery {
 }
 
 impl QueryRunner {
-    pub(crate) fn new(types: &QueryTypes, engine: &Engine, machine: &Machine) -> QueryRunner {
+    pub(crate) fn new(types: &QueryTypes, engine: &Engine, machine: &Machine, options: StartOptions) -> QueryRunner {
         let [query, found] = types.to_texts();
         QueryRunner {
             types: proto::QueryTypes { query, found },
@@ -74,7 +77,8 @@ impl QueryRunner {
             engine: engine.clone(),
             machine: machine.clone(),
             turn: Arc::default(),
-            streams: QueryStreams::default(),
+            streams: QueryStreams::new(options.max_query_streams),
+            max_nesting: options.max_nesting,
         }
     }
 
@@ -89,6 +93,7 @@ impl QueryRunner {
             queries: std::mem::take(ready),
             engine: self.engine.clone(),
             layouts: Arc::clone(&self.layouts),
+            max_nesting: self.max_nesting,
             runtime: Handle::current(),
         };
         let engine = self.engine.clone();
@@ -152,6 +157,7 @@ struct Turn {
     queries: VecDeque<ReadyQuery>,
     engine: Engine,
     layouts: Arc<QueryTypes>,
+    max_nesting: u32,
     /// The machine's thread does not otherwise see a clock that a test has paused or advanced.
     runtime: Handle,
 }
@@ -167,10 +173,10 @@ impl Turn {
         while let Some(query) = self.queries.pop_front() {
             let outcome = if query.deadline < began {
                 Outcome::NotNow(BUSY.into())
-            } else if self.layouts.is_too_deep(&query.payload) {
+            } else if self.layouts.is_too_deep(&query.payload, self.max_nesting) {
                 Outcome::Failed(TOO_DEEP.into())
             } else {
-                answer(ask, &query.payload)
+                with_nesting_levels(self.max_nesting, || answer(ask, &query.payload))
             };
             let answer = proto::TaggedAnswer { tag: query.tag, result: Some(outcome) };
             bytes += answer.encoded_len();

@@ -7,9 +7,6 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use raft_core_rpc::query::{MESSAGE_BYTES, WINDOW};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Maximum number of streams on one connection. `raft-core-client` needs one.
-pub(crate) const STREAMS_PER_CONNECTION: usize = 32;
-
 /// Maximum size of the large messages that wait for their clients, in bytes.
 const UNREAD_BYTES: usize = 256 << 20;
 
@@ -19,6 +16,8 @@ const UNREAD_BYTES_PER_CONNECTION: usize = UNREAD_BYTES / 8;
 /// The streams of all clients of a member.
 #[derive(Debug)]
 pub(crate) struct QueryStreams {
+    /// Maximum number of streams on one connection. `raft-core-client` needs one.
+    pub(crate) per_connection: u16,
     connections: Mutex<BTreeMap<SocketAddr, Weak<Share>>>,
     unread: Arc<Semaphore>,
 }
@@ -37,6 +36,11 @@ pub(crate) struct Share {
 pub(crate) type Room = [OwnedSemaphorePermit; 2];
 
 impl QueryStreams {
+    pub(crate) fn new(per_connection: u16) -> QueryStreams {
+        let unread = Semaphore::new(UNREAD_BYTES).into();
+        QueryStreams { per_connection, connections: Mutex::default(), unread }
+    }
+
     /// Admits a stream for as long as the permit lives, unless its connection has too many.
     pub(crate) fn admit(
         &self,
@@ -45,7 +49,7 @@ impl QueryStreams {
         let mut all = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
         let share = connection.and_then(|it| all.get(&it)?.upgrade()).unwrap_or_else(|| {
             let [window, streams, unread] =
-                [WINDOW as usize, STREAMS_PER_CONNECTION, UNREAD_BYTES_PER_CONNECTION]
+                [WINDOW as usize, self.per_connection.into(), UNREAD_BYTES_PER_CONNECTION]
                     .map(|permits| Arc::new(Semaphore::new(permits)));
             let share = Arc::new(Share { window, streams, unread: [unread, self.unread.clone()] });
             all.retain(|_, share| share.strong_count() > 0);
@@ -63,11 +67,5 @@ impl Share {
         let counted = u32::try_from(bytes.saturating_sub(2 * MESSAGE_BYTES)).ok()?;
         let [own, shared] = self.unread.clone().map(|it| it.try_acquire_many_owned(counted).ok());
         Some([own?, shared?])
-    }
-}
-
-impl Default for QueryStreams {
-    fn default() -> QueryStreams {
-        QueryStreams { connections: Mutex::default(), unread: Semaphore::new(UNREAD_BYTES).into() }
     }
 }

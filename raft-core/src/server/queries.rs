@@ -18,7 +18,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::error::ReadError;
 use crate::reads::queries::{QueryRunner, ReadyQuery};
-use crate::reads::query_streams::{Room, STREAMS_PER_CONNECTION, Share};
+use crate::reads::query_streams::{Room, Share};
 use crate::server::{DEADLINE_MAX, Service, first_message, remote, requested_timeout};
 use crate::telemetry::metrics::Rpc;
 
@@ -58,9 +58,10 @@ impl QueryService for Service {
         };
         let runner = self.queries.clone().ok_or_else(unsupported)?;
         let (share, admitted) = runner.streams.admit(at).ok_or_else(|| {
-            let limit = STREAMS_PER_CONNECTION;
+            let limit = runner.streams.per_connection;
             Status::resource_exhausted(format!(
-                "a connection may have at most {limit} streams of queries"
+                "a connection may have at most {limit} streams of queries; share one, or raise \
+                 the member's `max_query_streams`"
             ))
         })?;
         let mut answering = Answering {

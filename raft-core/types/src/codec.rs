@@ -19,7 +19,7 @@ use thiserror::Error;
 #[cfg(feature = "json")]
 pub use crate::codec::json::Json;
 #[doc(hidden)]
-pub use crate::codec::nesting::within_limits;
+pub use crate::codec::nesting::{with_nesting_levels, within_limits};
 #[doc(hidden)]
 pub use crate::codec::sinks::Outline;
 use crate::codec::sinks::{Expected, InMemory, Outlined};

@@ -92,7 +92,7 @@ pub enum ProposeError {
     /// than a million elements that take no bytes. Nothing was proposed.
     #[error(
         "the command is nested beyond {limit} levels, or has too many empty elements; flatten or \
-         split it"
+         split it, or raise the members' `max_nesting`"
     )]
     TooDeep {
         /// Maximum number of levels. Types with very large stack frames reach fewer.

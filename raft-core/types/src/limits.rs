@@ -12,6 +12,9 @@ pub const SESSION_WINDOW: u64 = 1024;
 /// of the log's format.
 pub const SESSION_REPLY_BYTES: usize = 2048;
 
-/// Maximum nesting of a command or query: 256 levels. Each struct, tuple, enum, list, map and
-/// option counts as one. The leader refuses a deeper command before it logs it.
+/// Default maximum nesting of a command or query: 256 levels. Each struct, tuple, enum, list, map
+/// and option counts as one. The leader refuses a deeper command before it logs it.
 pub const NESTING_LEVELS: u32 = 256;
+
+/// Stack that nested values may take, in bytes: half of what a thread has by default.
+pub(crate) const NESTING_STACK_BYTES: usize = 1 << 20;

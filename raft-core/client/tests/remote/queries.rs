@@ -4,7 +4,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use futures_util::stream;
+use futures_util::{Stream, stream};
 use raft_core::membership::Member;
 use raft_core::query::Queries;
 use raft_core::{Context, Node, NodeBuilder, Position, StateMachine, TypedNode};
@@ -71,6 +71,14 @@ struct Service {
 impl Service {
     /// Starts a member for each flag, which says whether it answers queries.
     async fn start(host: &str, answers: &[bool]) -> (Service, Client) {
+        Service::start_with(host, answers, |builder| builder).await
+    }
+
+    async fn start_with(
+        host: &str,
+        answers: &[bool],
+        adjust: fn(NodeBuilder) -> NodeBuilder,
+    ) -> (Service, Client) {
         let sockets = Vec::from_iter(answers.iter().map(|_| TcpListener::bind((host, 0)).unwrap()));
         let addresses =
             Vec::from_iter(sockets.iter().map(|it| it.local_addr().unwrap().to_string()));
@@ -78,7 +86,7 @@ impl Service {
         let directory = tempfile::tempdir().unwrap();
         let mut service = Service { nodes: Vec::new(), members, directory };
         for ((id, socket), answers) in (1..).zip(sockets).zip(answers) {
-            let builder = service.builder(id).listener(socket);
+            let builder = adjust(service.builder(id).listener(socket));
             service.nodes.push(match answers {
                 true => builder.start_with_queries().await.unwrap(),
                 false => builder.start().await.unwrap(),
@@ -98,6 +106,14 @@ impl Service {
     async fn write(&self, key: u64) -> Position {
         let node = self.nodes.last().unwrap();
         node.propose_once(key.to_string().as_str(), &(), TIMEOUT).await.unwrap().position
+    }
+
+    /// Returns a stream for the first member, which stays open after one message.
+    fn endless(&self, queries: Vec<TaggedQuery>) -> impl Stream<Item = QueryRequest> + use<> {
+        let cluster_id = self.nodes[0].status().cluster_id.into();
+        let caller = Caller { cluster_id, to_node_id: 1, protocol_version: 1, ..Caller::default() };
+        let request = QueryRequest { caller: Some(caller), queries };
+        futures_util::StreamExt::chain(stream::iter([request]), stream::pending())
     }
 
     /// Sends one message as a client in another language might.
@@ -310,15 +326,8 @@ async fn the_unread_streams_of_a_connection_are_bounded_in_number_and_size() {
     let (service, client) = Service::start("127.0.0.1", &[true]).await;
     let address = format!("http://{}", service.members[0].address);
     let mut connection = QueryServiceClient::connect(address).await.unwrap();
-    let cluster_id = service.nodes[0].status().cluster_id.into();
-    let caller = Caller { cluster_id, to_node_id: 1, protocol_version: 1, ..Caller::default() };
     let large = || Query::Fill { bytes: 3 << 20 };
-    let request = QueryRequest { caller: Some(caller), queries: vec![raw(&large(), ANY); 8] };
-    let mut open = async || {
-        let endless =
-            futures_util::StreamExt::chain(stream::iter([request.clone()]), stream::pending());
-        connection.query(endless).await
-    };
+    let mut open = async || connection.query(service.endless(vec![raw(&large(), ANY); 8])).await;
     let mut unread = Vec::new();
     for _ in 0..32 {
         unread.push(open().await.unwrap());
@@ -331,4 +340,25 @@ async fn the_unread_streams_of_a_connection_are_bounded_in_number_and_size() {
     let name = "raft_queries_total{outcome=\"answered\"} ";
     let answered = page.lines().find_map(|line| line.strip_prefix(name)).unwrap();
     assert!(answered.parse::<u32>().unwrap() < 24, "{answered} answers are held");
+}
+
+/// Release 4261216 had neither limit.
+#[tokio::test]
+async fn settings_allow_deeper_queries_and_more_streams() {
+    let adjust = |builder: NodeBuilder| builder.max_nesting(u32::MAX).max_query_streams(40);
+    let (service, client) = Service::start_with("127.0.0.1", &[true], adjust).await;
+    // The fifth variant is `Nested`, and the first `Last`.
+    let nested = |levels| [vec![4_u8; levels], vec![0]].concat();
+    client.query(nested(400), ANY, TIMEOUT).await.unwrap();
+    let beyond_the_stack = client.query(nested(60_000), ANY, TIMEOUT).await;
+    assert!(matches!(beyond_the_stack, Err(QueryError::Failed(_))), "{beyond_the_stack:?}");
+
+    let address = format!("http://{}", service.members[0].address);
+    let mut connection = QueryServiceClient::connect(address).await.unwrap();
+    let mut open = Vec::new();
+    for _ in 0..40 {
+        open.push(connection.query(service.endless(Vec::new())).await.unwrap());
+    }
+    let refusal = connection.query(service.endless(Vec::new())).await.unwrap_err();
+    assert!(refusal.message().contains("at most 40 streams"), "{refusal}");
 }

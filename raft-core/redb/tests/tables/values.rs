@@ -6,7 +6,7 @@ use raft_core_redb::{MachineError, RedbMachine, Store, Table};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::member::{TIMEOUT, Trio, apply, assert_names, fresh_key, start, start_in_memory};
+use super::member::{alone, TIMEOUT, Trio, apply, assert_names, fresh_key, start, start_in_memory};
 
 /// JSON as text, as services stored it before there was `codec::Json`.
 #[derive(Clone, Serialize, Deserialize)]
@@ -168,9 +168,12 @@ impl RedbMachine for Ledger {
     }
 }
 
+/// Encodes packs within each other. Each is an enum and a list.
+fn packs(count: usize) -> Vec<u8> {
+    [[1_u8, 1].repeat(count), vec![0]].concat()
+}
+
 async fn assert_limits_nesting(node: &Node) {
-    // Each pack is an enum and a list.
-    let packs = |count| [[1_u8, 1].repeat(count), vec![0]].concat();
     let allowed = node.propose_once(fresh_key(), packs(127), TIMEOUT).await.unwrap();
     assert_eq!(allowed.reply[0], 0);
     let endless = vec![2, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f];
@@ -193,6 +196,18 @@ async fn nesting_past_the_limit_is_refused_before_it_is_logged() {
     for member in &trio.form::<Ledger>().await[..2] {
         assert_limits_nesting(member.node()).await;
     }
+}
+
+/// Release 4261216 had no limit.
+#[tokio::test]
+async fn a_setting_allows_deeper_commands() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = alone(directory.path()).max_nesting(400).start::<Orders<true>>().await.unwrap();
+    node.bootstrap().await.unwrap();
+    let allowed = node.node().propose_once(fresh_key(), packs(199), TIMEOUT).await.unwrap();
+    assert_eq!(allowed.reply[0], 0);
+    let error = node.node().propose_once(fresh_key(), packs(200), TIMEOUT).await.unwrap_err();
+    assert_names(error, "400 levels");
 }
 
 #[tokio::test]

@@ -11,10 +11,7 @@ use serde::de::{
     VariantAccess, Visitor,
 };
 
-use crate::limits::NESTING_LEVELS;
-
-/// Stack that nested values may take, in bytes: half of what a thread has by default.
-const STACK_BYTES: usize = 1 << 20;
+use crate::limits::{NESTING_LEVELS, NESTING_STACK_BYTES};
 
 /// Number of elements that may take no bytes, as those of a `Vec<()>` do.
 const EMPTY_ELEMENTS: usize = 1 << 20;
@@ -22,6 +19,21 @@ const EMPTY_ELEMENTS: usize = 1 << 20;
 thread_local! {
     /// Whether a limit was exceeded; `None` while the limits do not apply.
     static EXCEEDED: Cell<Option<bool>> = const { Cell::new(None) };
+    /// Number of levels that a value may have while the limits apply.
+    static LEVELS: Cell<u32> = const { Cell::new(NESTING_LEVELS) };
+}
+
+/// Runs `work` with another number of levels than [`NESTING_LEVELS`].
+#[doc(hidden)]
+pub fn with_nesting_levels<T>(levels: u32, work: impl FnOnce() -> T) -> T {
+    struct Restore(u32);
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            LEVELS.set(self.0);
+        }
+    }
+    let _restore = Restore(LEVELS.replace(levels));
+    work()
 }
 
 /// Runs `work`, in which the codec refuses values beyond the limits. Returns `None` if it did.
@@ -46,7 +58,7 @@ pub(super) fn take_from_bytes<'a, T: Deserialize<'a>>(
     }
     // Fields count as elements too, so one byte can stand for several.
     let elements = bytes.len().saturating_mul(16).saturating_add(EMPTY_ELEMENTS);
-    let budget = Budget { levels: NESTING_LEVELS.into(), elements: elements.into() };
+    let budget = Budget { levels: LEVELS.get().into(), elements: elements.into() };
     let mut deserializer = postcard::Deserializer::from_bytes(bytes);
     let value = T::deserialize(Limited(&mut deserializer, &budget))?;
     Ok((value, deserializer.finalize()?))
@@ -63,7 +75,7 @@ impl Budget {
     fn descend<T, E: Error>(&self, decode: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
         let levels = self.levels.get();
         let stack = (&raw const levels).addr().abs_diff(std::ptr::from_ref(self).addr());
-        if levels == 0 || stack > STACK_BYTES {
+        if levels == 0 || stack > NESTING_STACK_BYTES {
             return Err(exceeded());
         }
         self.levels.set(levels - 1);

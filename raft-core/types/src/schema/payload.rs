@@ -1,6 +1,7 @@
 //! Finds out from a layout alone whether another build can decode a payload.
 
-use crate::schema::layout::{DEPTH_MAX, Kind, Layout, NODES_MAX};
+use crate::limits::{NESTING_LEVELS, NESTING_STACK_BYTES};
+use crate::schema::layout::{Kind, Layout, NODES_MAX};
 
 pub(super) enum Stop {
     Rejected,
@@ -10,16 +11,16 @@ pub(super) enum Stop {
 
 /// Returns `true` if a type of this layout certainly has no value for these bytes.
 pub(super) fn rejects(layout: &Layout, bytes: &[u8]) -> bool {
-    matches!(read(layout, bytes), Err(Stop::Rejected))
+    matches!(read(layout, bytes, NESTING_LEVELS), Err(Stop::Rejected))
 }
 
-/// Returns `true` if the value is certainly nested so deeply that decoding it endangers the stack.
-pub(super) fn is_too_deep(layout: &Layout, bytes: &[u8]) -> bool {
-    matches!(read(layout, bytes), Err(Stop::TooDeep))
+/// Returns `true` if the value certainly has more levels, or so many that it endangers the stack.
+pub(super) fn is_too_deep(layout: &Layout, bytes: &[u8], levels: u32) -> bool {
+    matches!(read(layout, bytes, levels), Err(Stop::TooDeep))
 }
 
-fn read(layout: &Layout, bytes: &[u8]) -> Result<(), Stop> {
-    Reader::new(layout, bytes).skip(0, 0)
+fn read(layout: &Layout, bytes: &[u8], levels: u32) -> Result<(), Stop> {
+    Reader::new(layout, bytes).skip(0, 0, &levels)
 }
 
 pub(super) struct Reader<'a> {
@@ -34,11 +35,13 @@ impl<'a> Reader<'a> {
         Reader { layout, bytes, steps: bytes.len().saturating_mul(8).saturating_add(NODES_MAX) }
     }
 
-    fn skip(&mut self, id: usize, depth: usize) -> Result<(), Stop> {
+    /// The address of `levels` marks where the stack stood at the beginning.
+    fn skip(&mut self, id: usize, depth: u32, levels: &u32) -> Result<(), Stop> {
+        let stack = (&raw const depth).addr().abs_diff(std::ptr::from_ref(levels).addr());
         let node = &self.layout.nodes[id];
         self.steps = self.steps.checked_sub(1).ok_or(Stop::Unknown)?;
         let times = match node.kind {
-            _ if depth > 4 * DEPTH_MAX => return Err(Stop::TooDeep),
+            _ if depth > *levels || stack > NESTING_STACK_BYTES => return Err(Stop::TooDeep),
             _ if node.is_custom => return Err(Stop::Unknown),
             Kind::Unchecked => return Err(Stop::Unknown),
             Kind::Any => return Err(Stop::Rejected),
@@ -46,13 +49,13 @@ impl<'a> Reader<'a> {
             Kind::List if self.layout.is_bytes(node) => return self.primitive("string"),
             Kind::Enum => {
                 let variant = node.parts.get(self.length()?).ok_or(Stop::Rejected)?;
-                return self.skip(variant.node, depth + 1);
+                return self.skip(variant.node, depth + 1, levels);
             }
             Kind::Struct => 1,
             Kind::Array(length) => length,
             Kind::Option | Kind::List | Kind::Set | Kind::Map => self.length()?,
         };
-        (0..times).flat_map(|_| &node.parts).try_for_each(|part| self.skip(part.node, depth + 1))
+        (0..times).flat_map(|_| &node.parts).try_for_each(|part| self.skip(part.node, depth + 1, levels))
     }
 
     pub(super) fn primitive(&mut self, name: &str) -> Result<(), Stop> {

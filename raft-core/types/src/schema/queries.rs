@@ -63,8 +63,8 @@ impl QueryTypes {
     /// Returns `true` if decoding a query of a recursive type could overflow the stack.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_too_deep(&self, query: &[u8]) -> bool {
-        payload::is_too_deep(&self.query, query)
+    pub fn is_too_deep(&self, query: &[u8], levels: u32) -> bool {
+        payload::is_too_deep(&self.query, query, levels)
     }
 
     /// Returns `true` if the member certainly has no query for these bytes.
