@@ -15,7 +15,7 @@ done
 [[ $* == *--etcd* ]] || set -- "$@" --etcd "$(benches/get-etcd.sh || echo etcd)"
 [[ $* == *--entries* ]] || set -- "$@" --entries 200000
 [[ $* == *--only* ]] || set -- "$@" --only=separate,slow-sync,request,write,tls,tables,gateway,bulk,read,query \
-  --only=fixed-rate,idle,failover,freeze,pause,restart
+  --only=idle,failover,freeze,pause,restart
 
 # Criterion's benches always unwind. If the programs do too, all libraries are compiled only once.
 cargo=(cargo --config "profile.$profile.panic='unwind'")

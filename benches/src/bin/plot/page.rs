@@ -32,10 +32,8 @@ const LOADS: [(&str, bool, &str); 19] = [
 ];
 
 /// Rows in which less is better: workload, figure, and label.
-const COSTS: [(&str, &str, &str); 11] = [
-    ("fixed rate", "p50, us", "median latency of a write at the fixed rate, µs †"),
-    ("fixed rate", "p99, us", "p99 latency at the fixed rate, µs †"),
-    ("fixed rate", "p999, us", "p99.9 latency at the fixed rate, µs †"),
+const COSTS: [(&str, &str, &str); 9] = [
+    ("tables", "p99, us", "p99 latency of the writes to two million keys, µs †"),
     ("tables", "anonymous, MiB", "memory of three members with two million keys, MiB"),
     ("tables", "disk B/user B", "their bytes to disk for each byte of key and value"),
     ("idle", "memory, MiB", "memory of three empty members, MiB"),
@@ -134,11 +132,6 @@ impl Run {
 
     fn notes(&self) -> String {
         let mut notes = String::new();
-        for rate in self.find("fixed rate", RATE).filter_map(|it| it.medians.first()) {
-            let rate = number(rate.value);
-            notes +=
-                &format!("The fixed rate is {rate} writes a second, half of etcd's highest.\n");
-        }
         if self.find("restart, read", "time, ms").next().is_some() {
             let keys = grouped(self.circumstances.entries);
             notes += &format!("The restarted members have {keys} keys.\n");
