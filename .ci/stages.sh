@@ -106,6 +106,7 @@ stage_advisories() {
 stage_bench_programs() {
   need_compiler
   cargo test --locked --bin={abuse,compare,plot,scale}
+  cargo build --locked --bench replication-only
 }
 
 # The tests of which `cargo test` runs a smaller case.

@@ -16,7 +16,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use criterion::{Criterion, SamplingMode, Throughput};
 use raft_core::{Node, NodeBuilder};
-use telegraph_benches::{
+use raft_core_benches::{
     Bound, Cluster, Counter, Disk, Link, Plan, ROUND_TRIPS, SAMPLES, Samples, Summary, Timings,
     at_once, is_measured, median, propose, round_trips, start_counter_in_memory,
 };

@@ -1,56 +1,18 @@
-//! Shared code of the benches.
+//! Shared code of the benches: that of `raft-core-benches`, and what the messenger's benches and
+//! the programs need besides.
 //!
-//! # The life of a figure
-//!
-//! 1. A [`Cluster`] (`cluster.rs`) starts members in this process. As on separate machines, each
-//!    has its own directory, log and port, and uses mutual TLS.
-//! 2. Commands go to the leader ([`propose`]). A [`Counter`], which does almost no work, applies
-//!    them, so that consensus is measured. Alternatively, they change the accounts of a
-//!    [`Population`] (`population.rs`).
-//! 3. [`Disk`] (`disk.rs`) and [`round_trips`] measure the unavoidable cost of any durable or
-//!    replicated system, in the same run.
-//! 4. All durations go into the [`Histogram`] of a [`Timings`] (`figures.rs`), without those of
-//!    criterion's warm-up ([`Samples`]).
-//! 5. A [`Summary`] prints both side by side, with the targets. The results of `compare` and `plot`
-//!    include their [`Circumstances`] (`circumstances.rs`).
-//!
-//! A separate program runs as a `Process`, whose resource [`Usage`] (`usage.rs`)
-//! is read from the kernel.
-//!
-//! # What this crate does not do
-//!
-//! It contains no tests. Members in one process share processors and one disk, so the figures
-//! compare versions of this code on one machine and do not predict the performance of three.
+//! Commands can change the accounts of a [`Population`]. The results of `compare` and `plot`
+//! include their [`Circumstances`] (`circumstances.rs`). A separate program runs as a `Process`,
+//! whose resource [`Usage`] (`usage.rs`) is read from the kernel.
 
 mod circumstances;
-mod cluster;
 mod corpus;
-mod disk;
-mod figures;
 mod people;
-mod population;
 mod usage;
 
-use mimalloc::MiMalloc;
-
 pub use circumstances::{Circumstances, Machine, commit};
-pub use cluster::counter::Counter;
-pub use cluster::echo::round_trips;
-pub use cluster::link::{Link, ROUND_TRIPS};
-pub use cluster::load::propose;
-pub use cluster::{Cluster, Plan, start_counter_in_memory};
 pub use corpus::Corpus;
-pub use disk::{Disk, data_folder};
-pub use figures::histogram::Histogram;
-pub use figures::median::median;
-pub use figures::samples::{SAMPLES, Samples, is_measured};
-pub use figures::summary::{Bound, Summary};
-pub use figures::timings::{Timings, at_once};
 pub use people::{Person, Town};
-pub use population::{Population, entries, registration, start_accounts};
-pub use telegraph_service::testing::{Process, signal};
+pub use raft_core_benches::*;
+pub use telegraph_service::testing::{Population, Process, entries, registration, signal, start_accounts};
 pub use usage::{Usage, anonymous_bytes, bytes_fetched, bytes_read, forget_peak};
-
-/// Allocator of the managers, used by all benches and programs here.
-#[global_allocator]
-static ALLOCATOR: MiMalloc = MiMalloc;

@@ -225,9 +225,15 @@ const RULES: &[Rule] = &[
         name: "telegraph-benches",
         uses: "raft-core raft-core-client raft-core-discovery raft-core-metrics raft-core-net \
                identity-store peer-messaging telegraph-proto telegraph-service telegraph-sdk \
-               telegraph-circuit telegraph-relay raft-core-host raft-core-redb",
+               telegraph-circuit telegraph-relay raft-core-host raft-core-redb raft-core-benches",
         not_itself: "openraft sled redb",
         not_at_all: "",
+    },
+    Rule {
+        name: "raft-core-benches",
+        uses: "raft-core telegraph-proto telegraph-test-support",
+        not_itself: "openraft",
+        not_at_all: "peer-messaging identity-store sled redb reqwest",
     },
 ];
 

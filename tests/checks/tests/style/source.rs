@@ -51,6 +51,7 @@ impl Source {
         let mut parts = self.path.trim_start_matches("tests/fuzz/").split('/');
         parts.any(|part| matches!(part, "tests" | "tests.rs" | "benches"))
             && !self.path.starts_with("benches/src/")
+            && !self.path.starts_with("benches/engine/src/")
     }
 
     pub(crate) fn violation(&self, line: usize, what: impl Into<String>) -> Violation {

@@ -17,8 +17,8 @@ use raft_core::membership::{Member, NodeId, cluster_id};
 use raft_core::state_machine::OnDiskStateMachine;
 use raft_core::testing::{Environment, MemoryLogs};
 use raft_core::{Config, Node, NodeBuilder, Tls};
-use telegraph_service::certs::Files;
-use telegraph_service::testing::free_address;
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+use telegraph_test_support::free_address;
 use tempfile::TempDir;
 use tonic::service::Routes;
 use tonic::transport::Channel;
@@ -97,9 +97,7 @@ impl Cluster {
         start: impl AsyncFn(Config, Routes) -> Result<Node, StartError>,
     ) -> Result<Cluster, Box<dyn Error>> {
         let directory = tempfile::tempdir_in(parent)?;
-        let certificates = Files::of(&directory.path().join("certs"));
-        certificates.initialise(&[])?;
-        let tls = Tls { files: None, ..certificates.read()? };
+        let tls = credentials()?;
         let (nodes, members, links) = Default::default();
         let mut cluster =
             Cluster { nodes, leader: 0, plan, tls, members, directory, round_trip, links };
@@ -189,6 +187,23 @@ impl Cluster {
         }
         config
     }
+}
+
+/// Creates an authority, and the P-256 certificate that all members share.
+fn credentials() -> Result<Tls, rcgen::Error> {
+    const NAME: &str = "member";
+    let mut parameters = CertificateParams::default();
+    parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    let authority = CertifiedIssuer::self_signed(parameters, KeyPair::generate()?)?;
+    let key = KeyPair::generate()?;
+    let certificate = CertificateParams::new([NAME.to_owned()])?.signed_by(&key, &authority)?;
+    Ok(Tls {
+        ca_pem: authority.pem().into_bytes(),
+        cert_pem: certificate.pem().into_bytes(),
+        key_pem: key.serialize_pem().into_bytes(),
+        server_name: NAME.into(),
+        files: None,
+    })
 }
 
 /// Starts a durable member with a state machine that counts commands.
