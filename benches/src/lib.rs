@@ -14,5 +14,7 @@ pub use circumstances::{Circumstances, Machine, commit};
 pub use corpus::Corpus;
 pub use people::{Person, Town};
 pub use raft_core_benches::*;
-pub use telegraph_service::testing::{Population, Process, entries, registration, signal, start_accounts};
+pub use telegraph_service::testing::{
+    Population, Process, entries, registration, signal, start_accounts,
+};
 pub use usage::{Usage, anonymous_bytes, bytes_fetched, bytes_read, forget_peak};

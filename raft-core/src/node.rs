@@ -77,8 +77,8 @@ use crate::state_machine::OnDiskStateMachine;
 use crate::telemetry::event::Event;
 use crate::telemetry::metrics::labels::PeerLabels;
 use crate::telemetry::metrics::node_page::{self, PageInput};
-use crate::types::status::Status;
 use crate::types::start_options::StartOptions;
+use crate::types::status::Status;
 
 /// A running member of a cluster. The handle is cheap to clone; dropping the last clone halts the
 /// node.

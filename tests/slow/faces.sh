@@ -27,7 +27,7 @@ if [[ ! -f $AXE ]] && ! python3 -m pip install -q --no-deps --only-binary :all: 
 fi
 
 cargo build --locked --bins
-tests=(cargo test --locked --test browser --test programs -- --skip={kills,walkthrough}::)
+tests=(cargo test --locked --test browser --test programs -- --skip=kills::)
 [[ ${1:-} != *speed ]] || export RUST_TEST_THREADS=1
 if (($#)); then exec "${tests[@]}" --include-ignored --nocapture "$@"; fi
 timeout --verbose 1200 "${tests[@]}" --ignored --skip speed::

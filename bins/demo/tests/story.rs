@@ -3,9 +3,9 @@
 use std::io::{BufRead, BufReader};
 use std::process::{Output, Stdio};
 
-use telegraph_test_support::{clean_command};
 use serde_json::Value;
 use telegraph_service::testing::Child;
+use telegraph_test_support::clean_command;
 
 /// Path of the demo program.
 const DEMO: &str = env!("CARGO_BIN_EXE_telegraph-demo");

@@ -2,10 +2,9 @@
 #![allow(clippy::unwrap_used, reason = "what a test cannot go on without")]
 
 use std::io::{BufRead, BufReader};
-use std::process::{Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 
-use telegraph_test_support::{clean_command};
 use http_body_util::Empty;
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
@@ -14,6 +13,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::pki_types::ServerName;
 use telegraph_manager::certs::SERVER_NAME;
 use telegraph_service::testing::{Child, tls};
+use telegraph_test_support::clean_command;
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until_some};
 use prost::Message as _;
 use telegraph_proto::peer::content::Kind;
 use telegraph_proto::peer::receipt::Outcome;
 use telegraph_proto::peer::{Content, Envelope, Reaction};
+use telegraph_test_support::until_some;
 
 use crate::model::message::MessageKind;
 use crate::tests::harness::{Person, contacts, text, without_timer};

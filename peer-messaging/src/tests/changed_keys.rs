@@ -1,6 +1,6 @@
 //! Tests for changed keys, which the user has to accept.
 
-use telegraph_test_support::{until_some};
+use telegraph_test_support::until_some;
 
 use crate::tests::harness::{Person, TIMEOUT, TestDirectory, contacts, next};
 use crate::{AccountKey, DeliveryStage, Event};

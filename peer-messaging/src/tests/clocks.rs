@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use telegraph_test_support::{until_some};
+use telegraph_test_support::until_some;
 
 use crate::conversation::Retention;
 use crate::tests::harness::{Person, contacts};

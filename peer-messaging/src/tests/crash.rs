@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
-use std::process::{Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
-use telegraph_test_support::{this_test_program, until_some};
 use raft_core_disk::sim::{Crash, Fault, Flaw, SimDisk};
+use telegraph_test_support::{this_test_program, until_some};
 
 use crate::model::conversation::Page;
 use crate::tests::harness::{Person, TestDirectory, both_online, draw, seed};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until_some};
 use futures_util::future::join_all;
+use telegraph_test_support::until_some;
 
 use crate::DeliveryStage;
 use crate::model::conversation::{ContactStanding, Preferences, Subject, UpdateKind};

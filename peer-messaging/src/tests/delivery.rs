@@ -2,12 +2,14 @@
 
 use std::sync::atomic::Ordering;
 
-use telegraph_test_support::{until_some};
 use telegraph_proto::account::Username;
+use telegraph_test_support::until_some;
 
 use crate::model::content::ContentError;
 use crate::model::conversation::{Page, Scope};
-use crate::tests::harness::{Person, TestDirectory, both_online, next, numbers, only_alice_online, without_timer};
+use crate::tests::harness::{
+    Person, TestDirectory, both_online, next, numbers, only_alice_online, without_timer,
+};
 use crate::tests::proxy::Proxy;
 use crate::{
     ComposeError, DeliveryStage, Event, MAX_TEXT_BYTES, Messenger, MessengerError, StoreError,

@@ -3,9 +3,9 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use telegraph_test_support::{until_some};
 use prost::Message as _;
 use telegraph_proto::peer::{Content, Envelope};
+use telegraph_test_support::until_some;
 
 use crate::DeliveryStage;
 use crate::model::message::MessageKind;

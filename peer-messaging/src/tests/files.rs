@@ -4,9 +4,9 @@ use std::fs;
 use std::io::Read;
 use std::path::PathBuf;
 
-use telegraph_test_support::{until_some};
 use raft_core_disk::sim::{Crash, SimDisk};
 use telegraph_proto::peer::FetchRequest;
+use telegraph_test_support::until_some;
 use tonic::Code;
 
 use crate::model::content::{Attachment, FileOffer, NewMessage};

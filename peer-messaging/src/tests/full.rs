@@ -3,12 +3,14 @@
 
 use std::path::PathBuf;
 
-use telegraph_test_support::{assert_one_passes, this_test_program, until_some, wrapped};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use telegraph_test_support::{assert_one_passes, this_test_program, until_some, wrapped};
 use tokio::time::timeout;
 
 use crate::tests::crash::texts_in;
-use crate::tests::harness::{Person, STORE_KEY, TIMEOUT, TestDirectory, only_alice_online, without_timer};
+use crate::tests::harness::{
+    Person, STORE_KEY, TIMEOUT, TestDirectory, only_alice_online, without_timer,
+};
 use crate::{ComposeError, DeliveryStage, Store, StoreError, StoreHealth};
 
 /// Environment variable that is set in a child process. Only the files of the child have a limit.

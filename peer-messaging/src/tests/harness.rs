@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use telegraph_test_support::{until_some};
 use futures_util::future::{BoxFuture, ready};
 use raft_core_disk::sim::{Crash, SimDisk};
 use telegraph_proto::account::{AccountId, DeviceId, Username};
 use telegraph_proto::identity::{AddressBody, StatementKind};
 use telegraph_proto::peer::Content;
+use telegraph_test_support::until_some;
 use tempfile::TempDir;
 use tokio::time::timeout;
 

@@ -1,6 +1,6 @@
 //! Tests that a messenger without the pinned key receives not a single byte of a message.
 
-use telegraph_test_support::{until_some};
+use telegraph_test_support::until_some;
 
 use crate::DeliveryStage;
 use crate::tests::harness::{Person, TestDirectory, only_alice_online};

@@ -3,8 +3,8 @@
 use std::fs;
 use std::time::Duration;
 
-use telegraph_test_support::{until_some};
 use telegraph_proto::account::DeviceId;
+use telegraph_test_support::until_some;
 
 use crate::model::conversation::Retention;
 use crate::model::file::FileAction;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until_some};
+use telegraph_test_support::until_some;
 
 use crate::DeliveryStage;
 use crate::model::file::FileAction;

@@ -1,6 +1,6 @@
 //! Tests that read receipts cover only messages that were shown.
 
-use telegraph_test_support::{until_some};
+use telegraph_test_support::until_some;
 
 use crate::tests::harness::{Person, both_online, numbers};
 use crate::{ComposeError, Cursor, DeliveryStage, MessageId};

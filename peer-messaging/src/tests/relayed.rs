@@ -3,9 +3,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use telegraph_test_support::{until_some};
 use telegraph_circuit::{Client, Pass};
 use telegraph_relay::{Relay, RelayConfig, RelayKey};
+use telegraph_test_support::until_some;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpListener;
 

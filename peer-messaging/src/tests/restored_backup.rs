@@ -1,6 +1,6 @@
 //! Tests for profiles restored from a backup, and for two copies of one profile in use.
 
-use telegraph_test_support::{until_some};
+use telegraph_test_support::until_some;
 
 use crate::tests::harness::{Person, TestDirectory, both_online, numbers};
 use crate::{DeliveryStage, Event, EventStream, Message};

@@ -2,14 +2,16 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use telegraph_test_support::{until_some};
 use telegraph_proto::account::{AccountId, DeviceId};
+use telegraph_test_support::until_some;
 
 use crate::model::conversation::{ContactStanding, Conversation, Page, Scope, Subject};
 use crate::model::envelope::{self, Checked, Sender};
 use crate::model::message::MessageId;
 use crate::store::inbox::InboxLimits;
-use crate::tests::harness::{Person, STORE_KEY, TIMEOUT, TestDirectory, contacts, text, without_timer};
+use crate::tests::harness::{
+    Person, STORE_KEY, TIMEOUT, TestDirectory, contacts, text, without_timer,
+};
 use crate::tests::malformed_input::caller;
 use crate::{
     AccountKey, ComposeError, Cursor, DeliveryStage, Event, MessageQuota, Messenger,

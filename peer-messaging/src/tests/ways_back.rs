@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use telegraph_test_support::{until_some};
 use telegraph_proto::identity::{AddressBody, StatementKind};
+use telegraph_test_support::until_some;
 
 use crate::DeliveryStage;
 use crate::file::FileAction;

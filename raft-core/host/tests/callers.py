@@ -133,7 +133,7 @@ def sell_through_kills(shop: Shop, nodes: "dict[int, subprocess.Popen[bytes]]", 
 
 
 def fuzz(token: str) -> None:
-    # A valid request for the feed never ends, so tests/host/changes.rs covers that route.
+    # A valid request for the feed never ends, so tests/quick.rs covers that route.
     line = (
         "schemathesis run openapi.json --url https://localhost:8001 --tls-verify certs/ca.pem --seed 1 "
         "--exclude-path /v1/changes --max-examples 300 --checks not_a_server_error,ignored_auth,"

@@ -11,7 +11,6 @@ mod tables {
     mod bank;
     mod both;
     mod divergence;
-    mod edits;
     mod formats;
     mod growing;
     mod job_queue;

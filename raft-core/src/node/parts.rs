@@ -14,8 +14,8 @@ use crate::node::storage::NodeStorage;
 use crate::reads::queries::QueryRunner;
 use crate::runtime::tasks::TaskSet;
 use crate::transport::listener::ConnectionLimits;
-use crate::types::status::Status;
 use crate::types::start_options::StartOptions;
+use crate::types::status::Status;
 
 /// Parts of a node.
 pub(crate) struct NodeParts {

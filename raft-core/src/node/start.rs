@@ -43,8 +43,8 @@ use crate::transport::channels::Channels;
 use crate::transport::listener::{self, ConnectionLimits};
 use crate::transport::socket::Socket;
 use crate::types::membership::MemberRecord;
-use crate::types::status::{Role, Status};
 use crate::types::start_options::StartOptions;
+use crate::types::status::{Role, Status};
 
 /// Starts a node. If a step fails, the earlier ones are undone.
 #[expect(clippy::too_many_lines, reason = "older than this check")]
@@ -141,7 +141,8 @@ pub(crate) async fn start(
     }
     let sockets = listener::accept(listener, credentials, timeout, &connection_limits, &tasks);
     let (status, status_seen) = watch::channel(first_status(&config, &members, &engine));
-    let queries = query_types.map(|types| Arc::new(QueryRunner::new(&types, &engine, &machine, options)));
+    let queries =
+        query_types.map(|types| Arc::new(QueryRunner::new(&types, &engine, &machine, options)));
     let parts = NodeParts {
         config,
         options,

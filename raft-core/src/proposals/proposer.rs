@@ -23,8 +23,8 @@ use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::storage::disk_space::LowDisk;
 use crate::types::checked_types::CheckedTypes;
-use crate::types::typed_support::TypedSupport;
 use crate::types::start_options::StartOptions;
+use crate::types::typed_support::TypedSupport;
 
 /// Length of a session id, in bytes.
 const CLIENT_ID_BYTES: usize = 16;

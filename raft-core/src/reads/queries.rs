@@ -7,11 +7,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core_types::codec::with_nesting_levels;
 use bytes::Bytes;
 use prost::Message as _;
 use raft_core_rpc::query::{ANSWER_BYTES, MESSAGE_BYTES, QUERY_BYTES, WINDOW};
 use raft_core_types::answer::Answer;
+use raft_core_types::codec::with_nesting_levels;
 use raft_core_types::position::Position;
 use raft_core_types::schema::QueryTypes;
 use telegraph_proto::raft as proto;
@@ -68,7 +68,12 @@ pub(crate) struct ReadyQuery {
 }
 
 impl QueryRunner {
-    pub(crate) fn new(types: &QueryTypes, engine: &Engine, machine: &Machine, options: StartOptions) -> QueryRunner {
+    pub(crate) fn new(
+        types: &QueryTypes,
+        engine: &Engine,
+        machine: &Machine,
+        options: StartOptions,
+    ) -> QueryRunner {
         let [query, found] = types.to_texts();
         QueryRunner {
             types: proto::QueryTypes { query, found },

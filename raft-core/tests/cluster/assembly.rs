@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::Event;
 use raft_core::membership::BlockReason;
+use telegraph_test_support::until;
 
 use super::certificates::{Authority, NAME};
 use super::fleet::Fleet;

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeSet;
 
-use telegraph_test_support::{until};
 use bytes::{Buf as _, BufMut as _, Bytes};
 use futures_util::stream;
 use prost::Message as _;
@@ -15,6 +14,7 @@ use raft_core::error::StopReason;
 use raft_core::membership::{MemberRecord, NodeId, cluster_id};
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::join_reply::Result as Joining;
+use telegraph_test_support::until;
 use tokio::time::timeout;
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};

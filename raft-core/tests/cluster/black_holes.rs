@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use prost::Message as _;
 use raft_core::ReadLevel;
 use raft_core::membership::{NodeId, Role};
+use telegraph_test_support::until;
 use tokio::time::timeout;
 
 use super::harness::{Cluster, TIMEOUT, stays, steady, steady_but};
@@ -139,7 +139,10 @@ async fn give_up(call: &str) {
             // Leadership goes to another member after the unresponsive one has not accepted it.
             // This may happen after the call returns.
             let _ = cluster.node(LEADER).transfer_leadership(Some(lost)).await;
-            until("another one to lead", async || cluster.node(other).status().role == Role::Leader).await;
+            until("another one to lead", async || {
+                cluster.node(other).status().role == Role::Leader
+            })
+            .await;
             cluster.insist(LEADER, "on").await;
         }
         "ProposeStream" | "ReadIndex" => {
@@ -218,8 +221,10 @@ async fn swallow_a_snapshot() {
     let late = "raft_rpc_deadlines_total{rpc=\"snapshot\"}";
     until("it to be given up", async || sample(&cluster, leader, late) >= 1.0).await;
     cluster.proxy(away).set(Mode::Pass);
-    until("the whole", async || sample(&cluster, away, "raft_snapshot_install_seconds_count") >= 1.0)
-        .await;
+    until("the whole", async || {
+        sample(&cluster, away, "raft_snapshot_install_seconds_count") >= 1.0
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -247,7 +252,8 @@ async fn a_member_that_was_cut_off_rejoins_without_unseating_the_leader() {
     let stood = sample(&cluster, cut_off, "raft_candidacies_total");
     for mode in [Mode::Cut, Mode::Hole] {
         cluster.proxy(cut_off).set(mode);
-        until("the loss of the leader", async || cluster.node(cut_off).status().leader.is_none()).await;
+        until("the loss of the leader", async || cluster.node(cut_off).status().leader.is_none())
+            .await;
         // Covers many election timeouts.
         stays("without a leader in its old term", Duration::from_secs(4), || {
             let status = cluster.node(cut_off).status();

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use telegraph_test_support::{until};
 use raft_core::error::{StartError, StopReason};
 use raft_core::membership::NodeId;
 use raft_core::{Config, Event, Node, Position};
+use telegraph_test_support::until;
 use tokio::time::timeout;
 
 use super::harness::{Cluster, TIMEOUT, event, stays, steady, steady_but};

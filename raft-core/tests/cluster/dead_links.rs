@@ -1,8 +1,8 @@
 //! Connections that died silently, for example because a router dropped their state. Neither end is
 //! notified, and a new connection would work.
 
-use telegraph_test_support::{until};
 use raft_core::ReadLevel;
+use telegraph_test_support::until;
 
 use super::harness::{Cluster, TIMEOUT, steady};
 

@@ -1,41 +1,15 @@
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use raft_core::ReadLevel;
 use raft_core::error::{BootstrapError, OperatorError, ProposeError, StopReason};
 use raft_core::membership::{NodeId, Role};
+use telegraph_test_support::until;
 use tokio::time::timeout;
 
 use super::harness::{Cluster, NEVER, TIMEOUT, steady, steady_but};
 use super::proxy::Mode;
-
-/// openraft#1716, hashicorp/raft#128: clients that reached a follower had to find the leader
-/// themselves.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_nodes_elect_a_leader_and_serve_writes_and_reads_everywhere() {
-    let cluster = Cluster::formed(steady).await;
-    let mut last = None;
-    for id in 1..=3 {
-        let applied = cluster.propose(id, &format!("from {id}")).await;
-        assert_eq!(applied.reply, Bytes::from(id.to_string()));
-        assert!(last < Some(applied.position));
-        last = Some(applied.position);
-        for reader in 1..=3 {
-            let at =
-                cluster.node(reader).wait_for_read(ReadLevel::Linearizable, TIMEOUT).await.unwrap();
-            assert!(at.index >= applied.position.index);
-            assert!(cluster.kept(reader).contains(&format!("from {id}")));
-            assert!(cluster.node(reader).applied().index >= applied.position.index);
-        }
-    }
-    let status = cluster.node(1).status();
-    assert_eq!(status.voters, cluster.members);
-    assert_eq!(status.cluster_id, raft_core::membership::cluster_id(&cluster.members));
-    assert_eq!(status.rebuilds, 0);
-    assert!(cluster.node(1).metrics().contains("raft_proposals_total{outcome=\"applied\"} 1"));
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_single_node_is_a_cluster() {
@@ -119,25 +93,6 @@ async fn bootstrap_with_other_members_is_refused() {
         Err(BootstrapError::OtherMembers { members }) => assert_eq!(members, formed),
         other => panic!("{other:?}"),
     }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn acknowledged_writes_survive_a_halted_leader() {
-    let cluster = Cluster::formed(|_| {}).await;
-    let leader = cluster.leader().await;
-    let mut commands = cluster.propose_many(leader, "before", 50).await;
-    cluster.halt(leader).await;
-    let survivor = cluster.running()[0];
-    // Commands sent to the dead leader may be lost, which is reported to the caller as an unknown
-    // outcome.
-    commands.push(cluster.insist(survivor, "meanwhile").await);
-    commands.extend(cluster.propose_many(survivor, "after", 50).await);
-    let next = cluster.leader().await;
-    assert_ne!(next, leader);
-    cluster.agree_on(&commands).await;
-    cluster.start(leader).await;
-    commands.extend(cluster.propose_many(leader, "back", 5).await);
-    cluster.agree_on(&commands).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

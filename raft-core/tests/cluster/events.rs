@@ -1,9 +1,9 @@
 use std::fs;
 use std::io::Write as _;
 
-use telegraph_test_support::{until};
 use raft_core::Event;
 use raft_core::membership::{NodeId, Role};
+use telegraph_test_support::until;
 use tokio::sync::broadcast::Receiver;
 use tokio::time::timeout;
 
@@ -117,7 +117,8 @@ async fn snapshots_are_told_of_where_they_are_written_sent_and_installed() {
     })
     .await;
     drop(told);
-    until("the log to be let go of", async || sample(&cluster, leader, "raft_purged_index") > 50.0).await;
+    until("the log to be let go of", async || sample(&cluster, leader, "raft_purged_index") > 50.0)
+        .await;
     cluster.start(away).await;
     let mut received = cluster.node(away).events();
     told_until(

@@ -5,7 +5,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use raft_core::command::codec::{self, Undecodable};
 use raft_core::error::{CommandError, ProposeError, ReplyError, StartError};
 use raft_core::membership::Member;
@@ -14,6 +13,7 @@ use raft_core::offline::restore::{Restore, restore};
 use raft_core::testing::{Environment, Network, assert_schema};
 use raft_core::{Context, Event, Node, StateMachine, TypedNode};
 use serde::{Deserialize, Serialize};
+use telegraph_test_support::until;
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 

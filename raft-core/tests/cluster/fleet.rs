@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use telegraph_test_support::{until, until_some};
 use raft_core::error::StartError;
 use raft_core::membership::discovery::Discovery;
 use raft_core::membership::{Assembly, ClusterId, NodeId, Role};
 use raft_core::testing::{Cluster, Tcp};
 use raft_core::{Config, Event, Node, Status};
+use telegraph_test_support::{until, until_some};
 use tokio::time::timeout;
 
 use super::harness::{NEWCOMERS, SOON, TIMEOUT, insist, log_to_test, miss_after};

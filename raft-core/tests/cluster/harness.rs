@@ -1,6 +1,7 @@
 //! The test kit's cluster, with a state machine that keeps every command and, on request, with a
 //! proxy in front of each member.
 
+use std::fs;
 use std::net::IpAddr;
 use std::ops::Deref;
 use std::path::PathBuf;
@@ -8,12 +9,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
-use telegraph_test_support::{until, until_some};
 use futures_util::future::join_all;
 use raft_core::error::{BootstrapError, StartError};
-use raft_core::membership::{ClusterId, Member, NodeId, Role, cluster_id};
+use raft_core::membership::{ClusterId, Member, MemberRecord, NodeId, Role, cluster_id};
 use raft_core::testing::{self, LogKind, Tcp};
 use raft_core::{Applied, Config, Event, Node};
+use telegraph_test_support::{until, until_some};
 use tokio::sync::broadcast;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -464,4 +465,55 @@ pub(crate) fn metric(node: &Node, name: &str) -> u64 {
     let metrics = node.metrics();
     let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     value.unwrap_or_else(|| panic!("no metric {name}")).parse().unwrap()
+}
+
+pub(crate) fn eager(config: &mut Config) {
+    config.snapshot_after_entries = 50;
+    config.keep_entries = 10;
+    config.segment_bytes = 16 << 10;
+}
+
+/// The same, with a leader that does not change.
+pub(crate) fn eager_and_steady(config: &mut Config) {
+    steady(config);
+    eager(config);
+}
+
+/// Returns the index of the last purged entry of a node's log.
+pub(crate) fn purged(cluster: &Cluster, id: NodeId) -> u64 {
+    metric(&cluster.node(id), "raft_purged_index")
+}
+
+pub(crate) fn snapshot_files(cluster: &Cluster, id: NodeId, extension: &str) -> Vec<PathBuf> {
+    fs::read_dir(cluster.data_dir(id).join("snapshots"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.extension().is_some_and(|found| found == extension))
+        .collect()
+}
+
+/// Shortens the time until a learner is promoted, to keep the tests fast on slow machines.
+pub(crate) fn quick(config: &mut Config) {
+    config.promote_after = Duration::from_millis(300);
+}
+
+/// The same, with a leader that does not change.
+pub(crate) fn quick_and_steady(config: &mut Config) {
+    steady(config);
+    quick(config);
+}
+
+pub(crate) fn ids(members: &[MemberRecord]) -> Vec<NodeId> {
+    members.iter().map(|record| record.member.id).collect()
+}
+
+/// Waits until all running members report exactly these voters.
+pub(crate) async fn voters_are(cluster: &Cluster, voters: &[NodeId]) {
+    until("the voters", async || {
+        voters.iter().filter(|id| cluster.running().contains(id)).all(|id| {
+            let members = cluster.node(*id).members();
+            ids(&members.voters) == voters && !members.changing
+        })
+    })
+    .await;
 }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use raft_core::error::StopReason;
 use raft_core::membership::{Member, NodeId, cluster_id};
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
+use telegraph_test_support::until;
 use tokio::time::timeout;
 use tonic::transport::Endpoint;
 use tonic::{Code, Status};

@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use futures_util::future::join_all;
 use raft_core::error::{KeyLimitsError, ProposeError};
 use raft_core::{Applied, Node};
+use telegraph_test_support::until;
 use tokio::time::sleep;
 
-use super::harness::{Cluster, TIMEOUT};
+use super::harness::{Cluster, TIMEOUT, eager, purged};
 use super::metrics::sample;
-use super::snapshots::{eager, purged};
 
 const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3600);

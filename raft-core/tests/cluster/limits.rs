@@ -1,10 +1,10 @@
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::ReadLevel;
 use raft_core::error::{ProposeError, ReadError, StopReason};
 use raft_core::membership::Role;
+use telegraph_test_support::until;
 use tokio::time::timeout;
 
 use super::harness::{Cluster, TIMEOUT, steady};

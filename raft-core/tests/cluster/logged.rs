@@ -4,9 +4,9 @@
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use telegraph_test_support::{assert_one_passes, this_test_program};
 use raft_core::testing::{Cluster as SimulatedCluster, LogKind};
 use raft_core::{Context, Event, StateMachine};
+use telegraph_test_support::{assert_one_passes, this_test_program};
 use tracing_subscriber::EnvFilter;
 
 use super::certificates::{Authority, NAME};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::error::ProposeError;
 use raft_core::membership::{NodeId, Role};
 use raft_core::{Config, Event, ReadLevel};
+use telegraph_test_support::until;
 use tokio::time::timeout;
 
 use super::harness::{Cluster, SOON, TIMEOUT, miss_after, stays, steady};

@@ -2,25 +2,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use raft_core::error::{ChangeError, OperatorError, StopReason};
-use raft_core::membership::{Member, MemberRecord, NodeId, Role, UniqueField, cluster_id};
+use raft_core::membership::{Member, NodeId, Role, UniqueField, cluster_id};
 use raft_core::{Command, Config, Event, Position};
+use telegraph_test_support::until;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, SOON, TIMEOUT, at_leader, miss_after, steady, steady_but};
+use super::harness::{
+    Cluster, SOON, TIMEOUT, at_leader, ids, miss_after, quick, quick_and_steady, steady_but,
+    voters_are,
+};
 use super::proxy::Mode;
-
-/// Shortens the time until a learner is promoted, to keep the tests fast on slow machines.
-fn quick(config: &mut Config) {
-    config.promote_after = Duration::from_millis(300);
-}
-
-/// The same, with a leader that does not change.
-fn quick_and_steady(config: &mut Config) {
-    steady(config);
-    quick(config);
-}
 
 /// The same, except for one member. That member notices early that its leader is missing, and
 /// thereby learns of its own removal.
@@ -29,21 +21,6 @@ fn quick_and_steady_but(id: NodeId) -> impl Fn(&mut Config) + Send + Sync + 'sta
         steady_but(id)(config);
         quick(config);
     }
-}
-
-fn ids(members: &[MemberRecord]) -> Vec<NodeId> {
-    members.iter().map(|record| record.member.id).collect()
-}
-
-/// Waits until all running members report exactly these voters.
-async fn voters_are(cluster: &Cluster, voters: &[NodeId]) {
-    until("the voters", async || {
-        voters.iter().filter(|id| cluster.running().contains(id)).all(|id| {
-            let members = cluster.node(*id).members();
-            ids(&members.voters) == voters && !members.changing
-        })
-    })
-    .await;
 }
 
 /// Waits until the leader has recorded the identity of every member. Afterwards, it makes no
@@ -56,31 +33,6 @@ async fn settled(cluster: &Cluster) {
         })
     })
     .await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_learner_is_added_catches_up_and_is_promoted() {
-    let mut cluster = Cluster::formed(quick_and_steady).await;
-    let leader = cluster.leader().await;
-    let mut events = cluster.node(leader).events();
-    let mut commands = cluster.propose_many(leader, "before", 50).await;
-    let newcomer = cluster.newcomer(4).await;
-    at_leader!(cluster, node => node.add_learner(newcomer.clone(), TIMEOUT)).unwrap();
-    commands.extend(cluster.propose_many(leader, "learning", 50).await);
-    cluster.agree_on(&commands).await;
-    let members = cluster.node(4).members();
-    assert_eq!((ids(&members.voters), ids(&members.learners)), (vec![1, 2, 3], vec![4]));
-    at_leader!(cluster, node => node.promote(4, TIMEOUT)).unwrap();
-    voters_are(&cluster, &[1, 2, 3, 4]).await;
-    commands.extend(cluster.propose_many(4, "after", 5).await);
-    cluster.agree_on(&commands).await;
-    let mut told = Vec::new();
-    while let Ok(event) = events.try_recv() {
-        if let Event::MembersChanged { voters, learners } = event {
-            told.push((voters.len(), learners.len()));
-        }
-    }
-    assert!(told.contains(&(3, 1)) && told.contains(&(4, 0)), "{told:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -398,7 +350,8 @@ async fn nothing_is_committed_that_fewer_than_a_majority_holds() {
     }
     // The status may be slightly outdated, so the entry is at this position or before it.
     let at = cluster.node(others[0]).status().last_log;
-    until("the end of its leadership", async || cluster.node(leader).status().role != Role::Leader).await;
+    until("the end of its leadership", async || cluster.node(leader).status().role != Role::Leader)
+        .await;
     for id in [leader, others[0]] {
         assert!(cluster.node(id).status().committed < at);
         assert!(!cluster.kept(id).contains("held by two"));
@@ -425,10 +378,12 @@ async fn who_was_removed_is_known_after_a_snapshot_and_a_restart_too() {
     drop(cluster.take(removed));
     let commands = cluster.propose_many(cluster.leading().await, "after", 20).await;
     for id in cluster.running() {
-        until("everything applied", async || commands.iter().all(|c| cluster.kept(id).contains(c))).await;
+        until("everything applied", async || commands.iter().all(|c| cluster.kept(id).contains(c)))
+            .await;
         cluster.node(id).take_snapshot().await.unwrap();
         let gone = |line: &str| line.starts_with("raft_purged_index ") && !line.ends_with(" 0");
-        until("an end of the log before it", async || cluster.node(id).metrics().lines().any(gone)).await;
+        until("an end of the log before it", async || cluster.node(id).metrics().lines().any(gone))
+            .await;
     }
     // One member receives the removed ids with a snapshot, another reads them from its disk.
     let newcomer = cluster.newcomer(4).await;

@@ -1,8 +1,8 @@
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use raft_core::membership::NodeId;
 use raft_core::{Event, ReadLevel};
+use telegraph_test_support::until;
 
 use super::fleet::Fleet;
 use super::harness::{Cluster, TIMEOUT, steady};
@@ -112,7 +112,8 @@ async fn a_snapshot_is_measured_on_both_sides_of_its_way() {
     assert!(sample(&cluster, leader, "raft_snapshot_build_seconds_count") >= 1.0);
     let built = sample(&cluster, leader, "raft_snapshot_built_bytes_total");
     assert!(built >= 100.0, "{built}");
-    until("the log to be let go of", async || sample(&cluster, leader, "raft_purged_index") > 50.0).await;
+    until("the log to be let go of", async || sample(&cluster, leader, "raft_purged_index") > 50.0)
+        .await;
     cluster.start(away).await;
     let installs = "raft_snapshot_install_seconds_count";
     until("the snapshot", async || sample(&cluster, away, installs) >= 1.0).await;

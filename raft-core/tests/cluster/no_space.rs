@@ -3,16 +3,15 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use raft_core::membership::{NodeId, Role};
 use raft_core::{Config, Event, ReadLevel};
+use telegraph_test_support::until;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, SOON, TIMEOUT, miss_after, steady};
+use super::harness::{Cluster, SOON, TIMEOUT, miss_after, purged, snapshot_files, steady};
 use super::metrics::sample;
 use super::proxy::Mode;
 use super::room::{MIB, Room, cramped, room};
-use super::snapshots::{purged, snapshot_files};
 
 fn unmarked(config: &mut Config) {
     steady(config);

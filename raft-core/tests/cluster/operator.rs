@@ -5,11 +5,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use telegraph_test_support::{clean_command, until};
 use raft_core::error::StartError;
 use raft_core::membership::NodeId;
 use raft_core::offline::backup::verify_backup;
 use raft_core::{Config, ReadLevel};
+use telegraph_test_support::{clean_command, until};
 
 use super::harness::{Cluster, TIMEOUT};
 use super::metrics::refused_callers;
@@ -160,7 +160,8 @@ async fn a_backup_brings_a_lost_cluster_back_under_another_id_and_its_old_nodes_
     let machine_aside = new.kept(3).with(std::mem::take);
     let before = refused_callers(&new, 1) + refused_callers(&new, 2);
     new.start(3).await;
-    until("refusals", async || refused_callers(&new, 1) + refused_callers(&new, 2) > before + 3.0).await;
+    until("refusals", async || refused_callers(&new, 1) + refused_callers(&new, 2) > before + 3.0)
+        .await;
     until("the old node to refuse, too", async || refused_callers(&new, 3) > 3.0).await;
     assert_eq!(new.node(3).status().leader, None);
     assert_eq!(new.node(3).cluster_id().to_string(), old_id);

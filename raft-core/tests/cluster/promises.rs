@@ -1,11 +1,11 @@
 //! The promise to form a cluster, sent over the network and kept over restarts.
 
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::Event;
 use raft_core::membership::WaitReason;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
+use telegraph_test_support::until;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 

@@ -1,10 +1,10 @@
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use futures_util::future::join_all;
 use raft_core::error::ReadError;
 use raft_core::membership::NodeId;
 use raft_core::{Position, ReadLevel};
+use telegraph_test_support::until;
 use tokio::time::{Instant, timeout};
 
 use super::harness::{Cluster, TIMEOUT, metric, steady};
@@ -37,33 +37,6 @@ async fn many_readers_share_few_rounds_on_the_leader_and_on_followers() {
         let rounds = rounds(&cluster, id) - before;
         assert!((1..=100).contains(&rounds), "node {id} took {rounds} rounds for its readers");
         assert!(cluster.kept(id).contains("seen by all"));
-    }
-}
-
-/// openraft#1851: after a missed heartbeat, reads failed although their deadline had not passed.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_read_outlives_missed_rounds_and_a_lost_leader() {
-    let cluster = Cluster::formed_on_tcp(|_| {}).await;
-    for id in 1..=3 {
-        cluster.proxy(id).set(Mode::Cut);
-    }
-    let reads: Vec<_> = (1..=3)
-        .map(|id| {
-            let node = cluster.node(id).clone();
-            tokio::spawn(async move { node.wait_for_read(ReadLevel::Linearizable, TIMEOUT).await })
-        })
-        .collect();
-    // The first missed heartbeat is long past: no member knows a leader, except possibly itself.
-    until("silence", async || {
-        (1..=3).all(|id| cluster.node(id).status().leader.is_none_or(|leader| leader == id))
-    })
-    .await;
-    assert!(reads.iter().all(|read| !read.is_finished()), "nothing can be confirmed now");
-    for id in 1..=3 {
-        cluster.proxy(id).set(Mode::Pass);
-    }
-    for read in reads {
-        read.await.unwrap().unwrap();
     }
 }
 

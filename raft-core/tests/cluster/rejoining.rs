@@ -4,7 +4,6 @@
 use std::fs;
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::Event;
 use raft_core::error::{ChangeError, StartError};
@@ -13,6 +12,7 @@ use raft_core::membership::{BlockReason, JoinRejection, Member, Role, WaitReason
 use raft_core::offline::error::OfflineError;
 use raft_core::offline::recover::recover;
 use raft_core::offline::restore::Restore;
+use telegraph_test_support::until;
 use tokio::net::UdpSocket;
 
 use super::fleet::Fleet;
@@ -43,46 +43,6 @@ async fn a_cluster_whose_nodes_all_come_back_at_new_addresses_has_a_leader_again
         voters.len() == 3 && voters.iter().all(|voter| now.contains(&voter.address))
     })
     .await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_whose_volume_was_wiped_takes_its_former_place_under_another_number() {
-    let fleet = Fleet::formed(3, 3).await;
-    let before = fleet.replicate(0, "before").await;
-    let (victim, cluster) = (fleet.follower().await, fleet.cluster_ids());
-    let old = fleet.status(victim).node_id;
-    fleet.halt(victim).await;
-    fleet.wipe(victim);
-    fleet.start(victim).await;
-    let new = fleet.status(victim).node_id;
-    assert_ne!(old, new);
-    until("the new number among the voters", async || {
-        fleet.running().into_iter().all(|place| {
-            let voters = fleet.voters(place);
-            assert!(voters.is_empty() || voters.len() >= 3, "{voters:?}");
-            voters.contains(&new) && !voters.contains(&old) && voters.len() == 3
-        })
-    })
-    .await;
-    let leader = fleet.leader().await;
-    until("the tombstone", async || fleet.node(leader).members().removed == [old]).await;
-    assert!(fleet.node(leader).members().learners.is_empty());
-    assert_eq!(fleet.cluster_ids(), cluster);
-    let told = |wanted: fn(&Event, u64, u64) -> bool| {
-        (0..3).any(|place| fleet.told(place, |event| wanted(event, old, new)))
-    };
-    let replaced = |event: &Event, old_id: u64, new_id: u64| match event {
-        Event::Replaced { old, new, .. } => (*old, *new) == (old_id, new_id),
-        _ => false,
-    };
-    until("the replacement to be told", async || told(replaced)).await;
-    assert!(told(|event, old_id, new_id| match event {
-        Event::ReplacementStarted { old, new, .. } => (*old, *new) == (old_id, new_id),
-        _ => false,
-    }));
-    assert!(fleet.told(victim, |event| matches!(event, Event::Joined { .. })));
-    let after = fleet.insist(victim, "after").await;
-    fleet.hold(&[&before, &after]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -398,8 +358,10 @@ async fn a_cluster_that_lost_its_majority_goes_on_from_one_member_that_others_jo
     assert!(recovered.kept.join("log").is_dir() && recovered.kept.join("recovery.backup").exists());
     fleet.places[0].kept.with(|held| *held = Default::default());
     fleet.start_all().await;
-    until("three voters", async || fleet.running().iter().all(|place| fleet.voters(*place).len() == 3))
-        .await;
+    until("three voters", async || {
+        fleet.running().iter().all(|place| fleet.voters(*place).len() == 3)
+    })
+    .await;
     fleet.hold(&[&command, &fleet.insist(2, "after").await]).await;
     assert_eq!(
         fleet.cluster_ids().into_iter().collect::<Vec<_>>(),

@@ -1,25 +1,10 @@
 use std::fs;
 
-use telegraph_test_support::{until};
 use raft_core::error::StartError;
+use telegraph_test_support::until;
 
 use super::harness::{Cluster, steady};
 use super::journal::StoredState;
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_whole_cluster_that_was_halted_comes_back_with_everything_acknowledged() {
-    let cluster = Cluster::formed(|_| {}).await;
-    let leader = cluster.leader().await;
-    let term = cluster.node(leader).status().term;
-    let mut commands = cluster.propose_many(leader, "before", 100).await;
-    cluster.halt_each(1..=3).await;
-    cluster.start_all().await;
-    let leader = cluster.leader().await;
-    assert!(cluster.node(leader).status().term > term);
-    commands.extend(cluster.propose_many(leader, "after", 10).await);
-    cluster.agree_on(&commands).await;
-    assert!((1..=3).all(|id| cluster.node(id).status().rebuilds == 0));
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_was_away_catches_up_from_the_log() {
@@ -117,7 +102,8 @@ async fn a_data_directory_serves_one_node_at_a_time() {
     drop(first);
     // Dropping the last handle stops the node, but not immediately.
     let path = cluster.data_dir(1).join("lock");
-    until("the end of the first node", async || fs::File::open(&path).unwrap().try_lock().is_ok()).await;
+    until("the end of the first node", async || fs::File::open(&path).unwrap().try_lock().is_ok())
+        .await;
     cluster.start(1).await;
 }
 

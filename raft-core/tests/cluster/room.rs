@@ -11,8 +11,7 @@ pub(crate) async fn cramped(
     adjust: impl Fn(&mut Config) + Send + Sync + 'static,
 ) -> (Vec<Room>, Cluster) {
     let cluster = Cluster::prepare_on_tcp(3, adjust).await;
-    let rooms =
-        (1..=3).map(|id| Room::mount(&cluster.data_dir(id), 32 * MIB)).collect();
+    let rooms = (1..=3).map(|id| Room::mount(&cluster.data_dir(id), 32 * MIB)).collect();
     cluster.form().await;
     (rooms, cluster)
 }

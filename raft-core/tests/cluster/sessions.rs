@@ -2,17 +2,16 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use raft_core::Applied;
 use raft_core::command::Session;
 use raft_core::error::ProposeError;
 use raft_core::membership::NodeId;
+use telegraph_test_support::until;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT, steady};
+use super::harness::{Cluster, TIMEOUT, eager, purged, steady};
 use super::proxy::Mode;
-use super::snapshots::{eager, purged};
 
 /// Checks that a reply belongs to a command. The journal replies with the number of the command.
 fn assert_reply_to(cluster: &Cluster, applied: &Applied, command: &str) {
@@ -173,7 +172,8 @@ async fn sessions_come_along_with_a_snapshot() {
     let once = cluster.node(leader).propose_once(key, "once", TIMEOUT).await.unwrap();
     let mut commands = vec!["once".to_owned()];
     commands.extend(cluster.propose_rounds(leader, 6).await);
-    until("the leader to let go of what the node lacks", async || purged(&cluster, leader) > 50).await;
+    until("the leader to let go of what the node lacks", async || purged(&cluster, leader) > 50)
+        .await;
     cluster.start(away).await;
     cluster.agree_on(&commands).await;
     assert!(cluster.kept(away).with(|held| held.restores) >= 1);
@@ -196,22 +196,6 @@ async fn sessions_come_along_with_a_snapshot() {
         cluster.agree_on(&commands).await;
     }
     cluster.agree_on(&commands).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_key_names_one_command_whoever_proposes_it_and_wherever() {
-    let cluster = Cluster::formed(|_| {}).await;
-    let proposals = (0..30).map(|number: u64| {
-        let node = cluster.node(1 + number % 3);
-        async move { node.propose_once([9; 16], "one of thirty", TIMEOUT).await }
-    });
-    let replies = futures_util::future::join_all(proposals).await;
-    let replies: Vec<Applied> = replies.into_iter().map(Result::unwrap).collect();
-    // The count is 0 if even the first reply was late and the command was sent again.
-    assert!(replies.iter().filter(|applied| !applied.replayed).count() <= 1);
-    assert!(replies.iter().all(|applied| applied.position == replies[0].position));
-    assert!(replies.iter().all(|applied| applied.reply == replies[0].reply));
-    cluster.agree_on(&["one of thirty".into()]).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use telegraph_test_support::{until};
 use raft_core::membership::Member;
 use raft_core::{Event, Tls};
+use telegraph_test_support::until;
 
 use super::certificates::{Authority, NAME};
 use super::harness::{Cluster, event, steady};

@@ -1,11 +1,10 @@
 use std::fs;
 
-use telegraph_test_support::{until};
 use raft_core::membership::NodeId;
+use telegraph_test_support::until;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT};
-use super::snapshots::{eager_and_steady, purged, snapshot_files};
+use super::harness::{Cluster, TIMEOUT, eager_and_steady, purged, snapshot_files};
 
 /// Returns the last index contained in each snapshot on a node's disk.
 fn durable(cluster: &Cluster, id: NodeId) -> Vec<u64> {
@@ -43,7 +42,8 @@ async fn writes_go_on_while_a_snapshot_is_written_and_nothing_is_purged_for_it()
     let victim = cluster.follower().await;
     cluster.kept(victim).with(|held| held.images_wait = true);
     let mut commands = cluster.propose_many(victim, "before", 60).await;
-    until("a snapshot half written", async || !snapshot_files(&cluster, victim, "tmp").is_empty()).await;
+    until("a snapshot half written", async || !snapshot_files(&cluster, victim, "tmp").is_empty())
+        .await;
     // The member applies these commands although its image is not finished.
     commands.extend(cluster.propose_many(victim, "meanwhile", 200).await);
     cluster.agree_on(&commands).await;
@@ -57,7 +57,8 @@ async fn writes_go_on_while_a_snapshot_is_written_and_nothing_is_purged_for_it()
     cluster.start(victim).await;
     assert_eq!(cluster.node(victim).status().rebuilds, 0);
     commands.extend(cluster.propose_many(victim, "after", 5).await);
-    until("a snapshot half written", async || !snapshot_files(&cluster, victim, "tmp").is_empty()).await;
+    until("a snapshot half written", async || !snapshot_files(&cluster, victim, "tmp").is_empty())
+        .await;
     let new = snapshot_files(&cluster, victim, "tmp");
     assert!(left.iter().all(|path| !new.contains(path)), "a name is used once");
     cluster.kept(victim).with(|held| held.images_wait = false);

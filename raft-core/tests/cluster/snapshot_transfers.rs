@@ -2,13 +2,12 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use raft_core::Config;
 use raft_core::membership::NodeId;
+use telegraph_test_support::until;
 
-use super::harness::{Cluster, TIMEOUT, metric};
+use super::harness::{Cluster, TIMEOUT, eager_and_steady, metric, purged, snapshot_files};
 use super::proxy::Mode;
-use super::snapshots::{eager_and_steady, purged, snapshot_files};
 
 async fn write_large(cluster: &Cluster, leader: NodeId, megabytes: u8) {
     for number in 0..megabytes {

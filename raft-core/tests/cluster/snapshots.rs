@@ -1,67 +1,11 @@
 use std::fs;
-use std::path::PathBuf;
 
-use telegraph_test_support::{until};
+use raft_core::ReadLevel;
 use raft_core::error::OperatorError;
-use raft_core::membership::NodeId;
-use raft_core::{Config, ReadLevel};
+use telegraph_test_support::until;
 
-use super::harness::{Cluster, TIMEOUT, metric, steady};
+use super::harness::{Cluster, TIMEOUT, eager_and_steady, purged, snapshot_files, steady};
 use super::journal::StoredState;
-
-pub(super) fn eager(config: &mut Config) {
-    config.snapshot_after_entries = 50;
-    config.keep_entries = 10;
-    config.segment_bytes = 16 << 10;
-}
-
-/// The same, with a leader that does not change.
-pub(super) fn eager_and_steady(config: &mut Config) {
-    steady(config);
-    eager(config);
-}
-
-pub(super) fn snapshot_files(cluster: &Cluster, id: NodeId, extension: &str) -> Vec<PathBuf> {
-    fs::read_dir(cluster.data_dir(id).join("snapshots"))
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .filter(|path| path.extension().is_some_and(|found| found == extension))
-        .collect()
-}
-
-/// Returns the index of the last purged entry of a node's log.
-pub(super) fn purged(cluster: &Cluster, id: NodeId) -> u64 {
-    metric(&cluster.node(id), "raft_purged_index")
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_behind_the_log_catches_up_through_a_snapshot() {
-    let cluster = Cluster::formed(|config| {
-        eager_and_steady(config);
-        // The leader may hold on to its first snapshot for the member that is down.
-        config.snapshot_after_entries = 70;
-    })
-    .await;
-    let away = cluster.follower().await;
-    cluster.halt(away).await;
-    let leader = cluster.leader().await;
-    let mut commands = cluster.propose_rounds(leader, 6).await;
-    until("the leader to let go of what the node lacks", async || purged(&cluster, leader) > 50).await;
-    cluster.start(away).await;
-    commands.extend(cluster.propose_many(away, "after", 5).await);
-    cluster.agree_on(&commands).await;
-    assert!(cluster.kept(away).with(|held| held.restores) >= 1);
-    assert!(cluster.node(away).status().snapshot.is_some());
-    // The node may be writing a snapshot of its own.
-    let files = || snapshot_files(&cluster, away, "snap").len();
-    until("older snapshots to go", async || files() == 1).await;
-
-    // State received by snapshot survives a restart.
-    cluster.halt(away).await;
-    cluster.start(away).await;
-    assert_eq!(cluster.node(away).status().rebuilds, 0);
-    cluster.agree_on(&commands).await;
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn snapshots_are_due_after_bytes_as_well_as_after_entries() {
@@ -98,8 +42,10 @@ async fn of_large_entries_the_log_keeps_only_those_between_two_snapshots() {
     cluster.node(leader).take_snapshot().await.unwrap();
     // An entry of the engine can lie between the sixth and the seventh.
     let between = indexes[5]..indexes[6];
-    until("a purge of all but three large ones", async || between.contains(&purged(&cluster, leader)))
-        .await;
+    until("a purge of all but three large ones", async || {
+        between.contains(&purged(&cluster, leader))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,9 +1,9 @@
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
 use raft_core::membership::cluster_id;
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
+use telegraph_test_support::until;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 

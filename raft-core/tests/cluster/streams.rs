@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
 use raft_core::error::ProposeError;
@@ -13,6 +12,7 @@ use raft_core::{Command, Config};
 use telegraph_proto::raft as proto;
 use telegraph_proto::raft::propose_reply::Result as Reply;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
+use telegraph_test_support::until;
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Streaming};

@@ -1,14 +1,13 @@
-use telegraph_test_support::{until};
 use futures_util::StreamExt as _;
 use raft_core::Position;
 use raft_core::command::{AppliedCommand, Subscription};
 use raft_core::error::{ProposeError, SubscriptionError};
 use raft_core::membership::NodeId;
+use telegraph_test_support::until;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, TIMEOUT, metric, steady};
+use super::harness::{Cluster, TIMEOUT, eager_and_steady, metric, steady};
 use super::proxy::Mode;
-use super::snapshots::eager_and_steady;
 
 async fn next(subscription: &mut Subscription) -> AppliedCommand {
     timeout(TIMEOUT, subscription.next()).await.unwrap().unwrap().unwrap()
@@ -131,7 +130,8 @@ async fn a_command_that_a_session_repeats_or_refuses_is_not_told() {
     assert!(matches!(refused, ProposeError::SessionExpired { .. }), "{refused}");
     session.propose("last", TIMEOUT).await.unwrap();
     let log = cluster.node(leader).status().last_log;
-    until("all members", async || (1..=3).all(|id| cluster.node(id).applied().index >= log.index)).await;
+    until("all members", async || (1..=3).all(|id| cluster.node(id).applied().index >= log.index))
+        .await;
     for id in 1..=3 {
         let mut all = cluster.node(id).subscribe(Some(Position::default()));
         assert_eq!(following(&mut all, 2).await, ["applied", "last"]);
@@ -211,7 +211,10 @@ async fn a_subscriber_of_a_member_that_gets_a_snapshot_does_not_leap_silently() 
     let leader = cluster.leader().await;
     cluster.proxy(behind).set(Mode::Cut);
     cluster.propose_rounds(leader, 6).await;
-    until("a purge", async || metric(&cluster.node(leader), "raft_purged_index") > start.index + 20).await;
+    until("a purge", async || {
+        metric(&cluster.node(leader), "raft_purged_index") > start.index + 20
+    })
+    .await;
     cluster.proxy(behind).set(Mode::Pass);
     until("a snapshot", async || cluster.kept(behind).with(|held| held.restores) > 0).await;
     let outcome = loop {

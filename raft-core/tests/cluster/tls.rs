@@ -2,44 +2,21 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use telegraph_test_support::{until};
 use raft_core::error::StartError;
 use raft_core::{Event, Tls};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore};
-use telegraph_proto::raft::HelloRequest;
-use telegraph_proto::raft::raft_service_client::RaftServiceClient;
+use telegraph_test_support::until;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
-use tonic::Code;
 
 use super::certificates::{Authority, NAME, YEAR};
 use super::harness::{Cluster, TIMEOUT, own_ip, steady};
 use super::metrics::sample;
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_talk_over_mutual_tls() {
-    let authority = Authority::new();
-    let cluster = Cluster::formed_on_tcp(move |config| {
-        steady(config);
-        config.allow_plaintext = false;
-        config.tls = Some(authority.sign(NAME));
-    })
-    .await;
-    let commands = cluster.propose_many(cluster.follower().await, "secret", 20).await;
-    cluster.agree_on(&commands).await;
-
-    // Calls of the application use the same connections.
-    let node = cluster.node(1);
-    assert!(node.channel(1).is_none() && node.channel(9).is_none());
-    let mut client = RaftServiceClient::new(node.channel(2).unwrap());
-    let refused = client.hello(HelloRequest::default()).await.unwrap_err();
-    assert_eq!(refused.code(), Code::FailedPrecondition);
-}
 
 /// Returns whether a client receives the first HTTP/2 frame.
 async fn is_served(

@@ -5,7 +5,6 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::time::Instant;
 
-use telegraph_test_support::{until};
 use axum::http;
 use bytes::Bytes;
 use raft_core::error::{CommandError, ProposeError, StartError};
@@ -13,6 +12,7 @@ use raft_core::membership::Member;
 use raft_core::tonic::body::Body;
 use raft_core::{Config, Context, Node, NodeBuilder, ReadLevel, StateMachine, TypedNode};
 use serde::{Deserialize, Serialize};
+use telegraph_test_support::until;
 use tempfile::TempDir;
 use tokio::time::timeout;
 use tower::{Service as _, ServiceExt as _};

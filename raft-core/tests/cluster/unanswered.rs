@@ -1,7 +1,7 @@
 //! Nodes without a cluster whose greetings are answered, but not their further requests.
 
-use telegraph_test_support::{until};
 use raft_core::Event;
+use telegraph_test_support::until;
 
 use super::fleet::Fleet;
 use super::gate::Gate;

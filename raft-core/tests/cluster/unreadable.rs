@@ -4,15 +4,15 @@ use std::collections::{HashMap, HashSet};
 use std::fmt::Debug;
 use std::path::Path;
 
-use telegraph_test_support::{until};
 use raft_core::error::{CommandError, OperatorError, StartError};
 use raft_core::offline::backup::{Tail, backup};
 use raft_core::{Context, Event, Node, StateMachine, TypedNode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use telegraph_test_support::until;
 
-use super::harness::{TIMEOUT};
+use super::harness::TIMEOUT;
 
 trait Item: Clone + Debug + PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static {}
 

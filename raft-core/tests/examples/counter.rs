@@ -1,5 +1,4 @@
-
-use telegraph_test_support::{clean_command};
+use telegraph_test_support::clean_command;
 
 use super::program;
 

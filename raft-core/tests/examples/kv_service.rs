@@ -8,7 +8,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use serde_json::Value;
-use telegraph_test_support::{PATIENCE, Process, clean_command, eventually, free_address, wait_until};
+use telegraph_test_support::{
+    PATIENCE, Process, clean_command, eventually, free_address, wait_until,
+};
 use tempfile::TempDir;
 
 use super::program;

@@ -3,8 +3,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use telegraph_test_support::{until};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
+use telegraph_test_support::until;
 
 use crate::bridge::publish;
 use crate::cluster::harness::{Cluster, steady};

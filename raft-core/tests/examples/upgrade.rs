@@ -7,7 +7,9 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use telegraph_test_support::{PATIENCE, Process, clean_command, eventually, free_address, wait_until};
+use telegraph_test_support::{
+    PATIENCE, Process, clean_command, eventually, free_address, wait_until,
+};
 use tempfile::TempDir;
 
 use super::program;

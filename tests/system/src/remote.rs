@@ -2,10 +2,10 @@
 
 use std::net::{SocketAddr, TcpStream};
 
-use telegraph_test_support::{comes_true};
 use telegraph_service::testing::{Process, free_address};
+use telegraph_test_support::comes_true;
 
-use crate::site::{Site};
+use crate::site::Site;
 
 pub struct Host<'a> {
     pub site: &'a Site,

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use telegraph_test_support::{comes_true};
 use telegraph_relay::{Relay, RelayConfig, RelayKey};
 use telegraph_service::testing::{Process, free_address, run, shown, text};
+use telegraph_test_support::comes_true;
 use tokio::runtime::Runtime;
 
 use crate::site::{Site, link};

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use telegraph_test_support::{clean_command, comes_true};
 use futures_util::FutureExt as _;
 use telegraph_sdk::managers::error::ManagerError;
 use telegraph_sdk::messaging::{ComposeError, DeliveryStage, Direction};
 use telegraph_sdk::{Client, ClientError, Inbox, Message, MessageId, Reply};
+use telegraph_test_support::{clean_command, comes_true};
 use tokio::time::timeout;
 
 use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, name, password};

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::{Output, Stdio};
 
-use telegraph_test_support::{clean_command};
+use telegraph_test_support::clean_command;
 
 use crate::harness::Site;
 use crate::program::{code, json, person, registered};

@@ -2,7 +2,6 @@
 
 use std::io::{Cursor, Read};
 
-use telegraph_test_support::{Terminal};
 use image::{ImageFormat, RgbImage};
 use peer_messaging::Messenger;
 use peer_messaging::file::TransferState;
@@ -11,6 +10,7 @@ use telegraph_client::client::Client;
 use telegraph_client::options::Options;
 use telegraph_interface::commands::files::automatic::fetch_pictures;
 use telegraph_interface::perform;
+use telegraph_test_support::Terminal;
 
 use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, password};
 use crate::interface::{Socket, two};

@@ -8,13 +8,12 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use telegraph_test_support::{comes_true};
 use serde_json::{Value, json};
 use telegraph_client::messaging::MessageId;
+use telegraph_test_support::comes_true;
 
 use crate::harness::{Site, TIMEOUT};
-use crate::program::{Person, person};
-use crate::safekeeping::{contacts};
+use crate::program::{Person, contacts, person};
 
 /// Returns the reply of the running program, unless that is killed first.
 fn try_ask(person: &Person, request: &Value) -> Option<Value> {
@@ -186,7 +185,9 @@ async fn a_full_disk_on_either_side_pauses_says_so_and_goes_on() {
     bob.ok(&format!("files remove {id}"));
     free(&bob);
     assert!(comes_true(|| bob.error("compact") == "compacted"));
-    assert!(comes_true(|| fs::read_dir(bob.profile.join("messages.redb.files")).unwrap().count() == 0));
+    assert!(comes_true(
+        || fs::read_dir(bob.profile.join("messages.redb.files")).unwrap().count() == 0
+    ));
     at_alice.signal("STOP");
     bob.ok(&format!("files accept {id} --background"));
     fill(&bob);

@@ -5,14 +5,14 @@ mod lost;
 mod owner;
 mod restores;
 
-use std::time::{Duration};
+use std::time::Duration;
 
-use telegraph_test_support::{until_within};
 use peer_messaging::conversation::Conversation;
 use peer_messaging::{DeliveryStage, MessageId, RecoveryCode};
 use telegraph_manager::Manager;
 use telegraph_proto::account::AccountId;
 use telegraph_sdk::{Client, ClientError};
+use telegraph_test_support::until_within;
 
 use crate::harness::{PASSWORD, Site, TIMEOUT, anywhere, name, password};
 

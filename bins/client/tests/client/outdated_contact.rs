@@ -2,10 +2,10 @@
 
 mod old_program;
 
-use telegraph_test_support::{Terminal};
 use peer_messaging::Event;
 use serde_json::{Value, json};
 use telegraph_service::testing::http_client;
+use telegraph_test_support::Terminal;
 use tokio::task::block_in_place;
 
 use crate::earlier_release::alice_without_timer;

@@ -5,13 +5,13 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Command;
 use std::time::Duration;
 
-use telegraph_test_support::{assert_one_passes, this_test_program, wrapped};
 use telegraph_client::client::Client;
 use telegraph_client::event::ClientEvent;
 use telegraph_client::managers::error::ManagerError;
 use telegraph_client::options::Options;
 use telegraph_client::session::SessionState;
 use telegraph_manager::Manager;
+use telegraph_test_support::{assert_one_passes, this_test_program, wrapped};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::timeout;
 

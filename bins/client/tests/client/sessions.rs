@@ -2,11 +2,11 @@
 
 use std::process::{Command, Stdio};
 
-use telegraph_test_support::{comes_true};
 use identity_store::IdentityStore;
 use raft_core::state_machine::{Entry, OnDiskStateMachine as _};
 use telegraph_proto::rest::EndReason;
 use telegraph_service::testing::Child;
+use telegraph_test_support::comes_true;
 
 use crate::harness::{PASSWORD, Site, name, password};
 use crate::program::registered;

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use telegraph_test_support::{Process, wrapped};
 
-use crate::harness::{Site};
+use crate::harness::Site;
 use crate::program::{Person, code, json, registered};
 
 /// Number of messages of a stranger: more than a request keeps.

@@ -15,7 +15,8 @@ const PASTE: [&str; 2] = ["\x1b[200~", "\x1b[201~"];
 
 /// Starts `telegraph run`, and waits for its prompt.
 fn prompt(person: &Person, flags: &[&str]) -> Terminal {
-    let mut terminal = Terminal::start(&person.command(&[&["run", "--accept-all"], flags].concat()));
+    let mut terminal =
+        Terminal::start(&person.command(&[&["run", "--accept-all"], flags].concat()));
     terminal.until("is online at");
     terminal.until(&typed("(nobody chosen)> "));
     terminal
@@ -212,12 +213,10 @@ async fn lines_of_a_pipe_are_sent_in_order_and_each_that_is_not_is_named() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_offer_is_notified_and_its_picture_is_drawn_once_accepted_also_without_colour() {
     let (site, _manager) = Site::running().await;
-    let [alice, bob] = crate::safekeeping::contacts(&site);
+    let [alice, bob] = crate::program::contacts(&site);
     image::RgbImage::from_pixel(2, 2, [255, 0, 0].into()).save(site.profile("red.png")).unwrap();
-    let (_at_alice, mut at_bob) = (
-        alice.run(),
-        Terminal::start(&bob.command(&["run", "--notify", "desktop"])),
-    );
+    let (_at_alice, mut at_bob) =
+        (alice.run(), Terminal::start(&bob.command(&["run", "--notify", "desktop"])));
     at_bob.until("is online at");
     alice.ok("files send bob red.png");
     at_bob.until("\x1b]9;Telegraph: message from alice");

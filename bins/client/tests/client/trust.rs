@@ -2,13 +2,12 @@
 
 use std::fs::File;
 
-use telegraph_test_support::{comes_true};
 use peer_messaging::AccountKey;
 use telegraph_proto::identity::RosterEntry;
+use telegraph_test_support::comes_true;
 
 use crate::harness::Site;
-use crate::program::{Person, person, registered};
-use crate::safekeeping::{contacts};
+use crate::program::{Person, contacts, person, registered};
 
 impl Person {
     /// Checks that a command for people prints a text exactly once.

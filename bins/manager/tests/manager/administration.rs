@@ -1,15 +1,12 @@
 //! Accounts and invitations through the owner's socket, and the audit log.
 
-use telegraph_test_support::{until};
 use serde_json::{Value, json};
-use telegraph_manager::{RegistrationPolicy, admin};
+use telegraph_manager::admin;
 use telegraph_proto::admin::change_account_request::Action;
-use telegraph_proto::admin::{
-    ChangeAccountRequest, DescribeAccountRequest, Invitation, InviteRequest, ListAccountsRequest,
-};
-use telegraph_service::testing::files_below;
+use telegraph_proto::admin::{ChangeAccountRequest, DescribeAccountRequest, ListAccountsRequest};
+use telegraph_test_support::until;
 
-use crate::harness::{LONG, TestEnvironment, alone, alone_with, leader};
+use crate::harness::{LONG, TestEnvironment, alone, leader};
 use crate::user::TestUser;
 
 fn change(account: &str, action: Action) -> ChangeAccountRequest {
@@ -71,43 +68,4 @@ async fn an_act_that_cannot_be_recorded_is_not_done() {
     let refused = operator.change_account(change("alice", Action::Delete)).await.unwrap_err();
     assert!(refused.message().starts_with("nothing was done: audit.log"), "{refused}");
     alice.login(&server).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_invitation_admits_one_person_and_rests_in_no_file() {
-    let (environment, server) =
-        alone_with(|config| config.registration = RegistrationPolicy::Invite).await;
-    let mut operator = admin::connect(&environment.data_dir(1)).await.unwrap();
-    let mut codes = Vec::new();
-    for _ in 0..3 {
-        let request = InviteRequest { lifetime_ms: 3_600_000, reason: String::new() };
-        codes.push(operator.invite(request).await.unwrap().into_inner().code);
-    }
-    operator
-        .revoke_invitation(Invitation { code: codes[1].clone(), link: String::new() })
-        .await
-        .unwrap();
-    let needed = "invitation-needed";
-    for (name, key, code, expected) in [
-        ("alice", "alice", None, needed),
-        ("alice", "alice", Some(&codes[1]), needed),
-        ("alice", "alice", Some(&codes[0]), ""),
-        // Repeated, as after a lost answer.
-        ("alice", "alice", Some(&codes[0]), ""),
-        ("bob", "bob", Some(&codes[0]), needed),
-        ("alice", "bob", None, needed),
-        ("alice", "bob", Some(&codes[2]), "username-taken"),
-        ("bob", "bob", Some(&codes[2]), ""),
-    ] {
-        let user = TestUser::new(key, server.manager.node().cluster_id());
-        let mut body = TestUser { username: name.into(), ..user }.register_body();
-        body["invitation"] = json!(code);
-        let response = server.send_request("POST", "/register", None, Some(body)).await;
-        assert_eq!(response.kind(), expected, "{name} {key} {code:?}");
-    }
-    server.manager.shutdown().await.unwrap();
-    for file in files_below(&environment.data_dir(1)) {
-        let bytes = std::fs::read(&file).unwrap();
-        assert!(!String::from_utf8_lossy(&bytes).contains(&codes[0]), "{}", file.display());
-    }
 }

@@ -4,12 +4,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use raft_core::Tls;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use telegraph_manager::certs::{Files, SERVER_NAME};
 use telegraph_service::testing::tls;
+use telegraph_test_support::until;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 

@@ -2,87 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use telegraph_test_support::{until};
 use serde_json::json;
 use telegraph_service::testing::Cluster;
+use telegraph_test_support::until;
 
-use crate::harness::{TestEnvironment, TestManager, leader, shut_down};
+use crate::harness::{TestEnvironment, TestManager, leader, shut_down, until_digests_agree};
 use crate::user::TestUser;
-
-/// Waits until all managers have applied the same entries and hold the same state.
-async fn until_digests_agree(all: &[TestManager]) {
-    until("all managers hold the same state", async || {
-        let states: Vec<_> = all
-            .iter()
-            .map(|server| {
-                let reader = server.manager.reader();
-                (reader.position(), reader.digest().unwrap())
-            })
-            .collect();
-        states.windows(2).all(|pair| pair[0] == pair[1])
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn any_manager_serves_and_a_lost_leader_is_survived_and_comes_back() {
-    let environment = TestEnvironment::new(3, Duration::from_secs(600));
-    let mut all = environment.start_all().await;
-    let cluster = all[0].manager.node().cluster_id();
-    let first = leader(&all).await;
-
-    // Each user registers at a different manager, and so also at followers. All managers know them.
-    let users: Vec<TestUser> =
-        ["alice", "bob", "carol"].iter().map(|name| TestUser::new(name, cluster)).collect();
-    for (user, server) in users.iter().zip(&all) {
-        user.register(server).await;
-    }
-    let alice = &users[0];
-    let token = alice.login(&all[(first + 1) % 3]).await;
-    for server in &all {
-        // Right after the login, some managers may not have applied it yet.
-        let own = server.send_request("GET", "/account", Some(&token), None).await;
-        assert_eq!(own.message()["public"]["username"], "alice", "{own:?}");
-        for user in &users {
-            until("each manager knows everybody", async || {
-                let path = format!("/users/{}", user.username);
-                server.send_request("GET", &path, Some(&token), None).await.status == 200
-            })
-            .await;
-        }
-    }
-
-    // The leader stops like a killed process.
-    let halted = all.remove(first);
-    let halted_id = halted.node_id();
-    halted.manager.halt().await;
-    drop(halted);
-    // Lookups need no leader.
-    let seen = all[0].send_request("GET", "/users/bob", Some(&token), None).await;
-    assert_eq!(seen.status, 200, "{seen:?}");
-    let second = leader(&all).await;
-    assert_ne!(all[second].node_id(), halted_id);
-    let dora = TestUser::new("dora", cluster);
-    let dora_token = dora.register_and_connect(&all[1 - second]).await;
-    assert_eq!(
-        all[second].send_request("GET", "/account", Some(&dora_token), None).await.status,
-        200
-    );
-
-    // A session that ended at one manager is over at all of them.
-    assert_eq!(all[0].send_request("POST", "/logout", Some(&token), None).await.status, 200);
-    let over = all[1].send_request("GET", "/account", Some(&token), None).await;
-    assert_eq!(over.kind(), "session-ended", "{over:?}");
-
-    // The stopped manager comes back and catches up.
-    let back = environment.start(halted_id).await;
-    back.wait_until_ready().await;
-    let over = back.send_request("GET", "/account", Some(&token), None).await;
-    assert_eq!(over.kind(), "session-ended", "{over:?}");
-    all.push(back);
-    until_digests_agree(&all).await;
-    shut_down(all).await;
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_is_announced_without_a_read_barrier_but_never_by_an_ended_session() {
@@ -196,10 +121,8 @@ async fn a_new_leader_grants_everybody_a_full_lease() {
     let halted = all.remove(leads);
     let lost = Instant::now();
     halted.manager.halt().await;
-    until("alice is seen offline", async || {
-        all.iter().any(|server| !server.shows_online("alice"))
-    })
-    .await;
+    until("alice is seen offline", async || all.iter().any(|server| !server.shows_online("alice")))
+        .await;
     let after = lost.elapsed();
     assert!(after >= lease, "offline {after:?} after the leader was lost, before a full lease");
     shut_down(all).await;

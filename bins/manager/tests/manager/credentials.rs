@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use identity_store::{AdminAction, Command};
 use serde_json::json;
 use telegraph_manager::{Access, ManagerConfig, Route, routes, unix_ms};
+use telegraph_test_support::until;
 
 use crate::cases::{TestUsers, good_body, path_of};
 use crate::harness::{LONG, TestEnvironment, TestManager, alone, leader};

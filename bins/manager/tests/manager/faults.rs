@@ -6,13 +6,15 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use telegraph_test_support::{clean_command, until};
 use serde_json::json;
 use telegraph_manager::{Manager, ManagerConfig, ManagerError};
+use telegraph_test_support::{clean_command, until};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::harness::{LONG, STEP_TIMEOUT, TestEnvironment, TestResponse, alone, alone_with, leader};
+use crate::harness::{
+    LONG, STEP_TIMEOUT, TestEnvironment, TestResponse, alone, alone_with, leader,
+};
 use crate::user::TestUser;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -101,8 +103,7 @@ async fn a_manager_that_hears_the_leader_and_cannot_call_it_is_not_ready() {
     let (address, to, cut) = links.swap_remove(leads);
     cut.abort();
     let ready = async || follower.send_request("GET", "/readyz", None, None).await;
-    until("it says so", async || format!("{:?}", ready().await).contains("does not serve"))
-        .await;
+    until("it says so", async || format!("{:?}", ready().await).contains("does not serve")).await;
     assert_eq!(all[leads].send_request("GET", "/readyz", None, None).await.status, 200);
     let _mended = link(address, to).await;
     follower.wait_until_ready().await;

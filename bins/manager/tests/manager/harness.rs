@@ -4,14 +4,14 @@
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::Deref;
-use std::time::{Duration};
+use std::time::Duration;
 
-use telegraph_test_support::{until};
 use rustls::ClientConfig;
 use serde_json::Value;
 use telegraph_manager::certs::SERVER_NAME;
 use telegraph_manager::{Manager, ManagerConfig};
 use telegraph_service::testing::{Plan, tls};
+use telegraph_test_support::until;
 
 /// Time limit for any step, even on a very busy machine.
 pub(crate) const STEP_TIMEOUT: Duration = Duration::from_secs(300);
@@ -216,4 +216,19 @@ pub(crate) fn client(tls: ClientConfig, address: SocketAddr) -> reqwest::Client 
         .no_proxy()
         .build()
         .unwrap()
+}
+
+/// Waits until all managers have applied the same entries and hold the same state.
+pub(crate) async fn until_digests_agree(all: &[TestManager]) {
+    until("all managers hold the same state", async || {
+        let states: Vec<_> = all
+            .iter()
+            .map(|server| {
+                let reader = server.manager.reader();
+                (reader.position(), reader.digest().unwrap())
+            })
+            .collect();
+        states.windows(2).all(|pair| pair[0] == pair[1])
+    })
+    .await;
 }

@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use telegraph_test_support::{until};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use identity_store::{Command, IdentityStore, TrustCommand};
@@ -11,6 +10,7 @@ use serde_json::{Value, json};
 use telegraph_proto::account::DeviceId;
 use telegraph_proto::key_log::{self, Checkpoint, Head};
 use telegraph_proto::rest::Base64;
+use telegraph_test_support::until;
 
 use crate::harness::{LONG, STEP_TIMEOUT, TestEnvironment, TestManager, alone, shut_down};
 use crate::user::TestUser;

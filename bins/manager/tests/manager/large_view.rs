@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use telegraph_test_support::{until};
 use identity_store::{AdminAction, Command, IdentityStore};
 use sha2::{Digest as _, Sha256};
+use telegraph_test_support::until;
 
 use crate::harness::{STEP_TIMEOUT, TestEnvironment, TestManager};
 

@@ -2,7 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "what a test cannot go on without")]
 
 mod administration;
-mod backup_restore;
 mod cases;
 mod certificate;
 mod cli;

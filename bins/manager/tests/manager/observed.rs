@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use telegraph_test_support::{until};
 use serde_json::Value;
 use telegraph_manager::certs::SERVER_NAME;
 use telegraph_manager::{BackupSchedule, LoginLimit, ManagerConfig, routes, unix_ms};
 use telegraph_service::testing::tls;
+use telegraph_test_support::until;
 
 use crate::cases::{TestUsers, good_body, path_of};
 use crate::harness::{LONG, TestEnvironment, alone, alone_with, client, read_response};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use telegraph_manager::ManagerConfig;
+use telegraph_test_support::until;
 
 use crate::harness::{LONG, TestEnvironment, TestManager, alone_with, leader, shut_down};
 use crate::user::TestUser;

@@ -5,7 +5,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use telegraph_test_support::{until};
 use http_body_util::Empty;
 use hyper::body::Incoming;
 use hyper::client::conn::http2;
@@ -17,6 +16,7 @@ use serde_json::{Value, json};
 use telegraph_manager::certs::SERVER_NAME;
 use telegraph_manager::{LoginLimit, ManagerConfig};
 use telegraph_service::testing::tls;
+use telegraph_test_support::until;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
@@ -24,7 +24,10 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use crate::harness::{LONG, STEP_TIMEOUT, TestEnvironment, TestManager, TestResponse, alone_with, client, read_response};
+use crate::harness::{
+    LONG, STEP_TIMEOUT, TestEnvironment, TestManager, TestResponse, alone_with, client,
+    read_response,
+};
 use crate::user::TestUser;
 
 /// Connects from the given loopback address.

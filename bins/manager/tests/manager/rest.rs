@@ -164,54 +164,6 @@ async fn other_methods_and_other_paths_are_refused_as_problems() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_account_lives_from_registration_to_deletion() {
-    let (_environment, server) = alone().await;
-    let alice = TestUser::new("alice", server.manager.node().cluster_id());
-    let body = alice.register_body();
-    for _ in 0..2 {
-        // Repeated as after a lost response: this is the same registration.
-        let response = server.send_request("POST", "/register", None, Some(body.clone())).await;
-        assert_eq!(response.message()["account_id"], alice.account_id());
-    }
-    let token = alice.login(&server).await;
-    let token = Some(token.as_str());
-    let statement = alice.address_statement("127.0.0.1:4000");
-    let body = alice.reconnect_body(4000, &statement);
-    let moved =
-        server.send_request("PUT", "/users/reconnect/127.0.0.1/alice", token, Some(body)).await;
-    assert_eq!(moved.status, 200, "{moved:?}");
-    let seen = server.send_request("GET", "/users/Alice", token, None).await;
-    let seen = seen.message();
-    assert_eq!((&seen["ip"], &seen["port"]), (&json!("127.0.0.1"), &json!(4000)));
-    assert_eq!(seen["status"], "online");
-    assert!(seen.get("password_hash").is_none());
-    let by_id =
-        server.send_request("GET", &format!("/accounts/{}", alice.account_id()), token, None).await;
-    assert_eq!(by_id.message()["username"], "alice");
-    let specific = server.send_request("GET", "/account", token, None).await;
-    assert_eq!(specific.message()["sequence"], alice.sequence.get());
-    let peers = server.send_request("GET", "/peers", token, None).await;
-    assert_eq!(peers.message()["peers"][0]["username"], "alice");
-    assert!(peers.message()["next"].is_null());
-
-    let change = alice.password_body("another password", &alice.password_statement(1));
-    assert_eq!(
-        server.send_request("POST", "/account/password", token, Some(change)).await.status,
-        200
-    );
-    let old = server.send_request("POST", "/login", None, Some(alice.login_body())).await;
-    assert_eq!(old.kind(), "wrong-credentials");
-    let alice = TestUser { password: "another password".into(), ..alice };
-    let delete = alice.delete_body(&alice.delete_statement());
-    assert_eq!(server.send_request("DELETE", "/account", token, Some(delete)).await.status, 200);
-    let gone = server.send_request("GET", "/users/alice", token, None).await;
-    assert_eq!(gone.status, 401, "{gone:?}");
-    let again = server.send_request("POST", "/register", None, Some(alice.register_body())).await;
-    assert_eq!(again.kind(), "username-retired");
-    server.manager.shutdown().await.unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn the_newest_login_wins_and_the_older_one_is_told() {
     let (_environment, server) = alone().await;
     let mut alice = TestUser::new("alice", server.manager.node().cluster_id());

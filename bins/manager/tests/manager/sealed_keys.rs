@@ -1,11 +1,11 @@
 //! Sealed keys are only returned to their owner.
 
-use telegraph_test_support::{until};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use telegraph_proto::identity::SealedKeys;
 use telegraph_proto::statement::sealed_keys_hash;
+use telegraph_test_support::until;
 
 use crate::harness::{TestManager, alone};
 use crate::user::TestUser;

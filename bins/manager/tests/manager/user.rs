@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 
-use telegraph_test_support::{until};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ed25519_dalek::{Signer as _, SigningKey};
@@ -19,6 +18,7 @@ use telegraph_proto::identity::{
 use telegraph_proto::rest::Base64;
 use telegraph_proto::statement::{self, sealed_keys_hash};
 use telegraph_proto::verifier::with_verifier;
+use telegraph_test_support::until;
 
 use crate::harness::{STEP_TIMEOUT, TestManager};
 

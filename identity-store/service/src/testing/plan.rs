@@ -4,8 +4,8 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use telegraph_test_support::{reserve};
 use raft_core::membership::Member;
+use telegraph_test_support::reserve;
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 

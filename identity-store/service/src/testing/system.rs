@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::time::Duration;
 
-use telegraph_test_support::{run, text, Process, wait_until, free_address};
+use telegraph_test_support::{Process, free_address, run, text, wait_until};
 
 use crate::certs::Files;
 use crate::config::relays::create_key_if_missing;

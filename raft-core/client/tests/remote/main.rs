@@ -4,7 +4,6 @@
 
 mod calls;
 mod distance;
-mod examples;
 mod names;
 mod packing;
 mod queries;

@@ -4,11 +4,11 @@ use std::net::{Ipv4Addr, UdpSocket};
 use std::time::Duration;
 use std::{env, fs, thread};
 
-use telegraph_test_support::{assert_one_passes, text, this_test_program, wrapped};
 use raft_core::Node;
 use raft_core::membership::Assembly;
 use raft_core_client::{Client, ClientConfig};
 use raft_core_discovery::{Discovery, DnsAlias};
+use telegraph_test_support::{assert_one_passes, text, this_test_program, wrapped};
 
 use crate::real_member::Echo;
 use crate::tls::credentials;

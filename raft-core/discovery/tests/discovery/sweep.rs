@@ -3,10 +3,10 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
-use telegraph_test_support::{spin_until};
 use raft_core_discovery::{
     AddressRange, Candidate, Discovery, DiscoveryError, DiscoveryReply, Responder, Source, Sweep,
 };
+use telegraph_test_support::spin_until;
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 

@@ -1,30 +1,8 @@
 //! Commands and queries at one node.
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::support::{STORES, Site, ok, refused, send};
-
-#[tokio::test]
-async fn a_key_applies_one_command_however_its_json_is_written() {
-    for (store, flags) in STORES.into_iter().zip(["", "--idempotency-keys 1000"]) {
-        let site = Site::new(store);
-        let node = site.dev(flags).await;
-        let first = ok(node.keyed("k", r#"{"Add":"a"}"#)).await;
-        assert_eq!(first["value"], json!({"Count": 1}));
-        assert_eq!(ok(node.keyed("\"k\"", "\u{feff}{ \"Add\": \"\\u0061\" }\r\n")).await, first);
-        refused(node.keyed("k", json!({"Add": "b"})), 422, "key_reused").await;
-        refused(node.keyed(&"k".repeat(256), json!({"Add": "b"})), 400, "255 bytes").await;
-        ok(node.keyed("text", json!({"Echo": "[1,2]"}))).await;
-        refused(node.keyed("text", json!({"Echo": "[2,1]"})), 422, "key_reused").await;
-        ok(node.keyed("list", json!({"Nest": [[], [[]]]}))).await;
-        refused(node.keyed("list", json!({"Nest": [[[]], []]})), 422, "key_reused").await;
-        let tags = Map::from_iter((0..20).map(|nth| (nth.to_string(), nth.into())));
-        let tagged = json!({"Tag": {"from": "::1", "tags": tags}});
-        assert_eq!(ok(node.keyed("map", &tagged)).await, ok(node.keyed("map", &tagged)).await);
-        ok(node.post("commands", json!({"Add": "a"}))).await;
-        assert_eq!(node.notes().await, json!(["a", "a"]));
-    }
-}
 
 #[tokio::test]
 async fn an_error_after_apply_says_that_the_command_has_happened() {

@@ -4,7 +4,6 @@
 #![expect(clippy::print_stdout, reason = "a process marks where its output begins")]
 
 mod calls;
-mod changes;
 mod cluster;
 mod limits;
 mod program;

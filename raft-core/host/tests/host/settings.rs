@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use telegraph_test_support::{until};
 use serde_json::json;
+use telegraph_test_support::until;
 
 use crate::support::{Site, ok};
 

@@ -5,9 +5,10 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::Command;
 
-use telegraph_test_support::{PATIENCE, Process, this_test_program, until, until_some};
+use futures_util::future::join_all;
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::{Value, json};
+use telegraph_test_support::{PATIENCE, Process, this_test_program, until, until_some};
 use tempfile::TempDir;
 
 pub(crate) const STORES: [&str; 2] = ["memory", "tables"];
@@ -226,4 +227,14 @@ impl Feed {
             self.1 += str::from_utf8(&self.0.chunk().await.unwrap().unwrap()).unwrap();
         }
     }
+}
+
+pub(crate) async fn three(site: &Site, flags: &str) -> [Node; 3] {
+    let nodes = join_all([0, 1, 2].map(|nth| site.start(nth, 3, flags).ready())).await;
+    nodes.try_into().ok().unwrap()
+}
+
+/// Repeats an operator's command, which an election can interrupt.
+pub(crate) async fn operate(site: &Site, arguments: &str) {
+    until(arguments, async || site.run(arguments).0 == 0).await;
 }

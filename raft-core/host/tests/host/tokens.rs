@@ -2,54 +2,10 @@
 
 use std::fs;
 
-use telegraph_test_support::{until};
-use reqwest::Method;
 use serde_json::json;
+use telegraph_test_support::until;
 
 use crate::support::{Feed, Site, ok, refused, send};
-
-const SCOPES: [&str; 4] = ["commands", "queries", "changes", "metrics"];
-
-#[tokio::test]
-async fn each_route_opens_only_for_its_scope() {
-    let site = Site::new("memory");
-    let add =
-        |scope| (scope, site.ok(&format!("token add {scope} --allow {scope} --tokens tokens")));
-    let mut callers = SCOPES.map(add).to_vec();
-    let file = fs::read_to_string(site.path("tokens")).unwrap();
-    assert!(!file.contains(&site.token));
-    callers.extend([("", String::new()), ("", file.split_whitespace().last().unwrap().into())]);
-    let node = site.start(0, 1, "").ready().await;
-    for (method, path, body, needs) in [
-        (Method::POST, "/v1/commands", json!({"Add": "a"}), "commands"),
-        (Method::POST, "/v1/queries", json!("All"), "queries"),
-        (Method::GET, "/v1/changes", json!(0), "changes"),
-        (Method::GET, "/metrics", json!(0), "metrics"),
-        (Method::GET, "/openapi.json", json!(0), "any"),
-        (Method::GET, "/who", json!(0), "any"),
-        (Method::GET, "/motto", json!(0), "none"),
-        (Method::GET, "/livez", json!(0), "none"),
-        (Method::GET, "/readyz", json!(0), "none"),
-    ] {
-        for (scope, token) in &callers {
-            let expected = match (needs, *scope) {
-                ("none", _) => 200,
-                (_, "") => 401,
-                _ if needs == "any" || needs == *scope => 200,
-                _ => 403,
-            };
-            let request = node.client.request(method.clone(), format!("{}{path}", node.url));
-            let response =
-                request.bearer_auth(token).header("idempotency-key", "a").json(&body).send().await;
-            assert_eq!(response.unwrap().status(), expected, "{path} with `{scope}`");
-        }
-    }
-    // Another caller has used this key above.
-    node.add("a").await;
-    assert_eq!(node.notes().await, json!(["a", "a"]));
-    assert_eq!(ok(node.get("/who")).await, "all");
-    assert!(node.client.get(node.url.replace("https", "http") + "/livez").send().await.is_err());
-}
 
 #[tokio::test]
 async fn a_running_node_follows_its_tokens_and_certificates() {

@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 use raft_core::membership::Assembly;
 use raft_core_discovery::{AddressRange, Discovery, DnsAlias, Sweep};
-use serde::Deserialize;
 use raft_core_input::Host;
+use serde::Deserialize;
 
 /// Port for other nodes' calls, unless another one is given.
 pub const RAFT_PORT: u16 = 7000;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use telegraph_test_support::{until};
 use raft_core::command::codec::{self, Undecodable};
 use raft_core::testing::{MachineSuite, Random};
 use raft_core::{Context, Node, StateMachine};
 use raft_core_redb::{MachineError, RedbMachine, Store, Stored, Table};
 use serde::{Deserialize, Serialize};
+use telegraph_test_support::until;
 
 use super::member::{TIMEOUT, Trio, differs, fresh_key};
 

@@ -1,13 +1,13 @@
 //! The example, as processes that are killed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{SocketAddr};
+use std::net::SocketAddr;
 
-use telegraph_test_support::{Process, free_address, until};
 use clap::Parser as _;
 use raft_core::testing::Cluster;
 use raft_core::{Position, ReadLevel};
 use raft_core_redb::{RedbQueries as _, Store};
+use telegraph_test_support::{Process, free_address, until};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 

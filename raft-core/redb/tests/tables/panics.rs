@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::process::Command;
 
-use telegraph_test_support::{this_test_program};
 use raft_core::error::StartError;
 use raft_core::membership::Member;
 use raft_core::offline::backup::backup_before;
@@ -11,6 +10,7 @@ use raft_core::offline::restore::{Restore, restore};
 use raft_core::{Context, Node, Position, StateMachine};
 use raft_core_redb::{MachineError, RedbMachine, Store, Table};
 use serde::{Deserialize, Serialize};
+use telegraph_test_support::this_test_program;
 
 use super::member::{TIMEOUT, UNUSED, alone, assert_names};
 

@@ -1,8 +1,8 @@
 //! Regular restarts postpone no snapshot, although they replay nothing.
 
-use telegraph_test_support::{until};
 use raft_core::{Config, Node};
 use raft_core_redb::Store;
+use telegraph_test_support::until;
 
 use super::bank::Bank;
 use super::member::{TIMEOUT, UNUSED};

@@ -6,7 +6,7 @@ use raft_core_redb::{MachineError, RedbMachine, Store, Table};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::member::{alone, TIMEOUT, Trio, apply, assert_names, fresh_key, start, start_in_memory};
+use super::member::{TIMEOUT, Trio, alone, apply, assert_names, fresh_key, start, start_in_memory};
 
 /// JSON as text, as services stored it before there was `codec::Json`.
 #[derive(Clone, Serialize, Deserialize)]

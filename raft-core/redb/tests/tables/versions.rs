@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::Path;
 
-use telegraph_test_support::{until};
 use raft_core::command::codec::{self, Undecodable};
 use raft_core::error::{CommandError, ProposeError};
 use raft_core::membership::Member;
@@ -12,6 +11,7 @@ use raft_core::state_machine::OnDiskStateMachine as _;
 use raft_core::{Context, Node};
 use raft_core_redb::{MachineError, RedbMachine, RedbNode, Store, Stored, Table};
 use serde::{Deserialize, Serialize};
+use telegraph_test_support::until;
 
 use super::bank::{Bank, Payment, payment};
 use super::member::{TIMEOUT, assert_names, refusal, start};

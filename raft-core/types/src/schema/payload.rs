@@ -55,7 +55,9 @@ impl<'a> Reader<'a> {
             Kind::Array(length) => length,
             Kind::Option | Kind::List | Kind::Set | Kind::Map => self.length()?,
         };
-        (0..times).flat_map(|_| &node.parts).try_for_each(|part| self.skip(part.node, depth + 1, levels))
+        (0..times)
+            .flat_map(|_| &node.parts)
+            .try_for_each(|part| self.skip(part.node, depth + 1, levels))
     }
 
     pub(super) fn primitive(&mut self, name: &str) -> Result<(), Stop> {

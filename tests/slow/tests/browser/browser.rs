@@ -5,13 +5,13 @@ use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use telegraph_test_support::{comes_true};
 use fantoccini::wd::WebDriverCompatibleCommand;
 use fantoccini::{Client, ClientBuilder, Locator};
 use hyper_util::client::legacy::connect::HttpConnector;
 use serde_json::{Value, json};
 use telegraph_service::testing::Process;
-use telegraph_system_tests::site::{link};
+use telegraph_system_tests::site::link;
+use telegraph_test_support::comes_true;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 

@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use telegraph_test_support::{comes_true};
 use serde_json::json;
 use telegraph_sdk::messaging::AccountKey;
 use telegraph_sdk::messaging::link::ContactLink;
 use telegraph_service::testing::text;
 use telegraph_system_tests::site::Site;
+use telegraph_test_support::comes_true;
 
 use super::browser::Browser;
 

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use telegraph_test_support::{comes_true};
 use telegraph_service::testing::text;
-use telegraph_system_tests::site::{Site};
+use telegraph_system_tests::site::Site;
+use telegraph_test_support::comes_true;
 
 use super::browser::Browser;
 

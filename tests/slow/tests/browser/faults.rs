@@ -1,8 +1,8 @@
 //! The pages while contacts, managers and their own programs are killed.
 
-use telegraph_test_support::{comes_true};
 use telegraph_service::testing::text;
 use telegraph_system_tests::site::{Site, link};
+use telegraph_test_support::comes_true;
 
 use super::browser::Browser;
 

@@ -1,8 +1,8 @@
 //! The menu at a message, emoji, links, names, and the deletion of a conversation.
 
-use telegraph_test_support::{comes_true};
 use serde_json::json;
-use telegraph_system_tests::site::{Site};
+use telegraph_system_tests::site::Site;
+use telegraph_test_support::comes_true;
 
 use super::browser::Browser;
 

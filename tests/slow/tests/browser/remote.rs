@@ -4,11 +4,11 @@ use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
 use std::process::Command;
 
-use telegraph_test_support::{comes_true};
 use serde_json::json;
 use telegraph_service::testing::{Process, free_port, text};
 use telegraph_system_tests::remote::Host;
 use telegraph_system_tests::site::{Site, password};
+use telegraph_test_support::comes_true;
 
 use super::browser::Browser;
 

@@ -4,9 +4,9 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
-use telegraph_test_support::{comes_true};
 use serde_json::json;
 use telegraph_system_tests::site::{Site, link, password};
+use telegraph_test_support::comes_true;
 
 use super::browser::Browser;
 

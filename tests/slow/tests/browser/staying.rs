@@ -1,9 +1,9 @@
 //! The page over days: notifications, its lock, a bookmark, and other programs on its profile.
 
-use telegraph_test_support::{comes_true};
 use serde_json::json;
 use telegraph_service::testing::Process;
 use telegraph_system_tests::site::{Site, link, password};
+use telegraph_test_support::comes_true;
 
 use super::browser::Browser;
 

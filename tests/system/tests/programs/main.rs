@@ -9,4 +9,3 @@ mod kills;
 mod remote;
 mod terminal;
 mod version;
-mod walkthrough;

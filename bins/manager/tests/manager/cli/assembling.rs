@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use telegraph_test_support::{PATIENCE, wait_until};
 use serde_json::Value;
+use telegraph_test_support::{PATIENCE, wait_until};
 
 use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name};
 use super::{output, text};
@@ -73,7 +73,9 @@ fn a_manager_that_does_not_belong_says_why_and_changes_nothing() {
         let own = address(host);
         let settings = [&["--name", name, "--advertise", &own], search.as_slice()].concat();
         fleet.serve(manager, host, &settings);
-        wait_until(reason, PATIENCE, || fs::read_to_string(fleet.log(manager)).unwrap().contains(reason));
+        wait_until(reason, PATIENCE, || {
+            fs::read_to_string(fleet.log(manager)).unwrap().contains(reason)
+        });
         fleet.kill(host);
         assert_eq!(fleet.cluster_of(hosts), cluster);
     };

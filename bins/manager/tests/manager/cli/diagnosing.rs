@@ -5,9 +5,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
-use telegraph_test_support::{PATIENCE, wait_until};
 use rustix::process::{Pid, Resource, Rlimit, geteuid, prlimit};
 use telegraph_manager::probe::Probe;
+use telegraph_test_support::{PATIENCE, wait_until};
 
 use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name};
 use super::{STEP_TIMEOUT, output, text};

@@ -6,9 +6,9 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
-use telegraph_test_support::{PATIENCE, wait_until};
 use serde_json::Value;
 use telegraph_service::testing::{Child, Ports, Process, eventually};
+use telegraph_test_support::{PATIENCE, wait_until};
 use tempfile::TempDir;
 
 use super::{output, text};

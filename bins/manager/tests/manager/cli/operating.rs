@@ -6,11 +6,11 @@ use std::net::{TcpStream, UdpSocket};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use telegraph_test_support::{PATIENCE, wait_until};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, StreamOwned};
 use serde_json::Value;
 use telegraph_service::testing::tls;
+use telegraph_test_support::{PATIENCE, wait_until};
 
 use super::fleet::{Fleet, RAFT_PORT, REST_PORT, address, name};
 use super::{Development, output, text};
@@ -212,7 +212,9 @@ fn backups_are_made_by_schedule_and_replace_only_intact_ones_of_their_own_cluste
         put("20990101T000000Z.backup", &own, now + days),
     ];
     let _manager = start();
-    wait_until("the end of the old backups", PATIENCE, || !deleted.iter().any(|path| path.exists()));
+    wait_until("the end of the old backups", PATIENCE, || {
+        !deleted.iter().any(|path| path.exists())
+    });
     assert!(kept.iter().all(|path| path.exists()));
     assert_eq!(fs::read_dir(&backups).unwrap().count(), kept.len() + 1);
 }

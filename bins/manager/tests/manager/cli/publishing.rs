@@ -23,7 +23,9 @@ fn a_standby_that_never_votes_forms_no_cluster_and_its_backups_are_verified_afte
         fleet.serve(name, own, &Vec::from_iter(line.split(' ').chain(["--bootstrap-expect=1"])));
     };
     let says = |command: &str, words: &str| {
-        wait_until(words, PATIENCE, || run(&format!("{command} --data-dir {data}")).1.contains(words));
+        wait_until(words, PATIENCE, || {
+            run(&format!("{command} --data-dir {data}")).1.contains(words)
+        });
     };
     start("a-public", 226, 227, "--never-votes=true");
     says("status", "it never votes");

@@ -3,11 +3,11 @@
 use std::fs;
 use std::process::Stdio;
 
-use telegraph_test_support::{PATIENCE, wait_until};
 use ed25519_dalek::SigningKey;
 use serde_json::{Value, json};
 use telegraph_proto::roster::Roster;
 use telegraph_service::testing::eventually;
+use telegraph_test_support::{PATIENCE, wait_until};
 
 use super::fleet::{Fleet, address};
 use super::{Development, output, program, text};
@@ -187,5 +187,7 @@ fn each_step_of_a_rotation_warns_that_all_managers_need_the_one_before() {
 fn a_development_manager_signs_its_own_roster() {
     let development = Development::start(&[]);
     let status = || output(&["status", "--data-dir", development.data.to_str().unwrap()]);
-    wait_until("a roster", PATIENCE, || text(&status().stdout).contains("1 of its 1 managers confirm"));
+    wait_until("a roster", PATIENCE, || {
+        text(&status().stdout).contains("1 of its 1 managers confirm")
+    });
 }

@@ -4,7 +4,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use telegraph_test_support::{spin_until};
 use bytes::Bytes;
 use telegraph_proto::raft::proposal_refused::Reason;
 use telegraph_proto::raft::raft_service_server::{RaftService, RaftServiceServer};
@@ -16,6 +15,7 @@ use telegraph_proto::raft::{
     TaggedReply, TransferLeaderReply, TransferLeaderRequest, VoteReply, VoteRequest, propose_reply,
     read_index_reply,
 };
+use telegraph_test_support::spin_until;
 use tokio::runtime::{self, Runtime};
 use tokio::sync::mpsc;
 use tokio_stream::Empty;

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use telegraph_test_support::{wait_until};
 use raft_core_disk::RealDisk;
+use telegraph_test_support::wait_until;
 
 use super::*;
 
@@ -131,7 +131,9 @@ fn the_last_handle_may_be_dropped_by_a_callback() {
     );
     drop(wal);
     result.recv_timeout(TIMEOUT).unwrap().unwrap();
-    wait_until("the lock to be free", TIMEOUT, || Wal::open(dir.path(), Arc::new(RealDisk), small()).is_ok());
+    wait_until("the lock to be free", TIMEOUT, || {
+        Wal::open(dir.path(), Arc::new(RealDisk), small()).is_ok()
+    });
 }
 
 #[test]

@@ -15,13 +15,13 @@ const URL: &str = "https://chat.test";
 #[test]
 fn a_paired_browser_unlocks() {
     for_each_release_with("browser", |records| {
-            let root = records.unpack("browser");
-            let mut site = Site::prepare(root.path(), New);
-            site.start(&[]);
-            records.compare("browser", |question| site.ask(question));
-            let link = site.ask("alice browsers pair tablet");
-            assert!(link["link"].as_str().unwrap().starts_with(URL), "the URL was saved: {link}");
-            unlock(&site, &fs::read_to_string(site.root.join("browser.key")).unwrap());
+        let root = records.unpack("browser");
+        let mut site = Site::prepare(root.path(), New);
+        site.start(&[]);
+        records.compare("browser", |question| site.ask(question));
+        let link = site.ask("alice browsers pair tablet");
+        assert!(link["link"].as_str().unwrap().starts_with(URL), "the URL was saved: {link}");
+        unlock(&site, &fs::read_to_string(site.root.join("browser.key")).unwrap());
     });
 }
 

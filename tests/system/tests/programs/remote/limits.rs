@@ -4,11 +4,11 @@ use std::fs;
 use std::io::BufRead;
 use std::net::TcpStream;
 
-use telegraph_test_support::{comes_true};
 use serde_json::{Value, json};
 use telegraph_service::testing::shown;
 use telegraph_system_tests::remote::Host;
-use telegraph_system_tests::site::{password};
+use telegraph_system_tests::site::password;
+use telegraph_test_support::comes_true;
 
 use super::http::{Caller, rest, status};
 

@@ -4,10 +4,10 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixListener;
 
-use telegraph_system_tests::terminal::Golden as _;
-use telegraph_test_support::{Terminal, comes_true};
 use serde_json::json;
 use telegraph_system_tests::site::{Site, link};
+use telegraph_system_tests::terminal::Golden as _;
+use telegraph_test_support::{Terminal, comes_true};
 
 #[test]
 fn an_attached_screen_chats_in_its_own_language_and_folder_and_leaves_the_holder_online() {

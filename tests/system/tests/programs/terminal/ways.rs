@@ -2,10 +2,10 @@
 
 use std::net::Ipv4Addr;
 
-use telegraph_test_support::{comes_true};
 use serde_json::json;
-use telegraph_system_tests::site::{Site};
+use telegraph_system_tests::site::Site;
 use telegraph_system_tests::ways::{add_relay, prints, prompt_says, walled_in};
+use telegraph_test_support::comes_true;
 use tokio::runtime::Runtime;
 
 #[test]

@@ -1,5 +1,11 @@
 //! Types that are edited without a new version.
 
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
+
+#[allow(dead_code, reason = "the whole suite uses the rest")]
+#[path = "tables/member.rs"]
+mod member;
+
 use std::fs;
 use std::marker::PhantomData;
 use std::num::NonZeroU32;
@@ -13,7 +19,7 @@ use raft_core_redb::{MachineError, RedbMachine, Store, Table};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::member::{TIMEOUT, assert_names, refusal, start};
+use crate::member::{TIMEOUT, assert_names, refusal, start};
 
 pub(super) trait Data: Serialize + DeserializeOwned + Send + Sync + 'static {}
 impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> Data for T {}

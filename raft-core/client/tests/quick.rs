@@ -1,6 +1,6 @@
-//! Runs the example unchanged.
+//! Commands and queries of a remote client, by running the example unchanged.
 
-#[path = "../../examples/stock.rs"]
+#[path = "../examples/stock.rs"]
 mod stock;
 
 #[test]
