@@ -66,7 +66,7 @@ pub(super) fn for_each_release(mut test: impl FnMut(&Records)) {
     let releases = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("releases")).unwrap();
     let releases = releases.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir());
     let all: Vec<_> = releases.map(|path| Records(path.join("stored"))).collect();
-    assert!(all.len() >= 3, "the records of a release are missing");
+    assert!(all.len() >= 4, "the records of a release are missing");
     OCCUPIED.call_once(|| all.iter().for_each(Records::occupy_ports));
     for records in &all {
         println!("release {}", records.release());
