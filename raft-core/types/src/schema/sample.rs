@@ -113,16 +113,26 @@ impl Samples {
         index: usize,
         make: impl FnOnce(&mut Samples) -> Result<T, Ended>,
     ) -> Result<T, Ended> {
-        self.values += 1;
         let length = self.place.len();
-        if length > 2 * DEPTH_MAX || self.values > VALUES_MAX {
+        self.enter(index)?;
+        let value = make(self)?;
+        self.place.truncate(length);
+        Ok(value)
+    }
+
+    /// Moves to a part. It has no type parameter, so that it is not compiled again for each type.
+    fn enter(&mut self, index: usize) -> Result<(), Ended> {
+        self.values += 1;
+        if self.place.len() > 2 * DEPTH_MAX || self.values > VALUES_MAX {
             return Err(Ended);
         }
         self.place.push(index);
-        let has_panicked = self.choices.get(&self.place) == Some(&usize::MAX);
-        let value = if has_panicked { None } else { Some(make(self)?) };
-        self.place.truncate(length);
-        value.ok_or(Ended)
+        if self.choices.get(&self.place) == Some(&usize::MAX) {
+            // This part has panicked before.
+            self.place.pop();
+            return Err(Ended);
+        }
+        Ok(())
     }
 
     /// Returns the number of the candidate for the current place.
