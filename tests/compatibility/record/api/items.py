@@ -18,7 +18,7 @@ FOREIGN_MODULES = """
     tokio::sync tokio::sync::broadcast tokio::sync::mpsc tokio::sync::oneshot tokio::sync::watch
     tokio::task tokio::time tokio_rustls::client tokio_rustls::server tokio_util::sync
     tonic::service tonic::transport futures_util::future rustls::pki_types rustls::pki_types::pem
-    rustls::client
+    rustls::client http::request
 """.split()
 
 # Foreign items that are public outside the modules that define them.

@@ -166,6 +166,10 @@ class Pins:
         type = Syntax(self.libraries, item).type(target)
         syntax = Syntax(self.libraries, item, type)
         generics, members = syntax.generics(item.inner["generics"]), item.children("items")
+        if item.inner["is_synthetic"]:
+            # Rustdoc leaves out the bounds that the type itself declares.
+            declared = item.sibling(target["resolved_path"]["id"]).inner["generics"]
+            generics += Generics((), syntax.generics(declared).conditions)
         if trait:
             types = [each for each in members if each.kind == "assoc_type"]
             associated = [f"{each['name']} = {syntax.type(each.inner['type'])}" for each in types]
@@ -214,7 +218,9 @@ class Pins:
         for member in members:
             name, inner = member["name"], member.inner
             if member.kind == "assoc_type":
-                generics += Generics((name,), (f"{name}: {syntax.bounds(inner['bounds'])}",))
+                # A bound that names another associated type through `Self` would be circular.
+                bounds = syntax.bounds(inner["bounds"]).replace(f"<Self as {trait}>::", "")
+                generics += Generics((name,), (f"{name}: {bounds}",))
                 body += f"    type {name} = {name};\n"
             elif member.kind == "assoc_const":
                 body += f"    const {name}: {syntax.type(inner['type'])} = panic!();\n"

@@ -2303,7 +2303,7 @@ fn pin1472<M>(x: &raft_core_host::InMemory<M>) { match x { raft_core_host::InMem
 use raft_core_host::Service as _;
 fn pin1474<This>(a0: raft_core::NodeBuilder) -> (futures_util::future::BoxFuture<'static, Result<<This as raft_core_host::Service>::Node, raft_core::error::StartError>>,) where This: raft_core_host::Service { let r = (<This as raft_core_host::Service>::start(a0),); r }
 struct Pin1475<This, Protocol, Query, Found, Node>(This, Protocol, Query, Found, Node);
-impl<This, Protocol, Query, Found, Node> raft_core_host::Service for Pin1475<This, Protocol, Query, Found, Node> where Self: 'static, Protocol: raft_core::command::Protocol, Query: serde::Serialize + serde::de::DeserializeOwned + 'static, Found: serde::Serialize + serde::de::DeserializeOwned + 'static, Node: std::ops::Deref<Target = raft_core::command::Handle<<Self as raft_core_host::Service>::Protocol>> + Clone + Send + Sync + 'static {
+impl<This, Protocol, Query, Found, Node> raft_core_host::Service for Pin1475<This, Protocol, Query, Found, Node> where Self: 'static, Protocol: raft_core::command::Protocol, Query: serde::Serialize + serde::de::DeserializeOwned + 'static, Found: serde::Serialize + serde::de::DeserializeOwned + 'static, Node: std::ops::Deref<Target = raft_core::command::Handle<Protocol>> + Clone + Send + Sync + 'static {
     type Protocol = Protocol;
     type Query = Query;
     type Found = Found;
@@ -5940,8 +5940,8 @@ fn pin4788(a0: (impl std::future::Future<Output = ()> + Send + 'static)) -> (tel
 async fn pin4789(a0: std::net::SocketAddr, a1: telegraph_page::RemoteUrl) -> (std::io::Result<telegraph_web::remote::RemoteServer>,) { let r = (<telegraph_web::remote::RemoteServer>::bind(a0, a1).await,); r }
 fn pin4790(a0: std::net::SocketAddr, a1: telegraph_page::RemoteUrl) { send(<telegraph_web::remote::RemoteServer>::bind(a0, a1)) }
 fn pin4791<'this>(a0: &'this telegraph_web::remote::RemoteServer) -> (std::io::Result<std::net::SocketAddr>,) { let r = (<telegraph_web::remote::RemoteServer>::address(a0),); r }
-async fn pin4792(a0: telegraph_web::remote::RemoteServer, a1: telegraph_web::Site, a2: axum::Router, a3: (impl std::ops::Fn(&mut http::Parts) -> Result<telegraph_web::remote::Grant, http::StatusCode> + Send + Sync + 'static)) -> ((),) { let r = (<telegraph_web::remote::RemoteServer>::serve(a0, a1, a2, a3).await,); r }
-fn pin4793(a0: telegraph_web::remote::RemoteServer, a1: telegraph_web::Site, a2: axum::Router, a3: (impl std::ops::Fn(&mut http::Parts) -> Result<telegraph_web::remote::Grant, http::StatusCode> + Send + Sync + 'static + Send + Sync)) { send(<telegraph_web::remote::RemoteServer>::serve(a0, a1, a2, a3)) }
+async fn pin4792(a0: telegraph_web::remote::RemoteServer, a1: telegraph_web::Site, a2: axum::Router, a3: (impl std::ops::Fn(&mut http::request::Parts) -> Result<telegraph_web::remote::Grant, http::StatusCode> + Send + Sync + 'static)) -> ((),) { let r = (<telegraph_web::remote::RemoteServer>::serve(a0, a1, a2, a3).await,); r }
+fn pin4793(a0: telegraph_web::remote::RemoteServer, a1: telegraph_web::Site, a2: axum::Router, a3: (impl std::ops::Fn(&mut http::request::Parts) -> Result<telegraph_web::remote::Grant, http::StatusCode> + Send + Sync + 'static + Send + Sync)) { send(<telegraph_web::remote::RemoteServer>::serve(a0, a1, a2, a3)) }
 async fn pin4794(a0: u16) -> (std::io::Result<telegraph_web::Server>,) { let r = (<telegraph_web::Server>::bind(a0).await,); r }
 fn pin4795(a0: u16) { send(<telegraph_web::Server>::bind(a0)) }
 fn pin4796<'this>(a0: &'this telegraph_web::Server) -> (std::net::SocketAddr,) { let r = (<telegraph_web::Server>::address(a0),); r }
@@ -6228,302 +6228,301 @@ fn pin5076(x: Box<raft_core_disk::FileReader>) -> Box<impl ?Sized + Send + Sync 
 fn pin5077(x: Box<raft_core_disk::FileWriter>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + std::io::Write> { x }
 fn pin5078(x: Box<raft_core_host::Host>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
 fn pin5079(x: Box<raft_core_host::NoFlags>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + clap::FromArgMatches + clap::Args> { x }
-fn pin5080<S, F>(x: Box<raft_core_host::HostBuilder<S, F>>) -> Box<impl ?Sized + Send + Sync + Unpin> { x }
-fn pin5081<S, F>(x: Box<raft_core_host::HostBuilder<S, F>>) -> Box<impl ?Sized + std::fmt::Debug> where S: raft_core_host::Service { x }
-fn pin5082<M>(x: Box<raft_core_host::InMemory<M>>) -> Box<impl ?Sized + raft_core_host::Service<Protocol = M, Query = <M as raft_core::query::Queries>::Query, Found = <M as raft_core::query::Queries>::Found, Node = raft_core::TypedNode<M>>> where M: raft_core::query::Queries<Query: serde::Serialize> { x }
-fn pin5083<M>(x: Box<raft_core_host::InMemory<M>>) -> Box<impl ?Sized + Send + Sync + Unpin> { x }
-fn pin5084<M>(x: Box<raft_core_host::InMemory<M>>) -> Box<impl ?Sized + std::fmt::Debug> where M: std::fmt::Debug { x }
-fn pin5085(x: Box<raft_core_host::Caller>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5086(x: Box<raft_core_log::LogPosition>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::hash::Hash> { x }
-fn pin5087(x: Box<raft_core_log::Record>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5088(x: Box<raft_core_log::LogState>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default + PartialEq + Eq> { x }
-fn pin5089(x: Box<raft_core_log::LogStats>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default + PartialEq + Eq> { x }
-fn pin5090(x: Box<raft_core_log::MemoryLog>) -> Box<impl ?Sized + raft_core_log::LogStore + Send + Sync + Unpin + std::fmt::Debug + Default> { x }
-fn pin5091(x: Box<raft_core_log::Wal>) -> Box<impl ?Sized + raft_core_log::LogStore + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5092(x: Box<raft_core_log::read_only::ReadOnlyLog>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5093<'a>(x: Box<raft_core_log::read_only::RawLogItem<'a>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5094(x: Box<raft_core_log::TornTail>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5095(x: Box<raft_core_log::WalConfig>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + Default> { x }
-fn pin5096(x: Box<raft_core_log::WalError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
-fn pin5097(x: Box<raft_core_log::Recovery>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default + PartialEq + Eq> { x }
-fn pin5098(x: Box<raft_core_metrics::Counter>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Default + raft_core_metrics::Metric> { x }
-fn pin5099(x: Box<raft_core_metrics::Gauge>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Default + raft_core_metrics::Metric> { x }
-fn pin5100(x: Box<raft_core_metrics::SecondsGauge>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Default + raft_core_metrics::Metric> { x }
-fn pin5101(x: Box<raft_core_metrics::CounterFamily>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + raft_core_metrics::Metric> { x }
-fn pin5102(x: Box<raft_core::metric::Family>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq> { x }
-fn pin5103(x: Box<raft_core::metric::Kind>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::hash::Hash> { x }
-fn pin5104(x: Box<raft_core::metric::Series>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq> { x }
-fn pin5105(x: Box<raft_core_metrics::histogram::Scale>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5106(x: Box<raft_core_metrics::Histogram>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + raft_core_metrics::Metric> { x }
-fn pin5107(x: Box<raft_core_metrics::histogram::Distribution>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5108(x: Box<raft_core_metrics::Page>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5109(x: Box<raft_core_net::Admission>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5110(x: Box<raft_core_net::Full>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5111(x: Box<raft_core_net::Counts>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5112(x: Box<raft_core_net::Slot>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5113(x: Box<raft_core_net::Busy>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5114(x: Box<raft_core_net::Limits>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5115(x: Box<raft_core_net::Caller>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5116(x: Box<raft_core_net::OwnNetwork>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::str::FromStr<Err = raft_core_net::OwnNetworkError>> { x }
-fn pin5117(x: Box<raft_core_net::Counting>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5118(x: Box<raft_core_net::OwnNetworkError>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5119(x: Box<raft_core_net::Listener>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5120<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + Send> where S: Send { x }
-fn pin5121<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + Sync> where S: Sync { x }
-fn pin5122<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + Unpin> where S: Unpin { x }
-fn pin5123<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + std::fmt::Debug> where S: std::fmt::Debug { x }
-fn pin5124<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + tokio::io::AsyncRead> where S: tokio::io::AsyncRead + Unpin { x }
-fn pin5125<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + tokio::io::AsyncWrite> where S: tokio::io::AsyncWrite + Unpin { x }
-fn pin5126<M>(x: Box<raft_core_redb::RedbNode<M>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::ops::Deref<Target = raft_core::command::Handle<raft_core_redb::Store<M>>> + Clone + std::fmt::Debug> { x }
-fn pin5127<M>(x: Box<raft_core_redb::RedbLead<M>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::ops::Deref<Target = raft_core::leader::LeadHandle<raft_core_redb::Store<M>>> + Clone + std::fmt::Debug> { x }
-fn pin5128<M>(x: Box<raft_core_redb::Reader<M>>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5129(x: Box<raft_core_redb::TableReadError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display + From<raft_core::error::ReadError> + From<raft_core_redb::MachineError>> { x }
-fn pin5130<M>(x: Box<raft_core_redb::Store<M>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5131<M>(x: Box<raft_core_redb::Store<M>>) -> Box<impl ?Sized + raft_core::state_machine::OnDiskStateMachine + raft_core::command::Protocol<Command = <M as raft_core_redb::RedbMachine>::Command, Reply = <M as raft_core_redb::RedbMachine>::Reply> + Default> where M: raft_core_redb::RedbMachine { x }
-fn pin5132<'a>(x: Box<raft_core_redb::Stored<'a>>) -> Box<impl ?Sized + Unpin> { x }
-fn pin5133(x: Box<raft_core_redb::Stored<'_>>) -> Box<impl ?Sized + std::fmt::Debug> { x }
-fn pin5134<K, V>(x: Box<raft_core_redb::Table<K, V>>) -> Box<impl ?Sized + Send + Sync + Unpin + serde::Serialize + std::fmt::Debug> { x }
-fn pin5135<'de, K, V>(x: Box<raft_core_redb::Table<K, V>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where K: Ord + serde::Serialize + serde::de::DeserializeOwned, V: serde::de::DeserializeOwned { x }
-fn pin5136<'a, K, V>(x: Box<raft_core_redb::Rows<'a, K, V>>) -> Box<impl ?Sized + Send + Sync + Unpin> { x }
-fn pin5137<K, V>(x: Box<raft_core_redb::Rows<'_, K, V>>) -> Box<impl ?Sized + std::iter::Iterator<Item = Result<(K, V), raft_core_redb::MachineError>> + std::iter::DoubleEndedIterator> where K: Ord + serde::Serialize + serde::de::DeserializeOwned, V: serde::de::DeserializeOwned { x }
-fn pin5138<K, V>(x: Box<raft_core_redb::Rows<'_, K, V>>) -> Box<impl ?Sized + std::fmt::Debug> { x }
-fn pin5139<M>(x: Box<raft_core_redb::testing::RedbCluster<M>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::ops::Deref<Target = raft_core::testing::Cluster> + std::fmt::Debug> { x }
-fn pin5140<K>(x: Box<raft_core_redb::Timers<K>>) -> Box<impl ?Sized + Send + Sync + Unpin + serde::Serialize> { x }
-fn pin5141<K>(x: Box<raft_core_redb::Timers<K>>) -> Box<impl ?Sized + std::fmt::Debug> where K: std::fmt::Debug { x }
-fn pin5142<'de, K>(x: Box<raft_core_redb::Timers<K>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where K: Ord + serde::Serialize + serde::de::DeserializeOwned { x }
-fn pin5143(x: Box<raft_core_rpc::certificate::Validity>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5144(x: Box<raft_core_rpc::keepalive::Keepalive>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug> { x }
-fn pin5145<O, R>(x: Box<raft_core_client::Packer<O, R>>) -> Box<impl ?Sized + Send + Sync> where O: Send, R: Send { x }
-fn pin5146<O, R>(x: Box<raft_core_client::Packer<O, R>>) -> Box<impl ?Sized + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5147(x: Box<raft_core_rpc::propose_stream::ProposeStream>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5148(x: Box<raft_core_rpc::receipts::ReceiptCount>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default> { x }
-fn pin5149(x: Box<raft_core_rpc::receipts::Receipts>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5150(x: Box<raft_core_rpc::reply::NotProcessed>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5151<P>(x: Box<raft_core_rpc::session::Session<P>>) -> Box<impl ?Sized + Send> where P: Send { x }
-fn pin5152<P>(x: Box<raft_core_rpc::session::Session<P>>) -> Box<impl ?Sized + Sync> where P: Sync { x }
-fn pin5153<P>(x: Box<raft_core_rpc::session::Session<P>>) -> Box<impl ?Sized + Unpin> where P: Unpin { x }
-fn pin5154<P>(x: Box<raft_core_rpc::session::Session<P>>) -> Box<impl ?Sized + Clone> where P: Clone { x }
-fn pin5155<P>(x: Box<raft_core_rpc::session::Session<P>>) -> Box<impl ?Sized + std::fmt::Debug> where P: std::fmt::Debug { x }
-fn pin5156(x: Box<raft_core::error::TlsError>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5157(x: Box<raft_core_rpc::tls::CallerTls>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5158(x: Box<raft_core_rpc::tls::MemberTls>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5159<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
-fn pin5160<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
-fn pin5161<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
-fn pin5162<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
-fn pin5163<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Copy> where T: Copy { x }
-fn pin5164<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + std::fmt::Debug> where T: std::fmt::Debug { x }
-fn pin5165<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
-fn pin5166<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
-fn pin5167(x: Box<raft_core::error::ReplyError>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5168(x: Box<raft_core::error::CommandError>) -> Box<impl ?Sized + From<raft_core::error::ReplyError> + From<raft_core_types::codec::Unencodable> + From<raft_core::error::ProposeError> + Send + Sync + Unpin + Clone + std::fmt::Debug + std::error::Error + std::fmt::Display + From<Box<raft_core::error::SchemaChange>>> { x }
-fn pin5169(x: Box<raft_core::Applied>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5170<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
-fn pin5171<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
-fn pin5172<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
-fn pin5173<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + schemars::JsonSchema> where T: schemars::JsonSchema { x }
-fn pin5174<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
-fn pin5175<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Copy> where T: Copy { x }
-fn pin5176<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + std::fmt::Debug> where T: std::fmt::Debug { x }
-fn pin5177<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Default> where T: Default { x }
-fn pin5178<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
-fn pin5179<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
-fn pin5180<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + PartialOrd> where T: PartialOrd { x }
-fn pin5181<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Ord> where T: Ord { x }
-fn pin5182<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + std::hash::Hash> where T: std::hash::Hash { x }
-fn pin5183<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + std::ops::Deref<Target = T> + std::ops::DerefMut> { x }
-fn pin5184<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + serde::Serialize> where T: serde::Serialize { x }
-fn pin5185<'de, T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where T: serde::de::DeserializeOwned { x }
-fn pin5186(x: Box<raft_core_types::codec::Unencodable>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5187(x: Box<raft_core_types::codec::Undecodable>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5188(x: Box<raft_core::Command>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + From<bytes::Bytes> + From<Vec<u8>> + From<&'static [u8]> + From<String> + From<&'static str>> { x }
-fn pin5189(x: Box<raft_core::error::ProposeError>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
-fn pin5190(x: Box<raft_core_client::InvalidId>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5191(x: Box<raft_core_client::ClusterId>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + Default + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + From<[u8; 16]> + std::convert::AsRef<[u8]> + std::fmt::Display + std::fmt::Debug + std::str::FromStr<Err = raft_core_client::InvalidId>> { x }
-fn pin5192(x: Box<bytes::Bytes>) -> Box<impl ?Sized + From<raft_core_client::ClusterId> + From<raft_core_client::SessionId>> { x }
-fn pin5193<'any>(x: Box<raft_core_client::ClusterId>) -> Box<impl ?Sized + std::convert::TryFrom<&'any [u8], Error = raft_core_client::InvalidId>> { x }
-fn pin5194(x: Box<[u8]>) -> Box<impl ?Sized + PartialEq<raft_core_client::ClusterId> + PartialEq<raft_core_client::SessionId>> { x }
-fn pin5195(x: Box<raft_core_client::SessionId>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + Default + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + From<[u8; 16]> + std::convert::AsRef<[u8]> + std::fmt::Display + std::fmt::Debug + std::str::FromStr<Err = raft_core_client::InvalidId>> { x }
-fn pin5196<'any>(x: Box<raft_core_client::SessionId>) -> Box<impl ?Sized + std::convert::TryFrom<&'any [u8], Error = raft_core_client::InvalidId>> { x }
-fn pin5197(x: Box<raft_core_client::IdempotencyKey>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + std::fmt::Display + std::str::FromStr<Err = raft_core_client::InvalidId> + From<[u8; 16]>> { x }
-fn pin5198<'any>(x: Box<raft_core_client::IdempotencyKey>) -> Box<impl ?Sized + From<&'any [u8]> + From<&'any str> + From<&'any String>> { x }
-fn pin5199(x: Box<raft_core_client::Member>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default + PartialEq + Eq + std::hash::Hash> { x }
-fn pin5200(x: Box<raft_core::Position>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + Clone + Copy + std::fmt::Debug + Default + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + serde::Serialize + std::fmt::Display + std::str::FromStr<Err = raft_core_types::position::NoPosition>> { x }
-fn pin5201<'de>(x: Box<raft_core::Position>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5202(x: Box<raft_core_types::position::NoPosition>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5203(x: Box<raft_core::ReadLevel>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::hash::Hash> { x }
-fn pin5204(x: Box<raft_core_types::schema::Subject>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + PartialOrd + Ord + std::fmt::Display> { x }
-fn pin5205(x: Box<raft_core::error::SchemaChange>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5206(x: Box<raft_core_types::schema::Schema>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::fmt::Display> { x }
-fn pin5207(x: Box<raft_core_types::schema::Comparison>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default + PartialEq + Eq> { x }
-fn pin5208(x: Box<raft_core_types::schema::Unchecked>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
-fn pin5209(x: Box<raft_core::query::QueryTypes>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5210(x: Box<raft_core_types::schema::Types>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5211(x: Box<raft_core::error::StopReason>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
-fn pin5212(x: Box<raft_core::Tls>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Default + PartialEq + Eq + std::fmt::Debug + From<telegraph_manager::certs::Credentials>> { x }
-fn pin5213<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + Send> where R: Send { x }
-fn pin5214<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + Sync> where R: Sync { x }
-fn pin5215<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + Unpin> where R: Unpin { x }
-fn pin5216<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + Clone> where R: Clone { x }
-fn pin5217<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + std::fmt::Debug> where R: std::fmt::Debug { x }
-fn pin5218<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + PartialEq> where R: PartialEq { x }
-fn pin5219<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + Eq> where R: Eq { x }
-fn pin5220(x: Box<peer_messaging::reach::Access>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
-fn pin5221(x: Box<telegraph_relay::RelayKey>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5222(x: Box<telegraph_circuit::Proxy>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + PartialEq + Eq + std::str::FromStr<Err = telegraph_circuit::NotAProxy> + std::fmt::Display + std::fmt::Debug> { x }
-fn pin5223(x: Box<telegraph_circuit::NotAProxy>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5224(x: Box<telegraph_input::pasted::Pasted>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5225(x: Box<telegraph_input::Host>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
-fn pin5226(x: Box<telegraph_page::Settings>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Default> { x }
-fn pin5227(x: Box<telegraph_page::Remote>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
-fn pin5228(x: Box<telegraph_page::browsers::Browsers>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
-fn pin5229(x: Box<telegraph_page::browsers::Browser>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + serde::Serialize> { x }
-fn pin5230<'de>(x: Box<telegraph_page::browsers::Browser>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5231(x: Box<telegraph_page::Event>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
-fn pin5232(x: Box<telegraph_proto::account::AccountError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5233(x: Box<telegraph_sdk::Username>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + std::fmt::Display + std::str::FromStr<Err = telegraph_proto::account::AccountError>> { x }
-fn pin5234(x: Box<telegraph_proto::account::AccountId>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + std::fmt::Display + std::fmt::Debug + std::str::FromStr<Err = telegraph_proto::account::AccountError>> { x }
-fn pin5235(x: Box<telegraph_proto::account::DeviceId>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + std::fmt::Display + std::str::FromStr<Err = telegraph_proto::account::AccountError>> { x }
-fn pin5236(x: Box<telegraph_proto::account::PublicKey>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + From<ed25519_dalek::VerifyingKey>> { x }
-fn pin5237(x: Box<telegraph_proto::diagnosis::NoCertificate>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Default + rustls::client::ResolvesClientCert> { x }
-fn pin5238(x: Box<telegraph_proto::diagnosis::Failure>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
-fn pin5239(x: Box<telegraph_proto::handover::Handover>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
-fn pin5240(x: Box<telegraph_proto::key_log::Head>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + Default + PartialEq + Eq> { x }
-fn pin5241(x: Box<telegraph_proto::key_log::Checkpoint>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq> { x }
-fn pin5242(x: Box<telegraph_proto::rest::Base64>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + Clone + Default + PartialEq + Eq + serde::Serialize + std::fmt::Debug> { x }
-fn pin5243<'de>(x: Box<telegraph_proto::rest::Base64>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5244(x: Box<telegraph_proto::rest::Secret>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + Clone + Default + PartialEq + Eq + serde::Serialize + std::fmt::Debug> { x }
-fn pin5245<'de>(x: Box<telegraph_proto::rest::Secret>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5246(x: Box<telegraph_proto::rest::KeyPage>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
-fn pin5247<'de>(x: Box<telegraph_proto::rest::KeyPage>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5248(x: Box<telegraph_proto::rest::KeyCheckpoint>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
-fn pin5249<'de>(x: Box<telegraph_proto::rest::KeyCheckpoint>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5250(x: Box<telegraph_proto::rest::KeyNews>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
-fn pin5251<'de>(x: Box<telegraph_proto::rest::KeyNews>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5252(x: Box<telegraph_proto::rest::KeyHistory>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
-fn pin5253<'de>(x: Box<telegraph_proto::rest::KeyHistory>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5254(x: Box<telegraph_proto::rest::NewKeyRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
-fn pin5255<'de>(x: Box<telegraph_proto::rest::NewKeyRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5256(x: Box<telegraph_proto::rest::EraseRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
-fn pin5257<'de>(x: Box<telegraph_proto::rest::EraseRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5258(x: Box<telegraph_proto::rest::Relays>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + PartialEq + Eq + serde::Serialize> { x }
-fn pin5259<'de>(x: Box<telegraph_proto::rest::Relays>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5260(x: Box<telegraph_proto::rest::EndReason>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + serde::Serialize> { x }
-fn pin5261<'de>(x: Box<telegraph_proto::rest::EndReason>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5262<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
-fn pin5263<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
-fn pin5264<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
-fn pin5265<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + std::fmt::Debug> where T: std::fmt::Debug { x }
-fn pin5266<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
-fn pin5267<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + serde::Serialize> where T: serde::Serialize { x }
-fn pin5268<'de, T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where T: serde::de::Deserialize<'de> { x }
-fn pin5269(x: Box<telegraph_proto::rest::RegisterRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5270<'de>(x: Box<telegraph_proto::rest::RegisterRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5271(x: Box<telegraph_proto::rest::Registered>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5272<'de>(x: Box<telegraph_proto::rest::Registered>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5273(x: Box<telegraph_proto::rest::LoginRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5274<'de>(x: Box<telegraph_proto::rest::LoginRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5275(x: Box<telegraph_proto::rest::LoggedIn>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5276<'de>(x: Box<telegraph_proto::rest::LoggedIn>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5277(x: Box<telegraph_proto::rest::OwnAccount>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5278<'de>(x: Box<telegraph_proto::rest::OwnAccount>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5279(x: Box<telegraph_proto::rest::Device>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5280<'de>(x: Box<telegraph_proto::rest::Device>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5281(x: Box<telegraph_proto::rest::Peer>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + PartialEq + Eq + serde::Serialize> { x }
-fn pin5282<'de>(x: Box<telegraph_proto::rest::Peer>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5283(x: Box<telegraph_proto::rest::Status>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Copy + PartialEq + Eq + serde::Serialize> { x }
-fn pin5284<'de>(x: Box<telegraph_proto::rest::Status>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5285(x: Box<telegraph_proto::rest::Peers>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5286<'de>(x: Box<telegraph_proto::rest::Peers>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5287(x: Box<telegraph_proto::rest::HeartbeatRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5288<'de>(x: Box<telegraph_proto::rest::HeartbeatRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5289(x: Box<telegraph_proto::rest::Heartbeat>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5290<'de>(x: Box<telegraph_proto::rest::Heartbeat>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5291(x: Box<telegraph_proto::rest::ReconnectRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5292<'de>(x: Box<telegraph_proto::rest::ReconnectRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5293(x: Box<telegraph_proto::rest::PasswordRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5294<'de>(x: Box<telegraph_proto::rest::PasswordRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5295(x: Box<telegraph_proto::rest::RecoveryKeyRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5296<'de>(x: Box<telegraph_proto::rest::RecoveryKeyRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5297(x: Box<telegraph_proto::rest::RecoveryKey>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5298<'de>(x: Box<telegraph_proto::rest::RecoveryKey>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5299(x: Box<telegraph_proto::rest::RecoveryRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5300<'de>(x: Box<telegraph_proto::rest::RecoveryRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5301(x: Box<telegraph_proto::rest::DeleteRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5302<'de>(x: Box<telegraph_proto::rest::DeleteRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5303(x: Box<telegraph_proto::rest::Session>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5304<'de>(x: Box<telegraph_proto::rest::Session>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5305(x: Box<telegraph_proto::rest::Cluster>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5306<'de>(x: Box<telegraph_proto::rest::Cluster>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5307(x: Box<telegraph_proto::rest::Problem>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + PartialEq + Eq + serde::Serialize> { x }
-fn pin5308<'de>(x: Box<telegraph_proto::rest::Problem>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5309(x: Box<telegraph_proto::roster::Roster>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq> { x }
-fn pin5310(x: Box<telegraph_proto::roster::RosterError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5311(x: Box<telegraph_proto::statement::StatementError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5312(x: Box<telegraph_relay::RelayConfig>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + Default> { x }
-fn pin5313(x: Box<telegraph_relay::RelayError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
-fn pin5314(x: Box<telegraph_relay::Relay>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5315(x: Box<telegraph_screen::Notify>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + clap::ValueEnum> { x }
-fn pin5316(x: Box<telegraph_screen::Theme>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + clap::ValueEnum> { x }
-fn pin5317(x: Box<telegraph_screen::Settings>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Default> { x }
-fn pin5318(x: Box<telegraph_sdk::Password>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + PartialEq + Eq + std::fmt::Debug> { x }
-fn pin5319(x: Box<telegraph_sdk::password::PasswordError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
-fn pin5320(x: Box<telegraph_sdk::ClientError>) -> Box<impl ?Sized + From<telegraph_sdk::password::PasswordError> + From<telegraph_sdk::managers::error::ManagerError> + From<telegraph_sdk::person::VerificationError> + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display + From<telegraph_sdk::options::OptionsError> + From<telegraph_sdk::profile::ProfileError> + From<telegraph_proto::account::AccountError> + From<peer_messaging::NotAMessageId> + From<peer_messaging::link::NotALink> + From<peer_messaging::ComposeError> + From<peer_messaging::MessengerError> + From<peer_messaging::StoreError> + From<peer_messaging::KeyError> + From<telegraph_sdk::profile::vault::VaultError> + From<peer_messaging::file::FileError>> { x }
-fn pin5321(x: Box<telegraph_sdk::session::SessionState>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + serde::Serialize + schemars::JsonSchema + std::fmt::Display> { x }
-fn pin5322<'de>(x: Box<telegraph_sdk::session::SessionState>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5323(x: Box<telegraph_sdk::client::enrol::Enrolled>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5324(x: Box<telegraph_sdk::Inbox>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5325(x: Box<telegraph_sdk::Reply>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5326(x: Box<telegraph_sdk::client::invitation::Invitation>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::fmt::Display + std::str::FromStr<Err = telegraph_sdk::client::invitation::NotAnInvitation>> { x }
-fn pin5327(x: Box<telegraph_sdk::client::invitation::ClusterLink>) -> Box<impl ?Sized + From<telegraph_sdk::client::invitation::Invitation> + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::fmt::Display + std::str::FromStr<Err = telegraph_sdk::client::invitation::NotAnInvitation>> { x }
-fn pin5328(x: Box<telegraph_sdk::client::invitation::NotAnInvitation>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5329(x: Box<telegraph_sdk::Client>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
-fn pin5330(x: Box<telegraph_sdk::client::WhoAmI>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + serde::Serialize + schemars::JsonSchema> { x }
-fn pin5331<'de>(x: Box<telegraph_sdk::client::WhoAmI>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5332(x: Box<telegraph_sdk::managers::error::ManagerError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + std::error::Error + std::fmt::Display> { x }
-fn pin5333(x: Box<telegraph_sdk::managers::ManagerClient>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
-fn pin5334(x: Box<telegraph_sdk::person::VerificationError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::error::Error + std::fmt::Display + From<telegraph_proto::statement::StatementError>> { x }
-fn pin5335(x: Box<telegraph_sdk::keys::KeyStatus>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Default + PartialEq + Eq> { x }
-fn pin5336(x: Box<telegraph_sdk::keys::KeyWarning>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + PartialOrd + Ord> { x }
-fn pin5337(x: Box<telegraph_sdk::ClientEvent>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
-fn pin5338(x: Box<telegraph_sdk::Options>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
-fn pin5339(x: Box<telegraph_sdk::options::OptionsError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display + From<telegraph_sdk::trust::TrustError> + From<telegraph_sdk::profile::ProfileError>> { x }
-fn pin5340(x: Box<telegraph_sdk::client::Reachability>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq> { x }
-fn pin5341(x: Box<telegraph_sdk::profile::settings::Settings>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
-fn pin5342(x: Box<telegraph_sdk::profile::settings::SettingsError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display + From<telegraph_proto::account::AccountError>> { x }
-fn pin5343(x: Box<telegraph_sdk::profile::ProfileError>) -> Box<impl ?Sized + From<telegraph_sdk::profile::settings::SettingsError> + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
-fn pin5344(x: Box<telegraph_sdk::profile::vault::VaultError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5345(x: Box<telegraph_sdk::profile::Profile>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5346(x: Box<telegraph_sdk::Trust>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
-fn pin5347(x: Box<telegraph_sdk::trust::TrustError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
-fn pin5348(x: Box<telegraph_manager::admin::Act>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + serde::Serialize> { x }
-fn pin5349(x: Box<telegraph_manager::certs::Credentials>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
-fn pin5350(x: Box<telegraph_manager::certs::Authority>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5351(x: Box<telegraph_manager::certs::Files>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
-fn pin5352(x: Box<telegraph_manager::exposure::Exposure>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Default> { x }
-fn pin5353(x: Box<telegraph_manager::relays::Relays>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
-fn pin5354(x: Box<telegraph_manager::ManagerConfig>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Default> { x }
-fn pin5355(x: Box<telegraph_manager::RegistrationPolicy>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + clap::ValueEnum> { x }
-fn pin5356<'de>(x: Box<telegraph_manager::RegistrationPolicy>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5357(x: Box<telegraph_manager::ConfigError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
-fn pin5358(x: Box<telegraph_manager::ManagerError>) -> Box<impl ?Sized + From<telegraph_manager::ConfigError> + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display + From<raft_core_discovery::DiscoveryError> + From<identity_store::StoreError> + From<raft_core::error::StartError>> { x }
-fn pin5359(x: Box<telegraph_manager::probe::ProbeError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
-fn pin5360(x: Box<telegraph_manager::probe::Probe>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5361(x: Box<telegraph_manager::probe::Readiness>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
-fn pin5362(x: Box<telegraph_manager::ProblemKind>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash> { x }
-fn pin5363(x: Box<telegraph_manager::Access>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq> { x }
-fn pin5364(x: Box<telegraph_manager::Route>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy> { x }
-fn pin5365(x: Box<telegraph_manager::Schema>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy> { x }
-fn pin5366(x: Box<telegraph_manager::LoginLimit>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + Default> { x }
-fn pin5367(x: Box<telegraph_manager::Manager>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5368(x: Box<telegraph_manager::telemetry::Exporter>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5369(x: Box<telegraph_manager::telemetry::LogFormat>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + Default + clap::ValueEnum> { x }
-fn pin5370<'de>(x: Box<telegraph_manager::telemetry::LogFormat>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
-fn pin5371(x: Box<telegraph_manager::testing::Cluster>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5372(x: Box<telegraph_page::RemoteUrl>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::str::FromStr<Err = telegraph_web::remote::InvalidUrl> + std::fmt::Display> { x }
-fn pin5373(x: Box<telegraph_web::remote::InvalidUrl>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::fmt::Display + std::error::Error> { x }
-fn pin5374(x: Box<telegraph_web::remote::Grant>) -> Box<impl ?Sized + Send + Unpin + std::fmt::Debug> { x }
-fn pin5375(x: Box<telegraph_web::remote::RemoteServer>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5376(x: Box<telegraph_web::Site>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5377(x: Box<telegraph_web::Document>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
-fn pin5378(x: Box<telegraph_web::Server>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5080<S, F>(x: Box<raft_core_host::HostBuilder<S, F>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> where S: raft_core_host::Service { x }
+fn pin5081<M>(x: Box<raft_core_host::InMemory<M>>) -> Box<impl ?Sized + raft_core_host::Service<Protocol = M, Query = <M as raft_core::query::Queries>::Query, Found = <M as raft_core::query::Queries>::Found, Node = raft_core::TypedNode<M>>> where M: raft_core::query::Queries<Query: serde::Serialize> { x }
+fn pin5082<M>(x: Box<raft_core_host::InMemory<M>>) -> Box<impl ?Sized + Send + Sync + Unpin> { x }
+fn pin5083<M>(x: Box<raft_core_host::InMemory<M>>) -> Box<impl ?Sized + std::fmt::Debug> where M: std::fmt::Debug { x }
+fn pin5084(x: Box<raft_core_host::Caller>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5085(x: Box<raft_core_log::LogPosition>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::hash::Hash> { x }
+fn pin5086(x: Box<raft_core_log::Record>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5087(x: Box<raft_core_log::LogState>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default + PartialEq + Eq> { x }
+fn pin5088(x: Box<raft_core_log::LogStats>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default + PartialEq + Eq> { x }
+fn pin5089(x: Box<raft_core_log::MemoryLog>) -> Box<impl ?Sized + raft_core_log::LogStore + Send + Sync + Unpin + std::fmt::Debug + Default> { x }
+fn pin5090(x: Box<raft_core_log::Wal>) -> Box<impl ?Sized + raft_core_log::LogStore + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5091(x: Box<raft_core_log::read_only::ReadOnlyLog>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5092<'a>(x: Box<raft_core_log::read_only::RawLogItem<'a>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5093(x: Box<raft_core_log::TornTail>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5094(x: Box<raft_core_log::WalConfig>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + Default> { x }
+fn pin5095(x: Box<raft_core_log::WalError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
+fn pin5096(x: Box<raft_core_log::Recovery>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default + PartialEq + Eq> { x }
+fn pin5097(x: Box<raft_core_metrics::Counter>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Default + raft_core_metrics::Metric> { x }
+fn pin5098(x: Box<raft_core_metrics::Gauge>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Default + raft_core_metrics::Metric> { x }
+fn pin5099(x: Box<raft_core_metrics::SecondsGauge>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Default + raft_core_metrics::Metric> { x }
+fn pin5100(x: Box<raft_core_metrics::CounterFamily>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + raft_core_metrics::Metric> { x }
+fn pin5101(x: Box<raft_core::metric::Family>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq> { x }
+fn pin5102(x: Box<raft_core::metric::Kind>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::hash::Hash> { x }
+fn pin5103(x: Box<raft_core::metric::Series>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq> { x }
+fn pin5104(x: Box<raft_core_metrics::histogram::Scale>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5105(x: Box<raft_core_metrics::Histogram>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + raft_core_metrics::Metric> { x }
+fn pin5106(x: Box<raft_core_metrics::histogram::Distribution>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5107(x: Box<raft_core_metrics::Page>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5108(x: Box<raft_core_net::Admission>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5109(x: Box<raft_core_net::Full>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5110(x: Box<raft_core_net::Counts>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5111(x: Box<raft_core_net::Slot>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5112(x: Box<raft_core_net::Busy>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5113(x: Box<raft_core_net::Limits>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5114(x: Box<raft_core_net::Caller>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5115(x: Box<raft_core_net::OwnNetwork>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::str::FromStr<Err = raft_core_net::OwnNetworkError>> { x }
+fn pin5116(x: Box<raft_core_net::Counting>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5117(x: Box<raft_core_net::OwnNetworkError>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5118(x: Box<raft_core_net::Listener>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5119<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + Send> where S: Send { x }
+fn pin5120<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + Sync> where S: Sync { x }
+fn pin5121<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + Unpin> where S: Unpin { x }
+fn pin5122<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + std::fmt::Debug> where S: std::fmt::Debug { x }
+fn pin5123<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + tokio::io::AsyncRead> where S: tokio::io::AsyncRead + Unpin { x }
+fn pin5124<S>(x: Box<raft_core_net::Admitted<S>>) -> Box<impl ?Sized + tokio::io::AsyncWrite> where S: tokio::io::AsyncWrite + Unpin { x }
+fn pin5125<M>(x: Box<raft_core_redb::RedbNode<M>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::ops::Deref<Target = raft_core::command::Handle<raft_core_redb::Store<M>>> + Clone + std::fmt::Debug> { x }
+fn pin5126<M>(x: Box<raft_core_redb::RedbLead<M>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::ops::Deref<Target = raft_core::leader::LeadHandle<raft_core_redb::Store<M>>> + Clone + std::fmt::Debug> { x }
+fn pin5127<M>(x: Box<raft_core_redb::Reader<M>>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5128(x: Box<raft_core_redb::TableReadError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display + From<raft_core::error::ReadError> + From<raft_core_redb::MachineError>> { x }
+fn pin5129<M>(x: Box<raft_core_redb::Store<M>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5130<M>(x: Box<raft_core_redb::Store<M>>) -> Box<impl ?Sized + raft_core::state_machine::OnDiskStateMachine + raft_core::command::Protocol<Command = <M as raft_core_redb::RedbMachine>::Command, Reply = <M as raft_core_redb::RedbMachine>::Reply> + Default> where M: raft_core_redb::RedbMachine { x }
+fn pin5131<'a>(x: Box<raft_core_redb::Stored<'a>>) -> Box<impl ?Sized + Unpin> { x }
+fn pin5132(x: Box<raft_core_redb::Stored<'_>>) -> Box<impl ?Sized + std::fmt::Debug> { x }
+fn pin5133<K, V>(x: Box<raft_core_redb::Table<K, V>>) -> Box<impl ?Sized + Send + Sync + Unpin + serde::Serialize + std::fmt::Debug> { x }
+fn pin5134<'de, K, V>(x: Box<raft_core_redb::Table<K, V>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where K: Ord + serde::Serialize + serde::de::DeserializeOwned, V: serde::de::DeserializeOwned { x }
+fn pin5135<'a, K, V>(x: Box<raft_core_redb::Rows<'a, K, V>>) -> Box<impl ?Sized + Send + Sync + Unpin> { x }
+fn pin5136<K, V>(x: Box<raft_core_redb::Rows<'_, K, V>>) -> Box<impl ?Sized + std::iter::Iterator<Item = Result<(K, V), raft_core_redb::MachineError>> + std::iter::DoubleEndedIterator> where K: Ord + serde::Serialize + serde::de::DeserializeOwned, V: serde::de::DeserializeOwned { x }
+fn pin5137<K, V>(x: Box<raft_core_redb::Rows<'_, K, V>>) -> Box<impl ?Sized + std::fmt::Debug> { x }
+fn pin5138<M>(x: Box<raft_core_redb::testing::RedbCluster<M>>) -> Box<impl ?Sized + Send + Sync + Unpin + std::ops::Deref<Target = raft_core::testing::Cluster> + std::fmt::Debug> { x }
+fn pin5139<K>(x: Box<raft_core_redb::Timers<K>>) -> Box<impl ?Sized + Send + Sync + Unpin + serde::Serialize> { x }
+fn pin5140<K>(x: Box<raft_core_redb::Timers<K>>) -> Box<impl ?Sized + std::fmt::Debug> where K: std::fmt::Debug { x }
+fn pin5141<'de, K>(x: Box<raft_core_redb::Timers<K>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where K: Ord + serde::Serialize + serde::de::DeserializeOwned { x }
+fn pin5142(x: Box<raft_core_rpc::certificate::Validity>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5143(x: Box<raft_core_rpc::keepalive::Keepalive>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug> { x }
+fn pin5144<O, R>(x: Box<raft_core_client::Packer<O, R>>) -> Box<impl ?Sized + Send + Sync> where O: Send, R: Send { x }
+fn pin5145<O, R>(x: Box<raft_core_client::Packer<O, R>>) -> Box<impl ?Sized + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5146(x: Box<raft_core_rpc::propose_stream::ProposeStream>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5147(x: Box<raft_core_rpc::receipts::ReceiptCount>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default> { x }
+fn pin5148(x: Box<raft_core_rpc::receipts::Receipts>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5149(x: Box<raft_core_rpc::reply::NotProcessed>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5150<P>(x: Box<raft_core_rpc::session::Session<P>>) -> Box<impl ?Sized + Send> where P: Send { x }
+fn pin5151<P>(x: Box<raft_core_rpc::session::Session<P>>) -> Box<impl ?Sized + Sync> where P: Sync { x }
+fn pin5152<P>(x: Box<raft_core_rpc::session::Session<P>>) -> Box<impl ?Sized + Unpin> where P: Unpin { x }
+fn pin5153<P>(x: Box<raft_core_rpc::session::Session<P>>) -> Box<impl ?Sized + Clone> where P: Clone { x }
+fn pin5154<P>(x: Box<raft_core_rpc::session::Session<P>>) -> Box<impl ?Sized + std::fmt::Debug> where P: std::fmt::Debug { x }
+fn pin5155(x: Box<raft_core::error::TlsError>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5156(x: Box<raft_core_rpc::tls::CallerTls>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5157(x: Box<raft_core_rpc::tls::MemberTls>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5158<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
+fn pin5159<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
+fn pin5160<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
+fn pin5161<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
+fn pin5162<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Copy> where T: Copy { x }
+fn pin5163<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + std::fmt::Debug> where T: std::fmt::Debug { x }
+fn pin5164<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
+fn pin5165<T>(x: Box<raft_core::Answer<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
+fn pin5166(x: Box<raft_core::error::ReplyError>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5167(x: Box<raft_core::error::CommandError>) -> Box<impl ?Sized + From<raft_core::error::ReplyError> + From<raft_core_types::codec::Unencodable> + From<raft_core::error::ProposeError> + Send + Sync + Unpin + Clone + std::fmt::Debug + std::error::Error + std::fmt::Display + From<Box<raft_core::error::SchemaChange>>> { x }
+fn pin5168(x: Box<raft_core::Applied>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5169<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
+fn pin5170<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
+fn pin5171<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
+fn pin5172<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + schemars::JsonSchema> where T: schemars::JsonSchema { x }
+fn pin5173<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
+fn pin5174<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Copy> where T: Copy { x }
+fn pin5175<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + std::fmt::Debug> where T: std::fmt::Debug { x }
+fn pin5176<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Default> where T: Default { x }
+fn pin5177<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + PartialEq> where T: PartialEq { x }
+fn pin5178<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Eq> where T: Eq { x }
+fn pin5179<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + PartialOrd> where T: PartialOrd { x }
+fn pin5180<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + Ord> where T: Ord { x }
+fn pin5181<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + std::hash::Hash> where T: std::hash::Hash { x }
+fn pin5182<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + std::ops::Deref<Target = T> + std::ops::DerefMut> { x }
+fn pin5183<T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + serde::Serialize> where T: serde::Serialize { x }
+fn pin5184<'de, T>(x: Box<raft_core_types::codec::Json<T>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where T: serde::de::DeserializeOwned { x }
+fn pin5185(x: Box<raft_core_types::codec::Unencodable>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5186(x: Box<raft_core_types::codec::Undecodable>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5187(x: Box<raft_core::Command>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + From<bytes::Bytes> + From<Vec<u8>> + From<&'static [u8]> + From<String> + From<&'static str>> { x }
+fn pin5188(x: Box<raft_core::error::ProposeError>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
+fn pin5189(x: Box<raft_core_client::InvalidId>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5190(x: Box<raft_core_client::ClusterId>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + Default + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + From<[u8; 16]> + std::convert::AsRef<[u8]> + std::fmt::Display + std::fmt::Debug + std::str::FromStr<Err = raft_core_client::InvalidId>> { x }
+fn pin5191(x: Box<bytes::Bytes>) -> Box<impl ?Sized + From<raft_core_client::ClusterId> + From<raft_core_client::SessionId>> { x }
+fn pin5192<'any>(x: Box<raft_core_client::ClusterId>) -> Box<impl ?Sized + std::convert::TryFrom<&'any [u8], Error = raft_core_client::InvalidId>> { x }
+fn pin5193(x: Box<[u8]>) -> Box<impl ?Sized + PartialEq<raft_core_client::ClusterId> + PartialEq<raft_core_client::SessionId>> { x }
+fn pin5194(x: Box<raft_core_client::SessionId>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + Default + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + From<[u8; 16]> + std::convert::AsRef<[u8]> + std::fmt::Display + std::fmt::Debug + std::str::FromStr<Err = raft_core_client::InvalidId>> { x }
+fn pin5195<'any>(x: Box<raft_core_client::SessionId>) -> Box<impl ?Sized + std::convert::TryFrom<&'any [u8], Error = raft_core_client::InvalidId>> { x }
+fn pin5196(x: Box<raft_core_client::IdempotencyKey>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + std::fmt::Display + std::str::FromStr<Err = raft_core_client::InvalidId> + From<[u8; 16]>> { x }
+fn pin5197<'any>(x: Box<raft_core_client::IdempotencyKey>) -> Box<impl ?Sized + From<&'any [u8]> + From<&'any str> + From<&'any String>> { x }
+fn pin5198(x: Box<raft_core_client::Member>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default + PartialEq + Eq + std::hash::Hash> { x }
+fn pin5199(x: Box<raft_core::Position>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + Clone + Copy + std::fmt::Debug + Default + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + serde::Serialize + std::fmt::Display + std::str::FromStr<Err = raft_core_types::position::NoPosition>> { x }
+fn pin5200<'de>(x: Box<raft_core::Position>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5201(x: Box<raft_core_types::position::NoPosition>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5202(x: Box<raft_core::ReadLevel>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + std::hash::Hash> { x }
+fn pin5203(x: Box<raft_core_types::schema::Subject>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + std::fmt::Debug + PartialEq + Eq + PartialOrd + Ord + std::fmt::Display> { x }
+fn pin5204(x: Box<raft_core::error::SchemaChange>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5205(x: Box<raft_core_types::schema::Schema>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq + std::fmt::Display> { x }
+fn pin5206(x: Box<raft_core_types::schema::Comparison>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + Default + PartialEq + Eq> { x }
+fn pin5207(x: Box<raft_core_types::schema::Unchecked>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + PartialEq + Eq> { x }
+fn pin5208(x: Box<raft_core::query::QueryTypes>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5209(x: Box<raft_core_types::schema::Types>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5210(x: Box<raft_core::error::StopReason>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
+fn pin5211(x: Box<raft_core::Tls>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Default + PartialEq + Eq + std::fmt::Debug + From<telegraph_manager::certs::Credentials>> { x }
+fn pin5212<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + Send> where R: Send { x }
+fn pin5213<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + Sync> where R: Sync { x }
+fn pin5214<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + Unpin> where R: Unpin { x }
+fn pin5215<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + Clone> where R: Clone { x }
+fn pin5216<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + std::fmt::Debug> where R: std::fmt::Debug { x }
+fn pin5217<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + PartialEq> where R: PartialEq { x }
+fn pin5218<R>(x: Box<raft_core_types::typed_reply::TypedReply<R>>) -> Box<impl ?Sized + Eq> where R: Eq { x }
+fn pin5219(x: Box<peer_messaging::reach::Access>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
+fn pin5220(x: Box<telegraph_relay::RelayKey>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5221(x: Box<telegraph_circuit::Proxy>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + PartialEq + Eq + std::str::FromStr<Err = telegraph_circuit::NotAProxy> + std::fmt::Display + std::fmt::Debug> { x }
+fn pin5222(x: Box<telegraph_circuit::NotAProxy>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5223(x: Box<telegraph_input::pasted::Pasted>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5224(x: Box<telegraph_input::Host>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
+fn pin5225(x: Box<telegraph_page::Settings>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Default> { x }
+fn pin5226(x: Box<telegraph_page::Remote>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
+fn pin5227(x: Box<telegraph_page::browsers::Browsers>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
+fn pin5228(x: Box<telegraph_page::browsers::Browser>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + serde::Serialize> { x }
+fn pin5229<'de>(x: Box<telegraph_page::browsers::Browser>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5230(x: Box<telegraph_page::Event>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
+fn pin5231(x: Box<telegraph_proto::account::AccountError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5232(x: Box<telegraph_sdk::Username>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + std::fmt::Display + std::str::FromStr<Err = telegraph_proto::account::AccountError>> { x }
+fn pin5233(x: Box<telegraph_proto::account::AccountId>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + Copy + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + std::fmt::Display + std::fmt::Debug + std::str::FromStr<Err = telegraph_proto::account::AccountError>> { x }
+fn pin5234(x: Box<telegraph_proto::account::DeviceId>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash + std::fmt::Display + std::str::FromStr<Err = telegraph_proto::account::AccountError>> { x }
+fn pin5235(x: Box<telegraph_proto::account::PublicKey>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + From<ed25519_dalek::VerifyingKey>> { x }
+fn pin5236(x: Box<telegraph_proto::diagnosis::NoCertificate>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Default + rustls::client::ResolvesClientCert> { x }
+fn pin5237(x: Box<telegraph_proto::diagnosis::Failure>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
+fn pin5238(x: Box<telegraph_proto::handover::Handover>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
+fn pin5239(x: Box<telegraph_proto::key_log::Head>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + Default + PartialEq + Eq> { x }
+fn pin5240(x: Box<telegraph_proto::key_log::Checkpoint>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq> { x }
+fn pin5241(x: Box<telegraph_proto::rest::Base64>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + Clone + Default + PartialEq + Eq + serde::Serialize + std::fmt::Debug> { x }
+fn pin5242<'de>(x: Box<telegraph_proto::rest::Base64>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5243(x: Box<telegraph_proto::rest::Secret>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + Clone + Default + PartialEq + Eq + serde::Serialize + std::fmt::Debug> { x }
+fn pin5244<'de>(x: Box<telegraph_proto::rest::Secret>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5245(x: Box<telegraph_proto::rest::KeyPage>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
+fn pin5246<'de>(x: Box<telegraph_proto::rest::KeyPage>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5247(x: Box<telegraph_proto::rest::KeyCheckpoint>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
+fn pin5248<'de>(x: Box<telegraph_proto::rest::KeyCheckpoint>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5249(x: Box<telegraph_proto::rest::KeyNews>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
+fn pin5250<'de>(x: Box<telegraph_proto::rest::KeyNews>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5251(x: Box<telegraph_proto::rest::KeyHistory>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
+fn pin5252<'de>(x: Box<telegraph_proto::rest::KeyHistory>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5253(x: Box<telegraph_proto::rest::NewKeyRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
+fn pin5254<'de>(x: Box<telegraph_proto::rest::NewKeyRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5255(x: Box<telegraph_proto::rest::EraseRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + serde::Serialize> { x }
+fn pin5256<'de>(x: Box<telegraph_proto::rest::EraseRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5257(x: Box<telegraph_proto::rest::Relays>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Default + PartialEq + Eq + serde::Serialize> { x }
+fn pin5258<'de>(x: Box<telegraph_proto::rest::Relays>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5259(x: Box<telegraph_proto::rest::EndReason>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + serde::Serialize> { x }
+fn pin5260<'de>(x: Box<telegraph_proto::rest::EndReason>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5261<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + Send> where T: Send { x }
+fn pin5262<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + Sync> where T: Sync { x }
+fn pin5263<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + Unpin> where T: Unpin { x }
+fn pin5264<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + std::fmt::Debug> where T: std::fmt::Debug { x }
+fn pin5265<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + Clone> where T: Clone { x }
+fn pin5266<T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + serde::Serialize> where T: serde::Serialize { x }
+fn pin5267<'de, T>(x: Box<telegraph_proto::rest::Reply<T>>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> where T: serde::de::Deserialize<'de> { x }
+fn pin5268(x: Box<telegraph_proto::rest::RegisterRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5269<'de>(x: Box<telegraph_proto::rest::RegisterRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5270(x: Box<telegraph_proto::rest::Registered>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5271<'de>(x: Box<telegraph_proto::rest::Registered>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5272(x: Box<telegraph_proto::rest::LoginRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5273<'de>(x: Box<telegraph_proto::rest::LoginRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5274(x: Box<telegraph_proto::rest::LoggedIn>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5275<'de>(x: Box<telegraph_proto::rest::LoggedIn>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5276(x: Box<telegraph_proto::rest::OwnAccount>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5277<'de>(x: Box<telegraph_proto::rest::OwnAccount>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5278(x: Box<telegraph_proto::rest::Device>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5279<'de>(x: Box<telegraph_proto::rest::Device>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5280(x: Box<telegraph_proto::rest::Peer>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + PartialEq + Eq + serde::Serialize> { x }
+fn pin5281<'de>(x: Box<telegraph_proto::rest::Peer>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5282(x: Box<telegraph_proto::rest::Status>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + Copy + PartialEq + Eq + serde::Serialize> { x }
+fn pin5283<'de>(x: Box<telegraph_proto::rest::Status>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5284(x: Box<telegraph_proto::rest::Peers>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5285<'de>(x: Box<telegraph_proto::rest::Peers>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5286(x: Box<telegraph_proto::rest::HeartbeatRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5287<'de>(x: Box<telegraph_proto::rest::HeartbeatRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5288(x: Box<telegraph_proto::rest::Heartbeat>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5289<'de>(x: Box<telegraph_proto::rest::Heartbeat>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5290(x: Box<telegraph_proto::rest::ReconnectRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5291<'de>(x: Box<telegraph_proto::rest::ReconnectRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5292(x: Box<telegraph_proto::rest::PasswordRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5293<'de>(x: Box<telegraph_proto::rest::PasswordRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5294(x: Box<telegraph_proto::rest::RecoveryKeyRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5295<'de>(x: Box<telegraph_proto::rest::RecoveryKeyRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5296(x: Box<telegraph_proto::rest::RecoveryKey>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5297<'de>(x: Box<telegraph_proto::rest::RecoveryKey>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5298(x: Box<telegraph_proto::rest::RecoveryRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5299<'de>(x: Box<telegraph_proto::rest::RecoveryRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5300(x: Box<telegraph_proto::rest::DeleteRequest>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5301<'de>(x: Box<telegraph_proto::rest::DeleteRequest>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5302(x: Box<telegraph_proto::rest::Session>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5303<'de>(x: Box<telegraph_proto::rest::Session>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5304(x: Box<telegraph_proto::rest::Cluster>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5305<'de>(x: Box<telegraph_proto::rest::Cluster>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5306(x: Box<telegraph_proto::rest::Problem>) -> Box<impl ?Sized + Send + Sync + Unpin + schemars::JsonSchema + std::fmt::Debug + Clone + PartialEq + Eq + serde::Serialize> { x }
+fn pin5307<'de>(x: Box<telegraph_proto::rest::Problem>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5308(x: Box<telegraph_proto::roster::Roster>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq> { x }
+fn pin5309(x: Box<telegraph_proto::roster::RosterError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5310(x: Box<telegraph_proto::statement::StatementError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5311(x: Box<telegraph_relay::RelayConfig>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + Default> { x }
+fn pin5312(x: Box<telegraph_relay::RelayError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
+fn pin5313(x: Box<telegraph_relay::Relay>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5314(x: Box<telegraph_screen::Notify>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + clap::ValueEnum> { x }
+fn pin5315(x: Box<telegraph_screen::Theme>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + clap::ValueEnum> { x }
+fn pin5316(x: Box<telegraph_screen::Settings>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Default> { x }
+fn pin5317(x: Box<telegraph_sdk::Password>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + PartialEq + Eq + std::fmt::Debug> { x }
+fn pin5318(x: Box<telegraph_sdk::password::PasswordError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
+fn pin5319(x: Box<telegraph_sdk::ClientError>) -> Box<impl ?Sized + From<telegraph_sdk::password::PasswordError> + From<telegraph_sdk::managers::error::ManagerError> + From<telegraph_sdk::person::VerificationError> + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display + From<telegraph_sdk::options::OptionsError> + From<telegraph_sdk::profile::ProfileError> + From<telegraph_proto::account::AccountError> + From<peer_messaging::NotAMessageId> + From<peer_messaging::link::NotALink> + From<peer_messaging::ComposeError> + From<peer_messaging::MessengerError> + From<peer_messaging::StoreError> + From<peer_messaging::KeyError> + From<telegraph_sdk::profile::vault::VaultError> + From<peer_messaging::file::FileError>> { x }
+fn pin5320(x: Box<telegraph_sdk::session::SessionState>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + serde::Serialize + schemars::JsonSchema + std::fmt::Display> { x }
+fn pin5321<'de>(x: Box<telegraph_sdk::session::SessionState>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5322(x: Box<telegraph_sdk::client::enrol::Enrolled>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5323(x: Box<telegraph_sdk::Inbox>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5324(x: Box<telegraph_sdk::Reply>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5325(x: Box<telegraph_sdk::client::invitation::Invitation>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::fmt::Display + std::str::FromStr<Err = telegraph_sdk::client::invitation::NotAnInvitation>> { x }
+fn pin5326(x: Box<telegraph_sdk::client::invitation::ClusterLink>) -> Box<impl ?Sized + From<telegraph_sdk::client::invitation::Invitation> + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::fmt::Display + std::str::FromStr<Err = telegraph_sdk::client::invitation::NotAnInvitation>> { x }
+fn pin5327(x: Box<telegraph_sdk::client::invitation::NotAnInvitation>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5328(x: Box<telegraph_sdk::Client>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
+fn pin5329(x: Box<telegraph_sdk::client::WhoAmI>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + serde::Serialize + schemars::JsonSchema> { x }
+fn pin5330<'de>(x: Box<telegraph_sdk::client::WhoAmI>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5331(x: Box<telegraph_sdk::managers::error::ManagerError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + std::error::Error + std::fmt::Display> { x }
+fn pin5332(x: Box<telegraph_sdk::managers::ManagerClient>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
+fn pin5333(x: Box<telegraph_sdk::person::VerificationError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::error::Error + std::fmt::Display + From<telegraph_proto::statement::StatementError>> { x }
+fn pin5334(x: Box<telegraph_sdk::keys::KeyStatus>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Default + PartialEq + Eq> { x }
+fn pin5335(x: Box<telegraph_sdk::keys::KeyWarning>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + PartialOrd + Ord> { x }
+fn pin5336(x: Box<telegraph_sdk::ClientEvent>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
+fn pin5337(x: Box<telegraph_sdk::Options>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
+fn pin5338(x: Box<telegraph_sdk::options::OptionsError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display + From<telegraph_sdk::trust::TrustError> + From<telegraph_sdk::profile::ProfileError>> { x }
+fn pin5339(x: Box<telegraph_sdk::client::Reachability>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq> { x }
+fn pin5340(x: Box<telegraph_sdk::profile::settings::Settings>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
+fn pin5341(x: Box<telegraph_sdk::profile::settings::SettingsError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display + From<telegraph_proto::account::AccountError>> { x }
+fn pin5342(x: Box<telegraph_sdk::profile::ProfileError>) -> Box<impl ?Sized + From<telegraph_sdk::profile::settings::SettingsError> + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
+fn pin5343(x: Box<telegraph_sdk::profile::vault::VaultError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5344(x: Box<telegraph_sdk::profile::Profile>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5345(x: Box<telegraph_sdk::Trust>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
+fn pin5346(x: Box<telegraph_sdk::trust::TrustError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
+fn pin5347(x: Box<telegraph_manager::admin::Act>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + serde::Serialize> { x }
+fn pin5348(x: Box<telegraph_manager::certs::Credentials>) -> Box<impl ?Sized + Send + Sync + Unpin + Clone + std::fmt::Debug> { x }
+fn pin5349(x: Box<telegraph_manager::certs::Authority>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5350(x: Box<telegraph_manager::certs::Files>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
+fn pin5351(x: Box<telegraph_manager::exposure::Exposure>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Default> { x }
+fn pin5352(x: Box<telegraph_manager::relays::Relays>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone> { x }
+fn pin5353(x: Box<telegraph_manager::ManagerConfig>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Default> { x }
+fn pin5354(x: Box<telegraph_manager::RegistrationPolicy>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + clap::ValueEnum> { x }
+fn pin5355<'de>(x: Box<telegraph_manager::RegistrationPolicy>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5356(x: Box<telegraph_manager::ConfigError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::error::Error + std::fmt::Display> { x }
+fn pin5357(x: Box<telegraph_manager::ManagerError>) -> Box<impl ?Sized + From<telegraph_manager::ConfigError> + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display + From<raft_core_discovery::DiscoveryError> + From<identity_store::StoreError> + From<raft_core::error::StartError>> { x }
+fn pin5358(x: Box<telegraph_manager::probe::ProbeError>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + std::error::Error + std::fmt::Display> { x }
+fn pin5359(x: Box<telegraph_manager::probe::Probe>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5360(x: Box<telegraph_manager::probe::Readiness>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq> { x }
+fn pin5361(x: Box<telegraph_manager::ProblemKind>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + PartialOrd + Ord + std::hash::Hash> { x }
+fn pin5362(x: Box<telegraph_manager::Access>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq> { x }
+fn pin5363(x: Box<telegraph_manager::Route>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy> { x }
+fn pin5364(x: Box<telegraph_manager::Schema>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy> { x }
+fn pin5365(x: Box<telegraph_manager::LoginLimit>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + Default> { x }
+fn pin5366(x: Box<telegraph_manager::Manager>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5367(x: Box<telegraph_manager::telemetry::Exporter>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5368(x: Box<telegraph_manager::telemetry::LogFormat>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + Copy + PartialEq + Eq + Default + clap::ValueEnum> { x }
+fn pin5369<'de>(x: Box<telegraph_manager::telemetry::LogFormat>) -> Box<impl ?Sized + serde::de::Deserialize<'de>> { x }
+fn pin5370(x: Box<telegraph_manager::testing::Cluster>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5371(x: Box<telegraph_page::RemoteUrl>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::str::FromStr<Err = telegraph_web::remote::InvalidUrl> + std::fmt::Display> { x }
+fn pin5372(x: Box<telegraph_web::remote::InvalidUrl>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug + Clone + PartialEq + Eq + std::fmt::Display + std::error::Error> { x }
+fn pin5373(x: Box<telegraph_web::remote::Grant>) -> Box<impl ?Sized + Send + Unpin + std::fmt::Debug> { x }
+fn pin5374(x: Box<telegraph_web::remote::RemoteServer>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5375(x: Box<telegraph_web::Site>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5376(x: Box<telegraph_web::Document>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
+fn pin5377(x: Box<telegraph_web::Server>) -> Box<impl ?Sized + Send + Sync + Unpin + std::fmt::Debug> { x }
