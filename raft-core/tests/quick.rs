@@ -20,11 +20,9 @@ mod proxy;
 
 use bytes::Bytes;
 use raft_core::{Applied, Event, ReadLevel};
-use rustls::pki_types::pem::PemObject as _;
 use telegraph_proto::raft::HelloRequest;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
 use telegraph_test_support::until;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tonic::Code;
 
 use crate::certificates::{Authority, NAME};

@@ -373,6 +373,19 @@ pub(crate) enum Strangers {
 }
 
 #[cfg(test)]
+impl Arguments {
+    /// Parses a command line alone, whatever variables the user of the tests has set.
+    pub(crate) fn of_words(
+        words: impl IntoIterator<Item: Into<OsString> + Clone>,
+    ) -> Result<Self, clap::Error> {
+        fn without_variables(command: clap::Command) -> clap::Command {
+            command.mut_args(|flag| flag.env(None)).mut_subcommands(without_variables)
+        }
+        Self::from_arg_matches(&without_variables(Self::command()).try_get_matches_from(words)?)
+    }
+}
+
+#[cfg(test)]
 mod tests {
     use super::*;
 
@@ -422,7 +435,7 @@ mod tests {
             [("telegraph", true), ("telegraph --profile p", true), ("telegraph config", false)]
         {
             let words: Vec<OsString> = line.split(' ').map(Into::into).collect();
-            let error = Arguments::try_parse_from(&words).unwrap_err();
+            let error = Arguments::of_words(&words).unwrap_err();
             assert_eq!(lacks_command(&error, &words), expected, "{line}");
         }
     }
@@ -459,7 +472,7 @@ mod tests {
     #[test]
     fn others_are_told_an_address_of_one_machine() {
         let run = |address: &str| {
-            Arguments::try_parse_from(["telegraph", "run", "--advertise", address]).is_ok()
+            Arguments::of_words(["telegraph", "run", "--advertise", address]).is_ok()
         };
         for wrong in ["0.0.0.0:7000", "[::]:0", "255.255.255.255:9", "224.0.0.1:9", "7000"] {
             assert!(!run(wrong), "{wrong}");
@@ -470,7 +483,7 @@ mod tests {
     #[test]
     fn a_message_has_several_words_and_flags_may_follow_it() {
         let text_of = |arguments: &[&str]| {
-            let parsed = Arguments::try_parse_from(arguments).unwrap();
+            let parsed = Arguments::of_words(arguments).unwrap();
             let Command::Send(SendArguments { text, wait, .. }) = parsed.command else {
                 panic!("not send")
             };

@@ -12,10 +12,12 @@ mod invitation;
 mod program;
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 
 use serde_json::Value;
 use telegraph_page::{Event, Settings};
 use telegraph_test_support::comes_true;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::harness::{Site, TIMEOUT, contains, name, password};
 use crate::program::{code, contacts, json, person, registered};
@@ -29,7 +31,7 @@ async fn two_people_chat_in_two_terminals_while_other_commands_go_through_the_so
     assert_eq!(enrolled["recovery_code"].as_str().unwrap().len(), 39);
     bob.register("bob");
     let (mut at_alice, mut at_bob) = (alice.run(), bob.run());
-    let socket = std::fs::metadata(alice.profile.join("control.sock")).unwrap();
+    let socket = fs::metadata(alice.profile.join("control.sock")).unwrap();
     assert_eq!(socket.permissions().mode() & 0o777, 0o600);
 
     at_alice.types("@bob hello from the keyboard");

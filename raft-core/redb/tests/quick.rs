@@ -2,12 +2,13 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on says so by panicking")]
 
+#[path = "tables/book.rs"]
+mod book;
 #[allow(dead_code, reason = "the whole suite uses the rest")]
 #[path = "tables/member.rs"]
 mod member;
 
 use std::fs;
-use std::marker::PhantomData;
 use std::num::NonZeroU32;
 use std::path::Path;
 
@@ -16,33 +17,10 @@ use raft_core::command::codec;
 use raft_core::state_machine::OnDiskStateMachine as _;
 use raft_core::testing::assert_types;
 use raft_core_redb::{MachineError, RedbMachine, Store, Table};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::book::{Book, Data};
 use crate::member::{TIMEOUT, assert_names, refusal, start};
-
-pub(super) trait Data: Serialize + DeserializeOwned + Send + Sync + 'static {}
-impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> Data for T {}
-
-/// A machine in which each of the four types can be edited alone.
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
-pub(super) struct Book<K: Data + Ord, V: Data, C = u8, R = u8> {
-    rows: Table<K, V>,
-    #[serde(skip)]
-    others: PhantomData<(C, R)>,
-}
-
-impl<K: Data + Ord, V: Data, C: Data, R: Data> RedbMachine for Book<K, V, C, R> {
-    /// An encoded row.
-    type Command = (Vec<u8>, Option<C>);
-    type Reply = Option<R>;
-
-    fn apply(&mut self, (row, _): Self::Command, _: &Context) -> Result<Option<R>, MachineError> {
-        let (key, value) = codec::decode(&row).unwrap();
-        self.rows.insert(&key, &value).map(|_| None)
-    }
-}
 
 #[derive(Serialize, Deserialize)]
 struct Longer {

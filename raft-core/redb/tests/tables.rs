@@ -9,6 +9,7 @@ mod example;
 mod tables {
     mod bad_use;
     mod bank;
+    mod book;
     mod both;
     mod divergence;
     mod formats;

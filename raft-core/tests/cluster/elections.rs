@@ -181,8 +181,8 @@ async fn a_node_that_hears_of_no_leader_does_not_raise_the_term() {
     cluster.proxy(deaf).set(Mode::Cut);
     // Meanwhile, the member asks the others for votes, and writes continue without it.
     let mut commands = Vec::new();
-    let until = tokio::time::Instant::now() + Duration::from_secs(4);
-    while tokio::time::Instant::now() < until {
+    let end = tokio::time::Instant::now() + Duration::from_secs(4);
+    while tokio::time::Instant::now() < end {
         commands.extend(cluster.propose_many(leader, &commands.len().to_string(), 5).await);
     }
     assert_eq!(cluster.node(deaf).status().term, term);

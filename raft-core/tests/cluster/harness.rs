@@ -260,7 +260,7 @@ impl Cluster {
     /// Halts a node and deletes all its data.
     pub(crate) async fn halt_and_wipe(&self, id: NodeId) {
         self.halt(id).await;
-        std::fs::remove_dir_all(self.data_dir(id)).unwrap();
+        fs::remove_dir_all(self.data_dir(id)).unwrap();
         self.kept(id).with(|held| *held = Default::default());
     }
 

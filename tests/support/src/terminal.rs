@@ -84,7 +84,8 @@ impl Terminal {
     }
 
     pub fn resize(&self, columns: u16, rows: u16) -> &Self {
-        self.output().emulator.screen_mut().set_size(rows, columns);
+        let size = |count: u16| count.try_into().expect("a screen is not empty");
+        self.output().emulator.screen_mut().set_size(size(rows), size(columns));
         set_size(&self.keys, columns, rows);
         self
     }

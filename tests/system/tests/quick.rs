@@ -52,8 +52,8 @@ fn a_request_becomes_a_conversation_with_replies_files_and_verification() {
         .see("▶ Are we")
         .see("│I will bring the map");
     // Letters in the list of people choose, and reach no draft.
-    alice.keys("\x0fnot\r").see("╭ Notes").keys(&format!("top{}end", "\n".repeat(9))).see("│end");
-    alice.keys(&"\x7f".repeat(11)).see("│top").keys("\x0fbo\r").see("│I will bring the map ");
+    alice.keys("\x0fnot\r").see("╭ Notes").keys(format!("top{}end", "\n".repeat(9))).see("│end");
+    alice.keys("\x7f".repeat(11)).see("│top").keys("\x0fbo\r").see("│I will bring the map ");
     let number = site.ok("bob", &["verify", "alice"]);
     alice.keys("\x18verify\r").see("█▀▀▀▀▀█").see(&number["digits"].as_str().unwrap()[..5]);
     alice
@@ -63,7 +63,7 @@ fn a_request_becomes_a_conversation_with_replies_files_and_verification() {
         .keys("\r/help\r")
         .matches("help");
     let file = site.file("the plan.txt", b"north");
-    alice.keys(&format!("/file {}\r", text(&file))).see("accepted");
+    alice.keys(format!("/file {}\r", text(&file))).see("accepted");
     site.ok("bob", &["files", "accept", "5"]);
     alice.see("complete");
     site.ok("bob", &["send", "alice", "\x1b[2Jplain"]);

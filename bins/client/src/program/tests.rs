@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use clap::Parser;
 use peer_messaging::Clock;
 use telegraph_interface::commands::Response;
 use telegraph_interface::commands::history::{Messages, Shown};
@@ -86,8 +85,7 @@ impl Story {
         let line =
             self.dates.iter().zip(1..).fold(format!("telegraph --timeout 300 {line}"), dated);
         let Arguments { global, command } =
-            Arguments::try_parse_from(telegraph_interface::commands::typed_line::words(&line))
-                .unwrap();
+            Arguments::of_words(telegraph_interface::commands::typed_line::words(&line)).unwrap();
         let marks = matches!(&command, Command::Read(read) if !read.peek);
         let profile = self.options.profile.join(name);
         let ask = async |request| control::send_request(&profile, &request).await.unwrap().0;

@@ -2,7 +2,6 @@
 
 use serde_json::json;
 use telegraph_interface::{perform, serve};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::harness::Site;
 use crate::program::{self, person};

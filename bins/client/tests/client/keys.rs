@@ -5,8 +5,6 @@ mod lost;
 mod owner;
 mod restores;
 
-use std::time::Duration;
-
 use peer_messaging::conversation::Conversation;
 use peer_messaging::{DeliveryStage, MessageId, RecoveryCode};
 use telegraph_manager::Manager;

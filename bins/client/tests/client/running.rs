@@ -1,6 +1,6 @@
 //! Tests of the program as a user runs it.
 
-use std::io::BufReader;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::Stdio;
 use std::sync::mpsc::channel;
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::harness::{Site, TIMEOUT};
+use crate::harness::Site;
 use crate::program::{json, person, registered};
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use telegraph_test_support::{Terminal, clean_command};
 
-use crate::harness::{Site, TIMEOUT};
+use crate::harness::Site;
 use crate::program::{Person, Running, code, person, registered};
 
 /// Sequence that erases the line being typed. The text after it, up to a carriage return, is the

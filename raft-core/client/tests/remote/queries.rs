@@ -351,7 +351,7 @@ async fn settings_allow_deeper_queries_and_more_streams() {
     let nested = |levels| [vec![4_u8; levels], vec![0]].concat();
     client.query(nested(400), ANY, TIMEOUT).await.unwrap();
     let beyond_the_stack = client.query(nested(60_000), ANY, TIMEOUT).await;
-    assert!(matches!(beyond_the_stack, Err(QueryError::Failed(_))), "{beyond_the_stack:?}");
+    assert!(matches!(beyond_the_stack, Err(QueryError::Failed { .. })), "{beyond_the_stack:?}");
 
     let address = format!("http://{}", service.members[0].address);
     let mut connection = QueryServiceClient::connect(address).await.unwrap();

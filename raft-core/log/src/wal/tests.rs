@@ -140,6 +140,7 @@ fn every_test_that_the_documentation_names_exists() {
         promises.split('`').skip(1).step_by(2).filter(|name| name.contains('_')).collect();
     assert!(named.len() > 20);
     for name in named {
-        assert!(tests.contains(&format!("#[test]\nfn {name}() {{")), "there is no test {name}");
+        // A test has an attribute above it, and a helper has none.
+        assert!(tests.contains(&format!("]\nfn {name}() {{")), "there is no test {name}");
     }
 }

@@ -10,7 +10,7 @@ use raft_core_redb::{MachineError, RedbMachine, Store, Table};
 use serde::{Deserialize, Serialize};
 
 use super::bank::{Bank, payment};
-use super::edits::{Book, Data};
+use super::book::{Book, Data};
 use super::member::{TIMEOUT, alone, apply, assert_names, refusal, start};
 
 #[derive(Serialize, Deserialize)]

@@ -1,7 +1,6 @@
 //! A panic in `apply`, and the two ways out that the guide describes.
 
 use std::path::Path;
-use std::process::Command;
 
 use raft_core::error::StartError;
 use raft_core::membership::Member;

@@ -1,6 +1,6 @@
 //! Tests on the machine's own disk, with the writer on its own thread.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use raft_core_disk::RealDisk;
 use telegraph_test_support::wait_until;

@@ -16,10 +16,10 @@ fn tab_completes_commands_names_paths_and_emoji() {
         let alice = site.attach(language);
         alice.see("╭ bob").keys("a\tb @b\t!").see("│a   b @bob !");
         alice.keys("\x15/fi\t").see(" file  files").keys("s se\t").see_no(" file  files");
-        alice.keys(&format!("{folder}mis\tx\t")).see("x\\u{1b}]0;title").see("años/x ");
+        alice.keys(format!("{folder}mis\tx\t")).see("x\\u{1b}]0;title").see("años/x ");
         assert!(!alice.has_written("\x1b]0;"));
         alice.keys("\x7fe\t").see(" el \"plan\".txt  el mapa.txt").keys("\"\"\t--ca\tLook\r");
-        alice.see(&format!("#{number}")).keys(&format!("\x18rea\tc\t{number} :tad\t\r")).see("🎉");
+        alice.see(&format!("#{number}")).keys(format!("\x18rea\tc\t{number} :tad\t\r")).see("🎉");
         alice.keys("/zz\t").see(none).keys("\x15/VERI x\x1b[D\x1b[D\t").see("│/verify  x");
         alice.keys("\x05\x15").see_no("│/");
     }

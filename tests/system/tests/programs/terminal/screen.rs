@@ -2,9 +2,7 @@
 
 use std::fs;
 
-use telegraph_service::testing::text;
 use telegraph_system_tests::site::Site;
-use telegraph_system_tests::terminal::Golden as _;
 use telegraph_test_support::comes_true;
 use vt100::Color;
 
@@ -35,7 +33,7 @@ fn scrolling_keys_themes_and_notifications_work() {
     let alice = site.chat("alice", &[dark, ("TELEGRAPH_NOTIFY", "desktop")]);
     assert_eq!(alice.screen().cell(10, 10).unwrap().bgcolor(), Color::Idx(234));
     alice.see("#120").keys("\x1b[<64;50;9M").see("f2 Latest");
-    alice.keys(&"\x1b[5~".repeat(40)).see("#1\n").keys("away").see("away");
+    alice.keys("\x1b[5~".repeat(40)).see("#1\n").keys("away").see("away");
     site.ok("user0", &["send", "alice", "Hello"]);
     alice.see("↓ 1 new").see("#1\n");
     assert!(comes_true(|| alice.has_written("\x1b]9;Telegraph: message from user0\x1b\\\x07")));
