@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Chooses, runs and times the stages that `.ci/run` lists. Stage `a-b` is the function `stage_a_b`.
 
-stages=() summary=() still_due=() unable=()
+stages=() summary=() still_due=() unable=() unreached=()
 declare -A kinds costs subjects
 budget=${GATE_BUDGET:-1400}
 
@@ -95,6 +95,7 @@ record() {
 
 conclude() {
   printf '%s\n' '' "${summary[@]}" "in all $SECONDS s"
+  ((${#unreached[@]} == 0)) || echo "NOT CHECKED, because the run ended before them: ${unreached[*]}"
   ((${#unable[@]} == 0)) || echo "NOT CHECKED, because this machine cannot run them: ${unable[*]}"
   ((${#still_due[@]} == 0)) || echo "NOT CHECKED, although due: ${still_due[*]}; run .ci/run --due"
   awk '/^test result:/ { passed += $4; failed += $6; ran = 1 }
@@ -135,7 +136,9 @@ gate() {
   scratch=$(mktemp -d)
   touch "$scratch/output"
   trap conclude EXIT
+  unreached=("${chosen[@]}")
   for name in "${chosen[@]}"; do
+    unreached=("${unreached[@]:1}")
     reason=''
     (($#)) || reason=$(reason_to_leave_out "$name")
     [[ $reason != DUE* ]] || still_due+=("$name")

@@ -106,7 +106,8 @@ stage_advisories() {
 stage_bench_programs() {
   need_compiler
   cargo test --locked --bin={abuse,compare,plot,scale}
-  cargo build --locked --bench replication-only
+  # Alone, as the README has it: in the workspace, other packages could supply a missing feature.
+  cargo check --locked -p raft-core-benches --bench replication-only
 }
 
 # The tests of which `cargo test` runs a smaller case.
@@ -224,6 +225,7 @@ stage_real_faults() {
 
 stage_containers() {
   need_compiler
+  ((EUID == 0)) || missing "root, to change Docker's volumes"
   docker info >/dev/null 2>&1 || missing "a Docker engine"
   docker compose version >/dev/null 2>&1 || need docker-compose docker-compose
   # Builds the programs as the tests do.

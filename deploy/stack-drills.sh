@@ -6,7 +6,7 @@
 volume_of() { docker volume inspect --format '{{.Mountpoint}}' "${stack}_$1"; }
 
 reaches_volumes() {
-  [[ -w $(volume_of backups) ]] || { echo "not tested: only root can change the volumes"; return 1; }
+  [[ -w $(volume_of backups) ]] || { echo "this drill needs root, to change the volumes"; return 1; }
 }
 
 # Ends the manager that Swarm chooses, and prints its name.
@@ -40,7 +40,7 @@ put_back() {
 
 drill_former_volume() {
   up
-  reaches_volumes || return 0
+  reaches_volumes
   local before moved volume
   before=$(cluster_id) moved=$(end_one)
   # On another host, the task finds an empty volume of the same name.
@@ -60,7 +60,7 @@ drill_former_volume() {
 
 drill_long_start() {
   up
-  reaches_volumes || return 0
+  reaches_volumes
   local slow view container
   slow=$(end_one)
   view=$(volume_of "$slow")/view
@@ -85,7 +85,7 @@ drill_long_start() {
 
 drill_scheduled_backup() {
   up
-  reaches_volumes || return 0
+  reaches_volumes
   says "limited to 1536 MB" manager doctor
   register_witness
   local volume own=${stack}_manager-1 saved

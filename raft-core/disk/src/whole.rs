@@ -169,24 +169,38 @@ mod tests {
     #[cfg(unix)]
     fn a_replaced_file_stays_what_it_was_and_its_neighbours_are_left_alone() {
         use std::fs;
-        use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink};
+        use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
         let keep = tempfile::tempdir().unwrap();
         let [link, file, draft] = ["link", "file", "file.new"].map(|name| keep.path().join(name));
         symlink("file", &link).unwrap();
         fs::write(&draft, "draft").unwrap();
         replace(&RealDisk, &link, b"old").unwrap();
         fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
-        let is_root = lchown(&file, Some(65_531), Some(65_532)).is_ok();
         let attributes = || file.metadata().map(|it| (it.uid(), it.gid(), it.mode())).unwrap();
         let before = attributes();
         replace(&RealDisk, &link, b"new").unwrap();
         drop(Replacement::begin(&RealDisk, &link).unwrap());
-        if is_root {
-            lchown(&link, Some(65_530), None).unwrap();
-            replace(&RealDisk, &link, b"through a stranger's link").unwrap_err();
-        }
         assert_eq!((attributes(), fs::read(&file).unwrap()), (before, b"new".into()));
         assert!(link.is_symlink() && draft.exists());
         assert_eq!(fs::read_dir(keep.path()).unwrap().count(), 3);
+    }
+
+    #[test]
+    #[cfg(unix)]
+    #[ignore = "needs root: .ci/run root-tests"]
+    fn root_keeps_the_owner_of_a_file_and_follows_no_link_of_a_stranger() {
+        use std::fs;
+        use std::os::unix::fs::{MetadataExt as _, lchown, symlink};
+        let keep = tempfile::tempdir().unwrap();
+        let [link, file] = ["link", "file"].map(|name| keep.path().join(name));
+        symlink("file", &link).unwrap();
+        fs::write(&file, "old").unwrap();
+        lchown(&file, Some(65_531), Some(65_532)).unwrap();
+        replace(&RealDisk, &link, b"new").unwrap();
+        let replaced = file.metadata().unwrap();
+        assert_eq!((replaced.uid(), replaced.gid()), (65_531, 65_532));
+        lchown(&link, Some(65_530), None).unwrap();
+        replace(&RealDisk, &link, b"through a stranger's link").unwrap_err();
+        assert_eq!(fs::read(&file).unwrap(), b"new");
     }
 }

@@ -5,6 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use telegraph_service::testing::{Child, wait_until};
+use telegraph_test_support::{assert_one_passes, this_test_program, wrapped};
 
 use crate::harness::{Site, TIMEOUT};
 use crate::program::{Person, code, json, registered};
@@ -41,23 +42,16 @@ fn shell(script: &str) -> String {
 }
 
 fn within(network: &str, command: &Command) -> Command {
-    let mut inside = Command::new("nsenter");
-    inside
-        .arg(format!("--net=/run/netns/{network}"))
-        .arg(command.get_program())
-        .args(command.get_args());
-    inside
+    wrapped(&["nsenter", &format!("--net=/run/netns/{network}")], command)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root, nft, and the path of miniupnpd in MINIUPNPD; `.ci/run` runs it"]
 async fn a_router_forwards_a_port_only_when_asked_and_until_the_program_ends() {
     if std::env::var_os("IN_NAMESPACE").is_none() {
-        let mut apart = Command::new("unshare");
-        apart.args(["--net", "--mount"]).arg(std::env::current_exe().unwrap());
-        let output =
-            apart.args(["--ignored", "port_mapping::"]).env("IN_NAMESPACE", "1").output().unwrap();
-        return assert!(output.status.success(), "{output:?}");
+        let mut again = this_test_program();
+        again.args(["--ignored", "port_mapping::"]).env("IN_NAMESPACE", "1");
+        return assert_one_passes(wrapped(&["unshare", "--net", "--mount"], &again));
     }
     shell(NETWORK);
     let site = Site::at(OUTSIDE, Duration::from_secs(3));

@@ -98,6 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "needs root: .ci/run root-tests"]
     fn what_root_restores_belongs_to_the_owner_of_the_directory() {
         let directory = tempfile::tempdir().unwrap();
         let inner = directory.path().join("log/0001");
@@ -107,8 +108,7 @@ mod tests {
         fs::create_dir(&foreign).unwrap();
         let owner = |path: &Path| fs::metadata(path).unwrap().uid();
         let before = owner(&foreign);
-        // Only root can make this user the owner; for others, nothing changes.
-        let _ = lchown(directory.path(), Some(65_532), Some(65_532));
+        lchown(directory.path(), Some(65_532), Some(65_532)).unwrap();
         give_to_owner(directory.path(), &[]).unwrap();
         assert_eq!(owner(directory.path()), owner(&inner));
         assert_eq!(owner(&foreign), before);

@@ -119,7 +119,8 @@ fn stages_run_alone_all_together_or_from_one_on() {
 fn the_first_failed_command_ends_the_gate_and_makes_its_stage_due() {
     let repository = Repository::new();
     repository.expect("gate", 0, "quick long short");
-    assert!(repository.expect("touch broken && gate --full", 1, "quick").contains("--from long"));
+    let output = repository.expect("touch broken && gate --full", 1, "quick");
+    assert!(output.contains("--from long") && output.ends_with("them: short rare\n"), "{output}");
     repository.expect("rm broken && GATE_BUDGET=0 gate", 0, "quick long");
 }
 

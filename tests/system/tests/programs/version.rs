@@ -10,17 +10,24 @@ fn version(program: &str) -> String {
     printed.strip_prefix(program).unwrap().trim().into()
 }
 
+const PROGRAMS: [&str; 3] = ["telegraph", "telegraph-manager", "telegraph-relay"];
+
 #[test]
-fn each_program_names_its_release_and_a_commit_of_this_repository() {
+fn each_program_names_its_release() {
+    for version in PROGRAMS.map(version) {
+        assert_eq!(version.split('+').next(), Some(env!("CARGO_PKG_VERSION")));
+    }
+}
+
+#[test]
+#[ignore = "needs git and a clone: .ci/run tool-tests"]
+fn each_program_names_a_commit_of_this_repository() {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.git");
-    let has = |commit: &str| {
+    for version in PROGRAMS.map(version) {
+        let commit = version.split_once('+').unwrap().1.trim_end_matches(".dirty");
         let arguments = ["--git-dir", text(&repository), "cat-file", "commit", commit];
-        Command::new("git").args(arguments).output().is_ok_and(|it| it.status.success())
-    };
-    for version in ["telegraph", "telegraph-manager", "telegraph-relay"].map(version) {
-        let (release, build) = version.split_once('+').unwrap_or((&version, ""));
-        assert_eq!(release, env!("CARGO_PKG_VERSION"));
-        assert_eq!(has(build.trim_end_matches(".dirty")), has("HEAD"), "{version}");
+        let found = Command::new("git").args(arguments).output().unwrap();
+        assert!(found.status.success(), "{version}: {}", shown(&found));
     }
 }
 
