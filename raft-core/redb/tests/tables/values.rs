@@ -210,6 +210,14 @@ async fn a_setting_allows_deeper_commands() {
     assert_names(error, "400 levels");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_test_kit_has_that_setting_too() {
+    let plan = raft_core::testing::Cluster::of(1).max_nesting(400);
+    let cluster = plan.start_typed::<Orders<true>>().await;
+    let node = cluster.node(cluster.leader().await);
+    node.propose_once(fresh_key(), packs(199), TIMEOUT).await.unwrap();
+}
+
 #[tokio::test]
 async fn a_skipped_variant_turns_no_deposit_into_a_withdrawal() {
     let [one, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());

@@ -25,6 +25,7 @@ use crate::testing::network::Network;
 use crate::testing::seed::{chosen_seed, print_seed};
 use crate::testing::seeded::{SeededRandom, ShiftedClock};
 use crate::testing::simulated::{SteppedWals, WriteTime};
+use crate::types::start_options::StartOptions;
 
 /// Default timeout of all waits. Only a broken cluster reaches it, so minutes cost nothing, and
 /// they suffice on a machine that is busy with other tests.
@@ -52,6 +53,7 @@ pub struct ClusterPlan {
     replace: Replace,
     timeout: Duration,
     adjust: Adjust,
+    options: StartOptions,
     services: Arc<dyn Fn(NodeId) -> Routes + Send + Sync>,
 }
 
@@ -70,6 +72,7 @@ impl Cluster {
             log: LogKind::default(),
             replace: Box::new(|_, _| {}),
             timeout: DEFAULT_TIMEOUT,
+            options: StartOptions::default(),
             adjust: Box::new(|_, _| {}),
             services: Arc::new(|_| Routes::default()),
         }
@@ -121,6 +124,21 @@ impl ClusterPlan {
         adjust: impl Fn(NodeId, &mut Config) + Send + Sync + 'static,
     ) -> ClusterPlan {
         ClusterPlan { adjust: Box::new(adjust), ..self }
+    }
+
+    /// Sets [`NodeBuilder::max_nesting`](crate::NodeBuilder::max_nesting) at each member.
+    #[must_use]
+    pub fn max_nesting(mut self, levels: u32) -> ClusterPlan {
+        self.options.max_nesting = levels.max(StartOptions::default().max_nesting);
+        self
+    }
+
+    /// Sets [`NodeBuilder::max_query_streams`](crate::NodeBuilder::max_query_streams) at each
+    /// member.
+    #[must_use]
+    pub fn max_query_streams(mut self, streams: u16) -> ClusterPlan {
+        self.options.max_query_streams = streams.max(StartOptions::default().max_query_streams);
+        self
     }
 
     /// Sets the application's own gRPC services at each member; none by default.
@@ -198,12 +216,13 @@ impl ClusterPlan {
             })
         });
         let services = self.services;
+        let options = self.options;
         let launch: Launch = Box::new(move |id, directory, mut config, environment| {
             let machine = open(id, directory, &environment.disk);
             if let (Some(typed), 1) = (machine.typed_support(), config.readable_version) {
                 config.readable_version = typed.version;
             }
-            Node::start_with(config, Box::new(machine), services(id), environment)
+            Node::start_as(config, Box::new(machine), services(id), environment, options)
         });
         Cluster {
             shared: Arc::new(Shared {
