@@ -118,14 +118,19 @@ fn a_release_applies_the_entries_that_bridge_an_outage_like_the_present_code() {
 
 #[test]
 #[ignore = "needs a release: mixed.sh"]
-fn the_clock_is_not_accepted_beside_a_release_that_would_stop_at_it() {
+fn the_clock_is_accepted_unless_a_release_would_stop_at_it() {
     let root = tempfile::tempdir().unwrap();
     let (mut members, builder) = beside_a_release(root.path());
     let runtime = Runtime::new().unwrap();
     let own = runtime.block_on(builder.start::<Ledger>()).unwrap();
     members.ask("1 form");
     let accepted = runtime.block_on(own.node().accept_clock(PATIENCE));
-    assert!(matches!(accepted, Err(AcceptClockError::Outdated(1))), "{accepted:?}");
+    match Old.can_accept_clock() {
+        true => accepted.unwrap(),
+        false => assert!(matches!(accepted, Err(AcceptClockError::Outdated(1))), "{accepted:?}"),
+    }
+    members.ask("2 add 1");
+    assert_eq!(members.ask("1 read"), "numbers 1");
     runtime.block_on(own.shutdown()).unwrap();
 }
 

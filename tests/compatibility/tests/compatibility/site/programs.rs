@@ -54,6 +54,11 @@ impl Programs {
         self == Self::Old && !self.run("telegraph", &["help", "backup"]).status.success()
     }
 
+    /// Returns `true` from 0.1.1 on.
+    pub(crate) fn can_accept_clock(self) -> bool {
+        self.run("telegraph-manager", &["help", "accept-clock"]).status.success()
+    }
+
     /// Returns `true` from 4261216 on, which also brought the relay, tables, packs and key limits.
     pub(crate) fn has_key_log(self) -> bool {
         self.run("telegraph-manager", &["help", "roster"]).status.success()
