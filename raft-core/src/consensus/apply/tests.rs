@@ -10,6 +10,7 @@ use raft_core_disk::RealDisk;
 use raft_core_log::{LogPosition, LogStore as _, MemoryLog};
 use raft_core_types::position::Position;
 use telegraph_proto::raft as proto;
+use telegraph_test_support::until_within;
 
 use super::*;
 use crate::consensus::apply::history::History;
@@ -114,11 +115,7 @@ async fn a_snapshot_built_while_a_newer_one_comes_in_leaves_that_alone() {
     let meta = openraft_snapshot(received.clone()).unwrap().meta;
     let published = snapshots.path().join(received.path.file_name().unwrap());
     let release = async {
-        let deadline = Instant::now() + TIMEOUT;
-        while !published.exists() {
-            assert!(Instant::now() < deadline, "it is never published");
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
+        until_within("the published snapshot", TIMEOUT, async || published.exists()).await;
         let_go_on.send(()).unwrap();
     };
     let (installed, ()) = tokio::join!(applier.install_snapshot(&meta, received), release);

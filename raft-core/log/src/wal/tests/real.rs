@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft_core_disk::RealDisk;
-use telegraph_test_support::wait_until;
+use telegraph_test_support::{poll, wait_until};
 
 use super::*;
 
@@ -39,11 +39,13 @@ fn callers_on_many_threads_share_syncs_and_lose_nothing() {
             }
         });
         scope.spawn(|| {
-            wait_until("the last entry", TIMEOUT, || {
+            // Without pauses, so that reads meet appends.
+            let whole = poll(TIMEOUT, 0, || {
                 let read = wal.read(1, 501, usize::MAX).unwrap();
                 assert!(entries(1..=500, 1).starts_with(&read));
-                read.len() == 500
+                (read.len() == 500).then_some(())
             });
+            whole.expect("the last entry is read");
         });
     });
     let stats = wal.stats();
