@@ -38,8 +38,8 @@ pub(crate) enum Command {
         dir: PathBuf,
         /// The backup file to create; it must not exist.
         file: PathBuf,
-        /// Include entries that this node does not know to be committed. They may contain writes
-        /// acknowledged just before a crash, but also writes that were never acknowledged.
+        /// Has no effect: a backup always has the whole log, and with it the last writes before a
+        /// crash, whether they were acknowledged or not.
         #[arg(long)]
         whole_log: bool,
         /// Leave out the entry at this position, such as T2-I434, and all later ones.

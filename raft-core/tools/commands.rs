@@ -55,10 +55,8 @@ pub(crate) fn run(arguments: Arguments, to: &mut dyn Write) -> Result<(), Comman
         Command::Backup { dir, file, before: Some(position), .. } => {
             out.backup(&file, &backup_before(&dir, &file, position)?)
         }
-        Command::Backup { dir, file, whole_log, before: None } => {
-            let tail = if whole_log { Tail::Whole } else { Tail::Committed };
-            let summary = backup(&dir, &file, tail)?;
-            out.backup(&file, &summary)
+        Command::Backup { dir, file, whole_log: _, before: None } => {
+            out.backup(&file, &backup(&dir, &file, Tail::Whole)?)
         }
         Command::Restore(wanted) => out.restore(wanted),
     }

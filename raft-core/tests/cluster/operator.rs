@@ -236,7 +236,7 @@ async fn a_node_without_snapshots_is_backed_up_by_its_log_alone() {
     cluster.halt_each(cluster.running()).await;
     let backup = fresh.path().join("saved");
     // A killed node may not know the last committed position, but its log has the entries.
-    let said = sound(&["backup", "--whole-log", text(&cluster.data_dir(leader)), text(&backup)]);
+    let said = sound(&["backup", text(&cluster.data_dir(leader)), text(&backup)]);
     assert!(!said.contains("snapshot"), "{said}");
     let (last, shorter) = (verify_backup(&backup).unwrap().last, fresh.path().join("shorter"));
     let before = format!("--before={last}");

@@ -28,7 +28,7 @@ pub(crate) struct BackupArgs {
     /// Maximum number of bytes to copy in a second, for example 20M. For a running manager.
     #[arg(long, value_name = "BYTES", conflicts_with = "whole_log")]
     limit: Option<BytesFlag>,
-    /// Include log entries that may never have been committed. For a stopped manager.
+    /// Not needed: the backup of a stopped manager always has its whole log.
     #[arg(long)]
     whole_log: bool,
 }

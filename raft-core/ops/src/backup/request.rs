@@ -21,9 +21,9 @@ use crate::program::Program;
 /// Empty file whose time is that of the last backup on request.
 pub const BACKED_UP: &str = "admin.backed-up";
 
-/// Backs up a node. Of a running one, the newest snapshot is copied, at most `limit` bytes a
-/// second, and `progress` gets the copied and the total bytes. If the node refuses, the error is
-/// its `tonic::Status`.
+/// Backs up a node. Of a stopped one, the whole log is taken. Of a running one, the newest snapshot
+/// is copied, at most `limit` bytes a second, and `progress` gets the copied and the total bytes.
+/// If the node refuses, the error is its `tonic::Status`.
 pub async fn back_up(
     program: Program,
     data_dir: PathBuf,
@@ -42,8 +42,8 @@ pub async fn back_up(
         Ok(channel) => channel,
         Err(error) if !error.is_absent() && !is_stopped(&data_dir) => return Err(error.into()),
         Err(_) => {
-            let tail = if whole_log { Tail::Whole } else { Tail::Committed };
-            return Ok(spawn_blocking(move || backup(&data_dir, &file, tail)).await??);
+            // The committed position on disk lags behind the writes that were acknowledged.
+            return Ok(spawn_blocking(move || backup(&data_dir, &file, Tail::Whole)).await??);
         }
     };
     check_destination(&file)?;

@@ -61,8 +61,8 @@ pub struct BackupSummary {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Tail {
-    /// The entries that this node knew to be committed. After a kill, entries acknowledged in the
-    /// last moments may be missing.
+    /// The entries that this node knew to be committed. After a kill, the last acknowledged
+    /// entries may be missing, however long ago they were written.
     #[default]
     Committed,
     /// All entries of the node's log, including those acknowledged in the last moments and those
