@@ -11,6 +11,7 @@
 //!
 //! The image of a state in memory begins with the byte 1 and its version, and can be read too.
 
+use std::cmp::Ordering;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 
 use raft_core::Position;
@@ -47,16 +48,30 @@ pub(crate) fn write(
         let slot = transaction.slot(number, row_type.compare);
         let (rows, mut written, mut scan) = (transaction.len(slot)?, 0, Scan::all(slot));
         to.write_all(&rows.to_be_bytes())?;
-        while let Some((_, row)) = scan.step(transaction, End::Front)? {
+        let order = slot.compare.unwrap_or(|one, other| Some(one.cmp(other)));
+        let mut previous: Option<Vec<u8>> = None;
+        while let Some((place, row)) = scan.step(transaction, End::Front)? {
+            // A row's CRC does not cover the key under which it lies. Once that key is damaged,
+            // commands miss the row or add it again, and no node could load such an image.
+            let key = (row_type.key_of)(slot, &row)?;
+            let is_in_place = order(&place, &key) == Some(Ordering::Equal);
+            if !is_in_place || previous.is_some_and(|it| order(&it, &key) != Some(Ordering::Less)) {
+                return Err(damaged());
+            }
+            previous = Some(key);
             to.write_all(&short(row.len())?)?;
             to.write_all(&row)?;
             written += 1;
         }
         if written != rows {
-            return Err(MachineError::new("a table is damaged; a restart rebuilds the tables"));
+            return Err(damaged());
         }
     }
     Ok(to.flush()?)
+}
+
+fn damaged() -> MachineError {
+    MachineError::new("a table is damaged; a restart rebuilds the tables")
 }
 
 /// An image whose header has been read.

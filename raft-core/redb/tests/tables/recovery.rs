@@ -100,6 +100,30 @@ fn a_row_that_rots_in_an_open_file_reaches_no_reader_or_snapshot() {
     assert_names(store.snapshot().unwrap()(&mut Vec::new()).unwrap_err(), "a restart");
 }
 
+#[test]
+#[cfg_attr(windows, ignore = "the file is locked")]
+fn a_key_that_rots_in_an_open_file_reaches_no_snapshot() {
+    for pays_again in [false, true] {
+        let directory = tempfile::tempdir().unwrap();
+        let mut store = Store::<Bank>::new().directory(directory.path()).cache_bytes(0);
+        let payment = ("holder".to_owned(), 1);
+        apply(&mut store, std::slice::from_ref(&payment)).unwrap();
+        image(&mut store);
+        let file = directory.path().join("tables.redb");
+        let mut bytes = fs::read(&file).unwrap();
+        // In a row, the name follows its length. In a key, it does not.
+        let is_key = |at: &usize| bytes[*at..].starts_with(b"holder") && bytes[at - 1] != 6;
+        let places = Vec::from_iter((1..bytes.len()).filter(is_key));
+        assert!(!places.is_empty());
+        places.into_iter().for_each(|at| bytes[at] ^= 2);
+        fs::write(file, bytes).unwrap();
+        if pays_again {
+            apply(&mut store, &[payment]).unwrap();
+        }
+        assert_names(store.snapshot().unwrap()(&mut Vec::new()).unwrap_err(), "a restart");
+    }
+}
+
 #[tokio::test]
 async fn a_backup_restores_the_tables() {
     let directory = tempfile::tempdir().unwrap();
