@@ -14,6 +14,7 @@
 //! DATA/peers       the known incarnation of each member (`known_incarnations.rs`)
 //! DATA/addresses   last known addresses of the cluster (`formation/joiner.rs`), if it was searched
 //! DATA/schema      the types of a typed service (`schema_file.rs`)
+//! DATA/restore-hold  exists while a restored cluster waits for its voters (`hold.rs`)
 //! DATA/log/        the write-ahead log
 //! DATA/snapshots/  snapshots, complete and partly received
 //! DATA/reserve     reserved space for a start on a full disk
@@ -27,6 +28,7 @@ pub(crate) mod adoption;
 pub(crate) mod clock_gap;
 pub(crate) mod cluster_line;
 pub(crate) mod high_water;
+pub(crate) mod hold;
 pub(crate) mod known_incarnations;
 pub(crate) mod lineage;
 pub(crate) mod retired;

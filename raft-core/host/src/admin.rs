@@ -4,7 +4,8 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use raft_core::ReadLevel;
+use raft_core::{Config, ReadLevel};
+use raft_core_ops::admin::rivals::Neighbourhood;
 use raft_core_ops::admin::{membership, status};
 use raft_core_ops::program::Program;
 use telegraph_proto::admin::admin_service_server::{AdminService, AdminServiceServer};
@@ -28,14 +29,16 @@ type Answer<T> = Result<Response<T>, Status>;
 #[derive(Clone)]
 pub(crate) struct Admin {
     program: Program,
+    neighbourhood: Neighbourhood,
     /// Empty until the node has started, which needs this service first.
     replica: Arc<OnceLock<Arc<Replica>>>,
     is_for_owner: bool,
 }
 
 impl Admin {
-    pub(crate) fn new(program: Program) -> Admin {
-        Admin { program, replica: Arc::default(), is_for_owner: false }
+    pub(crate) fn new(program: Program, config: &Config) -> Admin {
+        let neighbourhood = Neighbourhood::of(config);
+        Admin { program, neighbourhood, replica: Arc::default(), is_for_owner: false }
     }
 
     pub(crate) fn for_nodes(&self) -> Routes {
@@ -79,7 +82,9 @@ impl AdminService for Admin {
 
     async fn describe_cluster(&self, _: Request<DescribeClusterRequest>) -> Answer<ClusterStatus> {
         let replica = self.admit(None)?;
-        Ok(Response::new(status::describe_all(&replica.node, &|| replica.describe()).await))
+        let own = || replica.describe();
+        let describing = status::describe_with_rivals(&replica.node, &own, &self.neighbourhood);
+        Ok(Response::new(Box::pin(describing).await))
     }
 
     async fn change(&self, request: Request<ChangeRequest>) -> Answer<ChangeReply> {

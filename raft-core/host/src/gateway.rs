@@ -59,7 +59,8 @@ pub(crate) fn router(
 }
 
 async fn readyz(State(gateway): Shared) -> Result<&'static str, Problem> {
-    gateway.replica.readiness().map(|()| "ready\n").map_err(|why| Kind::Unavailable.because(why))
+    let ready = gateway.replica.readiness().and_then(|()| gateway.replica.takes_writes());
+    ready.map(|()| "ready\n").map_err(|why| Kind::Unavailable.because(why))
 }
 
 async fn metrics(State(gateway): Shared) -> impl IntoResponse {

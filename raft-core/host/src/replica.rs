@@ -3,12 +3,14 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::Node;
-use raft_core_ops::admin::status;
+use raft_core_ops::admin::{observations, status};
+use raft_core_ops::program::Program;
 use telegraph_proto::admin::{Check, ManagerStatus};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) struct Replica {
     pub(crate) node: Node,
+    program: Program,
     /// Tells the others that this node stops as soon as they can do without it.
     pub(crate) stop_requested: AtomicBool,
     /// Cancelled once callers should use another node.
@@ -16,15 +18,24 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
-    pub(crate) fn new(node: Node) -> Replica {
-        Replica { node, stop_requested: false.into(), stopping: CancellationToken::new() }
+    pub(crate) fn new(node: Node, program: Program) -> Replica {
+        Replica { node, program, stop_requested: false.into(), stopping: CancellationToken::new() }
     }
 
     pub(crate) fn describe(&self) -> ManagerStatus {
-        status::describe(&self.node, self.checks(), self.stop_requested.load(Ordering::Relaxed))
+        let stop_requested = self.stop_requested.load(Ordering::Relaxed);
+        ManagerStatus {
+            observations: observations::of(&self.node, self.program),
+            ..status::describe(&self.node, self.checks(), stop_requested)
+        }
     }
 
-    /// Fails with the reasons unless the node is ready for callers.
+    /// Fails with the reason while a restored cluster takes no writes.
+    pub(crate) fn takes_writes(&self) -> Result<(), String> {
+        observations::hold(&self.node, self.program).map_or(Ok(()), |hold| Err(hold.detail))
+    }
+
+    /// Fails with the reasons unless the node passes its checks.
     pub(crate) fn readiness(&self) -> Result<(), String> {
         readiness(&self.checks())
     }

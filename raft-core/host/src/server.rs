@@ -133,12 +133,12 @@ impl<'a> Process<'a> {
             .with_context(|| format!("failed to listen at {address} (--rest-listen)"))?;
         let address = port.local_addr()?;
         let (program, data_dir) = (application.program(), &config.data_dir);
-        let (admin, builder) = (Admin::new(program), NodeBuilder::from(config.clone()));
+        let (admin, builder) = (Admin::new(program, config), NodeBuilder::from(config.clone()));
         let builder = builder.leader_priority(settings.node.leader_priority);
         let started = application.start(builder.services(admin.for_nodes()), self.flags);
         let (node, make_router) = started.await?;
         socket::forget_removal(data_dir);
-        let replica = Arc::new(Replica::new(node.clone()));
+        let replica = Arc::new(Replica::new(node.clone(), program));
         let gateway = Gateway::new(&replica, &self.tokens, settings, application.document());
 
         let (threads, connections) = (ClientThreads::start()?, TaskTracker::new());

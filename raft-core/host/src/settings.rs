@@ -74,6 +74,32 @@ pub(crate) struct NodeSettings {
 
 #[derive(Clone, Debug, Args)]
 #[group(skip)]
+pub(crate) struct Credentials {
+    /// Certificate of the cluster's CA.
+    #[arg(long, value_name = "FILE", default_value = "certs/ca.pem", help_heading = "Security")]
+    ca: PathBuf,
+    /// Certificate of the nodes. A renewed one is used without a restart.
+    #[arg(long, value_name = "FILE", default_value = "certs/node.pem", help_heading = "Security")]
+    cert: PathBuf,
+    /// Private key of that certificate.
+    #[arg(long, value_name = "FILE", default_value = "certs/node.key", help_heading = "Security")]
+    key: PathBuf,
+}
+
+impl Credentials {
+    /// Reads the credentials of the program `name`.
+    pub(crate) fn read(&self, name: &str) -> Result<Tls, WrongSettings> {
+        Tls::from_files(&self.ca, &self.cert, &self.key, name).map_err(|error| {
+            WrongSettings(format!(
+                "failed to read the TLS files: {error}. Create them with `{name} certs init`, or \
+                 name them with --ca, --cert and --key"
+            ))
+        })
+    }
+}
+
+#[derive(Clone, Debug, Args)]
+#[group(skip)]
 pub(crate) struct Settings {
     /// Run a single node for development, with plain HTTP on loopback and without tokens. Its data
     /// is deleted at the end, unless you give --data-dir.
@@ -84,15 +110,8 @@ pub(crate) struct Settings {
     /// Time for which a node that is asked to stop goes on while the quorum needs it.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration)]
     pub(crate) stop_wait: Duration,
-    /// Certificate of the cluster's CA.
-    #[arg(long, value_name = "FILE", default_value = "certs/ca.pem", help_heading = "Security")]
-    ca: PathBuf,
-    /// Certificate of the nodes. A renewed one is used without a restart.
-    #[arg(long, value_name = "FILE", default_value = "certs/node.pem", help_heading = "Security")]
-    cert: PathBuf,
-    /// Private key of that certificate.
-    #[arg(long, value_name = "FILE", default_value = "certs/node.key", help_heading = "Security")]
-    key: PathBuf,
+    #[command(flatten)]
+    credentials: Credentials,
     /// File with the callers' tokens, from `token add`. It is read again every second.
     #[arg(long, value_name = "FILE", help_heading = "Security")]
     tokens: Option<PathBuf>,
@@ -204,13 +223,7 @@ impl Settings {
             });
         }
         let config = self.node.config()?;
-        let tls = Tls::from_files(&self.ca, &self.cert, &self.key, name).map_err(|error| {
-            WrongSettings(format!(
-                "failed to read the TLS files: {error}. Create them with `{name} certs init`, or \
-                 name them with --ca, --cert and --key"
-            ))
-        })?;
-        Ok(Config { tls: Some(tls), ..config })
+        Ok(Config { tls: Some(self.credentials.read(name)?), ..config })
     }
 
     /// Returns the address of the HTTP API.

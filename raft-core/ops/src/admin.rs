@@ -2,6 +2,8 @@
 
 pub mod departure;
 pub mod membership;
+pub mod observations;
 pub mod overview;
+pub mod rivals;
 pub mod socket;
 pub mod status;

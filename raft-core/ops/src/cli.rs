@@ -1,5 +1,6 @@
 //! Parts of a command line: values of flags, signals and output.
 
 pub mod assembly;
+pub mod confirmation;
 pub mod output;
 pub mod signals;

@@ -11,7 +11,7 @@
 //! # What this crate does not do
 //!
 //! It does not log, because each program has log targets of its own: it reports through callbacks.
-//! It defines no command line and no route.
+//! It defines no route, and of the command lines only flags that both programs have.
 
 #[doc(hidden)]
 pub mod admin;

@@ -24,6 +24,8 @@ pub(crate) enum JoinResult {
         listed: Vec<MemberRecord>,
         /// Ids of removed members.
         removed: BTreeSet<NodeId>,
+        /// Whether the cluster holds writes back after a restore.
+        is_held: bool,
     },
     /// An operator has to resolve a problem.
     Refused(JoinRejection, String),
@@ -90,5 +92,5 @@ fn read(cluster: ClusterId, joined: proto::Joined) -> Option<JoinResult> {
     let membership = joined.membership?.membership?;
     let removed = membership.tombstones.into_iter().collect();
     let listed = membership.members.into_iter().map(MemberRecord::from).collect();
-    Some(JoinResult::Yes { listed, removed })
+    Some(JoinResult::Yes { listed, removed, is_held: joined.is_held })
 }

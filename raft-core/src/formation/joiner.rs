@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use raft_core_discovery::Discovery;
 use raft_core_types::member::ClusterId;
@@ -23,6 +24,7 @@ use crate::formation::search::{await_names, candidates};
 use crate::formation::state::FormationState;
 use crate::formation::sweep_responder::SweepResponder;
 use crate::identity::adoption::adopt_cluster;
+use crate::identity::hold;
 use crate::identity::text_file::DataFiles;
 use crate::membership::registry::MemberRegistry;
 use crate::runtime::blocking::is_simulated;
@@ -234,8 +236,8 @@ impl ClusterJoiner {
         if let Some((_, by)) = members.first() {
             self.events.emit_lasting(Event::Joining { cluster_id: cluster, by: by.clone() });
         }
-        let (listed, removed) = match join(&self.hello_client, cluster, members).await {
-            JoinResult::Yes { listed, removed } => (listed, removed),
+        let (listed, removed, is_held) = match join(&self.hello_client, cluster, members).await {
+            JoinResult::Yes { listed, removed, is_held } => (listed, removed, is_held),
             JoinResult::Refused(reason, detail) => {
                 let why = BlockReason::Refused { reason, detail };
                 self.events.emit_lasting(Event::Blocked { why });
@@ -247,11 +249,16 @@ impl ClusterJoiner {
                 return false;
             }
         };
+        // The hold comes first, so that no crash leaves a member of a held cluster without it.
         let files = self.files.clone();
-        let adopted = blocking(move || adopt_cluster(&files, cluster)).await;
-        if !self.is_kept(adopted) {
+        let held = blocking(move || hold::set(&files, is_held)).await;
+        let files = self.files.clone();
+        if !self.is_kept(held)
+            || !self.is_kept(blocking(move || adopt_cluster(&files, cluster)).await)
+        {
             return false;
         }
+        self.engine.observer().is_held.store(is_held, Ordering::Relaxed);
         self.registry.follow(listed, &removed);
         self.belong(cluster);
         self.events.emit(Event::Joined { cluster_id: cluster });

@@ -2,6 +2,7 @@
 //! their former selves.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -146,6 +147,7 @@ impl MembershipController {
             Ok(()) => Reply::Joined(proto::Joined {
                 cluster_id: cluster_id.into(),
                 membership: Some(self.engine.stored_membership()),
+                is_held: self.engine.observer().is_held.load(Ordering::Relaxed),
             }),
             Err(AdmissionError::NotLeader) => Reply::NotLeader(leader()),
             Err(AdmissionError::Refused(reason, detail)) => {

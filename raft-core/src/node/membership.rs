@@ -44,6 +44,24 @@ impl Node {
         self.running.members.registry.is_replaced()
     }
 
+    /// Returns the voter whose place this node is taking: the member of its name, until the change
+    /// that passes the vote is committed. The quorum still counts that member meanwhile, so a
+    /// rollout must not stop another node yet.
+    #[must_use]
+    pub fn predecessor(&self) -> Option<NodeId> {
+        let own = self.own_member();
+        if own.name.is_empty() || self.running.observer.never_votes {
+            return None;
+        }
+        let us = self.running.config.node_id;
+        let newest = self.members();
+        let (with_committed, _) = self.running.engine.all_members();
+        let namesakes = with_committed.iter().filter(|it| it.member.name == own.name);
+        let is_leaving = |id: NodeId| newest.is_voter(us) && newest.get(id).is_none();
+        let mut others = namesakes.map(|it| it.member.id).filter(|id| *id != us);
+        others.find(|id| newest.is_voter(*id) || is_leaving(*id))
+    }
+
     /// Returns how many voters there would be, and how many of them answer this leader, if
     /// `leaving` had lost its vote and `joining` had got one. With `None` for both, that is the
     /// present state.

@@ -23,7 +23,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
 use crate::consensus::Engine;
-use crate::node::disk_at_start;
+use crate::identity::hold::needed_voters;
 use crate::node::monitor::address::AddressAnnouncer;
 use crate::node::monitor::certificate::CertificateWatch;
 use crate::node::monitor::disk::DiskWatch;
@@ -34,6 +34,7 @@ use crate::node::monitor::status::StatusMonitor;
 use crate::node::parts::NodeParts;
 use crate::node::schema::follow_upgrades;
 use crate::node::shutdown::StopRequest;
+use crate::node::{disk_at_start, hold};
 use crate::reads::Reads;
 use crate::runtime::tasks::TaskSet;
 use crate::server::FormationService;
@@ -62,6 +63,8 @@ pub(crate) fn start(
     tasks.spawn(engine.clone().run_failover(members.channels.clone(), config.heartbeat_interval));
     tasks.spawn(engine.clone().keep_time());
     tasks.spawn(clock::watch(engine.clone(), storage.directory.files.clone()));
+    let files = storage.directory.files.clone();
+    tasks.spawn(hold::end_with_majority(engine.clone(), files, needed_voters(config)));
     watch_snapshots(engine, tasks);
     follow_upgrades(members, tasks);
     let (handing_over, timeout) = (engine.clone(), config.election_timeout_max);

@@ -22,6 +22,7 @@ use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
 use crate::node::environment::Environment;
+use crate::node::hold;
 use crate::node::leading::task::Leading;
 use crate::node::leading::{new_cluster, wake_up};
 use crate::node::own_address::try_own_address;
@@ -68,6 +69,7 @@ pub(crate) async fn start(
     let restored = tokio::spawn(storage.restore_vote().in_current_span()).await;
     let mut storage = restored.map_err(|error| StartError::Engine(error.into()))??;
     storage.observer.never_votes = options.never_votes;
+    hold::resume(&config, &storage);
     let listener = environment
         .transport
         .listen(config.listen)

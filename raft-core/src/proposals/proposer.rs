@@ -127,8 +127,12 @@ impl Proposer {
             Ok(time_unix_ms) => time_unix_ms,
             Err(why) => return Pending::Answered(Err(why)),
         };
+        let is_application = command.session.as_ref().is_none_or(|session| session.sequence > 0);
+        if is_application && self.engine.observer().is_held.load(Ordering::Relaxed) {
+            return Pending::Answered(Err(NotLeading::NotNow));
+        }
         if self.awaits_strict_mode.load(Ordering::Relaxed)
-            && command.session.as_ref().is_none_or(|session| session.sequence > 0)
+            && is_application
             && self.engine.has_no_history()
             && !self.low_disk.refuses()
         {

@@ -54,6 +54,7 @@ impl Service {
     /// Creates a hello reply that describes this node.
     fn hello_reply(&self, to: &AdmittedCaller) -> proto::HelloReply {
         let registry = &self.members.registry;
+        let applied = *self.engine.applied().borrow();
         let mut reply = proto::HelloReply {
             caller: Some(registry.caller_to(to.id)),
             member: Some(registry.own().into()),
@@ -68,6 +69,8 @@ impl Service {
             bootstrap_expect: u32::try_from(registry.members().len()).unwrap_or(u32::MAX),
             schema: self.members.schema(),
             query_types: self.queries.as_ref().filter(|_| to.id == 0).map(|it| it.types.clone()),
+            applied: applied.map(|at| proto::Position { term: at.term, index: at.index }),
+            voters: u32::try_from(self.engine.members().voters.len()).unwrap_or(u32::MAX),
             ..proto::HelloReply::default()
         };
         if let Some(FormationService { formation_state, .. }) = &self.assembly {

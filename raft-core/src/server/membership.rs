@@ -1,6 +1,8 @@
 //! Join calls: announcements of members that have changed or that hear no leader, and requests of
 //! nodes that want to become members.
 
+use std::sync::atomic::Ordering;
+
 use telegraph_proto::raft::join_refused::Reason;
 use telegraph_proto::raft::join_reply::Result as Reply;
 use telegraph_proto::raft::{JoinRefused, JoinReply, JoinRequest, Joined, NotLeader};
@@ -37,6 +39,7 @@ impl Service {
         let identity = registry.identity();
         let result = if self.engine.leader() == Some(identity.node_id) {
             Reply::Joined(Joined {
+                is_held: self.engine.observer().is_held.load(Ordering::Relaxed),
                 cluster_id: identity.cluster_id.into(),
                 membership: Some(self.engine.stored_membership()),
             })

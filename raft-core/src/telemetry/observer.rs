@@ -27,6 +27,8 @@ pub(crate) struct Observer {
     pub(crate) low_disk: Arc<LowDisk>,
     /// Whether this node's calls reach a quorum but not the leader.
     pub(crate) misses_leader: Arc<AtomicBool>,
+    /// Whether this node holds commands back after a restore (`identity/hold.rs`).
+    pub(crate) is_held: Arc<AtomicBool>,
     /// Id of the leader that answers this node's calls; 0 if there is none.
     pub(crate) reached_leader: Arc<AtomicU64>,
     /// Time until which priorities must not undo this node's last transfer of leadership.
@@ -47,6 +49,7 @@ impl Default for Observer {
             metrics,
             low_disk: Arc::default(),
             misses_leader: Arc::default(),
+            is_held: Arc::default(),
             reached_leader: Arc::default(),
             handed_over_until: watch::Sender::new(None),
             discarded_snapshot: watch::Sender::new(None),

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::Args;
 use raft_core::offline::log::verify_log;
 use raft_core::offline::restore::Restored;
+use raft_core_ops::backup::restore::{HoldGuard, RivalGuard};
 use telegraph_service::operator::restore::{self, running_others, wanted};
 use tokio::task::spawn_blocking;
 
@@ -16,6 +17,8 @@ use crate::settings::args::SettingsArgs;
 pub(crate) struct RestoreArgs {
     /// File made by `backup`.
     file: PathBuf,
+    #[command(flatten)]
+    rivals: RivalGuard,
     #[command(flatten)]
     target: TargetArgs,
 }
@@ -39,15 +42,20 @@ pub(crate) struct TargetArgs {
     /// run.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     attempt: u64,
+    #[command(flatten)]
+    hold: HoldGuard,
 }
 
 /// Creates a manager's data directory from a backup.
 pub(crate) async fn from_backup(args: RestoreArgs) -> anyhow::Result<ExitCode> {
-    let wanted = wanted(args.target.settings.read()?.configure()?, args.target.attempt);
+    let config = args.target.settings.read()?.configure()?;
+    let wanted = wanted(config.clone(), args.target.attempt);
+    restore::check_for_rivals(args.rivals, &config, &args.file, &wanted).await?;
     let is_alone = wanted.members.len() == 1;
     let restored =
         spawn_blocking(move || restore::from_backup(&args.file, &wanted, print::warning)).await??;
-    explain(&restored, is_alone, "restore the others from the same file, with the same list");
+    let hold = restore::settle_hold(args.target.hold, &config)?;
+    explain(&restored, is_alone, "restore the others from the same file, with the same list", hold);
     Ok(ExitCode::SUCCESS)
 }
 
@@ -61,7 +69,7 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
          nothing is lost, and this one only has to be started",
         running.join(", ")
     );
-    let wanted = wanted(config, args.target.attempt);
+    let wanted = wanted(config.clone(), args.target.attempt);
     if !args.accept_loss {
         let log = spawn_blocking(move || verify_log(&wanted.data_dir)).await??;
         let last = log.last.map_or("none".into(), |last| last.to_string());
@@ -82,7 +90,8 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
         spawn_blocking(move || restore::from_survivor(&wanted, print::warning)).await??;
     let kept = recovered.kept.display();
     let others = format!("restore the others from {kept}/recovery.backup, with the same list");
-    explain(&recovered.restored, is_alone, &others);
+    let hold = restore::settle_hold(args.target.hold, &config)?;
+    explain(&recovered.restored, is_alone, &others, hold);
     print::line(&format!(
         "old files   {kept}: delete them once you are sure that no data is missing"
     ));
@@ -97,7 +106,7 @@ pub(crate) async fn from_survivor(args: RecoverArgs) -> anyhow::Result<ExitCode>
     Ok(ExitCode::SUCCESS)
 }
 
-fn explain(restored: &Restored, is_alone: bool, others: &str) {
+fn explain(restored: &Restored, is_alone: bool, others: &str, hold: Option<String>) {
     print::line(&format!("cluster     {}, new", restored.cluster_id));
     print::line(&format!("last entry  {}", restored.backup.last));
     print::line(&match is_alone {
@@ -106,6 +115,7 @@ fn explain(restored: &Restored, is_alone: bool, others: &str) {
         }
         false => format!("next        {others}"),
     });
+    hold.iter().for_each(|note| print::line(&format!("writes      {note}")));
     print::line("roster      when all vote, compare their keys and run `roster renew --force`");
     print::line("            (in Swarm `renew_roster --force`; on one server, repeat the set-up)");
 }

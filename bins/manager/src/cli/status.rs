@@ -9,6 +9,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use raft_core_ops::admin::observations::HOLD;
 use serde_json::json;
 use telegraph_service::operator::query::{describe_cluster, describe_manager};
 use telegraph_service::probe::Probe;
@@ -112,12 +113,16 @@ pub(crate) async fn health(query: &QueryArgs, live: bool) -> anyhow::Result<Exit
         Target::Network(probe) => {
             let readiness = probe.readiness().await?;
             print::line(&readiness.detail);
-            readiness.is_ready
+            // Operators wait for a restored manager before they start those that end its hold.
+            let unmet = readiness.detail.lines().filter_map(|line| line.strip_prefix("[-]"));
+            readiness.is_ready || unmet.map(|it| it.split(' ').next()).eq([Some(HOLD)])
         }
         Target::Socket(data_dir) => {
             let status = describe_manager(&data_dir, query.timeout.0).await?;
             if !live {
                 print::line(&table::checks(&status).join("\n"));
+                let hold = status.observations.iter().find(|it| it.name == HOLD);
+                hold.iter().for_each(|it| print::line(&format!("note: {}", it.detail)));
             }
             live || status.checks.iter().all(|check| check.is_met)
         }

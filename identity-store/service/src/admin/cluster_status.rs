@@ -19,7 +19,7 @@ pub(crate) fn describe(edge: &Edge) -> ManagerStatus {
         accounts_online: counts.online,
         requests: Some(timing(count, seconds)),
         syncs: Some(timing(health.syncs, health.sync_time.as_secs_f64())),
-        observations: observations::of(&edge.api, health, &roster),
+        observations: observations::of(&edge.api, &roster),
         signing_key: node.signing_key().into(),
         roster_size: roster.size as u32,
         confirms_keys: roster.confirms,
@@ -34,5 +34,6 @@ fn timing(count: u64, seconds: f64) -> Timing {
 
 /// Describes all members of the cluster, or only this manager while it belongs to none.
 pub(crate) async fn describe_all(edge: &Edge) -> ClusterStatus {
-    status::describe_all(&edge.api.node, &|| describe(edge)).await
+    let own = || describe(edge);
+    Box::pin(status::describe_with_rivals(&edge.api.node, &own, &edge.neighbourhood)).await
 }

@@ -9,7 +9,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use raft_core_metrics::Page;
-use raft_core_ops::admin::status;
+use raft_core_ops::admin::{observations, status};
 use raft_core_ops::http::connection::{Connection, Purpose};
 use telegraph_proto::admin::Check;
 use telegraph_proto::rest;
@@ -18,6 +18,7 @@ use tokio::time::{sleep, timeout};
 use crate::api::error::ApiError;
 
 use crate::config::RegistrationPolicy;
+use crate::config::program::PROGRAM;
 use crate::edge::language::Language;
 use crate::edge::problem::{Failure, ProblemKind};
 use crate::edge::rest::{HandlerResult, success};
@@ -45,9 +46,9 @@ pub(super) async fn readyz(
         && let Ok(_place) = edge.readiness_places.try_acquire()
     {
         // After the time limit, the answer says what is missing.
-        let _ = timeout(edge.api.deadline, wait_until_ready(&edge)).await;
+        let _ = timeout(edge.api.deadline, wait_until(&edge, is_ready)).await;
     }
-    let checks = checks(&edge);
+    let checks = with_hold(&edge);
     let lines: Vec<String> = checks
         .iter()
         .map(|check| {
@@ -64,9 +65,14 @@ pub(super) async fn readyz(
     }
 }
 
-/// Waits until this manager is ready or stops.
+/// Waits until this manager passes its checks or stops. The hold after a restore does not count,
+/// because operators start the other managers only after this one.
 pub(crate) async fn wait_until_ready(edge: &Edge) {
-    while !is_ready(edge) && !edge.is_stopping() {
+    wait_until(edge, |edge| checks(edge).iter().all(|check| check.is_met)).await;
+}
+
+async fn wait_until(edge: &Edge, holds: fn(&Edge) -> bool) {
+    while !holds(edge) && !edge.is_stopping() {
         sleep(READY_PAUSE).await;
     }
 }
@@ -76,6 +82,11 @@ pub(crate) fn checks(edge: &Edge) -> [Check; 4] {
     status::checks(&edge.api.node, edge.is_stopping(), troubleshooting::advice_on_refusal)
 }
 
+/// Returns the conditions under which clients should use this manager.
+fn with_hold(edge: &Edge) -> Vec<Check> {
+    checks(edge).into_iter().chain(observations::hold(&edge.api.node, PROGRAM)).collect()
+}
+
 /// Time for which a rendered metrics page is reused. A client that requests thousands of pages and
 /// reads none can therefore occupy only the memory of those rendered within the idle timeout of its
 /// connection.
@@ -83,7 +94,7 @@ const PAGE_LIFETIME: Duration = Duration::from_millis(250);
 
 /// Returns `true` if this manager is ready, as reported by gRPC health checks.
 pub(crate) fn is_ready(edge: &Edge) -> bool {
-    checks(edge).iter().all(|check| check.is_met)
+    with_hold(edge).iter().all(|check| check.is_met)
 }
 
 /// Reply to `GET /cluster`. The released `rest::Cluster` takes no further field.

@@ -11,6 +11,7 @@ use futures_util::FutureExt as _;
 use raft_core::error::StopReason;
 use raft_core::membership::Member;
 use raft_core_net::Admission;
+use raft_core_ops::admin::rivals::Neighbourhood;
 use raft_core_ops::http::listener::Slots;
 use serde_json::Value;
 use tokio::sync::Semaphore;
@@ -60,6 +61,7 @@ pub(crate) struct Shared {
     pub(crate) tracker: TaskTracker,
     /// Configured members, reported by `/cluster` until the cluster is formed.
     pub(crate) members: Vec<Member>,
+    pub(crate) neighbourhood: Neighbourhood,
     pub(crate) data_dir: PathBuf,
     /// Address at which discovery requests are answered, if any.
     pub(crate) discovery_addr: Option<SocketAddr>,
@@ -100,6 +102,7 @@ impl Edge {
             request_timeout,
             tracker,
             members: config.node.members.clone(),
+            neighbourhood: Neighbourhood::of(&config.node),
             data_dir: config.node.data_dir.clone(),
             discovery_addr,
             document,

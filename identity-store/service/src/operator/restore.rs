@@ -6,16 +6,32 @@ use raft_core::offline::recover::{Recovered, recover_only};
 use raft_core::offline::restore::{Restore, Restored, restore};
 use raft_core_ops::admin::socket::{REMOVED, SOCKET};
 use raft_core_ops::backup::request::BACKED_UP;
-use raft_core_ops::backup::restore::{self as shared, give_to_owner};
+use raft_core_ops::backup::restore::{self as shared, HoldGuard, RivalGuard, give_to_owner};
 use rustix::process::geteuid;
 
 use crate::admin::Act;
 use crate::config::ManagerConfig;
+use crate::config::program::PROGRAM;
 use crate::storage::data_dir::{KEY_LOG_HEAD, VIEW};
 
 /// Returns the member to restore.
 pub fn wanted(config: ManagerConfig, attempt: u64) -> Restore {
     shared::wanted(config.node, attempt)
+}
+
+/// Fails if another cluster may run at the addresses that the settings lead to.
+pub async fn check_for_rivals(
+    guard: RivalGuard,
+    config: &ManagerConfig,
+    file: &Path,
+    wanted: &Restore,
+) -> anyhow::Result<()> {
+    Box::pin(guard.check(PROGRAM, &config.node, file, wanted)).await
+}
+
+/// Keeps or lifts the hold of a restored manager. Returns a note if it will wait for others.
+pub fn settle_hold(guard: HoldGuard, config: &ManagerConfig) -> anyhow::Result<Option<String>> {
+    guard.settle(PROGRAM, &config.node)
 }
 
 /// Creates a manager's data directory from a backup. Blocks.

@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raft_core::membership::{BlockReason, JoinRejection};
+use raft_core_ops::admin::observations;
+
+use crate::config::program::PROGRAM;
 
 /// Advice when the other managers refuse to take a manager back.
 pub const LOST_DATA: &str = "\
@@ -66,7 +69,7 @@ pub const RENEW_CERTIFICATE: &str = "`telegraph-manager certs renew` issues a ne
 /// Returns advice for managers that are too far apart for their timing, which should be `advised`.
 #[must_use]
 pub fn advice_on_distance(advised: Duration) -> String {
-    format!("give all managers --max-round-trip {}ms", advised.as_millis())
+    observations::advice_on_distance(advised, PROGRAM)
 }
 
 /// Returns advice on a refusal by another manager, if its reason is the data of one of them.

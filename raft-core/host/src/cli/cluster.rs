@@ -6,8 +6,10 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
 use raft_core_ops::admin::membership::name;
+use raft_core_ops::admin::observations::HOLD;
 use raft_core_ops::admin::overview::{behind, is_ready, problems, role, spare, voters};
 use raft_core_ops::admin::socket::channel;
+use raft_core_ops::cli::confirmation::confirm;
 use raft_core_ops::cli::output::{self, change_as_json, line, member_as_json, quorum_as_json};
 use raft_core_ops::program::Program;
 use serde_json::json;
@@ -53,7 +55,13 @@ pub(super) enum ClusterCommand {
         how: How,
     },
     /// Move log time forward to the clocks. All that would have expired meanwhile expires at once.
-    AcceptClock(Target),
+    AcceptClock {
+        /// Do not ask at a terminal.
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        target: Target,
+    },
 }
 
 #[derive(Subcommand)]
@@ -114,15 +122,7 @@ impl ClusterCommand {
                 return Ok(print_status(&target.cluster(program).await?, target.json));
             }
             Self::Health { live, target } => return target.health(program, live).await,
-            Self::AcceptClock(target) => {
-                let accept = async |to| {
-                    ClockServiceClient::new(to).accept_clock(AcceptClockRequest {}).await
-                };
-                return target
-                    .call(program, Duration::ZERO, accept)
-                    .await
-                    .and(Ok(ExitCode::SUCCESS));
-            }
+            Self::AcceptClock { yes, target } => return target.accept_clock(program, yes).await,
             Self::Member(MemberCommand::List(target)) => {
                 output::print_members(program.noun, &target.cluster(program).await?, target.json);
                 return Ok(ExitCode::SUCCESS);
@@ -181,12 +181,32 @@ impl Target {
         self.call(program, Duration::ZERO, ask).await
     }
 
+    async fn accept_clock(&self, program: Program, is_confirmed: bool) -> anyhow::Result<ExitCode> {
+        if !is_confirmed {
+            confirm(
+                "This moves log time forward to the clocks. All leases, timers and idempotency \
+                 keys that would have expired meanwhile expire at once. It cannot be undone.",
+            )?;
+        }
+        let accept =
+            async |to| ClockServiceClient::new(to).accept_clock(AcceptClockRequest {}).await;
+        self.call(program, Duration::ZERO, accept).await?;
+        let text = "Log time has moved to the clocks of a majority of the nodes.";
+        output::result(self.json, &json!({ "accepted": true }), text);
+        Ok(ExitCode::SUCCESS)
+    }
+
     async fn health(&self, program: Program, only_live: bool) -> anyhow::Result<ExitCode> {
         let request = DescribeManagerRequest { caller: None };
         let ask = async |to| AdminServiceClient::new(to).describe_manager(request).await;
-        let ready = readiness(&self.call(program, Duration::ZERO, ask).await?.checks);
-        let text = ready.as_ref().err().map_or("the node is ready", String::as_str);
-        output::result(self.json, &json!({"ready": ready.is_ok(), "detail": text}), text);
+        let status = self.call(program, Duration::ZERO, ask).await?;
+        let ready = readiness(&status.checks);
+        let text = match (&ready, status.observations.iter().find(|it| it.name == HOLD)) {
+            (Err(why), _) => why.clone(),
+            (Ok(()), Some(hold)) => format!("the node is ready, but {}", hold.detail),
+            (Ok(()), None) => "the node is ready".into(),
+        };
+        output::result(self.json, &json!({"ready": ready.is_ok(), "detail": text}), &text);
         Ok(if only_live || ready.is_ok() { ExitCode::SUCCESS } else { NOT_READY.into() })
     }
 }

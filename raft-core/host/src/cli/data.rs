@@ -11,12 +11,14 @@ use raft_core::offline::restore::{Restored, restore};
 use raft_core::{Config, Position};
 use raft_core_ops::admin::socket::{REMOVED, SOCKET};
 use raft_core_ops::backup::request::{BACKED_UP, back_up};
-use raft_core_ops::backup::restore::{give_to_owner, running_others, wanted};
+use raft_core_ops::backup::restore::{
+    HoldGuard, RivalGuard, give_to_owner, running_others, wanted,
+};
 use raft_core_ops::cli::output::line;
 use raft_core_ops::program::Program;
 
 use crate::service::MACHINE_FILES;
-use crate::settings::{DataDir, NodeSettings};
+use crate::settings::{Credentials, DataDir, NodeSettings};
 
 #[derive(Subcommand)]
 pub(super) enum DataCommand {
@@ -26,7 +28,7 @@ pub(super) enum DataCommand {
         file: PathBuf,
         #[command(flatten)]
         data: DataDir,
-        /// Of a stopped node, also take the entries that it does not know to be committed.
+        /// Not needed: the backup of a stopped node always has its whole log.
         #[arg(long)]
         whole_log: bool,
         /// Of a stopped node, leave out the entry at this position and all later ones.
@@ -38,13 +40,21 @@ pub(super) enum DataCommand {
         /// File from `backup`.
         file: PathBuf,
         #[command(flatten)]
+        rivals: RivalGuard,
+        #[command(flatten)]
+        hold: HoldGuard,
+        #[command(flatten)]
         node: NodeSettings,
+        #[command(flatten)]
+        credentials: Credentials,
     },
     /// Turn a stopped node into the first of a new cluster, if the quorum is lost for good.
     Recover {
         /// Accept the loss of all writes that this node lacks. Without this, nothing is changed.
         #[arg(long)]
         accept_loss: bool,
+        #[command(flatten)]
+        hold: HoldGuard,
         #[command(flatten)]
         node: NodeSettings,
     },
@@ -65,19 +75,29 @@ impl DataCommand {
                 };
                 line(&format!("Wrote {} with the state up to {}.", file.display(), made.last));
             }
-            Self::Restore { file, node } => {
-                let wanted = wanted(node.config()?, 0);
+            Self::Restore { file, rivals, hold, node, credentials } => {
+                // The certificates are needed only if something answers.
+                let config = Config { tls: credentials.read(program.name).ok(), ..node.config()? };
+                let wanted = wanted(config.clone(), 0);
+                Box::pin(rivals.check(program, &config, &file, &wanted)).await?;
                 let restored = restore(&file, &wanted)?;
                 give_to_owner(&wanted.data_dir, &[])?;
-                explain(&restored);
+                explain(&restored, hold.settle(program, &config)?);
             }
-            Self::Recover { accept_loss, node } => recover(node.config()?, accept_loss).await?,
+            Self::Recover { accept_loss, hold, node } => {
+                recover(program, node.config()?, accept_loss, hold).await?;
+            }
         }
         Ok(())
     }
 }
 
-async fn recover(config: Config, accepts_loss: bool) -> anyhow::Result<()> {
+async fn recover(
+    program: Program,
+    config: Config,
+    accepts_loss: bool,
+    hold: HoldGuard,
+) -> anyhow::Result<()> {
     let running = running_others(&config).await.join(", ");
     ensure!(
         running.is_empty(),
@@ -92,17 +112,17 @@ async fn recover(config: Config, accepts_loss: bool) -> anyhow::Result<()> {
         );
     }
     let own_files = [&MACHINE_FILES[..], &[SOCKET, REMOVED, BACKED_UP]].concat();
-    let wanted = wanted(config, 0);
+    let wanted = wanted(config.clone(), 0);
     let recovered = recover_only(&wanted, &own_files)?;
     give_to_owner(&wanted.data_dir, &recovered.left)?;
-    explain(&recovered.restored);
+    explain(&recovered.restored, hold.settle(program, &config)?);
     line(&format!("The old files are in {}, for you to delete.", recovered.kept.display()));
     Ok(())
 }
 
-fn explain(restored: &Restored) {
+fn explain(restored: &Restored, hold: Option<String>) {
     let (cluster, last) = (restored.cluster_id, restored.backup.last);
     line(&format!("Created the new cluster {cluster} with the state up to {last}."));
     line("Start this node first, and then the others with empty data directories.");
-    line("It is at first the only voter. Admit callers once `status` shows all voters.");
+    hold.iter().for_each(|note| line(note));
 }

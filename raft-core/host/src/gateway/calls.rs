@@ -83,6 +83,8 @@ impl<S: Service> Calls<S> {
             return Err(Kind::BadRequest.because("the URL of a command must have no parameters"));
         }
         let command = calls.encode_command(&caller, &parse(&headers, &body)?)?;
+        // The engine would let the command wait until its timeout, and give no reason.
+        calls.gateway.replica.takes_writes().map_err(|why| Kind::Unavailable.because(why))?;
         let (node, timeout) = (calls.handle.node(), calls.gateway.timeout);
         let applied = match idempotency_key(&caller, &headers)? {
             Some(key) => Box::pin(node.try_propose_once(key, command.clone(), timeout)).await,

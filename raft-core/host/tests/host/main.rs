@@ -7,6 +7,7 @@ mod calls;
 mod cluster;
 mod limits;
 mod program;
+mod recovery;
 mod settings;
 mod support;
 mod tokens;

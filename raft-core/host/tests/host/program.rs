@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::process::ExitCode;
+use std::time::Duration;
 
+use raft_core::command::Protocol;
 use raft_core::query::Queries;
 use raft_core::{Context, StateMachine};
 use raft_core_host::axum::routing::get;
@@ -115,11 +117,23 @@ impl RedbQueries for InTables {
     }
 }
 
-fn run(host: HostBuilder<impl Service>, arguments: &str) -> ExitCode {
+fn run<S>(host: HostBuilder<S>, arguments: &str) -> ExitCode
+where
+    S: Service<Protocol: Protocol<Command = Command>>,
+{
+    let add = |node: S::Node| {
+        get(async move || {
+            let command = Command::Add("by a route".into());
+            let added = Box::pin(node.propose(&command, Duration::from_secs(1))).await;
+            if added.is_ok() { "added" } else { "refused" }
+        })
+    };
     let who = async |Extension(caller): Extension<Caller>| caller.name().to_owned();
     let hang = || get(std::future::pending::<()>);
     host.flags::<Flags>()
-        .routes(move |_, _| Router::new().route("/who", get(who)).route("/hang", hang()))
+        .routes(move |node, _| {
+            Router::new().route("/add", add(node)).route("/who", get(who)).route("/hang", hang())
+        })
         .public_routes(move |_, flags| {
             Router::new().route("/motto", get(flags.motto)).route("/wait", hang())
         })

@@ -84,7 +84,7 @@ impl Site {
         self.directory.path().join(name)
     }
 
-    fn command(&self, arguments: &str) -> Command {
+    pub(crate) fn command(&self, arguments: &str) -> Command {
         let mut command = this_test_program();
         command
             .args(["--exact", "program::main", "--ignored", "--nocapture"])
@@ -138,7 +138,7 @@ impl Site {
             .await
     }
 
-    fn serve(&self, scheme: &str, nth: usize, flags: &str) -> Node {
+    pub(crate) fn serve(&self, scheme: &str, nth: usize, flags: &str) -> Node {
         let command = self.command(&format!("serve {flags}"));
         let log = self.path(&format!("{nth}.log"));
         fs::write(&log, "").unwrap();

@@ -11,6 +11,7 @@ use telegraph_proto::admin::{
 };
 use tokio::time::{Instant, timeout};
 
+use crate::admin::rivals::{Neighbourhood, RIVAL, Rival, survey};
 use crate::clock::unix_ms;
 
 /// Shortest time to wait for another node, which may be busy or farther than configured.
@@ -38,12 +39,19 @@ pub fn checks(
         Some(leader) => format!("node {leader} in term {} does not serve", status.term),
         None => "none known".into(),
     };
+    // A new node replays older memberships before the one that lists it.
+    let is_listed = node.members().get(status.node_id).is_some();
+    let predecessor = node.predecessor();
     let member = match node.refusals().into_iter().next() {
         Some((by, why)) => {
             let advice = advise(&why).map(|advice| format!(". {advice}"));
             format!("refused by node {by}: {why}{}", advice.unwrap_or_default())
         }
         None if let Some(waiting) = node.waiting_for() => waiting,
+        None if let Some(old) = predecessor => {
+            format!("this node replaces node {old}, which has its name and still has the vote")
+        }
+        None if !is_listed => "the membership that this node knows does not list it".into(),
         None => format!("of {} voters", status.voters.len()),
     };
     // Large while the node is still catching up, for example from a snapshot.
@@ -54,7 +62,7 @@ pub fn checks(
             is_met: running,
             detail: format!("node {}", status.node_id),
         },
-        Check { name: "member".into(), is_met: !status.voters.is_empty(), detail: member },
+        Check { name: "member".into(), is_met: is_listed && predecessor.is_none(), detail: member },
         Check { name: "leader".into(), is_met: reaches_leader, detail: leader },
         Check {
             name: "applied".into(),
@@ -110,6 +118,37 @@ pub async fn describe_all(node: &Node, describe: Describe<'_>) -> ClusterStatus 
     ClusterStatus { cluster_id: id_of_cluster(node), members: described, quorum: Some(quorum) }
 }
 
+/// Works like [`describe_all`] for an operator, and adds the rivals to this node's observations.
+pub async fn describe_with_rivals(
+    node: &Node,
+    describe: Describe<'_>,
+    neighbourhood: &Neighbourhood,
+) -> ClusterStatus {
+    let tls = node.watch_tls().borrow().clone();
+    let limit = answer_timeout(node);
+    let surveying = async { survey(&neighbourhood.nearby(limit).await, tls.as_ref(), limit).await };
+    let (mut cluster, found) = tokio::join!(describe_all(node, describe), surveying);
+    // A node without a cluster is about to join the one that answers.
+    let is_rival = |it: &&Rival| !cluster.cluster_id.is_empty() && it.id != node.cluster_id();
+    let rivals = Vec::from_iter(found.clusters.iter().filter(is_rival).map(|rival| {
+        let detail = format!(
+            "another {rival}. Two clusters may both take writes: compare `status` on both, decide \
+             which to keep, then stop the other and empty its data directories"
+        );
+        Check { name: RIVAL.into(), is_met: false, detail }
+    }));
+    let own = cluster.members.iter_mut().find(|it| it.node_id == node.status().node_id);
+    if let Some(status) = own.and_then(|it| it.status.as_mut()) {
+        status.observations.extend(rivals);
+    }
+    cluster
+}
+
+/// A call on a new connection takes three round trips.
+fn answer_timeout(node: &Node) -> Duration {
+    ANSWER_TIMEOUT.max(node.max_round_trip() * 4)
+}
+
 /// Returns the id of the cluster; empty while this node belongs to none.
 fn id_of_cluster(node: &Node) -> Vec<u8> {
     match node.status().voters.is_empty() {
@@ -145,8 +184,7 @@ async fn describe_member(node: &Node, describe: Describe<'_>, member: Member) ->
     let request = DescribeManagerRequest { caller: Some(own_identity(node)) };
     let (began, began_unix_ms) = (Instant::now(), unix_ms());
     let mut client = AdminServiceClient::new(channel);
-    // A call on a new connection takes three round trips.
-    let limit = ANSWER_TIMEOUT.max(node.max_round_trip() * 4);
+    let limit = answer_timeout(node);
     let error = match timeout(limit, client.describe_manager(request)).await {
         // Its successor, for example, which has an empty disk and is no voter yet.
         Ok(Ok(reply)) if reply.get_ref().node_id != member.node_id => {

@@ -6,14 +6,16 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use clap::Args;
 use futures_util::future::join_all;
 use raft_core::Config;
 use raft_core::membership::Member;
-use raft_core::offline::restore::Restore;
+use raft_core::offline::restore::{Restore, lift_hold, restored_cluster_id};
 use rustix::process::geteuid;
-use tokio::time::timeout;
 
+use crate::admin::rivals::{Neighbourhood, Rival, connect, survey};
 use crate::clock::unix_ms;
+use crate::program::Program;
 
 /// Maximum time to wait for another node: two dead name servers, and a far host. One that is
 /// overlooked would go on as a second cluster.
@@ -50,22 +52,90 @@ pub fn wanted(node: Config, attempt: u64) -> Restore {
 
 /// Returns the addresses at which other nodes answer, of all that the settings lead to.
 pub async fn running_others(node: &Config) -> Vec<String> {
-    let mut others: Vec<String> = node.members.iter().map(|it| it.address.clone()).collect();
-    if let Some(assembly) = &node.assembly {
-        if let Some(alias) = &assembly.discovery.dns {
-            // The search would pass over a slow first lookup.
-            let _ = raft_core_net::resolve(&format!("{}:{}", alias.name, alias.port)).await;
-        }
-        let found = assembly.discovery.find().await;
-        others.extend(found.into_iter().map(|candidate| candidate.address));
-    }
-    let answers = async |address: &String| {
-        // A slow name server must not make a running node seem absent.
-        raft_core_net::resolve(address).await.is_ok()
-            && matches!(timeout(ANSWER_TIMEOUT, raft_core_net::dial(address)).await, Ok(Ok(_)))
-    };
+    let others = Neighbourhood::of(node).addresses().await;
+    let answers = async |address: &String| connect(address, ANSWER_TIMEOUT).await.is_some();
     let answered = join_all(others.iter().map(answers)).await;
     others.into_iter().zip(answered).filter_map(|(other, runs)| runs.then_some(other)).collect()
+}
+
+/// Flag of `restore`.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct RivalGuard {
+    /// Restore although another cluster answers. Both may then take writes, and one must be given
+    /// up with all that it has taken.
+    #[arg(long)]
+    ignore_other_clusters: bool,
+}
+
+impl RivalGuard {
+    /// Fails if a cluster other than the one to restore may run at the addresses of `node`.
+    pub async fn check(
+        self,
+        Program { noun, .. }: Program,
+        node: &Config,
+        file: &Path,
+        wanted: &Restore,
+    ) -> anyhow::Result<()> {
+        if self.ignore_other_clusters {
+            return Ok(());
+        }
+        let addresses = Neighbourhood::of(node).addresses().await;
+        let mut found = survey(&addresses, node.tls.as_ref(), ANSWER_TIMEOUT).await;
+        // With a list of members, the others may be restored and running already.
+        let own = restored_cluster_id(file, wanted).ok();
+        found.clusters.retain(|it| Some(it.id) != own);
+        let rivals = Vec::from_iter(found.clusters.iter().map(Rival::to_string)).join(", and ");
+        let finding = if found.clusters.iter().any(|it| it.has_leader) {
+            let step = match node.assembly {
+                Some(_) => "start it with an empty data directory, and it joins",
+                None => "add it under a new id with `member add`, then use `member replace`",
+            };
+            format!("{rivals}. If only this {noun} has lost its data, do not restore it: {step}")
+        } else if !found.clusters.is_empty() {
+            format!(
+                "{rivals}. Its data may be newer than the backup: bring a majority back, or stop \
+                 its {noun}s and run `recover` on the one with the newest log"
+            )
+        } else if !found.unknown.is_empty() {
+            format!("a {noun} of another cluster may run at {}", found.unknown.join(", "))
+        } else {
+            return Ok(());
+        };
+        anyhow::bail!(
+            "nothing was restored, because {finding}. To go back to the backup and lose all later \
+             writes, first stop all {noun}s and empty their data directories. If those {noun}s \
+             belong to another service, add --ignore-other-clusters"
+        )
+    }
+}
+
+/// Flag of `restore` and `recover`.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct HoldGuard {
+    /// Take writes at once, instead of waiting until a majority of --bootstrap-expect votes. Until
+    /// then, a write is on one disk only, and another cluster could take writes too.
+    #[arg(long)]
+    no_hold: bool,
+}
+
+impl HoldGuard {
+    /// Keeps or lifts the hold of a directory that was just restored. Returns a sentence for the
+    /// operator if the node will wait for others. Blocks.
+    pub fn settle(
+        self,
+        Program { noun, .. }: Program,
+        node: &Config,
+    ) -> anyhow::Result<Option<String>> {
+        if self.no_hold {
+            lift_hold(&node.data_dir)?;
+            return Ok(None);
+        }
+        let expected = node.assembly.as_ref().map_or(0, |assembly| assembly.bootstrap_expect);
+        let needed = expected / 2 + 1;
+        let note =
+            format!("The cluster takes no writes until {needed} of {expected} {noun}s vote.");
+        Ok((needed > 1).then_some(note))
+    }
 }
 
 /// Gives everything that root has written in a directory to its owner, because the node may run

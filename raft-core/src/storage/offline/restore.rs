@@ -18,11 +18,13 @@ use telegraph_proto::raft::BackupHead;
 use telegraph_proto::raft::entry::Payload;
 
 use crate::config::Config;
-use crate::identity::{DataDir, Identity, schema_file};
+use crate::identity::text_file::DataFiles;
+use crate::identity::{DataDir, Identity, hold, schema_file};
 use crate::runtime::clock::{SystemClock, WallClock as _};
-use crate::storage::offline::backup::{BackupSummary, lineage_of, verify_backup};
+use crate::storage::offline::backup::{BackupSummary, lineage_of, read_head, verify_backup};
 use crate::storage::offline::backup_file::reader::{BackupItem, BackupReader};
 use crate::storage::offline::error::{OfflineError, of_start};
+use crate::storage::offline::locked_dir::lock_data_dir;
 use crate::storage::snapshot::directory::SnapshotDir;
 
 /// Name of the log until it is complete.
@@ -69,6 +71,10 @@ pub struct Restored {
 /// Call it once for each member, with the same backup and the same members. Then start the nodes as
 /// usual, with that list of members; the cluster is already formed.
 ///
+/// A node that is started with an [`Assembly`](crate::membership::Assembly) instead takes no writes
+/// until a majority of the expected voters have joined
+/// ([`Node::awaited_voters`](crate::Node::awaited_voters)). [`lift_hold`] overrides that.
+///
 /// # Errors
 /// [`OfflineError::Damaged`] if the backup is damaged, before anything is written;
 /// [`OfflineError::Refused`] if the directory is not empty or the members are invalid.
@@ -76,6 +82,25 @@ pub fn restore(from: &Path, restore: &Restore) -> Result<Restored, OfflineError>
     check_members(restore)?;
     check_empty(&restore.data_dir)?;
     restore_into(from, restore)
+}
+
+/// Returns the id of the cluster that [`restore`] would create. Changes nothing.
+///
+/// # Errors
+/// If the head of the backup cannot be read.
+pub fn restored_cluster_id(from: &Path, restore: &Restore) -> Result<ClusterId, OfflineError> {
+    Ok(cluster_id(&read_head(from)?, restore))
+}
+
+/// Lets a restored or recovered node take writes without waiting for other voters. **If another
+/// cluster of the service runs, both then acknowledge writes.**
+///
+/// # Errors
+/// [`OfflineError::InUse`] while the node runs.
+pub fn lift_hold(data_dir: &Path) -> Result<(), OfflineError> {
+    let _lock = lock_data_dir(data_dir)?;
+    let files = DataFiles::new(Arc::new(RealDisk), data_dir);
+    hold::set(&files, false).map_err(|source| OfflineError::io(data_dir, source))
 }
 
 /// Works like [`restore`], in a directory that may contain files of no node.
@@ -88,6 +113,7 @@ pub(crate) fn restore_into(from: &Path, restore: &Restore) -> Result<Restored, O
         DataDir::create(data_dir, identity).map_err(|error| of_start(data_dir, error))?;
     schema_file::write(&directory.files, &head.schema)
         .map_err(|error| of_start(data_dir, error))?;
+    hold::set(&directory.files, true).map_err(|source| OfflineError::io(data_dir, source))?;
     let leftover = restore_snapshot(&mut reader, &directory.snapshots_path(), restore)?;
     let staged = data_dir.join(STAGED_LOG);
     restore_log(reader, leftover, &staged, restore)?;

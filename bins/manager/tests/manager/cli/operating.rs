@@ -219,14 +219,24 @@ fn backups_are_made_by_schedule_and_replace_only_intact_ones_of_their_own_cluste
     assert_eq!(fs::read_dir(&backups).unwrap().count(), kept.len() + 1);
 }
 
+/// A restored manager that is alone is healthy for the operator, and not ready for clients.
+fn assert_held(fleet: &Fleet, name: &str, host: u8) {
+    let (rest, ca) = (format!("{}:{REST_PORT}", address(host)), fleet.path("certs/ca.pem"));
+    let data = fleet.path(name);
+    for target in [&["--data-dir", &data][..], &["--manager", &rest, "--ca", &ca]] {
+        let health = [&["health"], target].concat();
+        wait_until("a held manager", PATIENCE, || output(&health).status.success());
+        assert!(text(&output(&health).stdout).contains("no writes until 2 managers vote"));
+    }
+    assert_eq!(fleet.status(host)["ready"], false);
+}
+
 #[test]
 fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_survivor() {
     let mut fleet = Fleet::new();
     let managers = [("manager-1", 31), ("manager-2", 32), ("manager-3", 33)];
     let hosts = managers.map(|(_, host)| host);
-    for (name, host) in managers {
-        fleet.start(name, host);
-    }
+    managers.iter().for_each(|(name, host)| fleet.start(name, *host));
     let cluster = fleet.cluster_of(hosts);
     let certs = fleet.path("certs");
     let renew = ["roster", "renew", "--dir", &certs, "--wait=5m", "--force"];
@@ -265,6 +275,8 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
     wait_until("the new roster", PATIENCE, || doctor().contains("ok     roster"));
 
     // A majority runs, so nothing is lost.
+    let beside = [&["restore", &saved], settings.as_slice()].concat();
+    wait_until("a refusal", PATIENCE, || text(&output(&beside).stderr).contains("it has a leader"));
     let other = [&["recover", "--accept-loss", "--discovery-host", &address(32)], &settings[..]];
     let refused = output(&other.concat());
     assert_eq!(refused.status.code(), Some(1), "{refused:?}");
@@ -291,9 +303,9 @@ fn a_lost_cluster_is_restored_from_a_backup_and_one_without_majority_from_a_surv
         .filter(|path| !path.ends_with(".unfinished-write"))
         .collect();
     assert!(left == [&inside] && fs::exists(&inside).unwrap(), "{said}");
-    for (name, host) in managers {
-        fleet.start(name, host);
-    }
+    fleet.start("manager-1", 31);
+    assert_held(&fleet, "manager-1", 31);
+    managers[1..].iter().for_each(|(name, host)| fleet.start(name, *host));
     assert_eq!(fleet.cluster_of(hosts), cluster);
 }
 

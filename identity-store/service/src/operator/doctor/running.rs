@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use raft_core_ops::admin::rivals::RIVAL;
 use telegraph_proto::admin::{ClusterStatus, ManagerStatus};
 
 use crate::admin::{AdminError, name};
@@ -69,7 +70,8 @@ fn of_cluster(cluster: &ClusterStatus) -> Vec<(&str, Finding)> {
         };
         for check in &status.observations {
             let said = format!("{who}: {}", check.detail);
-            findings.push((&check.name, if check.is_met { Fine(said) } else { Doubtful(said) }));
+            let unmet = if check.name == RIVAL { Wrong } else { Doubtful };
+            findings.push((&check.name, if check.is_met { Fine(said) } else { unmet(said) }));
         }
     }
     let keys = overview::keys(cluster).into_iter();

@@ -1,0 +1,99 @@
+//! What refuses or endangers writes at a node that may pass all checks: its network, clock, disk
+//! and data, and the hold after a restore.
+
+use std::time::Duration;
+
+use chrono::SecondsFormat;
+use raft_core::Node;
+use raft_core::leader::LogTime;
+use raft_core::metric::StorageHealth;
+use telegraph_proto::admin::Check;
+
+use crate::clock::utc;
+use crate::program::Program;
+
+/// Name of the observation that [`hold`] returns.
+pub const HOLD: &str = "restore";
+
+/// Returns the observations that every service has.
+pub fn of(node: &Node, program: Program) -> Vec<Check> {
+    let single = [hold(node, program), distance(node, program), log_time(node, program)];
+    single.into_iter().flatten().chain(alarms(node.storage_health(), program)).collect()
+}
+
+/// Describes the hold of a restored cluster, if there is one. It fails `/readyz`, but not `health`,
+/// for which operators wait before they start the other nodes.
+pub fn hold(node: &Node, Program { noun, .. }: Program) -> Option<Check> {
+    let needed = node.awaited_voters()?;
+    let detail = format!(
+        "the restored cluster takes no writes until {needed} {noun}s vote. Start the others with \
+         empty data directories, and do not restore them. To go on with fewer, restart with a \
+         lower --bootstrap-expect"
+    );
+    Some(Check { name: HOLD.into(), is_met: false, detail })
+}
+
+/// Returns advice for nodes that are too far apart for their timing, which should be `advised`.
+#[must_use]
+pub fn advice_on_distance(advised: Duration, Program { noun, .. }: Program) -> String {
+    format!("give all {noun}s --max-round-trip {}ms", advised.as_millis())
+}
+
+fn distance(node: &Node, program: Program) -> Option<Check> {
+    let longest = node.round_trips().into_values().max()?;
+    let limit = node.max_round_trip();
+    let advised = node.advised_round_trip();
+    let mut detail = format!("round trips take up to {longest:.1?}, the timing allows {limit:?}");
+    detail.extend(advised.map(|it| format!(": {}", advice_on_distance(it, program))));
+    Some(Check { name: "distance".into(), is_met: advised.is_none(), detail })
+}
+
+fn log_time(node: &Node, Program { name, noun, .. }: Program) -> Option<Check> {
+    let time = node.log_time().filter(LogTime::has_lasting_gap)?;
+    let (side, remedy) = match time.gap_ms > 0 {
+        true => ("behind", format!("run `{name} accept-clock`")),
+        false => ("ahead of", "lifetimes are right too, and only stored dates are ahead".into()),
+    };
+    let now = utc(time.now_unix_ms).to_rfc3339_opts(SecondsFormat::Millis, true);
+    let seconds = time.gap_ms.unsigned_abs() / 1000;
+    let detail = format!(
+        "log time is {now}, {seconds} s {side} this {noun}'s clock. If the clock is right, {remedy}"
+    );
+    Some(Check { name: "log-time".into(), is_met: false, detail })
+}
+
+fn alarms(health: StorageHealth, Program { noun, .. }: Program) -> Vec<Check> {
+    let mut raised = Vec::new();
+    let mut raise = |name: &str, detail: &str| {
+        raised.push(Check { name: name.into(), is_met: false, detail: detail.into() });
+    };
+    if health.is_slow {
+        let detail = "too slow for the election timeout, which may cause needless elections; use \
+                      a faster disk";
+        raise("disk", detail);
+    }
+    if health.is_low {
+        raise("disk", "little space is left: free some or enlarge the disk");
+    }
+    if health.refuses_proposals {
+        raise("disk", &format!("changes are refused until most {noun}s have space"));
+    }
+    if health.replica_differs {
+        raise("data", &format!("differs from the leader's: give this {noun} an empty directory"));
+    }
+    raised
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::program::EXAMPLE;
+
+    #[test]
+    fn a_slow_disk_is_reported_while_its_metric_says_so() {
+        let mut health = StorageHealth::default();
+        health.is_slow = true;
+        let found = alarms(health, EXAMPLE);
+        assert!(matches!(&found[..], [it] if it.detail.contains("too slow")), "{found:?}");
+    }
+}
