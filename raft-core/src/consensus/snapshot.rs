@@ -29,7 +29,7 @@ impl Engine {
     /// Purges log entries that a snapshot contains, until the engine stops.
     pub(crate) async fn compact(&self) {
         let log = (&**self.log.store(), &self.progress.volume);
-        self.compaction.run(&self.raft, log, self.summary()).await;
+        self.compaction.run(&self.raft, log, &self.observer.low_disk, self.summary()).await;
     }
 
     /// Returns how much of a snapshot has already been received.

@@ -10,6 +10,7 @@ pub(crate) mod membership;
 mod preference;
 mod reachability;
 mod reconcile;
+mod relief;
 mod stalled_apply;
 mod stalled_disk;
 mod status;
@@ -66,6 +67,7 @@ pub(crate) fn start(
     let files = storage.directory.files.clone();
     tasks.spawn(hold::end_with_majority(engine.clone(), files, needed_voters(config)));
     watch_snapshots(engine, tasks);
+    tasks.spawn(relief::run(engine.clone(), parts.machine.clone(), Arc::clone(&storage.log)));
     follow_upgrades(members, tasks);
     let (handing_over, timeout) = (engine.clone(), config.election_timeout_max);
     tasks.spawn(async move { handing_over.retry_transfer(timeout).await });

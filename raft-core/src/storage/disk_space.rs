@@ -14,6 +14,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use raft_core_disk::Space;
+use tokio::sync::Notify;
 
 /// Maximum size of the reserve, in bytes; enough for thousands of votes and pointers.
 const RESERVE_MAX_BYTES: u64 = 4 << 20;
@@ -58,6 +59,7 @@ pub(crate) struct LowDisk {
     refuses: AtomicBool,
     free_bytes: AtomicU64,
     total_bytes: AtomicU64,
+    measured_low: Notify,
 }
 
 impl LowDisk {
@@ -93,7 +95,16 @@ impl LowDisk {
             false => marks.low_bytes(space.total_bytes),
         };
         let low = space.free_bytes < enough;
-        self.low.swap(low, Ordering::Relaxed) != low
+        let was_low = self.low.swap(low, Ordering::Relaxed);
+        if low {
+            self.measured_low.notify_waiters();
+        }
+        was_low != low
+    }
+
+    /// Waits for the next measurement that finds the disk low.
+    pub(crate) async fn measured_low(&self) {
+        self.measured_low.notified().await;
     }
 }
 

@@ -6,6 +6,10 @@
 mod calls;
 mod cluster;
 mod limits;
+mod low_disk;
+#[allow(dead_code, reason = "the tests of raft-core use the rest")]
+#[path = "../../../tests/shared/mounted.rs"]
+mod mounted;
 mod program;
 mod recovery;
 mod settings;

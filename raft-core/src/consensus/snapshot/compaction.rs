@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use crate::consensus::apply::Raft;
 use crate::consensus::apply::volume::Volume;
 use crate::runtime::tasks::blocking;
+use crate::storage::disk_space::LowDisk;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::offer::SnapshotOffers;
 use crate::types::status::{Role, StatusSummary};
@@ -46,6 +47,7 @@ impl Compaction {
         &self,
         raft: &Raft,
         (log, volume): (&dyn LogStore, &Volume),
+        low_disk: &LowDisk,
         mut summary: watch::Receiver<StatusSummary>,
     ) {
         let (mut purged, mut was_sending, mut cleaned) = (0, false, None);
@@ -59,7 +61,12 @@ impl Compaction {
             }
             was_sending = sent.is_some();
             let held = sent.and_then(|file| file.meta.last_applied);
-            let upto = self.purge_upto(newest, held.map(|at| at.index), volume);
+            let held = held.map(|at| at.index);
+            let upto = match low_disk.is_low() {
+                // Space matters more than slow members and subscriptions, for which entries are kept.
+                true => newest.map(|newest| newest.min(held.unwrap_or(u64::MAX))),
+                false => self.purge_upto(newest, held, volume),
+            };
             // A leader postpones the whole purge while a member is sent any of it. A target that
             // kept moving would stay ahead of a slow member, and nothing would ever be purged.
             let is_postponed = summary.borrow().role == Role::Leader
@@ -75,6 +82,7 @@ impl Compaction {
             tokio::select! {
                 newer = summary.wait_for(is_newer) => if newer.is_err() { return },
                 () = tokio::time::sleep(PAUSE), if was_sending || is_postponed => {}
+                () = low_disk.measured_low() => {}
             }
         }
     }
