@@ -123,7 +123,7 @@ pub struct Config {
     pub snapshot_share_percent: u8,
     /// Number of entries kept in the log behind a snapshot, so that a member that was briefly away
     /// can catch up without one; default 10,000. Of large entries, fewer are kept: the newest that
-    /// make up one to two times `snapshot_after_bytes`.
+    /// make up one to two times `snapshot_after_bytes`. On a low disk, none may be kept.
     pub keep_entries: u64,
     /// Free space on the file system of the data directory, in bytes, below which a leader rejects
     /// commands; default 1 GiB, which is more than a second of writing at full speed. 0 disables

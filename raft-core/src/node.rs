@@ -22,7 +22,6 @@ mod disk_at_start;
 pub(crate) mod environment;
 mod formation;
 pub(crate) mod health;
-mod hold;
 mod key_limits;
 mod leadership;
 pub(crate) mod leading;

@@ -16,7 +16,7 @@ use crate::types::timers::WakeUp;
 use crate::types::typed_support::TypedSupport;
 
 /// Key and value of a record.
-type KeyValue = (Vec<u8>, Vec<u8>);
+pub(crate) type KeyValue = (Vec<u8>, Vec<u8>);
 
 /// Changes to the engine's own records, which are opaque key-value pairs stored with the
 /// application's state. Each change is a key with its new value, or with `None` if the key is to be

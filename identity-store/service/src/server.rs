@@ -285,7 +285,8 @@ impl Manager {
         operations::render(&self.edge).ok()
     }
 
-    /// Waits until `/readyz` would succeed, or the manager stops.
+    /// Waits until `/readyz` would succeed, or the manager stops. It does not wait for the voters
+    /// that a restored cluster needs before it takes writes, which may be started afterwards.
     pub async fn wait_until_ready(&self) {
         operations::wait_until_ready(&self.edge).await;
     }

@@ -208,6 +208,16 @@ impl HelloClient {
     }
 }
 
+/// Returns the addresses of the nodes that the answering one has met.
+pub(crate) fn peers_of(answer: &HelloAnswer) -> Vec<String> {
+    match &answer.heard.state {
+        PeerState::Fresh { recent_peers, .. } => {
+            recent_peers.iter().map(|peer| peer.member.address.clone()).collect()
+        }
+        PeerState::Member { .. } => Vec::new(),
+    }
+}
+
 /// Parses an answer; returns `None` if it is invalid.
 pub(crate) fn read(reply: &proto::HelloReply, at: String) -> Option<HelloResult> {
     let caller = reply.caller.as_ref()?;

@@ -17,7 +17,7 @@ use crate::formation::cluster_plan::InitialMembers;
 use crate::formation::decision::{
     Decision, HelloResult, LocalNode, PeerState, clusters_of, decide,
 };
-use crate::formation::hello::{HelloAnswer, HelloClient};
+use crate::formation::hello::{HelloAnswer, HelloClient, peers_of};
 use crate::formation::join::{JoinResult, join};
 use crate::formation::peer::Peer;
 use crate::formation::search::{await_names, candidates};
@@ -251,11 +251,11 @@ impl ClusterJoiner {
         };
         // The hold comes first, so that no crash leaves a member of a held cluster without it.
         let files = self.files.clone();
-        let held = blocking(move || hold::set(&files, is_held)).await;
-        let files = self.files.clone();
-        if !self.is_kept(held)
-            || !self.is_kept(blocking(move || adopt_cluster(&files, cluster)).await)
-        {
+        let adopted = blocking(move || {
+            hold::set(&files, is_held).map_err(|error| error.to_string())?;
+            adopt_cluster(&files, cluster).map_err(|error| error.to_string())
+        });
+        if !self.is_kept(adopted.await) {
             return false;
         }
         self.engine.observer().is_held.store(is_held, Ordering::Relaxed);
@@ -389,13 +389,4 @@ impl ClusterJoiner {
 /// Returns the event that reports a promise.
 pub(crate) fn promised(formation: &InitialMembers) -> Event {
     Event::Promised { cluster_id: formation.cluster_id(), members: formation.public() }
-}
-
-fn peers_of(answer: &HelloAnswer) -> Vec<String> {
-    match &answer.heard.state {
-        PeerState::Fresh { recent_peers, .. } => {
-            recent_peers.iter().map(|peer| peer.member.address.clone()).collect()
-        }
-        PeerState::Member { .. } => Vec::new(),
-    }
 }

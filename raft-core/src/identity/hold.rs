@@ -3,7 +3,8 @@
 //! A restore makes a cluster of one voter. If each node is restored, or one beside an old cluster,
 //! several clusters would acknowledge writes. Only one of them can gather a majority of the
 //! expected voters. A restore writes the file, a node that joins a held cluster copies it, and each
-//! node removes its own once it knows of that majority. Nothing else creates the file.
+//! node removes its own once it knows of that majority, or of a leader without the hold. Nothing
+//! else creates the file.
 
 use std::io;
 
@@ -19,7 +20,12 @@ pub(crate) fn needed_voters(config: &Config) -> usize {
     expected as usize / 2 + 1
 }
 
-pub(crate) fn is_set(files: &DataFiles) -> bool {
+/// Returns whether a node starts with the hold.
+pub(crate) fn holds(config: &Config, files: &DataFiles) -> bool {
+    needed_voters(config) > 1 && is_set(files)
+}
+
+fn is_set(files: &DataFiles) -> bool {
     files.file(FILE).exists()
 }
 

@@ -1,6 +1,7 @@
 //! Membership changes of a node.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use raft_core_rpc::propose::deadline;
@@ -9,6 +10,7 @@ use raft_core_types::position::Position;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::config::Config;
+use crate::identity::hold;
 use crate::node::Node;
 use crate::types::membership::{
     ChangeError, MemberRecord, Members, MembershipChange, QuorumHealth, Unsuitable,
@@ -42,6 +44,18 @@ impl Node {
     #[must_use]
     pub fn is_replaced(&self) -> bool {
         self.running.members.registry.is_replaced()
+    }
+
+    /// Returns the number of voters that a restored or recovered cluster must reach before it takes
+    /// its first write: a majority of
+    /// [`bootstrap_expect`](crate::membership::Assembly::bootstrap_expect). Until then, commands
+    /// wait as they do for a leader, and reads work.
+    ///
+    /// It is `None` for good once that number was reached, and with a list of members.
+    #[must_use]
+    pub fn awaited_voters(&self) -> Option<usize> {
+        let is_held = self.running.observer.is_held.load(Ordering::Relaxed);
+        is_held.then(|| hold::needed_voters(&self.running.config))
     }
 
     /// Returns the voter whose place this node is taking: the member of its name, until the change

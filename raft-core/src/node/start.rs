@@ -16,13 +16,13 @@ use crate::consensus::apply::machine::Machine;
 use crate::consensus::log_clock::LogClock;
 use crate::consensus::{Engine, EngineParts};
 use crate::error::StartError;
+use crate::identity::hold;
 use crate::identity::retired::Retirement;
 use crate::identity::{clock_gap, schema_file};
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
 use crate::membership::registry::known::StoredIdentity;
 use crate::node::environment::Environment;
-use crate::node::hold;
 use crate::node::leading::task::Leading;
 use crate::node::leading::{new_cluster, wake_up};
 use crate::node::own_address::try_own_address;
@@ -69,7 +69,7 @@ pub(crate) async fn start(
     let restored = tokio::spawn(storage.restore_vote().in_current_span()).await;
     let mut storage = restored.map_err(|error| StartError::Engine(error.into()))??;
     storage.observer.never_votes = options.never_votes;
-    hold::resume(&config, &storage);
+    storage.observer.is_held = Arc::new(hold::holds(&config, &storage.directory.files).into());
     let listener = environment
         .transport
         .listen(config.listen)

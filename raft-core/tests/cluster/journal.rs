@@ -26,6 +26,8 @@ pub(crate) struct StoredState {
     pub(crate) waits_before: Option<&'static str>,
     /// While set, images are started but not completed.
     pub(crate) images_wait: bool,
+    /// Number of images that were captured.
+    pub(crate) images: usize,
     pub(crate) restores: u64,
     pub(crate) resets: u64,
     /// Lineage id that the machine received last.
@@ -112,6 +114,7 @@ impl OnDiskStateMachine for Journal {
 
     fn snapshot(&mut self) -> Result<SnapshotWriter, MachineError> {
         let (commands, kept) = (self.0.commands(), self.0.clone());
+        kept.with(|held| held.images += 1);
         Ok(Box::new(move |to| {
             for command in commands {
                 to.write_all(&(command.len() as u64).to_be_bytes())?;

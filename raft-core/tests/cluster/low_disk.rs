@@ -9,7 +9,7 @@ use raft_core::{Config, Event, ReadLevel};
 use telegraph_test_support::until;
 use tokio::time::timeout;
 
-use super::harness::{Cluster, SOON, TIMEOUT, miss_after, stays, steady};
+use super::harness::{Cluster, SOON, TIMEOUT, miss_after, purged, stays, steady};
 use super::metrics::sample;
 use super::room::{MIB, Room, cramped, room};
 
@@ -130,6 +130,27 @@ async fn a_leader_that_alone_is_low_hands_over_to_a_member_with_room() {
     until_accepted(&cluster, second, "after").await;
     commands.push("after".to_owned());
     cluster.agree_on(&commands).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
+async fn a_low_disk_captures_no_second_image_while_one_is_written() {
+    let (rooms, cluster) = cramped(marked).await;
+    let leader = cluster.leader().await;
+    for _ in 0..6 {
+        cluster.propose(leader, &"x".repeat(500_000)).await;
+    }
+    let images = || cluster.kept(leader).with(|held| held.images);
+    cluster.kept(leader).with(|held| held.images_wait = true);
+    let node = cluster.node(leader);
+    let writing = tokio::spawn(async move { node.take_snapshot().await });
+    until("the first image", async || images() == 1).await;
+    room(&rooms, leader).fill(MARK - MIB);
+    low(&cluster, &[leader], 1.0).await;
+    stays("there is one image", Duration::from_secs(3), || images() == 1).await;
+    cluster.kept(leader).with(|held| held.images_wait = false);
+    writing.await.unwrap().unwrap();
+    until("the purge", async || purged(&cluster, leader) > 0).await;
 }
 
 /// databend#18988, raft-engine#344: nodes could not start after their disk had been full.

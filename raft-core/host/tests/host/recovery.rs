@@ -119,6 +119,19 @@ async fn the_hold_lasts_when_a_node_that_has_joined_leads() {
     until("the route's write", async || send(second.get("/add")).await.1 == "added").await;
 }
 
+#[tokio::test]
+async fn a_member_ends_its_hold_when_the_leader_has_none() {
+    let site = Site::new("memory");
+    back_up_and_lose(&site).await;
+    site.ok(&format!("restore file {}", site.flags(0, 5)));
+    let first = site.start(0, 5, "");
+    let second = site.start(1, 5, "");
+    assert_held(&site, &second, 1).await;
+    drop(first);
+    let _first = site.start(0, 1, "--leader-priority 9");
+    second.ready().await.add("b").await;
+}
+
 #[test]
 fn accepting_the_clock_asks_only_at_a_terminal() {
     let site = Site::new("memory");

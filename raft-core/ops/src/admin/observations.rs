@@ -27,8 +27,8 @@ pub fn hold(node: &Node, Program { noun, .. }: Program) -> Option<Check> {
     let needed = node.awaited_voters()?;
     let detail = format!(
         "the restored cluster takes no writes until {needed} {noun}s vote. Start the others with \
-         empty data directories, and do not restore them. To go on with fewer, restart with a \
-         lower --bootstrap-expect"
+         empty data directories, and do not restore them. To go on with fewer, restart all \
+         with a lower --bootstrap-expect"
     );
     Some(Check { name: HOLD.into(), is_met: false, detail })
 }

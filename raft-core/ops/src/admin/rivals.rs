@@ -14,7 +14,7 @@ use raft_core_rpc::tls::CallerTls;
 use telegraph_proto::raft::raft_service_client::RaftServiceClient;
 use telegraph_proto::raft::{Caller, HelloReply, HelloRequest};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use tonic::Code;
 use tonic::transport::Endpoint;
 use tower::service_fn;
@@ -70,6 +70,8 @@ impl Neighbourhood {
             }
             addresses.extend(discovery.find().await.into_iter().map(|found| found.address));
         }
+        // A slow name server must not make a running node seem absent. The answers are kept.
+        join_all(addresses.iter().map(|address| raft_core_net::resolve(address))).await;
         addresses
     }
 
@@ -84,19 +86,15 @@ impl Neighbourhood {
     }
 }
 
-/// Connects to an address, if anything accepts within `limit`.
-pub(crate) async fn connect(address: &str, limit: Duration) -> Option<TcpStream> {
-    // A slow name server must not make a running node seem absent.
-    timeout(limit, raft_core_net::resolve(address)).await.ok()?.ok()?;
-    timeout(limit, raft_core_net::dial(address)).await.ok()?.ok()
-}
-
-/// Asks all addresses at once whose they are. Each step of a call may take `limit`.
+/// Asks all addresses at once whose they are. One that accepts no connection within `limit` counts
+/// as absent.
 pub async fn survey(addresses: &BTreeSet<String>, tls: Option<&Tls>, limit: Duration) -> Survey {
+    let deadline = Instant::now() + limit;
     let ask = async |address: &String| {
-        let Some(stream) = connect(address, limit).await else { return Ok(None) };
+        let dialled = timeout_at(deadline, raft_core_net::dial(address)).await;
+        let Ok(Ok(stream)) = dialled else { return Ok(None) };
         let tls = tls.ok_or_else(|| anyhow::anyhow!("asking it needs --ca, --cert and --key"))?;
-        let greeted = timeout(limit, greet(stream, tls)).await;
+        let greeted = timeout_at(deadline, greet(stream, tls)).await;
         greeted.map_err(|_| anyhow::anyhow!("no answer within {limit:?}"))?
     };
     let answers = join_all(addresses.iter().map(ask)).await;

@@ -12,8 +12,9 @@ use raft_core::Config;
 use raft_core::membership::Member;
 use raft_core::offline::restore::{Restore, lift_hold, restored_cluster_id};
 use rustix::process::geteuid;
+use tokio::time::timeout;
 
-use crate::admin::rivals::{Neighbourhood, Rival, connect, survey};
+use crate::admin::rivals::{Neighbourhood, Rival, survey};
 use crate::clock::unix_ms;
 use crate::program::Program;
 
@@ -53,7 +54,9 @@ pub fn wanted(node: Config, attempt: u64) -> Restore {
 /// Returns the addresses at which other nodes answer, of all that the settings lead to.
 pub async fn running_others(node: &Config) -> Vec<String> {
     let others = Neighbourhood::of(node).addresses().await;
-    let answers = async |address: &String| connect(address, ANSWER_TIMEOUT).await.is_some();
+    let answers = async |address: &String| {
+        matches!(timeout(ANSWER_TIMEOUT, raft_core_net::dial(address)).await, Ok(Ok(_)))
+    };
     let answered = join_all(others.iter().map(answers)).await;
     others.into_iter().zip(answered).filter_map(|(other, runs)| runs.then_some(other)).collect()
 }

@@ -19,7 +19,7 @@ use crate::consensus::apply::preload::Preload;
 use crate::runtime::applying::{catching, install_panic_hook};
 use crate::runtime::blocking::{is_simulated, spawn_blocking};
 use crate::runtime::fatal_error::FatalError;
-use crate::state_machine::{MachineError, OnDiskStateMachine};
+use crate::state_machine::{KeyValue, MachineError, OnDiskStateMachine, SnapshotWriter};
 use crate::types::typed_support::TypedSupport;
 
 /// Maximum number of queued jobs. openraft submits one at a time, in addition to a possible
@@ -39,6 +39,8 @@ type Slot = Option<Box<dyn OnDiskStateMachine>>;
 #[derive(Clone)]
 pub(crate) struct Machine {
     shared: Arc<Shared>,
+    /// Locked while an image exists, of which a machine is promised at most one.
+    image: Arc<tokio::sync::Mutex<()>>,
     pub(crate) preload: Preload,
     /// `None` unless the machine is typed.
     pub(crate) typed: Option<Arc<TypedSupport>>,
@@ -103,7 +105,12 @@ impl Machine {
         let (jobs, worker) = (Mutex::new(Some(jobs)), Mutex::new(Some(worker)));
         let shared =
             Shared { slot, inline_entries: AtomicUsize::new(0), jobs, halted, fatal_error, worker };
-        Ok(Machine { shared: Arc::new(shared), preload: Preload::new(), typed })
+        Ok(Machine {
+            shared: Arc::new(shared),
+            image: Arc::default(),
+            preload: Preload::new(),
+            typed,
+        })
     }
 
     /// Runs a job and returns its result. Fails if the machine has stopped or panicked.
@@ -120,6 +127,24 @@ impl Machine {
         jobs.send(job).await.map_err(|_| gone())?;
         drop(jobs);
         result.await.map_err(|_| gone())?
+    }
+
+    /// Captures the records and an image of the same state, once the last image is written or
+    /// dropped. It is a single job, so that no entry is applied between the two.
+    pub(crate) async fn capture(
+        &self,
+    ) -> io::Result<Result<(Vec<KeyValue>, SnapshotWriter), MachineError>> {
+        let only_image = Arc::clone(&self.image).lock_owned().await;
+        self.run(move |machine| {
+            let records = machine.records()?;
+            let image = machine.snapshot()?;
+            let guarded: SnapshotWriter = Box::new(move |to| {
+                let _only_image = only_image;
+                image(to)
+            });
+            Ok((records, guarded))
+        })
+        .await
     }
 
     /// Runs a job that applies a number of entries: inline if the machine allows it and is idle,

@@ -66,9 +66,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuild {
 impl SnapshotBuild {
     async fn build(&self) -> io::Result<Snapshot> {
         let began = Instant::now();
-        // This is a single job, so that no entry is applied between reading the
-        // records and capturing the state.
-        let captured = self.machine.run(|machine| Ok((machine.records()?, machine.snapshot()?)));
+        let captured = self.machine.capture();
         let (records, image) = captured.await?.map_err(|error| failed(&self.fatal_error, error))?;
         // Decoding many sessions takes time, and entries are waiting for the machine's thread.
         let engine_state = blocking(move || Ok(EngineState::read(&records))).await?;

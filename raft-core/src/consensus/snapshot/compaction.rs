@@ -62,8 +62,9 @@ impl Compaction {
             was_sending = sent.is_some();
             let held = sent.and_then(|file| file.meta.last_applied);
             let held = held.map(|at| at.index);
-            let upto = match low_disk.is_low() {
-                // Space matters more than slow members and subscriptions, for which entries are kept.
+            // Space matters more than the slow members and subscriptions for which entries are
+            // kept. But the newest segment is never freed.
+            let upto = match low_disk.is_low() && log.stats().segments > 1 {
                 true => newest.map(|newest| newest.min(held.unwrap_or(u64::MAX))),
                 false => self.purge_upto(newest, held, volume),
             };

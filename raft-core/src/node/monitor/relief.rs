@@ -29,42 +29,51 @@ pub(super) async fn run(engine: Engine, machine: Machine, log: Arc<dyn LogStore>
             continue;
         }
         // A snapshot that filled the disk would stop the node at its next append.
-        if fits(&machine, low_disk.space().free_bytes / 2).await {
-            tracing::info!("low disk space: writing a snapshot, to purge the log");
-            if !engine.want_snapshot().await {
-                return;
+        match fits(&machine, low_disk.space().free_bytes / 2).await {
+            Ok(true) => {
+                tracing::info!("low disk space: writing a snapshot, to purge the log");
+                if !engine.want_snapshot().await {
+                    return;
+                }
             }
-        } else {
-            tracing::warn!(
+            Ok(false) => tracing::warn!(
                 "low disk space: a snapshot does not fit, so the log cannot be purged; free some \
                  space or enlarge the disk"
-            );
+            ),
+            Err(error) => tracing::warn!(
+                %error,
+                "low disk space: failed to measure a snapshot, so the log cannot be purged; will \
+                 retry, check the state machine's files if this repeats"
+            ),
         }
         sleep(PAUSE).await;
     }
 }
 
 /// Returns whether a snapshot would have at most `limit` bytes. Nothing is written to disk.
-async fn fits(machine: &Machine, limit: u64) -> bool {
-    let captured = machine.run(|machine| Some((machine.records().ok()?, machine.snapshot().ok()?)));
-    let Ok(Some((records, image))) = captured.await else { return false };
+async fn fits(machine: &Machine, limit: u64) -> io::Result<bool> {
+    let (records, image) = machine.capture().await?.map_err(io::Error::other)?;
     let measure = move || {
         let record_bytes = records.iter().map(|(key, value)| (key.len() + value.len()) as u64);
-        let left = limit.checked_sub(record_bytes.sum());
-        left.is_some_and(|left| image(&mut Room { left }).is_ok())
+        let mut room = Room { left: limit.checked_sub(record_bytes.sum()) };
+        match image(&mut room) {
+            _ if room.left.is_none() => Ok(false),
+            written => written.map(|()| true).map_err(io::Error::other),
+        }
     };
-    spawn_blocking(measure).await.unwrap_or(false)
+    spawn_blocking(measure).await.map_err(io::Error::other)?
 }
 
 /// Discards bytes, and fails once they are too many.
 struct Room {
-    left: u64,
+    /// `None` from then on.
+    left: Option<u64>,
 }
 
 impl Write for Room {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.left = self.left.checked_sub(bytes.len() as u64).ok_or(io::ErrorKind::StorageFull)?;
-        Ok(bytes.len())
+        self.left = self.left.and_then(|left| left.checked_sub(bytes.len() as u64));
+        self.left.map(|_| bytes.len()).ok_or_else(|| io::ErrorKind::StorageFull.into())
     }
 
     fn flush(&mut self) -> io::Result<()> {
