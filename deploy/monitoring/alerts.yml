@@ -70,11 +70,11 @@ groups:
           summary: No manager has made any backup.
           runbook: "\"Backups\""
       - alert: ReplicaDiffers
-        expr: raft_replica_differs == 1
+        expr: raft_replica_differs == 1 or raft_replica_fenced == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has other accounts than the leader."
-          runbook: "\"A disk or volume is lost\": give it an empty directory"
+          summary: "{{ $labels.instance }} has other accounts than the leader or the majority."
+          runbook: "\"A disk or volume is lost\": give the manager that is fenced an empty directory"
       - alert: SnapshotUnreadable
         expr: raft_snapshot_unreadable == 1
         labels: {severity: warning}

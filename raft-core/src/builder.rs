@@ -160,6 +160,14 @@ impl NodeBuilder {
         self
     }
 
+    /// Lifts this node's [fence](crate::guide::operations#diverged-replicas), and lets it take no
+    /// new one while it runs. **A replica that differs from the others then gives wrong answers, and
+    /// can pass its state on to new members.**
+    pub fn no_fence(mut self, no_fence: bool) -> NodeBuilder {
+        self.options.no_fence = no_fence;
+        self
+    }
+
     /// Allows commands and queries to be [nested](crate::guide::types#nesting) more deeply than the
     /// default of 256 levels. A lower value has no effect. The leader decides for commands, so give
     /// all members the same value.

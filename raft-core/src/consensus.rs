@@ -30,6 +30,7 @@ pub(crate) mod apply;
 mod failover;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
+mod health;
 pub(crate) mod in_flight;
 mod leader_contact;
 pub(crate) mod log;

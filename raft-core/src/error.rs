@@ -162,6 +162,13 @@ pub enum ReadError {
     /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] StopReason),
+    /// This replica is [fenced](crate::guide::operations#diverged-replicas).
+    #[error(
+        "this replica is fenced, because its state differs from that of a majority; use another \
+         node. To rebuild it, replace it by a node with an empty data directory while the others \
+         have a quorum"
+    )]
+    Fenced,
 }
 
 /// Error of a subscription, which then ends.
@@ -193,6 +200,9 @@ pub enum SubscriptionError {
         /// Error of the operating system.
         source: io::Error,
     },
+    /// This replica is [fenced](crate::guide::operations#diverged-replicas).
+    #[error("this replica is fenced, so its replies may be wrong; subscribe at another node")]
+    Fenced,
 }
 
 /// Error of an operator request, such as a snapshot or a leadership transfer.

@@ -54,6 +54,7 @@ pub mod evolution {}
 pub mod features {}
 
 /// [a-panic-in-apply]: crate::guide::operations#a-panic-in-apply
+/// [diverged-replicas]: crate::guide::operations#diverged-replicas
 /// [evolution]: crate::guide::evolution
 /// [following-the-log]: crate::guide::recipes#following-the-log
 /// [older-releases]: crate::guide::operations#older-releases

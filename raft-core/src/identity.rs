@@ -8,6 +8,7 @@
 //! DATA/seen        the cluster that it saw before it joined any (`formation/promise.rs`)
 //! DATA/starts      its last starts, which distinguish it from a copy (`starts.rs`)
 //! DATA/retired     the reason why the node must never start again (`retired.rs`), if any
+//! DATA/fenced      exists if the state has differed from a majority's (`fence.rs`)
 //! DATA/reached     how far the log had reached (`high_water.rs`)
 //! DATA/clock       the gap between wall clock and log time (`clock_gap.rs`), if any
 //! DATA/lost        the entries that the log has lost (`high_water.rs`), if any
@@ -27,6 +28,7 @@
 pub(crate) mod adoption;
 pub(crate) mod clock_gap;
 pub(crate) mod cluster_line;
+pub(crate) mod fence;
 pub(crate) mod high_water;
 pub(crate) mod hold;
 pub(crate) mod known_incarnations;

@@ -206,7 +206,7 @@ pub mod leader {
 pub mod metric {
     pub use raft_core_metrics::{Family, Kind, Series};
 
-    pub use crate::node::health::StorageHealth;
+    pub use crate::node::health::{StorageHealth, StoredVersions};
     pub use crate::telemetry::metrics::build::{build, set_build};
 }
 

@@ -9,7 +9,8 @@
 //! the replies on them and the rules for a repetition are those of remote clients, too: they are in
 //! the crate `raft-core-rpc`.
 //!
-//! May use `config`, `consensus`, `membership`, `runtime`, `storage`, `telemetry`, `types`.
+//! May use `config`, `consensus`, `error`, `membership`, `runtime`, `storage`, `telemetry`,
+//! `types`.
 
 pub(crate) mod forward;
 pub(crate) mod proposer;

@@ -9,8 +9,8 @@
 //! up to there (`apply_waiters.rs`). Subscribers follow what is applied (`subscription.rs`).
 //! Remote clients read with queries (`queries.rs`).
 //!
-//! May use `config`, `consensus`, `error`, `membership`, `proposals`, `runtime`, `state_machine`,
-//! `telemetry`, `types`.
+//! May use `config`, `consensus`, `error`, `identity`, `membership`, `proposals`, `runtime`,
+//! `state_machine`, `telemetry`, `types`.
 
 mod apply_waiters;
 pub(crate) mod queries;
@@ -136,6 +136,9 @@ impl Reads {
         level: ReadLevel,
         deadline: Instant,
     ) -> Result<Position, ReadError> {
+        if self.engine.observer().fence.is_up() {
+            return Err(ReadError::Fenced);
+        }
         match level {
             ReadLevel::AtLeast(position) => self.wait_applied(position, deadline).await,
             ReadLevel::Stale { max_age } => self.stale(max_age, deadline).await,

@@ -13,6 +13,7 @@ use raft_core_types::schema::{QueryTypes, SchemaChange, Subject, Types};
 
 use crate::runtime::applying::{ApplyPanic, applying_one};
 use crate::types::timers::WakeUp;
+pub use crate::types::typed_support::FreesSpace;
 use crate::types::typed_support::TypedSupport;
 
 /// Key and value of a record.
@@ -166,6 +167,13 @@ pub trait OnDiskStateMachine: Send + 'static {
     /// machine.
     fn applies_inline(&self) -> bool {
         false
+    }
+
+    /// Returns a function that marks commands as
+    /// [`StateMachine::frees_space`](crate::StateMachine::frees_space) does. Called once, before
+    /// the start. By default, a low disk refuses all commands.
+    fn frees_space(&self) -> Option<FreesSpace> {
+        None
     }
 
     /// Describes a typed machine of raft-core or raft-core-redb.

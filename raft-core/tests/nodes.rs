@@ -26,6 +26,7 @@ mod cluster {
     pub(crate) mod unanswered;
 
     mod assembly;
+    mod backups;
     mod bad_input;
     mod black_holes;
     mod copies;
@@ -33,6 +34,7 @@ mod cluster {
     mod elections;
     mod events;
     mod evolution;
+    mod fence;
     mod identities;
     mod inline;
     mod keys;

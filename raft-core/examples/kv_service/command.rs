@@ -51,6 +51,15 @@ pub(crate) fn execute<E>(
     reply.unwrap_or(Ok(Outcome::Refused.encode()))
 }
 
+/// Returns whether a command only removes keys, so that it is accepted on a low disk.
+pub(crate) fn only_deletes(version: u32, payload: &[u8]) -> bool {
+    let deletes = |change: KvCommand<'_>| matches!(change, KvCommand::Delete { .. });
+    match version {
+        PACK_VERSION => codec::decode(payload).is_ok_and(|it: Vec<_>| it.into_iter().all(deletes)),
+        _ => KvCommand::decode(payload).is_ok_and(deletes),
+    }
+}
+
 fn as_bytes<S: Serializer>(value: &&[u8], to: S) -> Result<S::Ok, S::Error> {
     to.serialize_bytes(value)
 }

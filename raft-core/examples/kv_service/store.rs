@@ -18,13 +18,15 @@ use bytes::Bytes;
 use raft_core::command::codec;
 use raft_core::error::MachineError;
 use raft_core::query::QueryTypes;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 use redb::{
     Database, DatabaseError, ReadTransaction, ReadableDatabase as _, ReadableTable as _,
     StorageError, TableDefinition, WriteTransaction,
 };
 
-use super::command::{KvCommand, Outcome, Value, execute};
+use super::command::{KvCommand, Outcome, Value, execute, only_deletes};
 use super::recent::{Changes, Layers, Recent};
 
 const PAIRS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("pairs");
@@ -240,6 +242,10 @@ impl Drop for Store {
 }
 
 impl OnDiskStateMachine for Store {
+    fn frees_space(&self) -> Option<FreesSpace> {
+        Some(only_deletes)
+    }
+
     fn records(&self) -> Result<Vec<Pair>, MachineError> {
         Ok(self.all_records().map_err(failed)?.into_iter().collect())
     }

@@ -7,14 +7,19 @@ use std::time::Duration;
 use raft_core::{Config, ReadLevel};
 use raft_core_ops::admin::rivals::Neighbourhood;
 use raft_core_ops::admin::{membership, status};
+use raft_core_ops::backup::stream::{self, Chunks};
 use raft_core_ops::program::Program;
 use telegraph_proto::admin::admin_service_server::{AdminService, AdminServiceServer};
+use telegraph_proto::admin::backup_stream_service_server::{
+    BackupStreamService, BackupStreamServiceServer,
+};
 use telegraph_proto::admin::clock_service_server::{ClockService, ClockServiceServer};
 use telegraph_proto::admin::{
     AcceptClockRequest, Account, AccountPage, Caller, ChangeAccountRequest, ChangeReply,
     ChangeRequest, ClusterStatus, CompactReply, CompactRequest, DescribeAccountRequest,
     DescribeClusterRequest, DescribeManagerRequest, Done, Invitation, InviteRequest,
-    ListAccountsRequest, LogFilter, ManagerStatus, TakeSnapshotReply, TakeSnapshotRequest,
+    ListAccountsRequest, LogFilter, ManagerStatus, ReadBackupRequest, TakeSnapshotReply,
+    TakeSnapshotRequest,
 };
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
@@ -49,7 +54,8 @@ impl Admin {
     pub(crate) fn for_owner_of(self, replica: &Arc<Replica>) -> Routes {
         self.replica.get_or_init(|| Arc::clone(replica));
         let owner = Admin { is_for_owner: true, ..self };
-        owner.for_nodes().add_service(ClockServiceServer::new(owner))
+        let backups = BackupStreamServiceServer::new(owner.clone());
+        owner.for_nodes().add_service(backups).add_service(ClockServiceServer::new(owner))
     }
 
     /// Admits the owner, and the member that `caller` names.
@@ -135,6 +141,16 @@ impl AdminService for Admin {
 
     async fn compact(&self, _: Request<CompactRequest>) -> Answer<CompactReply> {
         only_for_managers()
+    }
+}
+
+#[tonic::async_trait]
+impl BackupStreamService for Admin {
+    type ReadBackupStream = Chunks;
+
+    async fn read_backup(&self, _: Request<ReadBackupRequest>) -> Answer<Chunks> {
+        let node = &self.admit(None)?.node;
+        stream::send(node, self.program, QUORUM_TIMEOUT, None).await.map(Response::new)
     }
 }
 

@@ -3,3 +3,4 @@
 pub mod request;
 pub mod restore;
 pub mod schedule;
+pub mod stream;

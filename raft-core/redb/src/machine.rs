@@ -50,6 +50,11 @@ pub trait RedbMachine: Serialize + DeserializeOwned + 'static {
         Ok(None)
     }
 
+    /// Returns whether a command only removes rows, so that it is accepted on a low disk.
+    fn frees_space(_command: &Self::Command) -> bool {
+        false
+    }
+
     /// Returns the lowest version that a member must read to understand this command.
     fn version_of(_command: &Self::Command) -> u32 {
         Self::VERSION

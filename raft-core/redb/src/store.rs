@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::io::Read;
 use std::path::PathBuf;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Once, OnceLock};
 
 use bytes::Bytes;
@@ -16,13 +17,15 @@ use raft_core::command::support::{
 use raft_core::error::MachineError;
 use raft_core::leader::WakeUp;
 use raft_core::query::QueryTypes;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 use raft_core_disk::Disk;
 
 use crate::batch::Batch;
 use crate::binding::{numbers_of, row_types};
 use crate::database::open_database;
-use crate::file::{AllRecords, File};
+use crate::file::{AllRecords, File, View};
 use crate::image::{self, Image};
 use crate::journal::total;
 use crate::machine::{RedbMachine, RedbQueries};
@@ -124,6 +127,10 @@ impl<M: RedbMachine> Store<M> {
         })
     }
 
+    fn show_mode(&self, view: &View) {
+        self.support().is_strict.store(view.transaction.is_strict(), Ordering::Relaxed);
+    }
+
     /// Checks the types of each table that has received its first row since the start.
     fn report_flaws(&mut self) -> Result<(), MachineError> {
         let (reader, support) = (self.reader(), Arc::clone(self.support()));
@@ -158,6 +165,8 @@ impl<M: RedbMachine> Store<M> {
             let database = open_database(self.disk.as_deref(), &path, self.cache_bytes)
                 .map_err(|error| MachineError::new(format!("{}: {error}", path.display())))?;
             let file = File::open(database, schema, row_types.into(), M::BEGAN_IN_MEMORY)?;
+            // A file that cannot be read is rebuilt.
+            file.read().iter().for_each(|view| self.show_mode(view));
             self.reader.set_file(Some(file));
         }
         Ok(&self.reader)
@@ -176,6 +185,7 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
     ) -> Result<Vec<Bytes>, MachineError> {
         let (replies, checksums) = self.opened()?.with_file(|file| {
             let batch = Batch::apply::<M>(file, self.support(), entries)?;
+            self.show_mode(&batch.view);
             file.commit(batch.view, &records(&batch.replies))?;
             Ok((batch.replies, batch.checksums))
         })?;
@@ -206,6 +216,7 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
                 let mut stored = Stored::of_image(image, Arc::downgrade(&view.transaction));
                 view.head.tables = numbers_of(&decode_state::<M>(version, &mut stored)?)?;
                 view.head.position = position;
+                self.show_mode(view);
                 Ok(())
             })
         })
@@ -227,6 +238,10 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
 
     fn types(&self) -> Option<Types> {
         Some(types_of::<M>())
+    }
+
+    fn frees_space(&self) -> Option<FreesSpace> {
+        Some(|version, bytes| M::decode_command(version, bytes).is_ok_and(|it| M::frees_space(&it)))
     }
 
     fn paces_snapshots(&self) -> bool {

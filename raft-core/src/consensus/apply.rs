@@ -1,6 +1,7 @@
 //! Applies committed entries to the state machine, and installs snapshots that replace its state.
 
 pub(crate) mod attached;
+pub(crate) mod audit;
 pub(crate) mod batch;
 pub(crate) mod engine_records;
 pub(crate) mod follow;
@@ -206,6 +207,7 @@ impl Applier {
         }
         self.progress.history.add(sums, last.index);
         self.progress.history.compare(&self.observer);
+        self.progress.audit.prepare_report(&self.progress.history);
         self.engine_state.sessions.keep(&changes, &replies);
         self.progress.skipped().keep(step);
         self.progress.show(&mut self.engine_state, &self.observer);

@@ -10,8 +10,13 @@ use telegraph_proto::raft as proto;
 use tonic::Status as Refusal;
 
 use crate::consensus::Engine;
+use crate::storage::snapshot::offer::SnapshotOffers;
 
 impl Engine {
+    pub(crate) fn offers(&self) -> &SnapshotOffers {
+        &self.offers
+    }
+
     /// Requests a snapshot. Returns false if consensus has stopped.
     pub(crate) async fn want_snapshot(&self) -> bool {
         self.raft.trigger().snapshot().await.is_ok()

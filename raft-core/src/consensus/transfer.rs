@@ -3,6 +3,7 @@
 //! If the successor does not take over, openraft holds an election, which the former leader may
 //! win. It had a reason to hand over, so it then asks each other voter once.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use raft_core_types::member::NodeId;
@@ -19,14 +20,15 @@ const HOLD: Duration = Duration::from_secs(10 * 60);
 
 impl Engine {
     /// Returns the other voters that have answered recently, those with the longest log first.
-    /// Empty unless this node leads.
+    /// Fenced ones are left out. Empty unless this node leads.
     pub(crate) fn successors(&self) -> Vec<NodeId> {
         let mut replicated = self.view.replicated();
         let (us, voters) = (self.view.us(), self.view.seen().voters());
         // openraft lists the leader among its replication targets.
         replicated.retain(|(id, _)| {
             let votes = voters.iter().any(|voter| voter.id == *id);
-            *id != us && votes && self.view.lag(*id).is_some()
+            let is_fenced = || self.observer.metrics.peer(*id).is_fenced.load(Ordering::Relaxed);
+            *id != us && votes && self.view.lag(*id).is_some() && !is_fenced()
         });
         replicated.sort_by_key(|(_, last)| std::cmp::Reverse(*last));
         replicated.into_iter().map(|(id, _)| id).collect()

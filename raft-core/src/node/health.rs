@@ -1,6 +1,9 @@
 //! The few figures that a frequent health check needs.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
+
+use raft_core_types::schema::Schema;
 
 use crate::node::Node;
 
@@ -16,24 +19,79 @@ pub struct StorageHealth {
     pub refuses_proposals: bool,
     /// This replica differs from the leader's.
     pub replica_differs: bool,
+    /// This replica is [fenced](crate::guide::operations#diverged-replicas).
+    pub is_fenced: bool,
+    /// The log lacks entries that it had synced, until a leader has sent them again.
+    pub has_lost_entries: bool,
+    /// The last snapshot was discarded, because it could not be read back.
+    pub has_unreadable_snapshot: bool,
+    /// The tables are not in [strict mode](Node::enable_strict_mode), and have had commands.
+    pub lacks_strict_mode: bool,
+    /// New idempotency keys are refused for want of room.
+    pub lacks_room_for_keys: bool,
     /// Number of the log's syncs since the start.
     pub syncs: u64,
     /// Time that they took together.
     pub sync_time: Duration,
 }
 
+/// The [versions](crate::StateMachine::VERSION) that decide whether a node can be rolled back. An
+/// older build must read both `commands` and `snapshot`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StoredVersions {
+    /// Version of the running build.
+    pub build: u32,
+    /// Highest version among the applied commands; 0 before the first.
+    pub commands: u32,
+    /// Version of the build that wrote the last snapshot, or 0 if there is none. It is `None` if
+    /// that build did not record its types.
+    pub snapshot: Option<u32>,
+}
+
 impl Node {
+    /// Returns whether this replica is [fenced](crate::guide::operations#diverged-replicas). Reads,
+    /// proposals and subscriptions then fail. Ask before reading the state in any other way.
+    #[must_use]
+    pub fn is_fenced(&self) -> bool {
+        self.running.observer.fence.is_up()
+    }
+
+    /// Returns the versions in this node's data; `None` unless its state machine is typed.
+    #[must_use]
+    pub fn stored_versions(&self) -> Option<StoredVersions> {
+        let engine = &self.running.engine;
+        Some(StoredVersions {
+            build: self.running.machine.typed.as_ref()?.version,
+            commands: engine.applied_version(),
+            snapshot: match engine.offers().newest() {
+                Some(file) => Schema::parse(&file.meta.schema).map(|schema| schema.version()),
+                None => Some(0),
+            },
+        })
+    }
+
     /// Condition of this node's disk and data. Unlike [`Node::metrics`], it renders no text, and
     /// its cost does not grow with the cluster.
     #[must_use]
     pub fn storage_health(&self) -> StorageHealth {
         let (observer, sync) = (&self.running.observer, self.running.log.stats().sync);
         let (syncs, seconds) = sync.map_or((0, 0.0), |it| (it.count(), it.sum()));
+        let engine = &self.running.engine;
+        let tables = self.running.machine.typed.as_ref().filter(|typed| typed.has_strict_mode);
+        let is_lax = tables.is_some_and(|typed| !typed.is_strict.load(Ordering::Relaxed));
         StorageHealth {
             is_slow: observer.metrics.disk_slow.get() == 1,
             is_low: observer.low_disk.is_low(),
             refuses_proposals: observer.low_disk.refuses(),
             replica_differs: observer.metrics.replica_differs.get() == 1,
+            is_fenced: self.is_fenced(),
+            has_lost_entries: engine.has_lost_entries(),
+            has_unreadable_snapshot: observer.metrics.snapshot_unreadable.get() == 1,
+            lacks_strict_mode: is_lax && !engine.has_no_history(),
+            lacks_room_for_keys: self
+                .log_time()
+                .is_some_and(|time| time.now_unix_ms < engine.keys_full_until()),
             syncs,
             sync_time: Duration::from_secs_f64(seconds),
         }

@@ -5,6 +5,7 @@ mod certificate;
 mod clock;
 mod disk;
 mod distance;
+mod fence;
 mod hold;
 mod member_list;
 pub(crate) mod membership;
@@ -67,6 +68,7 @@ pub(crate) fn start(
     tasks.spawn(clock::watch(engine.clone(), storage.directory.files.clone()));
     let files = storage.directory.files.clone();
     tasks.spawn(hold::run(engine.clone(), members.clone(), files, needed_voters(config)));
+    tasks.spawn(fence::run(engine.clone(), storage.directory.files.clone()));
     watch_snapshots(engine, tasks);
     tasks.spawn(relief::run(engine.clone(), parts.machine.clone(), Arc::clone(&storage.log)));
     follow_upgrades(members, tasks);

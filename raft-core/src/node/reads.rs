@@ -69,7 +69,8 @@ impl Node {
     #[doc(alias("watch", "change_feed"))]
     #[must_use]
     pub fn subscribe(&self, from: Option<Position>) -> Subscription {
-        Subscription::begin(self.running.engine.changes(), from, self.running.ended.clone())
+        let fence = self.running.observer.fence.clone();
+        Subscription::begin(self.running.engine.changes(), fence, from, self.running.ended.clone())
     }
 
     /// Answers an encoded [query](crate::guide::queries) on this member, with the limits that hold

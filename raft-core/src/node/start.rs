@@ -16,6 +16,7 @@ use crate::consensus::apply::machine::Machine;
 use crate::consensus::log_clock::LogClock;
 use crate::consensus::{Engine, EngineParts};
 use crate::error::StartError;
+use crate::identity::fence::Fence;
 use crate::identity::hold;
 use crate::identity::retired::Retirement;
 use crate::identity::{clock_gap, schema_file};
@@ -70,6 +71,7 @@ pub(crate) async fn start(
     let mut storage = restored.map_err(|error| StartError::Engine(error.into()))??;
     storage.observer.never_votes = options.never_votes;
     storage.observer.is_held = Arc::new(hold::holds(&config, &storage.directory.files).into());
+    storage.observer.fence = Fence::load(&storage.directory.files, options.no_fence).into();
     let listener = environment
         .transport
         .listen(config.listen)
@@ -214,8 +216,8 @@ fn open(
 ) -> Running {
     let NodeParts { config, storage, members, engine, tasks, .. } = &parts;
     let (observer, end_of_tasks) = (storage.observer.clone(), tasks.ended().clone());
-    let typed = parts.machine.typed.clone();
-    let proposer = Arc::new(Proposer::new(config, parts.options, engine.clone(), members, typed));
+    let proposer =
+        Arc::new(Proposer::new(config, parts.options, engine.clone(), members, &parts.machine));
     let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
     let assembly = formation::assembling(&parts);
     let service = Service {

@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::consensus::Engine;
 use crate::consensus::refusal::NotLeading;
+use crate::error::ReadError;
 use crate::proposals::proposer::{Proposer, late};
 use crate::proposals::streams::ProposeStreams;
 use crate::telemetry::metrics::Rpc;
@@ -47,6 +48,9 @@ impl Forward {
         loop {
             if status.borrow_and_update().role == Role::Stopped {
                 return Err(stopped());
+            }
+            if self.engine.observer().fence.is_up() {
+                return Err(ProposeError::NoLeader { detail: ReadError::Fenced.to_string() });
             }
             match self.engine.leader() {
                 Some(leader) if leader == self.proposer.node_id() => {

@@ -16,6 +16,8 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::config::Config;
 use crate::consensus::Engine;
+use crate::consensus::apply::machine::Machine;
+use crate::consensus::apply::sessions::fill::RESERVED_SESSIONS;
 use crate::consensus::in_flight::{InFlight, Load, Permit};
 use crate::consensus::propose::{ProposalResult, Submitted};
 use crate::consensus::refusal::NotLeading;
@@ -24,13 +26,10 @@ use crate::membership::registry::MemberRegistry;
 use crate::storage::disk_space::LowDisk;
 use crate::types::checked_types::CheckedTypes;
 use crate::types::start_options::StartOptions;
-use crate::types::typed_support::TypedSupport;
+use crate::types::typed_support::{FreesSpace, TypedSupport};
 
 /// Length of a session id, in bytes.
 const CLIENT_ID_BYTES: usize = 16;
-
-/// Places in the table of sessions that idempotency keys leave free: a thirty-second of it.
-const RESERVED_SESSIONS: u64 = 4096;
 
 /// Time for which commands wait until the versions that voters have reported are in the log.
 const RECORDING_WAIT: Duration = Duration::from_secs(10);
@@ -50,6 +49,7 @@ pub(crate) struct Proposer {
     entry_bytes: usize,
     max_nesting: u32,
     low_disk: Arc<LowDisk>,
+    frees_space: Option<FreesSpace>,
     types: Option<Arc<CheckedTypes>>,
     pub(crate) typed: Option<Arc<TypedSupport>>,
     /// Whether the first command of a new cluster still waits for strict mode.
@@ -64,8 +64,9 @@ impl Proposer {
         options: StartOptions,
         engine: Engine,
         members: &MemberClient,
-        typed: Option<Arc<TypedSupport>>,
+        machine: &Machine,
     ) -> Proposer {
+        let typed = machine.typed.clone();
         let (commands, bytes) = (config.max_pending_proposals, config.max_pending_bytes);
         Proposer {
             low_disk: Arc::clone(&engine.observer().low_disk),
@@ -74,6 +75,7 @@ impl Proposer {
             types: members.types.clone(),
             awaits_strict_mode: typed.as_ref().is_some_and(|typed| typed.has_strict_mode).into(),
             typed,
+            frees_space: machine.frees_space,
             awaited_versions: Mutex::default(),
             in_flight: InFlight::new(Load { commands, bytes }),
             entry_bytes: config.max_entry_bytes,
@@ -128,7 +130,8 @@ impl Proposer {
             Err(why) => return Pending::Answered(Err(why)),
         };
         let is_application = command.session.as_ref().is_none_or(|session| session.sequence > 0);
-        if is_application && self.engine.observer().is_held.load(Ordering::Relaxed) {
+        let observer = self.engine.observer();
+        if is_application && (observer.is_held.load(Ordering::Relaxed) || observer.fence.is_up()) {
             return Pending::Answered(Err(NotLeading::NotNow));
         }
         if self.awaits_strict_mode.load(Ordering::Relaxed)
@@ -266,13 +269,35 @@ impl Proposer {
     fn accept(&self, command: &Command) -> Result<Permit, ProposeError> {
         self.check(command)?;
         let permit = self.in_flight.admit(command.payload.len()).ok_or(ProposeError::Overloaded)?;
-        if self.low_disk.refuses() {
+        if self.low_disk.refuses() && !self.relieves_disk(command) {
             return Err(ProposeError::LowDisk);
         }
         let version = command.version;
         let claimed = self.engine.claim(version);
         claimed.map_err(|by| ProposeError::VersionNotReadable { version, by })?;
         Ok(permit)
+    }
+
+    /// Returns whether a command is accepted on a low disk.
+    fn relieves_disk(&self, command: &Command) -> bool {
+        let Some(frees_space) = self.frees_space else { return false };
+        // Before the first command there is nothing to free, and strict mode may have to come first.
+        if self.low_disk.refuses_all() || self.engine.has_no_history() {
+            return false;
+        }
+        match command.session.as_ref().filter(|session| session.sequence == 0) {
+            // A session or a key is opened before its commands are known.
+            Some(session) => {
+                let opens = session.client_id.iter().any(|byte| *byte != 0);
+                opens && self.low_disk.has_room_for_sessions()
+            }
+            None => {
+                let version = command.version;
+                let payload = &command.payload[..];
+                let ask = || catch_unwind(|| frees_space(version, payload)).unwrap_or(false);
+                with_nesting_levels(self.max_nesting, || within_limits(ask)).unwrap_or(false)
+            }
+        }
     }
 }
 

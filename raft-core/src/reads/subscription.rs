@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::stream::{self, Stream};
@@ -16,6 +17,7 @@ use tokio::sync::watch;
 
 use crate::consensus::apply::follow::{FollowError, LogFollower};
 use crate::error::SubscriptionError;
+use crate::identity::fence::Fence;
 use crate::types::applied_command::AppliedCommand;
 
 /// Commands in the order in which this node applies them, each log entry once.
@@ -26,6 +28,7 @@ use crate::types::applied_command::AppliedCommand;
 /// - Ends when the node stops, and does not keep the node from stopping.
 pub struct Subscription {
     changes: LogFollower,
+    fence: Arc<Fence>,
     applied: watch::Receiver<Option<Position>>,
     ended: watch::Receiver<Option<StopReason>>,
     /// Last entry that was delivered, or skipped because it is no applied command.
@@ -41,6 +44,7 @@ impl Subscription {
     /// Subscribes to the entries after `from`, or after the last applied one.
     pub(crate) fn begin(
         changes: LogFollower,
+        fence: Arc<Fence>,
         from: Option<Position>,
         ended: watch::Receiver<Option<StopReason>>,
     ) -> Subscription {
@@ -48,7 +52,7 @@ impl Subscription {
         let returned = from.unwrap_or_else(|| applied.borrow().unwrap_or_default());
         let is_known = from.is_none();
         let ready = VecDeque::new();
-        Subscription { changes, applied, ended, returned, read: returned, is_known, ready }
+        Subscription { changes, fence, applied, ended, returned, read: returned, is_known, ready }
     }
 
     /// Waits for the next command; `None` if the node has stopped. Cancel safe: no command is lost
@@ -58,6 +62,9 @@ impl Subscription {
     /// Every further call then fails as well.
     pub async fn next(&mut self) -> Result<Option<AppliedCommand>, SubscriptionError> {
         loop {
+            if self.fence.is_up() {
+                return Err(SubscriptionError::Fenced);
+            }
             if let Some(change) = self.ready.pop_front() {
                 self.returned = change.position;
                 return Ok(Some(change));

@@ -7,6 +7,8 @@
 //! - rejects commands unless a majority of the voters have enough space. A voter whose disk is full
 //!   stops, and if a majority stopped, the others could not help.
 //!
+//! Commands that free space follow the same rule with a quarter of the water mark.
+//!
 //! A follower with a full disk stops, like every node that cannot write its log, without losing
 //! acknowledged data. It can start again once there is space. For the few writes that a start
 //! needs, it keeps a reserve file of random data, which it deletes when no other space is left.
@@ -57,6 +59,9 @@ impl WaterMarks {
 pub(crate) struct LowDisk {
     low: AtomicBool,
     refuses: AtomicBool,
+    /// Implies `refuses`.
+    refuses_all: AtomicBool,
+    mark_bytes: AtomicU64,
     free_bytes: AtomicU64,
     total_bytes: AtomicU64,
     measured_low: Notify,
@@ -78,6 +83,26 @@ impl LowDisk {
         self.refuses.store(refuses, Ordering::Relaxed);
     }
 
+    /// Returns whether this node also rejects commands that free space.
+    pub(crate) fn refuses_all(&self) -> bool {
+        self.refuses_all.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_refuses_all(&self, refuses: bool) {
+        self.refuses_all.store(refuses, Ordering::Relaxed);
+    }
+
+    /// Returns whether this disk can take commands that free space.
+    pub(crate) fn has_room_to_free(&self) -> bool {
+        self.space().free_bytes >= self.mark_bytes.load(Ordering::Relaxed) / 4
+    }
+
+    /// Returns whether this disk can take the openings of sessions. Any caller sends those, so they
+    /// end before they have used the room of the commands that free space.
+    pub(crate) fn has_room_for_sessions(&self) -> bool {
+        self.space().free_bytes >= self.mark_bytes.load(Ordering::Relaxed) / 2
+    }
+
     /// Returns the disk space measured last.
     pub(crate) fn space(&self) -> Space {
         Space {
@@ -90,6 +115,7 @@ impl LowDisk {
     pub(crate) fn record(&self, space: Space, marks: WaterMarks) -> bool {
         self.free_bytes.store(space.free_bytes, Ordering::Relaxed);
         self.total_bytes.store(space.total_bytes, Ordering::Relaxed);
+        self.mark_bytes.store(marks.low_bytes(space.total_bytes), Ordering::Relaxed);
         let enough = match self.is_low() {
             true => marks.recovered_bytes(space.total_bytes),
             false => marks.low_bytes(space.total_bytes),

@@ -9,8 +9,8 @@
 //!
 //! # Disaster recovery
 //!
-//! 1. Take backups while the cluster works: [`Node::backup`](crate::Node::backup) of a running
-//!    node, or [`backup`](backup::backup) of a stopped node's directory. Each backup is one
+//! 1. Take backups while the cluster works: [`Node::begin_backup`](crate::Node::begin_backup) of a
+//!    running node, or [`backup`](backup::backup) of a stopped node's directory. Each backup is one
 //!    checksummed file.
 //! 2. If the cluster is lost, create one data directory per new member with
 //!    [`restore`](restore::restore), all **from the same file, with the same members**.
@@ -23,10 +23,12 @@
 
 pub mod backup;
 mod backup_file;
+mod backup_steps;
 pub mod error;
 pub mod identity;
 mod locked_dir;
 pub mod log;
+pub mod pending;
 pub mod preflight;
 pub mod recover;
 pub mod rejoin;

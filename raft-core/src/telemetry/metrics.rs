@@ -233,6 +233,9 @@ metrics! {
     replica_differs: Gauge = Gauge::default();
         "replica_differs"
         "1 while this replica differs from the present leader's."
+    replica_fenced: Gauge = Gauge::default();
+        "replica_fenced"
+        "1 while this replica answers no caller, because it has differed from a majority."
     tail_cut_bytes: Gauge = Gauge::default();
         "wal_tail_cut_bytes"
         "Bytes of a torn write cut off the log at start."

@@ -9,6 +9,7 @@ use raft_core_types::position::Position;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::identity::fence::Fence;
 use crate::runtime::fatal_error::FatalError;
 use crate::storage::disk_space::{LowDisk, WaterMarks};
 use crate::telemetry::event::Event;
@@ -29,6 +30,8 @@ pub(crate) struct Observer {
     pub(crate) misses_leader: Arc<AtomicBool>,
     /// Whether this node holds commands back after a restore (`identity/hold.rs`).
     pub(crate) is_held: Arc<AtomicBool>,
+    /// Whether this replica has differed from a majority.
+    pub(crate) fence: Arc<Fence>,
     /// Id of the leader that answers this node's calls; 0 if there is none.
     pub(crate) reached_leader: Arc<AtomicU64>,
     /// Time until which priorities must not undo this node's last transfer of leadership.
@@ -50,6 +53,7 @@ impl Default for Observer {
             low_disk: Arc::default(),
             misses_leader: Arc::default(),
             is_held: Arc::default(),
+            fence: Arc::default(),
             reached_leader: Arc::default(),
             handed_over_until: watch::Sender::new(None),
             discarded_snapshot: watch::Sender::new(None),

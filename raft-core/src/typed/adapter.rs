@@ -24,7 +24,7 @@ use crate::typed::queries::{Encoded, Queries};
 use crate::typed::shared::{Shared, Writer};
 use crate::typed::state_machine::{Context, StateMachine};
 use crate::types::timers::WakeUp;
-use crate::types::typed_support::TypedSupport;
+use crate::types::typed_support::{FreesSpace, TypedSupport};
 
 /// Typed state machine and the engine's records, both in memory. They stay consistent because
 /// neither survives the process.
@@ -136,6 +136,10 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
 
     fn typed_support(&self) -> Option<Arc<TypedSupport>> {
         Some(Arc::clone(&self.support))
+    }
+
+    fn frees_space(&self) -> Option<FreesSpace> {
+        Some(|version, bytes| M::decode_command(version, bytes).is_ok_and(|it| M::frees_space(&it)))
     }
 
     fn is_volatile(&self) -> bool {

@@ -57,6 +57,7 @@ impl TypedSupport {
             reply_checksum: reply_checksum.unwrap_or_else(Checksum::unchecked),
             image_checksum: |_| None,
             has_strict_mode: false,
+            is_strict: false.into(),
             queries: None,
             flaw: OnceLock::new(),
         }

@@ -89,6 +89,14 @@ pub trait StateMachine:
         None
     }
 
+    /// Returns whether a command can only make the state smaller, as a deletion does. The leader
+    /// still accepts it on a [low disk](crate::guide::operations#full-disk). By default, none does.
+    /// Members may differ in it, so it needs no new version.
+    fn frees_space(command: &Self::Command) -> bool {
+        let _ = command;
+        false
+    }
+
     /// Returns the lowest version that a member must be able to read to understand this command;
     /// from 1 to [`VERSION`](StateMachine::VERSION), which is the default.
     ///

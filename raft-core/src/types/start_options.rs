@@ -6,12 +6,18 @@ use raft_core_types::limits::NESTING_LEVELS;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StartOptions {
     pub(crate) never_votes: bool,
+    pub(crate) no_fence: bool,
     pub(crate) max_nesting: u32,
     pub(crate) max_query_streams: u16,
 }
 
 impl Default for StartOptions {
     fn default() -> StartOptions {
-        StartOptions { never_votes: false, max_nesting: NESTING_LEVELS, max_query_streams: 32 }
+        StartOptions {
+            never_votes: false,
+            no_fence: false,
+            max_nesting: NESTING_LEVELS,
+            max_query_streams: 32,
+        }
     }
 }

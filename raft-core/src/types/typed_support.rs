@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::OnceLock;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use raft_core_types::answer::Answer;
@@ -11,6 +12,9 @@ use raft_core_types::schema::Checksum;
 /// Answers a query while commands are applied. Returns `None` once the machine has stopped.
 pub type ConcurrentQueries =
     Box<dyn Fn(&[u8]) -> Option<Result<Answer<Bytes>, String>> + Send + Sync>;
+
+/// Tells from the version and the payload of a command whether it frees space.
+pub type FreesSpace = fn(u32, &[u8]) -> bool;
 
 /// Description of a machine whose replies are `TypedReply`s. It is no part of the stable API.
 #[non_exhaustive]
@@ -24,6 +28,8 @@ pub struct TypedSupport {
     pub image_checksum: fn(&[u8]) -> Option<u64>,
     /// Whether the machine applies the entry that enables strict mode.
     pub has_strict_mode: bool,
+    /// Whether it has applied that entry, or began in strict mode.
+    pub is_strict: AtomicBool,
     /// Replaces `answer_query`.
     pub queries: Option<ConcurrentQueries>,
     /// The first flaw of a type that showed while commands were applied, for the test kit.

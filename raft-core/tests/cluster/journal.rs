@@ -8,7 +8,9 @@ use raft_core::Position;
 use raft_core::error::MachineError;
 use raft_core::membership::ClusterId;
 use raft_core::query::QueryTypes;
-use raft_core::state_machine::{Entry, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter};
+use raft_core::state_machine::{
+    Entry, FreesSpace, OnDiskStateMachine, RecordChanges, Records, SnapshotWriter,
+};
 
 /// State of the machine. It survives the machine, as a disk would.
 #[derive(Clone, Debug, Default)]
@@ -67,6 +69,10 @@ impl OnDiskStateMachine for Journal {
     fn belongs_to(&mut self, lineage: ClusterId) -> Result<(), MachineError> {
         self.0.with(|held| held.lineage = Some(lineage));
         Ok(())
+    }
+
+    fn frees_space(&self) -> Option<FreesSpace> {
+        Some(|_, command| command.starts_with(b"free"))
     }
 
     fn query_types(&self) -> Option<QueryTypes> {

@@ -105,6 +105,27 @@ async fn full_disks_refuse_commands_and_nothing_else_until_there_is_room_again()
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs root: .ci/run root-tests"]
+async fn commands_that_free_space_pass_while_a_majority_has_a_quarter_of_the_mark() {
+    let (rooms, cluster) = cramped(marked).await;
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
+    cluster.propose(leader, "first").await;
+    rooms.iter().for_each(|room| room.fill(MARK - MIB));
+    until_refused(&cluster, leader, "grow").await;
+    cluster.propose(follower, "free").await;
+    let node = cluster.node(follower);
+    node.propose_once("a", Bytes::from("free once"), TIMEOUT).await.unwrap();
+    let keyed = node.propose_once("b", Bytes::from("grow once"), TIMEOUT).await;
+    assert!(matches!(keyed, Err(ProposeError::LowDisk)), "{keyed:?}");
+
+    for id in (1..=3).filter(|id| *id != leader) {
+        room(&rooms, id).fill(MARK / 5);
+    }
+    timeout(TIMEOUT, until_refused(&cluster, leader, "free")).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root: .ci/run root-tests"]
 async fn a_leader_that_alone_is_low_hands_over_to_a_member_with_room() {
     let (rooms, cluster) = cramped(marked).await;
     let first = cluster.leader().await;

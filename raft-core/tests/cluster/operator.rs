@@ -15,7 +15,7 @@ use super::harness::{Cluster, TIMEOUT};
 use super::metrics::refused_callers;
 
 /// Snapshots are written only on request of a test.
-fn settings(config: &mut Config) {
+pub(super) fn settings(config: &mut Config) {
     config.snapshot_after_entries = 1_000_000;
     config.keep_entries = 10;
     config.segment_bytes = 16 << 10;
@@ -106,7 +106,7 @@ fn restore(cluster: &Cluster, id: NodeId, backup: &Path) -> String {
 }
 
 /// Restores all members, starts them, and waits until they hold the state of the old cluster.
-async fn risen(old: &Cluster, backup: &Path, commands: &[String]) -> Cluster {
+pub(super) async fn risen(old: &Cluster, backup: &Path, commands: &[String]) -> Cluster {
     let new = old.successor(settings);
     let ids: Vec<String> =
         new.members.iter().map(|member| restore(&new, member.id, backup)).collect();

@@ -110,6 +110,11 @@ fn admit_request(
         let detail = "this manager is about to stop: ask another one";
         return Err(Failure::new(ProblemKind::NoLeader, detail));
     }
+    // Lookups read the state without asking the node.
+    if edge.api.node.is_fenced() && !is_for_operators {
+        let detail = "this manager is fenced, because its data differs: ask another one";
+        return Err(Failure::new(ProblemKind::NoLeader, detail));
+    }
     if connection.purpose == Purpose::HealthChecks {
         let detail = "too many connections: only health checks are served on this one; retry later";
         return Err(Failure::new(ProblemKind::Overloaded, detail));

@@ -9,7 +9,7 @@ use raft_core_ops::backup::request;
 use crate::config::program::PROGRAM;
 use crate::operator::query::refusal;
 
-/// Backs up a manager. Of a running one, the newest snapshot is copied, at most `limit` bytes a
+/// Backs up a manager. A running one sends its last snapshot and its log, at most `limit` bytes a
 /// second, and `progress` gets the copied and the total bytes.
 pub async fn back_up(
     data_dir: PathBuf,

@@ -12,6 +12,7 @@ use axum::http::{HeaderMap, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::StreamExt as _;
+use raft_core::error::ReadError;
 use raft_core_ops::http::connection::{ActiveRequest, Connection, Purpose};
 use raft_core_ops::http::response_body::track_response;
 use tokio::time::timeout;
@@ -80,6 +81,9 @@ fn admit(
     };
     if gateway.replica.stopping.is_cancelled() {
         return Err(Kind::Unavailable.because("this node is stopping; retry at another node"));
+    }
+    if access != Access::Scope("metrics") && gateway.replica.node.is_fenced() {
+        return Err(Kind::Unavailable.because(ReadError::Fenced));
     }
     if connection.purpose == Purpose::HealthChecks {
         return Err(too_many("connections"));

@@ -6,19 +6,24 @@ use std::time::Duration;
 use chrono::SecondsFormat;
 use raft_core::Node;
 use raft_core::leader::LogTime;
-use raft_core::metric::StorageHealth;
+use raft_core::metric::{StorageHealth, StoredVersions};
 use telegraph_proto::admin::Check;
 
-use crate::clock::utc;
+use crate::clock::{unix_ms, utc};
 use crate::program::Program;
 
 /// Name of the observation that [`hold`] returns.
 pub const HOLD: &str = "restore";
 
+/// Name of the observation that says whether an older `VERSION` can still start. It is no problem.
+pub const ROLLBACK: &str = "rollback";
+
 /// Returns the observations that every service has.
 pub fn of(node: &Node, program: Program) -> Vec<Check> {
     let single = [hold(node, program), distance(node, program), log_time(node, program)];
-    single.into_iter().flatten().chain(alarms(node.storage_health(), program)).collect()
+    let single =
+        single.into_iter().chain([certificate(node, program), rollback(node), versions(node)]);
+    single.flatten().chain(alarms(node.storage_health(), program)).collect()
 }
 
 /// Describes the hold of a restored cluster, if there is one. It fails `/readyz`, but not `health`,
@@ -62,6 +67,38 @@ fn log_time(node: &Node, Program { name, noun, .. }: Program) -> Option<Check> {
     Some(Check { name: "log-time".into(), is_met: false, detail })
 }
 
+fn certificate(node: &Node, Program { name, .. }: Program) -> Option<Check> {
+    node.certificate_expiry().filter(|until| *until <= Duration::from_millis(unix_ms()))?;
+    let detail = format!("it has expired, so new connections fail; run `{name} certs renew`");
+    Some(Check { name: "certificate".into(), is_met: false, detail })
+}
+
+fn rollback(node: &Node) -> Option<Check> {
+    let StoredVersions { build, commands, snapshot, .. } =
+        node.stored_versions().filter(|it| it.build > 1)?;
+    let detail = match snapshot {
+        _ if commands >= build => format!("ended by a command of VERSION {build}"),
+        Some(written) if written >= build => format!("ended by a snapshot of VERSION {build}"),
+        Some(written) => format!(
+            "possible to VERSION {}, until the first snapshot or command of VERSION {build}",
+            written.max(commands).max(1)
+        ),
+        None => "unknown, because the last snapshot does not record its VERSION".into(),
+    };
+    Some(Check { name: ROLLBACK.into(), is_met: true, detail })
+}
+
+fn versions(node: &Node) -> Option<Check> {
+    let build = node.stored_versions().filter(|it| it.build > 1)?.build;
+    let older = node.members().voters.into_iter().filter(|it| it.readable_version < build);
+    let older = Vec::from_iter(older.map(|it| it.member.name));
+    let detail = format!(
+        "commands of VERSION {build} are refused until these voters are upgraded: {}",
+        older.join(", ")
+    );
+    (!older.is_empty()).then(|| Check { name: "version".into(), is_met: false, detail })
+}
+
 fn alarms(health: StorageHealth, Program { noun, .. }: Program) -> Vec<Check> {
     let mut raised = Vec::new();
     let mut raise = |name: &str, detail: &str| {
@@ -78,8 +115,29 @@ fn alarms(health: StorageHealth, Program { noun, .. }: Program) -> Vec<Check> {
     if health.refuses_proposals {
         raise("disk", &format!("changes are refused until most {noun}s have space"));
     }
-    if health.replica_differs {
-        raise("data", &format!("differs from the leader's: give this {noun} an empty directory"));
+    // The check `applied` reports a fence.
+    if health.replica_differs && !health.is_fenced {
+        let detail = format!(
+            "differs from the leader's. Rebuild a {noun} that is fenced. If none is, no majority \
+             has agreed: back up every {noun}, and see Diverged replicas in the operations guide"
+        );
+        raise("data", &detail);
+    }
+    if health.has_lost_entries {
+        raise("data", "the disk has lost log entries, which a leader must send again; check it");
+    }
+    if health.has_unreadable_snapshot {
+        let detail = "snapshots cannot be read back, so the log grows; the node's messages name \
+                      the type to correct";
+        raise("snapshot", detail);
+    }
+    if health.lacks_strict_mode {
+        let detail = "the tables are not in strict mode, so keys may sort wrongly; call \
+                      `Node::enable_strict_mode` once all members are upgraded and running";
+        raise("tables", detail);
+    }
+    if health.lacks_room_for_keys {
+        raise("keys", "there is no room for new idempotency keys until older ones have expired");
     }
     raised
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use raft_core::Node;
+use raft_core::error::ReadError;
 use raft_core::membership::Role;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_proto::admin::{
@@ -56,6 +57,7 @@ pub fn checks(
     };
     // Large while the node is still catching up, for example from a snapshot.
     let behind = status.committed.index.saturating_sub(status.applied.index);
+    let is_fenced = node.is_fenced();
     [
         Check {
             name: "running".into(),
@@ -66,8 +68,9 @@ pub fn checks(
         Check { name: "leader".into(), is_met: reaches_leader, detail: leader },
         Check {
             name: "applied".into(),
-            is_met: status.applied.index > 0 && behind <= MAX_BEHIND,
+            is_met: status.applied.index > 0 && behind <= MAX_BEHIND && !is_fenced,
             detail: match status.applied.index {
+                _ if is_fenced => format!("{}. --no-fence overrides the fence", ReadError::Fenced),
                 0 => "nothing yet".into(),
                 _ => format!("up to {}, {behind} behind", status.applied),
             },

@@ -8,21 +8,26 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use raft_core::offline::backup::{BackupSummary, Tail, backup, backup_newest_snapshot};
 use raft_core::offline::error::OfflineError;
 use raft_core::offline::identity::identity;
+use raft_core::offline::pending::save_stream;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use telegraph_proto::admin::backup_service_client::BackupServiceClient;
-use telegraph_proto::admin::{EndBackupRequest, TakeSnapshotReply, TakeSnapshotRequest};
+use telegraph_proto::admin::backup_stream_service_client::BackupStreamServiceClient;
+use telegraph_proto::admin::{
+    BackupChunk, EndBackupRequest, ReadBackupRequest, TakeSnapshotReply, TakeSnapshotRequest,
+};
 use tokio::task::spawn_blocking;
 use tonic::transport::Channel;
-use tonic::{Code, Status};
+use tonic::{Code, Status, Streaming};
 
 use crate::admin::socket::channel;
+use crate::backup::stream::{Incoming, without_leader};
 use crate::program::Program;
 
 /// Empty file whose time is that of the last backup on request.
 pub const BACKED_UP: &str = "admin.backed-up";
 
-/// Backs up a node. Of a stopped one, the whole log is taken. Of a running one, the newest snapshot
-/// is copied, at most `limit` bytes a second, and `progress` gets the copied and the total bytes.
+/// Backs up a node. Of a stopped one, the whole log is taken. A running one sends its last snapshot
+/// and its log, at most `limit` bytes a second, and `progress` gets the copied and the total bytes.
 /// If the node refuses, the error is its `tonic::Status`.
 pub async fn back_up(
     program: Program,
@@ -47,10 +52,8 @@ pub async fn back_up(
         }
     };
     check_destination(&file)?;
-    let (taken, audit_id) = Box::pin(begin(node.clone())).await?;
-    if !taken.is_current {
-        warn(&format!("no leader answers this {noun}: the backup may lack the latest changes"));
-    }
+    let Begun { source, warning, audit_id } = Box::pin(begin(node.clone(), program)).await?;
+    warning.iter().for_each(|text| warn(text));
     let began = Instant::now();
     let mut pace = move |copied: u64, all: u64| {
         progress(copied, all);
@@ -58,7 +61,12 @@ pub async fn back_up(
         std::thread::sleep(due.unwrap_or_default().saturating_sub(began.elapsed()));
     };
     let copying = spawn_blocking(move || {
-        let summary = backup_newest_snapshot(&data_dir, taken.term, &file, &mut pace)?;
+        let summary = match source {
+            Source::Stream { chunks, estimated_bytes } => {
+                save_stream(&mut Incoming::new(*chunks, estimated_bytes, pace), &file)?
+            }
+            Source::Snapshot { term } => backup_newest_snapshot(&data_dir, term, &file, &mut pace)?,
+        };
         if let Err(error) = note_backup(&data_dir) {
             warn(&format!("the {noun}'s metrics do not show this backup: {error}"));
         }
@@ -75,8 +83,44 @@ pub async fn back_up(
     Ok(copied?)
 }
 
+/// A backup that a running node has begun.
+struct Begun {
+    source: Source,
+    warning: Option<String>,
+    /// Present if the node wants to know the outcome.
+    audit_id: Option<String>,
+}
+
+enum Source {
+    Stream {
+        chunks: Box<Streaming<BackupChunk>>,
+        estimated_bytes: u64,
+    },
+    /// A new snapshot in the directory of a node that is older than 0.1.2.
+    Snapshot {
+        term: u64,
+    },
+}
+
+async fn begin(node: Channel, program: Program) -> Result<Begun, Status> {
+    match BackupStreamServiceClient::new(node.clone()).read_backup(ReadBackupRequest {}).await {
+        Ok(reply) => {
+            let mut chunks = Box::new(reply.into_inner());
+            let BackupChunk { estimated_bytes, warning, audit_id, .. } =
+                chunks.message().await?.unwrap_or_default();
+            Ok(Begun { source: Source::Stream { chunks, estimated_bytes }, warning, audit_id })
+        }
+        Err(status) if status.code() == Code::Unimplemented => {
+            let (taken, audit_id) = take_snapshot(node).await?;
+            let warning = (!taken.is_current).then(|| without_leader(program));
+            Ok(Begun { source: Source::Snapshot { term: taken.term }, warning, audit_id })
+        }
+        Err(status) => Err(status),
+    }
+}
+
 /// Has the node take a snapshot. Also returns an id, if the node wants to know the outcome.
-async fn begin(node: Channel) -> Result<(TakeSnapshotReply, Option<String>), Status> {
+async fn take_snapshot(node: Channel) -> Result<(TakeSnapshotReply, Option<String>), Status> {
     let mut backups = BackupServiceClient::new(node.clone());
     match backups.begin_backup(TakeSnapshotRequest {}).await.map(tonic::Response::into_inner) {
         Ok(begun) => Ok((begun.snapshot.unwrap_or_default(), Some(begun.id))),
@@ -89,7 +133,7 @@ async fn begin(node: Channel) -> Result<(TakeSnapshotReply, Option<String>), Sta
     }
 }
 
-/// Fails if the file exists or its directory does not, before the node takes a snapshot in vain.
+/// Fails if the file exists or its directory does not, before the node works in vain.
 fn check_destination(file: &Path) -> Result<(), OfflineError> {
     let path = file.to_owned();
     if file.exists() {

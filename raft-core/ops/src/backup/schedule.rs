@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use raft_core::offline::backup::verify_backup;
-use raft_core::{Node, Position, ReadLevel};
+use raft_core::{Node, Position};
 use raft_core_disk::{Disk as _, RealDisk, Replacement};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
@@ -149,11 +149,14 @@ async fn make_if_due(
             return Ok(rest);
         }
     }
-    let current = node.wait_for_read(ReadLevel::Linearizable, READ_TIMEOUT).await;
-    current.map_err(|error| error.to_string())?;
+    let backup = node.begin_backup(READ_TIMEOUT).await.map_err(|error| error.to_string())?;
+    // An outdated or fenced replica must not displace good backups.
+    if let Some(why) = backup.unconfirmed() {
+        return Err(why.to_string());
+    }
     let time = clock::utc(clock::unix_ms()).format("%Y%m%dT%H%M%S").to_string();
     let path = schedule.directory.join(format!("{}{time}Z{}", owner.prefix, EXTENSION));
-    let made = node.backup(&path).await.map_err(|error| error.to_string())?;
+    let made = backup.save(&path).await.map_err(|error| error.to_string())?;
     (owner.report)(Notice::Newest(Duration::from_millis(made.time_unix_ms)));
     (owner.report)(Notice::Made { path: &path, last: made.last });
     let surplus = (existing.len() + 1).saturating_sub(schedule.keep);

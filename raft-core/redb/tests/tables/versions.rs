@@ -7,6 +7,7 @@ use std::path::Path;
 use raft_core::command::codec::{self, Undecodable};
 use raft_core::error::{CommandError, ProposeError};
 use raft_core::membership::Member;
+use raft_core::offline::restore::{Restore, restore};
 use raft_core::state_machine::OnDiskStateMachine as _;
 use raft_core::{Context, Node};
 use raft_core_redb::{MachineError, RedbMachine, RedbNode, Store, Stored, Table};
@@ -14,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use telegraph_test_support::until;
 
 use super::bank::{Bank, Payment, payment};
-use super::member::{TIMEOUT, assert_names, refusal, start};
+use super::member::{TIMEOUT, UNUSED, assert_names, refusal, start};
 
 /// One table has moved, one has other keys and values, and one is new. Commands have a note.
 #[derive(Serialize, Deserialize)]
@@ -175,4 +176,35 @@ async fn members_are_upgraded_one_by_one_and_the_first_converts_a_snapshot_of_th
         assert_holds(node, 13, 1).await;
     }
     tokio::join!(one.node().halt(), two.node().halt(), three.node().halt());
+}
+
+#[tokio::test]
+async fn a_backup_by_version_2_ends_no_rollback_and_version_1_can_restore_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let [path, file, restored] = ["node", "backup", "new"].map(|name| directory.path().join(name));
+    let old = start::<Bank>(&path).await;
+    old.propose(&payment(1), TIMEOUT).await.unwrap();
+    old.node().take_snapshot().await.unwrap();
+    old.propose(&payment(2), TIMEOUT).await.unwrap();
+    old.shutdown().await.unwrap();
+    let new = start::<Second>(&path).await;
+    new.node().begin_backup(TIMEOUT).await.unwrap().save(&file).await.unwrap();
+    let stored = new.node().stored_versions().unwrap();
+    assert_eq!((stored.build, stored.commands, stored.snapshot), (2, 1, Some(1)));
+    new.shutdown().await.unwrap();
+    let members = vec![Member::new(1, UNUSED)];
+    restore(&file, &Restore { data_dir: restored.clone(), node_id: 1, members, attempt: 0 })
+        .unwrap();
+    for path in [&path, &restored] {
+        let old = start::<Bank>(path).await;
+        assert_eq!(old.read(TIMEOUT, Bank::audit).await.unwrap().value, 2);
+        old.shutdown().await.unwrap();
+    }
+
+    let new = start::<Second>(&path).await;
+    assert_holds(&new, 2, 0).await;
+    new.node().take_snapshot().await.unwrap();
+    assert_eq!(new.node().stored_versions().unwrap().snapshot, Some(2));
+    new.shutdown().await.unwrap();
+    assert_names(refusal::<Bank>(&path).await, "version 2");
 }

@@ -13,7 +13,7 @@ use crate::state_machine::{
     Entry, MachineError, OnDiskStateMachine, RecordChanges, Records, SnapshotLoader, SnapshotWriter,
 };
 use crate::types::timers::WakeUp;
-use crate::types::typed_support::TypedSupport;
+use crate::types::typed_support::{FreesSpace, TypedSupport};
 
 /// Wrapper that passes the lineage id to the machine as soon as it is known and needed. A node that
 /// discovers its cluster starts without a lineage id, but receives entries only after it has one.
@@ -110,6 +110,10 @@ where
 
     fn state_checksums(&self) -> Vec<u64> {
         self.machine.state_checksums()
+    }
+
+    fn frees_space(&self) -> Option<FreesSpace> {
+        self.machine.frees_space()
     }
 
     fn is_volatile(&self) -> bool {

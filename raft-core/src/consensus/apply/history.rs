@@ -14,13 +14,13 @@
 //! seen the replies before that. Only sums of one epoch can be subtracted from each other.
 //!
 //! A leader sends its sums periodically with an append request. A follower compares them once it
-//! has applied the same entries.
+//! has applied the same entries. Which of the two is wrong is decided in `audit.rs`.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use telegraph_proto::raft::HistoryDigest;
+use telegraph_proto::raft::{AuditReport, AuditWindow, HistoryDigest};
 
 use crate::state_machine::Entry;
 use crate::telemetry::event::Event;
@@ -106,6 +106,18 @@ struct HistoryState {
     /// Last compared sums of a leader, with the sums of this replica at the same position.
     compared: Option<(HistoryDigest, Sums)>,
     differs: bool,
+    /// Sums at both ends of the last reported window, with those ends as their indexes. The next
+    /// window begins at one of them, which may have left `sums` by then.
+    window_ends: [Option<Sums>; 2],
+}
+
+impl HistoryState {
+    /// Returns the sums after an applied entry, if they are still known.
+    fn sums_at(&self, index: u64) -> Option<Sums> {
+        let upto = self.sums.partition_point(|sums| sums.index <= index);
+        let recent = upto.checked_sub(1).map(|last| Sums { index, ..self.sums[last] });
+        recent.or_else(|| self.window_ends.into_iter().flatten().find(|it| it.index == index))
+    }
 }
 
 impl History {
@@ -173,6 +185,37 @@ impl History {
         }
     }
 
+    /// Returns the window from `since` to the last applied entry. If the sums at `since` are not
+    /// known, it begins with the oldest that are.
+    pub(crate) fn window_from(&self, since: Option<u64>) -> AuditWindow {
+        let kept = self.kept();
+        let known = since.filter(|since| *since <= kept.applied && kept.sums_at(*since).is_some());
+        let oldest = kept.sums.front().map_or(kept.applied, |first| first.index);
+        AuditWindow { since: known.unwrap_or(oldest), upto: kept.applied }
+    }
+
+    /// Returns this replica's checksum of a window, once it has applied all of it.
+    pub(crate) fn report(&self, window: AuditWindow) -> Option<AuditReport> {
+        let mut kept = self.kept();
+        if window.upto > kept.applied || window.since > window.upto {
+            return None;
+        }
+        kept.window_ends = [window.since, window.upto].map(|index| kept.sums_at(index));
+        let mut report =
+            AuditReport { window: Some(window), epoch: kept.epoch, kind: 0, checksum: 0 };
+        if let [Some(first), Some(last)] = kept.window_ends
+            && self.program != 0
+        {
+            let commands = last.commands.wrapping_sub(if kept.whole { 0 } else { first.commands });
+            let sums =
+                [commands, last.replies.wrapping_sub(first.replies), last.state.unwrap_or(0)];
+            report.checksum = crc32c::crc32c(sums.map(u64::to_be_bytes).as_flattened());
+            let known = u64::from(kept.whole) << 1 | u64::from(last.state.is_some());
+            report.kind = u64::from(self.program) << 2 | known;
+        }
+        Some(report)
+    }
+
     /// Stores the sums received from a leader.
     pub(crate) fn receive(&self, received: HistoryDigest) {
         self.kept().received = Some(received);
@@ -195,8 +238,7 @@ impl History {
         let mut kept = self.kept();
         let received = kept.received.filter(|received| received.index <= kept.applied)?;
         kept.received = None;
-        let upto = kept.sums.partition_point(|sums| sums.index <= received.index);
-        let ours = *kept.sums.get(upto.checked_sub(1)?)?;
+        let ours = kept.sums_at(received.index)?;
         let differed = kept.differs;
         // A previous difference does not count against another leader, or another epoch of the
         // same leader.

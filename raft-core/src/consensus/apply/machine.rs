@@ -20,7 +20,7 @@ use crate::runtime::applying::{catching, install_panic_hook};
 use crate::runtime::blocking::{is_simulated, spawn_blocking};
 use crate::runtime::fatal_error::FatalError;
 use crate::state_machine::{KeyValue, MachineError, OnDiskStateMachine, SnapshotWriter};
-use crate::types::typed_support::TypedSupport;
+use crate::types::typed_support::{FreesSpace, TypedSupport};
 
 /// Maximum number of queued jobs. openraft submits one at a time, in addition to a possible
 /// snapshot.
@@ -44,6 +44,7 @@ pub(crate) struct Machine {
     pub(crate) preload: Preload,
     /// `None` unless the machine is typed.
     pub(crate) typed: Option<Arc<TypedSupport>>,
+    pub(crate) frees_space: Option<FreesSpace>,
 }
 
 struct Shared {
@@ -79,6 +80,7 @@ impl Machine {
     ) -> io::Result<Machine> {
         install_panic_hook();
         let typed = machine.typed_support();
+        let frees_space = machine.frees_space();
         let (jobs, mut waiting) = mpsc::channel::<Job>(JOBS);
         let halted = Arc::new(AtomicBool::new(false));
         let slot = Arc::new(Mutex::new(Slot::Some(Box::new(machine))));
@@ -110,6 +112,7 @@ impl Machine {
             image: Arc::default(),
             preload: Preload::new(),
             typed,
+            frees_space,
         })
     }
 

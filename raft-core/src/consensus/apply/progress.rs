@@ -8,6 +8,7 @@ use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
 use tokio::sync::watch;
 
+use crate::consensus::apply::audit::Audit;
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
 use crate::consensus::apply::history::History;
 use crate::consensus::apply::replies::Replies;
@@ -24,10 +25,14 @@ pub(crate) struct Progress {
     in_machine: Mutex<Option<Position>>,
     /// Last applied membership entry, and the ids of the members removed up to it.
     pub(crate) removed: watch::Sender<(Option<LogId>, Arc<BTreeSet<NodeId>>)>,
+    /// Comparison of `history` with that of a majority.
+    pub(crate) audit: Audit,
     /// Size of the applied commands.
     pub(crate) volume: Volume,
     /// Log time of the last applied command; 0 before the first.
     log_time_unix_ms: AtomicU64,
+    /// Log time until which there is no room for a new idempotency key.
+    pub(crate) keys_full_until: AtomicU64,
     /// Highest applied command version.
     version: AtomicU32,
     /// Commands in the log that were skipped, as far as known.
@@ -46,8 +51,10 @@ impl Progress {
             applied: watch::Sender::new(None),
             in_machine: Mutex::default(),
             removed: watch::Sender::default(),
+            audit: Audit::default(),
             volume: Volume::new(snapshot_after_bytes),
             log_time_unix_ms: AtomicU64::new(0),
+            keys_full_until: AtomicU64::new(0),
             version: AtomicU32::new(0),
             skipped: Mutex::default(),
             history,
@@ -95,6 +102,7 @@ impl Progress {
     pub(super) fn show(&self, engine_state: &mut EngineState, observer: &Observer) {
         let engine_records = &engine_state.records;
         engine_state.sessions.report(engine_records.time_unix_ms, &observer.metrics);
+        self.keys_full_until.store(engine_state.sessions.keys_full_until(), Ordering::Relaxed);
         self.version.store(engine_records.version, Ordering::Release);
         self.log_time_unix_ms.store(engine_records.time_unix_ms, Ordering::Relaxed);
         let at = *engine_records.membership.log_id();

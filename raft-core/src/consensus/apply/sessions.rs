@@ -9,7 +9,7 @@
 //! - `record.rs`, `stored.rs`: the table as records, stored with the application's state.
 //! - `snapshot.rs`: the table at the beginning of a snapshot.
 
-mod fill;
+pub(crate) mod fill;
 pub(crate) mod keys;
 mod limits;
 pub(crate) mod record;

@@ -174,6 +174,7 @@ impl InboundCalls {
     ) -> Result<AppendEntriesRequest<TypeConfig>, Status> {
         let acknowledged = request.acknowledged.map(read_position);
         let (digest, log_clock) = (request.digest, request.log_clock_unix_ms);
+        let audit = request.audit;
         let request = read_append(from, request)?;
         if let Some(had) = acknowledged {
             self.remember(had).await?;
@@ -183,6 +184,9 @@ impl InboundCalls {
         agrees.map_err(|error| Status::data_loss(error.to_string()))?;
         self.heard.record(from, term);
         self.clock.set(term, log_clock);
+        if let Some(audit) = audit {
+            self.progress.audit.receive(audit, &self.progress.history, &self.observer.fence);
+        }
         if let Some(digest) = digest {
             self.progress.history.receive(digest);
             self.progress.history.compare(&self.observer);
@@ -215,7 +219,11 @@ impl InboundCalls {
             leader_unreachable: self.observer.misses_leader.load(Ordering::Relaxed),
             leader_priority: self.observer.metrics.leader_priority.get() as u32,
             has_handed_over: self.observer.has_handed_over(),
-            never_votes: self.observer.never_votes,
+            // A fenced standby must not take the place of a sound voter.
+            never_votes: self.observer.never_votes || self.observer.fence.is_up(),
+            audit: self.progress.audit.take_report(),
+            is_fenced: self.observer.fence.is_up(),
+            has_room_to_free: self.observer.low_disk.has_room_to_free(),
         }
     }
 }

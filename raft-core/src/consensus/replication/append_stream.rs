@@ -87,6 +87,7 @@ impl AppendStream {
                 acknowledged: peer.metrics.acknowledged(term).map(wire_position),
                 digest: next_digest(&mut digest_due, peer),
                 log_clock_unix_ms: log_clock(peer, term),
+                audit: peer.outbound.progress.audit.request_for(peer.id, term),
                 ..wire_request(first)
             };
             push(&requests, first)?;
@@ -114,9 +115,10 @@ impl AppendStream {
         let digest = next_digest(&mut self.digest_due, peer);
         self.unanswered.push_back(Span::of(request));
         let log_clock_unix_ms = log_clock(peer, self.term);
+        let audit = peer.outbound.progress.audit.request_for(peer.id, self.term);
         push(
             &self.requests,
-            proto::AppendRequest { digest, log_clock_unix_ms, ..wire_request(request) },
+            proto::AppendRequest { digest, log_clock_unix_ms, audit, ..wire_request(request) },
         )
     }
 
@@ -138,6 +140,10 @@ impl AppendStream {
         peer.answered();
         peer.outbound.clocks.record(peer.id, self.term, &reply);
         peer.metrics.low_disk.store(reply.low_disk, Ordering::Relaxed);
+        let is_exhausted = reply.low_disk && !reply.has_room_to_free;
+        peer.metrics.is_exhausted.store(is_exhausted, Ordering::Relaxed);
+        peer.metrics.is_fenced.store(reply.is_fenced, Ordering::Relaxed);
+        peer.outbound.progress.audit.record(peer.id, reply.audit, reply.is_fenced);
         peer.metrics.applied.set(reply.applied_index);
         peer.metrics.misses_us.store(reply.leader_unreachable, Ordering::Relaxed);
         peer.metrics.leader_priority.set(reply.leader_priority.into());
@@ -183,6 +189,7 @@ pub(crate) fn wire_request(request: &Request) -> proto::AppendRequest {
         caller: None,
         acknowledged: None,
         digest: None,
+        audit: None,
         log_clock_unix_ms: 0,
         vote: Some(wire_vote(&request.vote)),
         previous: request.prev_log_id.map(wire_log_id),

@@ -33,6 +33,7 @@ pub(crate) async fn send(
     vote: Vote,
     file: SnapshotFile,
 ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+    check_fence(peer)?;
     let Some(sending) = peer.outbound.offers.begin(peer.id, &file) else {
         let why = "the snapshot is damaged, and another one is on its way";
         return Err(CallError::from(Unreachable::from_string(why)).into());
@@ -48,6 +49,13 @@ pub(crate) async fn send(
         sending.finish();
     }
     Ok(sent)
+}
+
+fn check_fence(peer: &PeerClient) -> Result<(), Unreachable<TypeConfig>> {
+    match peer.outbound.observer.fence.is_up() {
+        true => Err(Unreachable::from_string("a fenced replica sends no snapshot")),
+        false => Ok(()),
+    }
 }
 
 async fn transfer(
@@ -148,6 +156,7 @@ async fn feed(
     };
     let mut body = read(move || SnapshotBody::open(&file, offset)).await?;
     loop {
+        check_fence(peer)?;
         let (next, rest) = read(move || body.next_chunk().map(|next| (next, body))).await?;
         body = rest;
         let is_last = next.data.is_empty();

@@ -62,10 +62,12 @@ impl Compaction {
             was_sending = sent.is_some();
             let held = sent.and_then(|file| file.meta.last_applied);
             let held = held.map(|at| at.index);
-            // Space matters more than the slow members and subscriptions for which entries are
-            // kept. But the newest segment is never freed.
+            let is_pinned = self.offers.is_log_pinned();
+            // Space matters more than the slow members, subscriptions and backups for which entries
+            // are kept. But the newest segment is never freed.
             let upto = match low_disk.is_low() && log.stats().segments > 1 {
                 true => newest.map(|newest| newest.min(held.unwrap_or(u64::MAX))),
+                false if is_pinned => None,
                 false => self.purge_upto(newest, held, volume),
             };
             // A leader postpones the whole purge while a member is sent any of it. A target that
@@ -82,7 +84,7 @@ impl Compaction {
             // A new snapshot is acted on at once: the log can recycle only a few files at a time.
             tokio::select! {
                 newer = summary.wait_for(is_newer) => if newer.is_err() { return },
-                () = tokio::time::sleep(PAUSE), if was_sending || is_postponed => {}
+                () = tokio::time::sleep(PAUSE), if was_sending || is_postponed || is_pinned => {}
                 () = low_disk.measured_low() => {}
             }
         }

@@ -93,6 +93,7 @@ impl DiskWatch {
             low_looks =
                 if self.observer.low_disk.is_low() { low_looks.saturating_add(1) } else { 0 };
             let (refuses, successor) = self.judge();
+            self.observer.low_disk.set_refuses_all(refuses && self.is_exhausted());
             self.observer.low_disk.set_refuses(refuses);
             if let Some(to) = successor
                 && low_looks >= LOW_LOOKS
@@ -185,6 +186,20 @@ impl DiskWatch {
             }
             Err(_) => {}
         }
+    }
+
+    /// Returns whether even commands that free space must be refused.
+    fn is_exhausted(&self) -> bool {
+        let here = !self.observer.low_disk.has_room_to_free();
+        let status = self.status.borrow();
+        if status.role != Role::Leader {
+            return here;
+        }
+        let voters = status.voters.iter().map(|voter| match voter.id == status.node_id {
+            true => here,
+            false => self.observer.metrics.peer(voter.id).is_exhausted.load(Ordering::Relaxed),
+        });
+        must_refuse(here, voters)
     }
 
     /// Returns whether commands must be refused, and the member that should lead instead of this

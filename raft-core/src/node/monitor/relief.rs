@@ -24,18 +24,29 @@ pub(super) async fn run(engine: Engine, machine: Machine, log: Arc<dyn LogStore>
         low_disk.measured_low().await;
         let applied = *engine.applied().borrow();
         let snapshot = engine.summary().borrow().snapshot;
-        // A purge frees only whole segments, and never the newest.
-        if log.stats().segments <= 1 || applied <= snapshot {
+        if applied <= snapshot {
             continue;
         }
         // A snapshot that filled the disk would stop the node at its next append.
-        match fits(&machine, low_disk.space().free_bytes / 2).await {
+        let room = low_disk.space().free_bytes / 2;
+        // A purge frees only whole segments, and never the newest. Without one, a snapshot helps
+        // only if commands have made the state clearly smaller than the last.
+        let frees_log = log.stats().segments > 1;
+        let limit = match engine.offers().newest() {
+            _ if frees_log => room,
+            Some(last) => room.min(last.meta.length / 2),
+            None => continue,
+        };
+        match fits(&machine, limit).await {
             Ok(true) => {
-                tracing::info!("low disk space: writing a snapshot, to purge the log");
+                tracing::info!(
+                    "low disk space: writing a snapshot, to purge the log and the last one"
+                );
                 if !engine.want_snapshot().await {
                     return;
                 }
             }
+            Ok(false) if !frees_log => {}
             Ok(false) => tracing::warn!(
                 "low disk space: a snapshot does not fit, so the log cannot be purged; free some \
                  space or enlarge the disk"

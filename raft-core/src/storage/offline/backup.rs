@@ -4,7 +4,7 @@ use std::io::{self, BufWriter, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_core_disk::{FileWriter, ReadOnlyDisk, RealDisk, Replacement};
+use raft_core_disk::{FileWriter, ReadOnlyDisk};
 use raft_core_log::read_only::ReadOnlyLog;
 use raft_core_types::member::{ClusterId, NodeId};
 use raft_core_types::position::Position;
@@ -12,13 +12,13 @@ use telegraph_proto::raft as proto;
 use telegraph_proto::raft::BackupHead;
 
 use crate::identity::text_file::DataFiles;
-use crate::identity::{Identity, read_identity, schema_file};
-use crate::runtime::clock::{SystemClock, WallClock as _};
+use crate::identity::{Identity, fence, read_identity};
 use crate::storage::offline::backup_file::reader::BackupReader;
 use crate::storage::offline::backup_file::writer::BackupWriter;
+use crate::storage::offline::backup_steps::{copy_entries, new_head, write_aside};
 use crate::storage::offline::error::{OfflineError, of_start};
 use crate::storage::offline::locked_dir::{LockedDir, check_directory, lock_data_dir};
-use crate::storage::offline::log::{READ_BYTES, committed_of, entry_of, open, vote_of};
+use crate::storage::offline::log::{READ_BYTES, committed_of, open, vote_of};
 use crate::storage::offline::snapshot::{SnapshotSummary, newest_sound, position_of, summary};
 use crate::storage::snapshot::file::SnapshotFile;
 
@@ -112,12 +112,18 @@ fn backup_log(
         ));
     };
     let _lock = lock_data_dir(data_dir)?;
+    if fence::is_saved(&files) {
+        tracing::warn!(
+            "this node is fenced, so its snapshot may be wrong; use the data of another node if \
+             there is one"
+        );
+    }
     let dir = LockedDir::log(&data_dir.join("log"))?;
     let log = open(&dir)?;
     let (snapshot, passed_over) = newest_sound(files.disk(), &data_dir.join("snapshots"))?;
     let source = BackupContent::new(&log, dir.path(), snapshot, tail, before)?;
     let head = head_of(&files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
-    write_aside(to, |aside| source.write(aside, to, &head, &mut |_, _| {}))?;
+    write_aside(to, |aside, _| source.write(aside, to, &head, &mut |_, _| {}))?;
     Ok(BackupSummary { passed_over, ..summary_of(&head) })
 }
 
@@ -206,7 +212,7 @@ fn copy_snapshot(
     let term = term.max(last.term);
     let source = BackupContent { log: None, snapshot: Some(snapshot), from: 0, to: 0, last, term };
     let head = head_of(files, identity, &source).map_err(|source| OfflineError::io(to, source))?;
-    write_aside(to, |aside| source.write(aside, to, &head, progress))?;
+    write_aside(to, |aside, _| source.write(aside, to, &head, progress))?;
     Ok(BackupSummary { passed_over, ..summary_of(&head) })
 }
 
@@ -299,17 +305,8 @@ impl<'a> BackupContent<'a> {
             writer.body(&mut body).map_err(wrong)?;
         }
         if let Some((log, path)) = self.log {
-            let mut next = self.from;
-            while next < self.to {
-                let records = log.read(next, self.to, READ_BYTES);
-                let records = records.map_err(|source| OfflineError::of_read(path, 0, source))?;
-                let Some(last) = records.last() else { break };
-                next = last.index.saturating_add(1);
-                for record in &records {
-                    entry_of(record, path)?;
-                    writer.entry(&record.payload).map_err(wrong)?;
-                }
-            }
+            let read = |from| log.read(from, self.to, READ_BYTES);
+            copy_entries(head, read, path, |entry| writer.entry(entry).map_err(wrong))?;
         }
         let mut buffered = writer.finish().map_err(wrong)?;
         buffered.flush().map_err(wrong)
@@ -334,23 +331,16 @@ fn head_of(
     identity: Identity,
     source: &BackupContent<'_>,
 ) -> io::Result<BackupHead> {
-    let mut backup_id = [0; 16];
-    getrandom::fill(&mut backup_id).map_err(io::Error::other)?;
     Ok(BackupHead {
-        backup_id: backup_id.to_vec().into(),
-        cluster_id: identity.cluster_id.into(),
-        node_id: identity.node_id,
-        time_unix_ms: SystemClock.now_unix_ms(),
         snapshot: source.snapshot.as_ref().map(|file| file.meta.clone()),
         entries: source.to.saturating_sub(source.from),
         last: Some(source.last),
         term: source.term,
-        lineage_id: identity.restored.map(Into::into).unwrap_or_default(),
-        schema: schema_file::read(files).map_err(io::Error::other)?.into(),
+        ..new_head(files, identity)?
     })
 }
 
-fn summary_of(head: &BackupHead) -> BackupSummary {
+pub(super) fn summary_of(head: &BackupHead) -> BackupSummary {
     let id = |bytes: &[u8]| ClusterId::try_from(bytes).unwrap_or_default();
     BackupSummary {
         backup_id: head.backup_id.as_ref().try_into().unwrap_or_default(),
@@ -369,22 +359,4 @@ fn summary_of(head: &BackupHead) -> BackupSummary {
 /// Returns the id of the cluster in which the history in a backup began.
 pub(crate) fn lineage_of(head: &BackupHead) -> &[u8] {
     if head.lineage_id.is_empty() { &head.cluster_id } else { &head.lineage_id }
-}
-
-/// Creates a file completely and durably, or not at all.
-fn write_aside(
-    to: &Path,
-    write: impl FnOnce(FileWriter) -> Result<(), OfflineError>,
-) -> Result<(), OfflineError> {
-    if to.exists() {
-        return Err(OfflineError::refused(
-            to,
-            "exists already; move it away or choose another file name",
-        ));
-    }
-    let wrong = |source| OfflineError::io(to, source);
-    let new = Replacement::begin(&RealDisk, to).map_err(wrong)?;
-    write(FileWriter::new(Arc::clone(new.file()), 0))?;
-    new.file().sync_data().map_err(wrong)?;
-    new.commit().map_err(wrong)
 }

@@ -39,6 +39,8 @@ struct Offers {
     sent: Option<SentSnapshot>,
     /// Id of a snapshot whose file was found to be damaged.
     damaged: Option<String>,
+    /// Has one further owner for each [`LogPin`].
+    pins: Arc<()>,
 }
 
 /// Snapshot of which at least one transfer was started.
@@ -64,6 +66,12 @@ pub(crate) struct SnapshotTransfer {
     offers: SnapshotOffers,
     to: u64,
     id: String,
+}
+
+/// Keeps the log from being purged while a backup copies it.
+#[derive(Debug)]
+pub(crate) struct LogPin {
+    _share: Arc<()>,
 }
 
 impl SnapshotOffers {
@@ -141,6 +149,14 @@ impl SnapshotOffers {
             sent.transfers.entry(to).or_insert(begun).under_way += 1;
         }
         Some(SnapshotTransfer { offers: self.clone(), to, id })
+    }
+
+    pub(crate) fn pin_log(&self) -> LogPin {
+        LogPin { _share: Arc::clone(&self.lock().pins) }
+    }
+
+    pub(crate) fn is_log_pinned(&self) -> bool {
+        Arc::strong_count(&self.lock().pins) > 1
     }
 
     /// Records that a snapshot's file is damaged, and requests a new snapshot.

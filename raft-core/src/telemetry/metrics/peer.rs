@@ -21,6 +21,10 @@ pub(crate) struct PeerMetrics {
     pub(crate) contacts: ReachabilityReports,
     /// True if the member last reported low disk space.
     pub(crate) low_disk: AtomicBool,
+    /// True if it also reported no room for commands that free space.
+    pub(crate) is_exhausted: AtomicBool,
+    /// True if the member last reported that it is fenced.
+    pub(crate) is_fenced: AtomicBool,
     /// True if the member last reported that its calls reach a quorum but not this node.
     pub(crate) misses_us: AtomicBool,
     /// Priority as leader that the member last reported.
@@ -44,6 +48,8 @@ impl Default for PeerMetrics {
             under_way: Gauge::default(),
             contacts: ReachabilityReports::default(),
             low_disk: AtomicBool::new(false),
+            is_exhausted: AtomicBool::new(false),
+            is_fenced: AtomicBool::new(false),
             misses_us: AtomicBool::new(false),
             leader_priority: Gauge::default(),
             has_handed_over: AtomicBool::new(false),

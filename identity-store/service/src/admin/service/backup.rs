@@ -1,15 +1,41 @@
-//! The gRPC service for backups. The caller writes the file, so only it knows the outcome.
+//! The gRPC services for backups. The caller writes the file, so only it knows the outcome.
 
+use raft_core_ops::backup::stream::{self, Chunks};
 use telegraph_proto::admin::backup_service_server::{BackupService, BackupServiceServer};
-use telegraph_proto::admin::{BegunBackup, Done, EndBackupRequest, TakeSnapshotRequest};
+use telegraph_proto::admin::backup_stream_service_server::{
+    BackupStreamService, BackupStreamServiceServer,
+};
+use telegraph_proto::admin::{
+    BegunBackup, Done, EndBackupRequest, ReadBackupRequest, TakeSnapshotRequest,
+};
 use tonic::{Request, Response};
 
 use crate::admin::service::{AdminHandle, Administration, Answer, CallerKind, act};
+use crate::config::program::PROGRAM;
 
 impl AdminHandle {
     /// Returns the service, for the owner of the manager's files.
     pub(crate) fn for_backups(&self) -> BackupServiceServer<impl BackupService> {
         BackupServiceServer::new(Administration { handle: self.clone(), caller: CallerKind::Owner })
+    }
+
+    /// Returns the service that sends backups, for the same caller.
+    pub(crate) fn for_backup_streams(&self) -> BackupStreamServiceServer<impl BackupStreamService> {
+        let owner = Administration { handle: self.clone(), caller: CallerKind::Owner };
+        BackupStreamServiceServer::new(owner)
+    }
+}
+
+#[tonic::async_trait]
+impl BackupStreamService for Administration {
+    type ReadBackupStream = Chunks;
+
+    async fn read_backup(&self, request: Request<ReadBackupRequest>) -> Answer<Chunks> {
+        let parts = self.admit_owner()?;
+        let act = act(&request, "backup", "");
+        let api = &parts.edge.api;
+        let sending = stream::send(&api.node, PROGRAM, api.deadline, Some(act.id.clone()));
+        act.begin(&parts.data_dir, sending).await.map(Response::new)
     }
 }
 

@@ -43,7 +43,7 @@ fn log(entries: u64, bytes: usize) -> (Arc<MemoryLog>, Arc<Progress>, LogFollowe
 /// Subscribes at a node that never stops.
 fn subscribe(changes: &LogFollower, from: Option<Position>) -> Subscription {
     let ended = Box::leak(Box::new(watch::Sender::new(None)));
-    Subscription::begin(changes.clone(), from, ended.subscribe())
+    Subscription::begin(changes.clone(), Arc::default(), from, ended.subscribe())
 }
 
 async fn indexes(subscription: &mut Subscription, count: usize) -> Vec<u64> {
@@ -59,7 +59,7 @@ async fn nothing_is_told_before_it_is_applied() {
     let (_log, progress, changes) = log(10, 1);
     let ended = watch::Sender::new(None);
     let mut subscription =
-        Subscription::begin(changes, Some(Position::default()), ended.subscribe());
+        Subscription::begin(changes, Arc::default(), Some(Position::default()), ended.subscribe());
     assert!(futures_util::poll!(Box::pin(subscription.next())).is_pending());
     progress.applied.send_replace(Some(at(1, 5)));
     assert_eq!(indexes(&mut subscription, 2).await, [2, 4]);

@@ -3,7 +3,23 @@
 use crate::consensus::apply::sessions::Sessions;
 use crate::telemetry::metrics::Metrics;
 
+/// Places in the table of sessions that idempotency keys leave free: a thirty-second of it.
+pub(crate) const RESERVED_SESSIONS: u64 = 4096;
+
 impl Sessions {
+    /// Returns the log time until which there is no room for a new key, or 0. Call it after `report`.
+    pub(crate) fn keys_full_until(&self) -> u64 {
+        if let Some(keys) = &self.keys {
+            return keys.full_until();
+        }
+        let room = self.limits.sessions.saturating_sub(self.open.len() - self.idle);
+        if room as u64 > RESERVED_SESSIONS {
+            return 0;
+        }
+        let oldest_busy = self.by_use.range((self.idle_before_unix_ms, [0; 16])..).next();
+        oldest_busy.map_or(0, |(used, _)| used + self.limits.idle_ms)
+    }
+
     /// Sets the gauges as of this log time.
     pub(crate) fn report(&mut self, time_unix_ms: u64, metrics: &Metrics) {
         let from = self.idle_before_unix_ms;

@@ -96,6 +96,13 @@ impl Keys {
         self.queue.len() as u64
     }
 
+    /// Returns the log time until which there is no room for a new key, or 0.
+    pub(crate) fn full_until(&self) -> u64 {
+        let oldest = self.queue.front().filter(|_| self.count() >= self.limits.keys.into());
+        let keep_ms = u64::from(self.limits.keep_seconds) * 1000;
+        oldest.map_or(0, |key| key.time_unix_ms.saturating_add(keep_ms))
+    }
+
     /// Returns the position and the reply of the command that was applied under a key.
     pub(crate) fn find(&self, id: &ClientId) -> Option<(Position, Option<Bytes>)> {
         let key = self.queue.get(self.place(*self.numbers.get(id)?)?)?;

@@ -1,0 +1,82 @@
+//! Steps that the backups of stopped and of running nodes have in common.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use raft_core_disk::{FileWriter, RealDisk, Replacement};
+use raft_core_log::Record;
+use telegraph_proto::raft::BackupHead;
+
+use crate::identity::text_file::DataFiles;
+use crate::identity::{Identity, schema_file};
+use crate::runtime::clock::{SystemClock, WallClock as _};
+use crate::storage::offline::error::OfflineError;
+use crate::storage::offline::log::entry_of;
+
+/// Returns the head of a new backup, without its content.
+pub(super) fn new_head(files: &DataFiles, identity: Identity) -> io::Result<BackupHead> {
+    let mut backup_id = [0; 16];
+    getrandom::fill(&mut backup_id).map_err(io::Error::other)?;
+    Ok(BackupHead {
+        backup_id: backup_id.to_vec().into(),
+        cluster_id: identity.cluster_id.into(),
+        node_id: identity.node_id,
+        time_unix_ms: SystemClock.now_unix_ms(),
+        lineage_id: identity.restored.map(Into::into).unwrap_or_default(),
+        schema: schema_file::read(files).map_err(io::Error::other)?.into(),
+        ..BackupHead::default()
+    })
+}
+
+/// Passes exactly the entries that `head` announces to `write`, or fails. `read` returns some
+/// entries from an index on, and none beyond the last of the backup.
+pub(super) fn copy_entries(
+    head: &BackupHead,
+    read: impl Fn(u64) -> io::Result<Vec<Record>>,
+    log: &Path,
+    mut write: impl FnMut(&[u8]) -> Result<(), OfflineError>,
+) -> Result<(), OfflineError> {
+    let last = head.last.unwrap_or_default();
+    let mut next = last.index + 1 - head.entries;
+    while next <= last.index {
+        let records = read(next).map_err(|source| OfflineError::of_read(log, 0, source))?;
+        if records.first().is_none_or(|first| first.index != next) {
+            return Err(log_has_changed(log));
+        }
+        for record in &records {
+            if record.index == last.index && record.term != last.term {
+                return Err(log_has_changed(log));
+            }
+            entry_of(record, log)?;
+            write(&record.payload)?;
+            next += 1;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn log_has_changed(log: &Path) -> OfflineError {
+    let why = "entries were purged or replaced during the backup, because of a low disk or a new \
+               leader; try again";
+    OfflineError::refused(log, why)
+}
+
+/// Creates a file completely and durably, or not at all. `write` also gets its temporary name.
+pub(super) fn write_aside<T>(
+    to: &Path,
+    write: impl FnOnce(FileWriter, &Path) -> Result<T, OfflineError>,
+) -> Result<T, OfflineError> {
+    if to.exists() {
+        return Err(OfflineError::refused(
+            to,
+            "exists already; move it away or choose another file name",
+        ));
+    }
+    let wrong = |source| OfflineError::io(to, source);
+    let new = Replacement::begin(&RealDisk, to).map_err(wrong)?;
+    let written = write(FileWriter::new(Arc::clone(new.file()), 0), &new.path())?;
+    new.file().sync_data().map_err(wrong)?;
+    new.commit().map_err(wrong)?;
+    Ok(written)
+}

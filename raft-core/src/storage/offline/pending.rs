@@ -1,0 +1,189 @@
+//! Writes the backup that a running node has begun: its last snapshot, and the log after it.
+
+use std::fmt;
+use std::io::{self, BufWriter, Read, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use raft_core_log::LogStore;
+use raft_core_types::position::Position;
+use telegraph_proto::raft::{self as proto, BackupHead};
+
+use crate::error::ReadError;
+use crate::identity::Identity;
+use crate::identity::text_file::DataFiles;
+use crate::runtime::blocking::spawn_blocking;
+use crate::storage::offline::backup::{BackupSummary, summary_of, verify_backup};
+use crate::storage::offline::backup_file::writer::BackupWriter;
+use crate::storage::offline::backup_steps::{copy_entries, log_has_changed, new_head, write_aside};
+use crate::storage::offline::error::OfflineError;
+use crate::storage::offline::log::READ_BYTES;
+use crate::storage::snapshot::file::{BLOCK_BYTES, SnapshotFile};
+use crate::storage::snapshot::offer::{LogPin, SnapshotOffers};
+
+/// A backup from [`Node::begin_backup`](crate::Node::begin_backup), whose content is fixed. While
+/// it exists, the node does not purge its log, unless its disk is low.
+#[must_use = "nothing is written until `save` or `write_to` is called"]
+pub struct PendingBackup {
+    head: BackupHead,
+    /// An open file, which outlasts the removal of the snapshot.
+    body: Box<dyn Read + Send>,
+    log: Arc<dyn LogStore>,
+    log_path: PathBuf,
+    estimated_bytes: u64,
+    unconfirmed: Option<ReadError>,
+    /// The node's vote at the beginning. One leader replaces an entry at most once, so the entries
+    /// belong to one log if this and the last entry stay the same.
+    vote: Option<Bytes>,
+    _pin: LogPin,
+}
+
+/// The parts of a running node that a backup needs.
+pub(crate) struct BackupSource {
+    pub(crate) files: DataFiles,
+    pub(crate) identity: Identity,
+    pub(crate) log: Arc<dyn LogStore>,
+    pub(crate) offers: SnapshotOffers,
+    pub(crate) members: Vec<proto::Member>,
+    pub(crate) term: u64,
+    /// Result of a linearizable read.
+    pub(crate) confirmed: Result<Position, ReadError>,
+}
+
+struct OpenSnapshot {
+    file: SnapshotFile,
+    body: Box<dyn Read + Send>,
+}
+
+impl PendingBackup {
+    /// Returns the reason why no quorum has confirmed that the backup has all acknowledged writes.
+    /// It then has the node's whole log, including writes whose callers got no answer.
+    #[must_use]
+    pub fn unconfirmed(&self) -> Option<&ReadError> {
+        self.unconfirmed.as_ref()
+    }
+
+    /// Returns about how large the backup will be.
+    #[must_use]
+    pub fn estimated_bytes(&self) -> u64 {
+        self.estimated_bytes
+    }
+
+    /// Writes the backup to a new file, which is durable when this returns.
+    ///
+    /// # Errors
+    /// If the file exists, and as [`write_to`](PendingBackup::write_to). No file is created then.
+    pub async fn save(self, to: impl Into<PathBuf>) -> Result<BackupSummary, OfflineError> {
+        let to = to.into();
+        let name = to.clone();
+        let saving =
+            spawn_blocking(move || write_aside(&to, |mut aside, _| self.write(&mut aside, &to)));
+        saving.await.map_err(|error| OfflineError::io(&name, error.into()))?
+    }
+
+    /// Writes the bytes of the backup's file to a stream. Blocks.
+    ///
+    /// # Errors
+    /// If a read or write fails, or the node has had to drop entries meanwhile. The stream then
+    /// lacks its end, and cannot be restored.
+    pub fn write_to(self, to: &mut dyn Write) -> Result<BackupSummary, OfflineError> {
+        self.write(to, Path::new("the backup's stream"))
+    }
+
+    fn write(mut self, to: &mut dyn Write, name: &Path) -> Result<BackupSummary, OfflineError> {
+        let wrong = |source| OfflineError::io(name, source);
+        let buffered = BufWriter::with_capacity(BLOCK_BYTES, to);
+        let mut writer = BackupWriter::begin(buffered, &self.head).map_err(wrong)?;
+        writer.body(&mut self.body).map_err(wrong)?;
+        let end = self.head.last.unwrap_or_default().index + 1;
+        let read = |from| self.log.read(from, end, READ_BYTES);
+        copy_entries(&self.head, read, &self.log_path, |entry| writer.entry(entry).map_err(wrong))?;
+        if self.unconfirmed.is_some() && self.log.state().vote != self.vote {
+            return Err(log_has_changed(&self.log_path));
+        }
+        writer.finish().map_err(wrong)?;
+        Ok(summary_of(&self.head))
+    }
+}
+
+/// Saves the bytes from [`PendingBackup::write_to`] in a new file, durably. Blocks.
+///
+/// # Errors
+/// If the file exists, or the bytes are not a whole backup. No file is created then.
+pub fn save_stream(from: &mut dyn Read, to: &Path) -> Result<BackupSummary, OfflineError> {
+    write_aside(to, |aside, unfinished| {
+        let mut aside = BufWriter::with_capacity(BLOCK_BYTES, aside);
+        let copied = io::copy(from, &mut aside).and_then(|_| aside.flush());
+        copied.map_err(|source| OfflineError::io(to, source))?;
+        verify_backup(unfinished)
+    })
+}
+
+impl BackupSource {
+    /// Fixes the content of the backup. Blocks.
+    pub(crate) fn open(self) -> Result<PendingBackup, OfflineError> {
+        // A purge that was decided before the pin ends at the snapshot that is opened after it.
+        let pin = self.offers.pin_log();
+        let snapshot = self.open_snapshot()?;
+        let base = snapshot.as_ref().map(|it| it.file.upto());
+        let log_path = self.files.directory().join("log");
+        let unreadable = |source| OfflineError::of_read(&log_path, 0, source);
+        let state = self.log.state();
+        let end = match &self.confirmed {
+            Ok(applied) => Some(*applied),
+            // The leader may have acknowledged entries without telling this node.
+            Err(_) => state.last.map(|last| Position { term: last.term, index: last.index }),
+        };
+        let Some(last) =
+            end.filter(|end| base.is_none_or(|it| end.index > it.index && *end > it)).or(base)
+        else {
+            return Err(OfflineError::refused(&log_path, "is empty; back up another node"));
+        };
+        let from = base.map_or(0, |base| base.index + 1);
+        let head = BackupHead {
+            snapshot: snapshot.as_ref().map(|it| it.file.meta.clone()),
+            entries: last.index + 1 - from,
+            last: Some(proto::Position { term: last.term, index: last.index }),
+            term: self.term.max(last.term),
+            members: self.members,
+            ..new_head(&self.files, self.identity).map_err(unreadable)?
+        };
+        let entry_bytes = self.log.bytes_between(from, last.index + 1).map_err(unreadable)?;
+        Ok(PendingBackup {
+            estimated_bytes: entry_bytes + head.snapshot.as_ref().map_or(0, |meta| meta.length),
+            head,
+            body: snapshot.map_or(Box::new(io::empty()), |it| it.body),
+            log: self.log,
+            log_path,
+            unconfirmed: self.confirmed.err(),
+            vote: state.vote,
+            _pin: pin,
+        })
+    }
+
+    fn open_snapshot(&self) -> Result<Option<OpenSnapshot>, OfflineError> {
+        while let Some(file) = self.offers.newest() {
+            match file.body_from(0).and_then(|body| file.verify().map(|()| body)) {
+                Ok(body) => return Ok(Some(OpenSnapshot { file, body: Box::new(body) })),
+                // A newer snapshot has replaced this one meanwhile.
+                Err(_) if self.offers.newest().as_ref() != Some(&file) => {}
+                Err(error) => {
+                    self.offers.mark_damaged(&file);
+                    let why = format!(
+                        "the snapshot cannot be read ({error}). The node writes a new one; check \
+                         the disk, and try again"
+                    );
+                    return Err(OfflineError::refused(&file.path, why));
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl fmt::Debug for PendingBackup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PendingBackup").field("last", &self.head.last).finish_non_exhaustive()
+    }
+}
