@@ -10,6 +10,7 @@
 //! DATA/retired     the reason why the node must never start again (`retired.rs`), if any
 //! DATA/reached     how far the log had reached (`high_water.rs`)
 //! DATA/clock       the gap between wall clock and log time (`clock_gap.rs`), if any
+//! DATA/log-time    a log time after the last command (`time_floor.rs`), if any
 //! DATA/lost        the entries that the log has lost (`high_water.rs`), if any
 //! DATA/peers       the known incarnation of each member (`known_incarnations.rs`)
 //! DATA/addresses   last known addresses of the cluster (`formation/joiner.rs`), if it was searched
@@ -36,6 +37,7 @@ pub(crate) mod schema_file;
 pub(crate) mod signing_key;
 pub(crate) mod starts;
 pub(crate) mod text_file;
+pub(crate) mod time_floor;
 
 #[cfg(test)]
 pub(crate) mod tests;

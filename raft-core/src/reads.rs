@@ -51,6 +51,15 @@ pub(crate) type ReadIndexResult = Result<Position, NotLeading>;
 /// Minimum timeout of a round: many times the round trip of a loaded machine.
 const ROUND_MIN: Duration = Duration::from_secs(1);
 
+/// A moment whose age includes suspends, during which the monotonic clock stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Moment {
+    at: Instant,
+    /// Time for which the machine had been suspended. It was read no later than `at`, so the age
+    /// is never too low.
+    suspended: Duration,
+}
+
 /// Serves the reads of a node; cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Reads {
@@ -63,7 +72,7 @@ pub(crate) struct Reads {
     /// Rounds that ask the leader on another node; `None` if it did not answer or does not lead.
     remote: SharedRounds<Option<Position>>,
     /// Time before which every command acknowledged by any member has been applied here.
-    complete_until: Arc<Mutex<Option<Instant>>>,
+    complete_until: Arc<Mutex<Option<Moment>>>,
     /// True while a background read renews `complete_until`.
     renewing: Arc<AtomicBool>,
     /// Timeout of that read: the round in progress, and its own.
@@ -164,6 +173,7 @@ impl Reads {
             }
             let leader = self.engine.leader();
             had_leader |= leader.is_some();
+            let suspended = self.engine.time_suspended();
             let confirmed = async {
                 match leader {
                     None => Ok(None),
@@ -174,7 +184,7 @@ impl Reads {
             let confirmed = timeout_at(deadline, confirmed).await;
             if let Some(found) = confirmed.map_err(|_| ReadError::Timeout)?? {
                 let applied = self.wait_applied(found.answer, deadline).await?;
-                self.record_complete(found.begun);
+                self.record_complete(Moment { at: found.begun, suspended });
                 return Ok(applied);
             }
             if !pause(&mut status, deadline).await {
@@ -245,7 +255,7 @@ impl Reads {
         self.engine.applied().borrow().unwrap_or_default()
     }
 
-    fn record_complete(&self, begun: Instant) {
+    fn record_complete(&self, begun: Moment) {
         let mut until = self.complete_until.lock().unwrap_or_else(PoisonError::into_inner);
         *until = (*until).max(Some(begun));
     }
@@ -253,7 +263,8 @@ impl Reads {
     /// Maximum age of the applied state; `None` if it was never confirmed.
     fn age(&self) -> Option<Duration> {
         let until = *self.complete_until.lock().unwrap_or_else(PoisonError::into_inner);
-        until.map(|until| until.elapsed())
+        let Moment { at, suspended } = until?;
+        Some(at.elapsed() + self.engine.time_suspended().saturating_sub(suspended))
     }
 }
 

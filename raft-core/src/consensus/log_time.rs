@@ -20,6 +20,7 @@ use crate::consensus::refusal::NotLeading;
 use crate::consensus::replication::clocks::VoterClocks;
 use crate::identity::clock_gap;
 use crate::identity::text_file::DataFiles;
+use crate::identity::time_floor::TimeFloor;
 use crate::runtime::tasks::blocking;
 use crate::types::log_time::{LogTime, SLEWED_MAX_MS};
 
@@ -39,16 +40,41 @@ const GRACE_LEASES: u32 = 6;
 /// Change of the gap that is saved, in milliseconds. Message delays stay below it.
 const GAP_CHANGE_MS: u64 = 1000;
 
+/// Age at which the floor is saved again while there is no gap, in milliseconds. It then matters
+/// only if the wall clocks are set back during an outage.
+const FLOOR_AGE_MS: u64 = 60_000;
+
 impl Engine {
     /// Returns the present log time; `None` if no leader has set the clock since this node's start.
     pub(crate) fn log_time(&self) -> Option<LogTime> {
-        let Reading { wall_ms, log_ms, term } = self.clock.read(self.progress.log_time());
+        let Reading { wall_ms, log_ms, term, .. } = self.clock.read(self.progress.log_time());
         let gap_ms = wall_ms.wrapping_sub(log_ms).cast_signed();
         (term > 0).then_some(LogTime { now_unix_ms: log_ms, gap_ms })
     }
 
+    /// Returns the time for which the machine has been suspended since it booted.
+    pub(crate) fn time_suspended(&self) -> Duration {
+        self.clock.wall.time_suspended()
+    }
+
+    /// Saves what the next start needs to measure the outage.
+    pub(crate) async fn save_clock(&self, files: &DataFiles, is_stopping: bool) -> io::Result<()> {
+        self.save_gap(files).await?;
+        let applied_ms = self.progress.log_time();
+        let Some(time) = self.log_time().filter(|_| applied_ms > 0) else { return Ok(()) };
+        let age_ms = time.now_unix_ms.saturating_sub(self.clock.saved_floor().after(applied_ms));
+        let has_gap = time.gap_ms.unsigned_abs() >= GAP_CHANGE_MS;
+        if is_stopping || has_gap || age_ms >= FLOOR_AGE_MS {
+            let floor = TimeFloor { reached_ms: time.now_unix_ms, applied_ms };
+            let files = files.clone();
+            blocking(move || floor.note(&files)).await?;
+            *self.clock.saved_floor() = floor;
+        }
+        Ok(())
+    }
+
     /// Saves the gap between wall clock and log time, if it has changed.
-    pub(crate) async fn save_gap(&self, files: &DataFiles) -> io::Result<()> {
+    async fn save_gap(&self, files: &DataFiles) -> io::Result<()> {
         let saved_ms = &self.clock.saved_gap_ms;
         if let Some(LogTime { gap_ms, .. }) = self.log_time()
             && gap_ms.abs_diff(saved_ms.load(Ordering::Relaxed)) >= GAP_CHANGE_MS

@@ -149,7 +149,7 @@ impl Shutdown {
             let _ = server.await;
         }
         self.tasks.end().await;
-        if in_order && let Err(error) = self.engine.save_gap(&self.directory.files).await {
+        if in_order && let Err(error) = self.engine.save_clock(&self.directory.files, true).await {
             tracing::warn!(
                 %error,
                 "failed to persist the offset between the system clock and the cluster's clock at \

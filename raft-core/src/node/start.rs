@@ -18,6 +18,7 @@ use crate::consensus::{Engine, EngineParts};
 use crate::error::StartError;
 use crate::identity::hold;
 use crate::identity::retired::Retirement;
+use crate::identity::time_floor::TimeFloor;
 use crate::identity::{clock_gap, schema_file};
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
@@ -115,6 +116,7 @@ pub(crate) async fn start(
             )
         })?;
     let saved_gap_ms = clock_gap::read(&storage.directory.files);
+    let floor = TimeFloor::read(&storage.directory.files).unwrap_or_default();
     let parts = EngineParts {
         log: Arc::clone(&storage.log),
         machine: machine.clone(),
@@ -123,7 +125,7 @@ pub(crate) async fn start(
         snapshots: storage.snapshots.clone(),
         members: members.clone(),
         retirement,
-        clock: Arc::new(LogClock::new(Arc::clone(&environment.clock), saved_gap_ms)),
+        clock: Arc::new(LogClock::new(Arc::clone(&environment.clock), saved_gap_ms, floor)),
         observer: storage.observer.clone(),
     };
     let engine = match start_engine(&config, parts, &storage).await {

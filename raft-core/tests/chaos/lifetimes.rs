@@ -1,8 +1,11 @@
 //! Keys and timers last as long as they should. The tests run in virtual time.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raft_core::testing::{Cluster, LogKind, simulate_on_this_thread};
+use raft_core::ReadLevel;
+use raft_core::error::ReadError;
+use raft_core::testing::{Cluster, LogKind, ShiftedClock, WallClock, simulate_on_this_thread};
 use tokio::time::{Instant, advance, sleep};
 
 use super::leading::{Order, order, rung, running};
@@ -109,4 +112,81 @@ async fn an_idle_cluster_writes_one_entry_an_hour_and_makes_up_for_a_small_step(
     cluster.node(1).propose("second", LONG).await.unwrap();
     let passed = ledgers.times(1)[1] - ledgers.times(1)[0];
     assert!(passed.abs_diff(began.elapsed().as_millis() as u64 + 150) < 30, "{passed}");
+}
+
+async fn log_time(cluster: &Cluster) -> u64 {
+    let node = cluster.node(cluster.leader().await);
+    cluster.wait("log time", || node.log_time().is_some()).await;
+    node.log_time().unwrap().now_unix_ms
+}
+
+#[tokio::test(start_paused = true)]
+async fn log_time_goes_on_after_a_step_back_and_a_crash_even_if_the_new_leader_was_away() {
+    let (cluster, _) = quiet(3).await;
+    cluster.agree().await;
+    let leader = cluster.leader().await;
+    let away = leader % 3 + 1;
+    shift_all(&cluster, -20_000);
+    sleep(SECOND * 2).await;
+    cluster.crash(away).await;
+    sleep(LONG).await;
+    let before = log_time(&cluster).await;
+    let crashed = Instant::now();
+    crash_all(&cluster).await;
+
+    let mut patient = cluster.config(leader);
+    patient.election_timeout_min *= 4;
+    patient.election_timeout_max *= 4;
+    patient.quorum_loss_probe_interval *= 4;
+    cluster.try_start_with(leader, patient).await.unwrap();
+    cluster.start(away).await;
+    assert_eq!(cluster.leader().await, away);
+    let passed = log_time(&cluster).await as i64 - before as i64;
+    assert!(passed.abs_diff(crashed.elapsed().as_millis() as i64) < 1000, "{passed} ms");
+}
+
+#[tokio::test(start_paused = true)]
+async fn log_time_does_not_follow_a_clock_that_is_set_back_while_the_node_is_stopped() {
+    let (cluster, _) = quiet(1).await;
+    sleep(LONG).await;
+    let before = log_time(&cluster).await;
+    cluster.shutdown(1).await.unwrap();
+    shift_all(&cluster, -DAY_MS);
+    cluster.start_all().await;
+    assert!(log_time(&cluster).await >= before);
+}
+
+#[derive(Debug, Default)]
+struct Laptop {
+    wall: ShiftedClock,
+    suspended: Mutex<Duration>,
+}
+
+impl WallClock for Laptop {
+    fn now_unix_ms(&self) -> u64 {
+        self.wall.now_unix_ms()
+    }
+
+    fn time_suspended(&self) -> Duration {
+        *self.suspended.lock().unwrap()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_age_of_a_stale_read_includes_a_suspend() {
+    simulate_on_this_thread();
+    let laptop = Arc::new(Laptop::default());
+    *laptop.suspended.lock().unwrap() = LONG * 9;
+    let clock = Arc::clone(&laptop);
+    let plan = Cluster::of(3).environment(move |_, environment| environment.clock = clock.clone());
+    let ledgers = Ledgers::default();
+    let cluster = plan.log(LogKind::Simulated).start(move |id, _| ledgers.open(id)).await;
+    let node = cluster.node(1);
+    let read = || node.wait_for_read(ReadLevel::Stale { max_age: LONG }, SECOND);
+    read().await.unwrap();
+    cluster.isolate(1);
+    read().await.unwrap();
+    *laptop.suspended.lock().unwrap() += LONG;
+    let refused = read().await;
+    assert!(matches!(refused, Err(ReadError::TooOld { age }) if age > Some(LONG)), "{refused:?}");
 }

@@ -29,9 +29,8 @@ pub enum ReadLevel {
     /// confirmation, because a deposed leader may still reach a node that is partitioned together
     /// with it.
     ///
-    /// The age is measured on this node's monotonic clock only. If that clock stops while the
-    /// machine is suspended, this time is not counted. Zero is equivalent to
-    /// [`ReadLevel::Linearizable`].
+    /// The age is measured on this node's monotonic clock. On Linux, the time for which the machine
+    /// was suspended is added. Zero is equivalent to [`ReadLevel::Linearizable`].
     Stale {
         /// Maximum age of the state.
         max_age: Duration,

@@ -211,6 +211,8 @@ impl InboundCalls {
             time_unix_ms: clocks.wall_ms,
             log_clock_unix_ms: clocks.log_ms,
             log_clock_term: clocks.term,
+            log_floor_unix_ms: clocks.floor.reached_ms,
+            log_floor_applied_unix_ms: clocks.floor.applied_ms,
             applied_index: self.progress.applied.borrow().map_or(0, |applied| applied.index),
             leader_unreachable: self.observer.misses_leader.load(Ordering::Relaxed),
             leader_priority: self.observer.metrics.leader_priority.get() as u32,

@@ -10,6 +10,7 @@ use telegraph_proto::raft::AppendReply;
 use tokio::time::Instant;
 
 use crate::consensus::log_clock::Reading;
+use crate::identity::time_floor::TimeFloor;
 
 /// Age at which a reading expires, because the clock may have been adjusted since. Members reply
 /// several times a second.
@@ -34,7 +35,11 @@ impl MemberClocks {
     pub(crate) fn record(&self, id: NodeId, term: u64, reply: &AppendReply) {
         let wall_ms = reply.time_unix_ms;
         let log_ms = if reply.log_clock_unix_ms == 0 { wall_ms } else { reply.log_clock_unix_ms };
-        let reading = Reading { wall_ms, log_ms, term: reply.log_clock_term };
+        let floor = TimeFloor {
+            reached_ms: reply.log_floor_unix_ms,
+            applied_ms: reply.log_floor_applied_unix_ms,
+        };
+        let reading = Reading { wall_ms, log_ms, term: reply.log_clock_term, floor };
         let mut readings = self.readings();
         if readings.insert(id, (term, Instant::now(), reading)).is_none() {
             // Remove the readings of members that may have left the cluster.
@@ -83,7 +88,9 @@ impl VoterClocks {
     /// Returns the time at which a new leader's log clock starts, given that of the last command.
     /// It is `None` until a majority has replied and, if it `can_wait`, while the rest matter.
     pub(crate) fn start(&self, applied_ms: u64, can_wait: bool) -> Option<u64> {
-        let resumed = |reading: Option<Reading>| Some(after_outage(reading?, applied_ms));
+        let floors = self.0.iter().flatten().flatten().map(|it| it.floor.after(applied_ms));
+        let floor_ms = floors.max()?;
+        let resumed = |reading: Option<Reading>| Some(after_outage(reading?, floor_ms));
         let earliest = self.reached(resumed)?;
         // Messages take time, so the highest copy of the last leader's clock is the best one.
         let running = self.0.iter().flatten().flatten().map(|it| (it.term, it.log_ms)).max();
@@ -94,8 +101,8 @@ impl VoterClocks {
         if can_wait && latest - earliest > SKEW_MS {
             return None;
         }
-        let is_wrong_date = applied_ms > 0 && earliest - applied_ms > OUTAGE_MAX_MS;
-        Some(if is_wrong_date { applied_ms } else { earliest })
+        let is_wrong_date = applied_ms > 0 && earliest - floor_ms > OUTAGE_MAX_MS;
+        Some(if is_wrong_date { floor_ms } else { earliest })
     }
 
     /// Returns the highest value that a majority of each set has reached.
@@ -111,10 +118,10 @@ impl VoterClocks {
 
 /// Returns the log time according to a member that has restarted. Its wall clock may have kept its
 /// gap, or may have been corrected. Of the two, this takes the shorter outage that is possible.
-fn after_outage(reading: Reading, applied_ms: u64) -> u64 {
-    let possible = |time: &u64| time.saturating_add(SKEW_MS) >= applied_ms;
+fn after_outage(reading: Reading, floor_ms: u64) -> u64 {
+    let possible = |time: &u64| time.saturating_add(SKEW_MS) >= floor_ms;
     let times = [reading.wall_ms, reading.log_ms].into_iter();
-    times.filter(possible).min().unwrap_or_default().max(applied_ms)
+    times.filter(possible).min().unwrap_or_default().max(floor_ms)
 }
 
 #[cfg(test)]
@@ -127,7 +134,7 @@ mod tests {
 
     /// Returns the reading of a member that has just started; 0 stands for no reply.
     fn restarted(wall_ms: u64) -> Option<Reading> {
-        (wall_ms > 0).then_some(Reading { wall_ms, log_ms: wall_ms, term: 0 })
+        (wall_ms > 0).then_some(Reading { wall_ms, log_ms: wall_ms, ..Reading::default() })
     }
 
     fn voters(walls: &[u64]) -> VoterClocks {
@@ -163,14 +170,16 @@ mod tests {
             (1, 1, LAST),
             (NOW + 365 * DAY, NOW + 365 * DAY, LAST),
         ] {
-            let clocks = VoterClocks(vec![vec![Some(Reading { wall_ms, log_ms, term: 0 })]]);
+            let clocks =
+                VoterClocks(vec![vec![Some(Reading { wall_ms, log_ms, ..Reading::default() })]]);
             assert_eq!(clocks.start(LAST, true), Some(expected), "{clocks:?}");
         }
     }
 
     #[test]
     fn the_running_clock_of_the_newest_term_outweighs_all_wall_clocks() {
-        let running = |term, log_ms| Some(Reading { wall_ms: NOW + DAY, log_ms, term });
+        let running =
+            |term, log_ms| Some(Reading { wall_ms: NOW + DAY, log_ms, term, ..Reading::default() });
         let all = vec![restarted(NOW + DAY), running(3, NOW + 5), running(4, NOW), running(4, 9)];
         assert_eq!(VoterClocks(vec![all]).start(LAST, true), Some(NOW));
     }

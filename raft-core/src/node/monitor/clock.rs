@@ -27,7 +27,7 @@ pub(super) async fn watch(engine: Engine, files: DataFiles) {
             );
         }
         had_gap = has_gap;
-        if let Err(error) = engine.save_gap(&files).await
+        if let Err(error) = engine.save_clock(&files, false).await
             && failures.passes("clock")
         {
             tracing::warn!(
