@@ -198,6 +198,7 @@ pub mod leader {
     pub use crate::node::leading::task::LeaderTask;
     pub use crate::typed::lead::TypedLead;
     pub use crate::typed::lead_handle::LeadHandle;
+    pub use crate::types::blocked_timers::BlockedTimers;
     pub use crate::types::log_time::LogTime;
     pub use crate::types::timers::{Timers, WakeUp};
 }

@@ -15,6 +15,7 @@
 
 pub(crate) mod applied_command;
 pub(crate) mod assembly;
+pub(crate) mod blocked_timers;
 pub(crate) mod checked_types;
 pub(crate) mod key_limits;
 pub(crate) mod log_time;

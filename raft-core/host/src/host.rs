@@ -17,7 +17,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::application::{Application, MakeRouter};
-use crate::gateway::calls::{Authorize, Calls};
+use crate::gateway::calls::{Authorize, Calls, UnknownFields};
 use crate::gateway::openapi::{self, Payloads};
 use crate::gateway::state::Gateway;
 use crate::service::{CommandOf, InMemory, ReplyOf, Service};
@@ -67,7 +67,8 @@ pub struct HostBuilder<S: Service, F = NoFlags> {
 struct Parts<S: Service> {
     name: &'static str,
     add_flags: fn(clap::Command) -> clap::Command,
-    payloads: fn() -> Payloads,
+    payloads: fn(UnknownFields) -> Payloads,
+    unknown_fields: UnknownFields,
     routes: Vec<Routes<S>>,
     public_routes: Vec<Routes<S>>,
     configure: Vec<Configure>,
@@ -79,7 +80,8 @@ impl<S: Service> HostBuilder<S> {
         let parts = Parts {
             name,
             add_flags: |serve| serve,
-            payloads: Payloads::untyped,
+            payloads: |_| Payloads::untyped(),
+            unknown_fields: UnknownFields::Ignored,
             routes: Vec::new(),
             public_routes: Vec::new(),
             configure: Vec::new(),
@@ -109,6 +111,15 @@ impl<S: Service, F: Args> HostBuilder<S, F> {
         S::Found: JsonSchema,
     {
         self.parts.payloads = Payloads::of::<CommandOf<S>, ReplyOf<S>, S::Query, S::Found>;
+        self
+    }
+
+    /// Refuses a command or query with a field that its type lacks, with status 400. Otherwise such
+    /// a field is dropped, whether it is misspelt or belongs to a later release.
+    ///
+    /// Serde hides the fields of a type with `flatten`, `tag` or `untagged` from this check.
+    pub fn deny_unknown_fields(mut self) -> Self {
+        self.parts.unknown_fields = UnknownFields::Denied;
         self
     }
 
@@ -192,7 +203,7 @@ impl<S: Service> Application for Parts<S> {
     }
 
     fn document(&self) -> String {
-        openapi::document(self.name, (self.payloads)()).to_string()
+        openapi::document(self.name, (self.payloads)(self.unknown_fields)).to_string()
     }
 
     fn start<'a>(
@@ -210,7 +221,12 @@ impl<S: Service> Application for Parts<S> {
                         .map(|make| make(typed.clone(), flags))
                         .fold(Router::new(), Router::merge)
                 });
-                let calls = Calls::<S>::new(&typed, gateway, Arc::clone(&self.authorize));
+                let calls = Calls::<S>::new(
+                    &typed,
+                    gateway,
+                    Arc::clone(&self.authorize),
+                    self.unknown_fields,
+                );
                 gateway::router(gateway, calls.routes(), private, public)
             };
             Ok((node, Box::new(make_router) as MakeRouter<'a>))

@@ -1,7 +1,7 @@
 //! The traits that an application implements.
 
 use raft_core::Context;
-use raft_core::command::codec::{self, Undecodable};
+use raft_core::command::codec::{self, Undecodable, Unencodable};
 use raft_core::error::MachineError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -53,6 +53,15 @@ pub trait RedbMachine: Serialize + DeserializeOwned + 'static {
     /// Returns the lowest version that a member must read to understand this command.
     fn version_of(_command: &Self::Command) -> u32 {
         Self::VERSION
+    }
+
+    /// Encodes a command with the type of the earlier version that
+    /// [`version_of`](RedbMachine::version_of) has returned. `None` stands for the present type.
+    fn encode_command(
+        _version: u32,
+        _command: &Self::Command,
+    ) -> Result<Option<Vec<u8>>, Unencodable> {
+        Ok(None)
     }
 
     /// Decodes a command of any version up to [`VERSION`](RedbMachine::VERSION). After an error,

@@ -8,7 +8,7 @@ use std::sync::{Arc, Once, OnceLock};
 
 use bytes::Bytes;
 use raft_core::command::Protocol;
-use raft_core::command::codec::{Undecodable, Variants};
+use raft_core::command::codec::{Undecodable, Unencodable, Variants};
 use raft_core::command::schema::Types;
 use raft_core::command::support::{
     ConcurrentQueries, TypedSupport, answer_with, applied_in, outside_apply,
@@ -235,9 +235,8 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
 
     fn next_wake_up(&self) -> Result<Option<WakeUp>, MachineError> {
         let next = self.opened()?.read(M::next_wake_up)?.value;
-        let Some((time_unix_ms, command)) = next else { return Ok(None) };
         // An error would stop every member, and again at each start.
-        let command = self.support().encode_wake_up::<Self>(&command).inspect_err(|why| {
+        let wake_up = self.support().wake_up::<Self>(next).inspect_err(|why| {
             self.bad_wake_up.call_once(|| {
                 tracing::error!(
                     %why,
@@ -246,7 +245,7 @@ impl<M: RedbMachine> OnDiskStateMachine for Store<M> {
                 );
             });
         });
-        Ok(command.ok().map(|command| WakeUp::new(time_unix_ms, command)))
+        Ok(wake_up.unwrap_or_default())
     }
 
     fn query_types(&self) -> Option<QueryTypes> {
@@ -272,6 +271,10 @@ impl<M: RedbMachine> Protocol for Store<M> {
 
     fn read_command(version: u32, bytes: &[u8]) -> Result<M::Command, Undecodable> {
         M::decode_command(version, bytes)
+    }
+
+    fn write_command(version: u32, command: &M::Command) -> Result<Option<Vec<u8>>, Unencodable> {
+        M::encode_command(version, command)
     }
 }
 

@@ -9,6 +9,7 @@ use telegraph_proto::raft::Session;
 use tokio::time::Instant;
 
 use crate::node::Node;
+use crate::types::blocked_timers::BlockedTimers;
 use crate::types::log_time::{AcceptClockError, LogTime};
 
 impl Node {
@@ -21,6 +22,14 @@ impl Node {
     #[must_use]
     pub fn log_time(&self) -> Option<LogTime> {
         self.running.engine.log_time()
+    }
+
+    /// Returns why the state machine's timers do not fire. Only the leader knows of a wake-up that
+    /// is refused or has no effect. Every member knows of one that cannot be encoded.
+    #[must_use]
+    pub fn blocked_timers(&self) -> Option<BlockedTimers> {
+        let unencodable = self.running.machine.typed.as_ref().and_then(|it| it.bad_wake_up.get());
+        unencodable.or_else(|| self.running.observer.blocked_timers.get())
     }
 
     /// Moves log time forward to the wall clocks of a majority, with one entry. Call it on any

@@ -14,6 +14,7 @@ use crate::storage::disk_space::{LowDisk, WaterMarks};
 use crate::telemetry::event::Event;
 use crate::telemetry::events::Events;
 use crate::telemetry::metrics::Metrics;
+use crate::types::blocked_timers::Blockage;
 
 /// Measurements, events, disk state and fatal error of a node; cheap to clone. All clones share the
 /// same state.
@@ -35,6 +36,8 @@ pub(crate) struct Observer {
     pub(crate) handed_over_until: watch::Sender<Option<Instant>>,
     /// Position of the last snapshot and the reason, if it was discarded as unreadable.
     pub(crate) discarded_snapshot: watch::Sender<Option<(Position, String)>>,
+    /// The wake-up that this leader keeps proposing in vain.
+    pub(crate) blocked_timers: Arc<Blockage>,
     /// Whether this node must stay a learner. It is set before consensus starts.
     pub(crate) never_votes: bool,
     /// Fatal error that stops the node, once a part of it has failed.
@@ -53,6 +56,7 @@ impl Default for Observer {
             reached_leader: Arc::default(),
             handed_over_until: watch::Sender::new(None),
             discarded_snapshot: watch::Sender::new(None),
+            blocked_timers: Arc::default(),
             never_votes: false,
             fatal_error: FatalError::default(),
         }

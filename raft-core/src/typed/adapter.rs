@@ -110,8 +110,7 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
 
     fn next_wake_up(&self) -> Result<Option<WakeUp>, MachineError> {
         let next = self.state.look(M::next_wake_up).and_then(|seen| seen.value);
-        let Some((time_unix_ms, command)) = next else { return Ok(None) };
-        let encoded = self.support.encode_wake_up::<M>(&command);
+        let encoded = self.support.wake_up::<M>(next);
         // Returned, the error would stop every member.
         if let (false, Err(why)) = (self.is_stuck.replace(encoded.is_err()), &encoded) {
             tracing::error!(
@@ -120,7 +119,7 @@ impl<M: StateMachine> OnDiskStateMachine for Adapter<M> {
                  encoded; correct that method or the command's type in the state machine"
             );
         }
-        Ok(encoded.ok().map(|command| WakeUp::new(time_unix_ms, command)))
+        Ok(encoded.unwrap_or_default())
     }
 
     fn query_types(&self) -> Option<QueryTypes> {

@@ -12,7 +12,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::typed::state_machine::StateMachine;
+use crate::types::blocked_timers::{Blockage, BlockedTimers};
 use crate::types::checked_types::CheckedTypes;
+use crate::types::timers::WakeUp;
 use crate::types::typed_support::TypedSupport;
 
 /// The commands and replies of a service. Every [`StateMachine`] implements it, and so does the
@@ -29,6 +31,14 @@ pub trait Protocol: 'static {
 
     /// Decodes a command of a version.
     fn read_command(version: u32, bytes: &[u8]) -> Result<Self::Command, Undecodable>;
+
+    /// Encodes a command with the type of an earlier version. `None` stands for the present type.
+    fn write_command(
+        _version: u32,
+        _command: &Self::Command,
+    ) -> Result<Option<Vec<u8>>, Unencodable> {
+        Ok(None)
+    }
 }
 
 impl<M: StateMachine> Protocol for M {
@@ -41,6 +51,10 @@ impl<M: StateMachine> Protocol for M {
 
     fn read_command(version: u32, bytes: &[u8]) -> Result<M::Command, Undecodable> {
         M::decode_command(version, bytes)
+    }
+
+    fn write_command(version: u32, command: &M::Command) -> Result<Option<Vec<u8>>, Unencodable> {
+        M::encode_command(version, command)
     }
 }
 
@@ -59,6 +73,7 @@ impl TypedSupport {
             has_strict_mode: false,
             queries: None,
             flaw: OnceLock::new(),
+            bad_wake_up: Blockage::default(),
         }
     }
 
@@ -77,9 +92,29 @@ impl TypedSupport {
         })
     }
 
+    /// Encodes the result of `next_wake_up`. A failure shows in `Node::blocked_timers` until the
+    /// next call.
+    pub fn wake_up<P: Protocol>(
+        &self,
+        next: Option<(u64, P::Command)>,
+    ) -> Result<Option<WakeUp>, String> {
+        let Some((due_unix_ms, command)) = next else {
+            self.bad_wake_up.set(None);
+            return Ok(None);
+        };
+        let encoded = self.encode_wake_up::<P>(&command);
+        let blocked = |why: &String| BlockedTimers::new(due_unix_ms, why.clone());
+        self.bad_wake_up.set(encoded.as_ref().err().map(blocked));
+        Ok(Some(WakeUp::new(due_unix_ms, encoded?)))
+    }
+
     /// Encodes the command of a wake-up, unless the decoder of its version would read another one.
     pub fn encode_wake_up<P: Protocol>(&self, command: &P::Command) -> Result<Command, String> {
-        let encoded = encode::<P>(&self.command_variants, command).map_err(|it| it.to_string())?;
+        if let Some(earlier) = in_earlier_type::<P>(command).map_err(|it| it.to_string())? {
+            return Ok(earlier);
+        }
+        let encoded =
+            in_present_type::<P>(&self.command_variants, command).map_err(|it| it.to_string())?;
         let Command { payload, version } = &encoded;
         let read_back = || codec::encode(&P::read_command(*version, payload).ok()?).ok();
         if *version != self.version && read_back().as_deref() != Some(payload) {
@@ -101,6 +136,35 @@ pub(crate) fn encode<P: Protocol>(
     variants: &Variants,
     command: &P::Command,
 ) -> Result<Command, Unencodable> {
+    in_earlier_type::<P>(command)?.map_or_else(|| in_present_type::<P>(variants, command), Ok)
+}
+
+/// Encodes a command with the application's `encode_command`, if that handles it.
+fn in_earlier_type<P: Protocol>(command: &P::Command) -> Result<Option<Command>, Unencodable> {
+    let version = P::command_version(command);
+    let Some(bytes) = P::write_command(version, command)? else { return Ok(None) };
+    let meant = codec::encode(command)?;
+    // Equal hash maps are encoded in different orders.
+    let is_same = |copy: P::Command| {
+        let unordered = |bytes: &[u8]| Checksum::unchecked().of(bytes);
+        codec::encodes_to(&copy, &meant)
+            || (codec::have_same_outline(&copy, command)
+                && codec::encode(&copy).is_ok_and(|it| unordered(&it) == unordered(&meant)))
+    };
+    // The leader decides about a command that is nested too deeply to be read here.
+    match codec::within_limits(|| P::read_command(version, &bytes).is_ok_and(is_same)) {
+        Some(true) | None => Ok(Some(Command::new(bytes).with_version(version))),
+        Some(false) => Err(Unencodable::new(format!(
+            "`decode_command` does not return the command that `encode_command` wrote for version \
+             {version}; `version_of` must return a version that has all its values"
+        ))),
+    }
+}
+
+fn in_present_type<P: Protocol>(
+    variants: &Variants,
+    command: &P::Command,
+) -> Result<Command, Unencodable> {
     Ok(Command::new(variants.encode(command)?).with_version(P::command_version(command)))
 }
 
@@ -109,13 +173,16 @@ pub(super) fn checked<P: Protocol>(
     types: Option<&CheckedTypes>,
     command: &P::Command,
 ) -> Result<Command, CommandError> {
+    if let Some(earlier) = in_earlier_type::<P>(command)? {
+        return Ok(earlier);
+    }
     let version = P::command_version(command);
     match types {
         Some(types) if types.converted.contains(&version) => {
             types.own.check_command(version, command).map_err(Box::new)?;
         }
-        Some(types) => return Ok(encode::<P>(&types.variants, command)?),
+        Some(types) => return Ok(in_present_type::<P>(&types.variants, command)?),
         None => {}
     }
-    Ok(encode::<P>(&Variants::default(), command)?)
+    Ok(in_present_type::<P>(&Variants::default(), command)?)
 }

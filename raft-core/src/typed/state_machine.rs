@@ -1,6 +1,6 @@
 //! In-memory state machine, the simpler kind that an application can implement.
 
-use raft_core_types::codec::{self, Undecodable};
+use raft_core_types::codec::{self, Undecodable, Unencodable};
 use raft_core_types::position::Position;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -85,6 +85,7 @@ pub trait StateMachine:
     ///
     /// In a rolling upgrade, timers wait while a build without them leads, or while a voter cannot
     /// read the command's [version](StateMachine::version_of).
+    /// [`Node::blocked_timers`](crate::Node::blocked_timers) reports the latter.
     fn next_wake_up(&self) -> Option<(u64, Self::Command)> {
         None
     }
@@ -97,6 +98,22 @@ pub trait StateMachine:
     fn version_of(command: &Self::Command) -> u32 {
         let _ = command;
         Self::VERSION
+    }
+
+    /// Encodes a command with the type of an earlier `version`, which is the one that
+    /// [`version_of`](StateMachine::version_of) has returned. `None`, the default, stands for the
+    /// present type. With it, you can
+    /// [add an optional field](crate::guide::evolution#adding-an-optional-field-to-a-command)
+    /// while commands without that field go on.
+    ///
+    /// [`decode_command`](StateMachine::decode_command) must turn the bytes into the same command.
+    /// A command that would lose a value on the way is refused.
+    fn encode_command(
+        version: u32,
+        command: &Self::Command,
+    ) -> Result<Option<Vec<u8>>, Unencodable> {
+        let _ = (version, command);
+        Ok(None)
     }
 
     /// Decodes a command of any `version` up to [`VERSION`](StateMachine::VERSION). A command that

@@ -8,6 +8,8 @@ use raft_core_types::answer::Answer;
 use raft_core_types::codec::Variants;
 use raft_core_types::schema::Checksum;
 
+use crate::types::blocked_timers::Blockage;
+
 /// Answers a query while commands are applied. Returns `None` once the machine has stopped.
 pub type ConcurrentQueries =
     Box<dyn Fn(&[u8]) -> Option<Result<Answer<Bytes>, String>> + Send + Sync>;
@@ -20,6 +22,8 @@ pub struct TypedSupport {
     pub(crate) command_variants: Variants,
     pub(crate) reply_variants: Variants,
     pub(crate) reply_checksum: Checksum,
+    /// The next wake-up, if it cannot be encoded.
+    pub(crate) bad_wake_up: Blockage,
     /// Returns a checksum of the state in a snapshot, whatever the order of its maps.
     pub image_checksum: fn(&[u8]) -> Option<u64>,
     /// Whether the machine applies the entry that enables strict mode.

@@ -41,6 +41,13 @@ pub const REMEDY: &str = "store that part as JSON text with `codec::Json` (\"Sto
 )]
 pub struct Unencodable(String);
 
+impl Unencodable {
+    /// Creates an error with a description of the problem.
+    pub fn new(why: impl Into<String>) -> Unencodable {
+        Unencodable(why.into())
+    }
+}
+
 /// Error of bytes that do not decode to the requested type.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(

@@ -33,10 +33,18 @@ pub(super) const KEY_BYTES: usize = 255;
 
 pub(crate) type Authorize<S> = Arc<dyn Fn(&Caller, &CommandOf<S>) -> bool + Send + Sync>;
 
+/// What happens to a field of a request that its type lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum UnknownFields {
+    Ignored,
+    Denied,
+}
+
 pub(crate) struct Calls<S: Service> {
     handle: Handle<S::Protocol>,
     gateway: Arc<Gateway>,
     authorize: Authorize<S>,
+    unknown_fields: UnknownFields,
     command_checksum: Checksum,
     query_variants: Variants,
 }
@@ -53,13 +61,14 @@ impl<S: Service> Calls<S> {
         handle: &Handle<S::Protocol>,
         gateway: &Arc<Gateway>,
         authorize: Authorize<S>,
+        unknown_fields: UnknownFields,
     ) -> Calls<S> {
         let (command_checksum, query_variants) = match handle.schema() {
             Some(_) => (Checksum::for_type::<CommandOf<S>>(), Variants::of::<S::Query>()),
             None => (Checksum::unchecked(), Variants::default()),
         };
         let (handle, gateway) = (handle.clone(), Arc::clone(gateway));
-        Calls { handle, gateway, authorize, command_checksum, query_variants }
+        Calls { handle, gateway, authorize, unknown_fields, command_checksum, query_variants }
     }
 
     /// Returns the handlers of commands, queries and changes.
@@ -82,7 +91,8 @@ impl<S: Service> Calls<S> {
         if parameters.is_some_and(|it| !it.is_empty()) {
             return Err(Kind::BadRequest.because("the URL of a command must have no parameters"));
         }
-        let command = calls.encode_command(&caller, &parse(&headers, &body)?)?;
+        let command =
+            calls.encode_command(&caller, &parse(&headers, &body, calls.unknown_fields)?)?;
         // The engine would let the command wait until its timeout, and give no reason.
         calls.gateway.replica.takes_writes().map_err(|why| Kind::Unavailable.because(why))?;
         let (node, timeout) = (calls.handle.node(), calls.gateway.timeout);
@@ -103,7 +113,7 @@ impl<S: Service> Calls<S> {
         headers: HeaderMap,
         body: Bytes,
     ) -> Result<Response, Problem> {
-        let query = calls.encode_query(&parse(&headers, &body)?)?;
+        let query = calls.encode_query(&parse(&headers, &body, calls.unknown_fields)?)?;
         let Query(level) = level.map_err(|error| Kind::BadRequest.because(error.body_text()))?;
         let level = level.resolve(&calls.gateway).await?;
         let found =
@@ -225,7 +235,11 @@ fn idempotency_key(
     Ok(Some([b"http", caller.name().as_bytes(), key].join(&0)[..].into()))
 }
 
-pub(super) fn parse<T: DeserializeOwned>(headers: &HeaderMap, body: &[u8]) -> Result<T, Problem> {
+pub(super) fn parse<T: DeserializeOwned>(
+    headers: &HeaderMap,
+    body: &[u8],
+    unknown_fields: UnknownFields,
+) -> Result<T, Problem> {
     let kind = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()?.split(';').next());
     if !kind.is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/json")) {
         return Err(Kind::NotJson.because("send the header `Content-Type: application/json`"));
@@ -235,13 +249,30 @@ pub(super) fn parse<T: DeserializeOwned>(headers: &HeaderMap, body: &[u8]) -> Re
     }
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let mut json = serde_json::Deserializer::from_slice(body);
-    let value = serde_path_to_error::deserialize(&mut json).map_err(|error| {
+    let mut unknown = None;
+    let mut note = |path: serde_ignored::Path<'_>| {
+        // The path also has a question mark for each option and newtype.
+        unknown.get_or_insert_with(|| path.to_string().replace("?.", ""));
+    };
+    let value = match unknown_fields {
+        UnknownFields::Ignored => serde_path_to_error::deserialize(&mut json),
+        UnknownFields::Denied => {
+            serde_path_to_error::deserialize(serde_ignored::Deserializer::new(&mut json, &mut note))
+        }
+    };
+    let value = value.map_err(|error| {
         Kind::BadRequest.because(format!(
             "invalid request body in `{:.200}`: {}",
             error.path().to_string(),
             error.inner()
         ))
     })?;
+    if let Some(field) = unknown {
+        return Err(Kind::BadRequest.because(format!(
+            "unknown field `{field:.200}`; check its spelling, or send it once all nodes run a \
+             release that has it"
+        )));
+    }
     json.end().map(|()| value).map_err(|error| Kind::BadRequest.because(error))
 }
 

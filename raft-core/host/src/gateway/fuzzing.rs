@@ -6,7 +6,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, HeaderValue};
 use serde::de::DeserializeOwned;
 
-use crate::gateway::calls::parse;
+use crate::gateway::calls::{UnknownFields, parse};
 use crate::tokens::{Tokens, list, revoke};
 
 /// Reads the body of a command or a query. A refusal blames the caller.
@@ -14,7 +14,9 @@ use crate::tokens::{Tokens, list, revoke};
 pub fn body<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let mut headers = HeaderMap::new();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    parse(&headers, bytes).inspect_err(|it| assert_eq!(it.to_json()["status"], 400)).ok()
+    parse(&headers, bytes, UnknownFields::Ignored)
+        .inspect_err(|it| assert_eq!(it.to_json()["status"], 400))
+        .ok()
 }
 
 /// Reads a token file, and revokes its first caller. Returns `true` if there was one.

@@ -1,10 +1,11 @@
 //! The OpenAPI 3.1 document, with the schemas of the application's types.
 
 use schemars::generate::SchemaSettings;
-use schemars::{JsonSchema, SchemaGenerator};
+use schemars::transform::transform_subschemas;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
-use crate::gateway::calls::KEY_BYTES;
+use crate::gateway::calls::{KEY_BYTES, UnknownFields};
 use crate::gateway::problem::KINDS;
 
 const SCHEMAS: &str = "#/components/schemas/";
@@ -24,10 +25,16 @@ impl Payloads {
         Payloads { requests: [(); 2].map(any), responses: [(); 3].map(any), named: Map::new() }
     }
 
-    pub(crate) fn of<C: JsonSchema, R: JsonSchema, Q: JsonSchema, F: JsonSchema>() -> Payloads {
+    pub(crate) fn of<C: JsonSchema, R: JsonSchema, Q: JsonSchema, F: JsonSchema>(
+        unknown_fields: UnknownFields,
+    ) -> Payloads {
         let settings =
             SchemaSettings::draft2020_12().with(|it| it.definitions_path = SCHEMAS.into());
-        let mut read = settings.clone().for_deserialize().into_generator();
+        let mut read = settings.clone().for_deserialize();
+        if unknown_fields == UnknownFields::Denied {
+            read = read.with_transform(close_objects);
+        }
+        let mut read = read.into_generator();
         let mut written = settings.for_serialize().into_generator();
         let requests = [read.subschema_for::<C>(), read.subschema_for::<Q>()].map(Value::from);
         let responses = [
@@ -79,6 +86,19 @@ impl Payloads {
         }
         self
     }
+}
+
+/// Forbids further properties. An object that is composed of several schemas stays open, because
+/// each part would forbid the properties of the others.
+fn close_objects(schema: &mut Schema) {
+    let has = |keyword: &str| schema.get(keyword).is_some();
+    if has("allOf") || (has("properties") && ["oneOf", "anyOf", "$ref"].into_iter().any(has)) {
+        return;
+    }
+    if has("properties") {
+        schema.ensure_object().entry("additionalProperties").or_insert(false.into());
+    }
+    transform_subschemas(&mut close_objects, schema);
 }
 
 fn rename_references(schema: &mut Value, rename: &dyn Fn(&str) -> String) {

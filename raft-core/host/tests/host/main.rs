@@ -12,9 +12,11 @@ mod low_disk;
 mod mounted;
 mod program;
 mod recovery;
+mod releases;
 mod settings;
 mod support;
 mod tokens;
+mod upgrade;
 
 #[test]
 fn the_tutorial_shows_the_example() {

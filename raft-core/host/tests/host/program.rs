@@ -147,8 +147,14 @@ fn main() {
     println!("<output>");
     let allows = |_: &Caller, command: &Command| !matches!(command, Command::Internal);
     let code = match std::env::var("STORE").unwrap().as_str() {
+        store if let Ok(release) = std::env::var("RELEASE") => {
+            crate::releases::run(store, &release, &arguments)
+        }
         "memory" => run(Host::memory::<InMemory>("notes").schemas().authorize(allows), &arguments),
-        _ => run(Host::tables::<InTables>("notes").schemas().authorize(allows), &arguments),
+        _ => run(
+            Host::tables::<InTables>("notes").schemas().deny_unknown_fields().authorize(allows),
+            &arguments,
+        ),
     };
     std::process::exit((0..=u8::MAX).find(|it| ExitCode::from(*it) == code).unwrap().into());
 }

@@ -57,7 +57,7 @@ pub(crate) async fn refused(request: RequestBuilder, status: u16, words: &str) {
 }
 
 /// Repeats a request while the cluster elects a leader.
-async fn patiently(request: RequestBuilder) -> Value {
+pub(crate) async fn patiently(request: RequestBuilder) -> Value {
     let mut last = (0, Value::Null);
     until("an answer", async || {
         last = send(request.try_clone().unwrap()).await;

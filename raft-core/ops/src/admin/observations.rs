@@ -17,7 +17,8 @@ pub const HOLD: &str = "restore";
 
 /// Returns the observations that every service has.
 pub fn of(node: &Node, program: Program) -> Vec<Check> {
-    let single = [hold(node, program), distance(node, program), log_time(node, program)];
+    let single =
+        [hold(node, program), distance(node, program), log_time(node, program), timers(node)];
     single.into_iter().flatten().chain(alarms(node.storage_health(), program)).collect()
 }
 
@@ -46,6 +47,21 @@ fn distance(node: &Node, program: Program) -> Option<Check> {
     let mut detail = format!("round trips take up to {longest:.1?}, the timing allows {limit:?}");
     detail.extend(advised.map(|it| format!(": {}", advice_on_distance(it, program))));
     Some(Check { name: "distance".into(), is_met: advised.is_none(), detail })
+}
+
+fn timers(node: &Node) -> Option<Check> {
+    let blocked = node.blocked_timers()?;
+    let members = node.members();
+    let outdated = blocked.outdated.iter().filter_map(|id| members.get(*id));
+    let mut names = Vec::from_iter(outdated.map(|it| it.member.name.as_str()));
+    names.sort_unstable();
+    let why = match names.is_empty() {
+        true => blocked.why,
+        false => format!("{} cannot read their command yet; upgrade them", names.join(", ")),
+    };
+    let due = utc(blocked.due_unix_ms).to_rfc3339_opts(SecondsFormat::Millis, true);
+    let detail = format!("the timers that are due from {due} on are blocked: {why}");
+    Some(Check { name: "timers".into(), is_met: false, detail })
 }
 
 fn log_time(node: &Node, Program { name, noun, .. }: Program) -> Option<Check> {

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use raft_core_types::error::ProposeError;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::consensus::Engine;
 use crate::node::leading::lead::Lead;
 use crate::node::leading::task::{Leading, PATIENCE};
+use crate::types::blocked_timers::{Blockage, BlockedTimers};
 use crate::types::timers::WakeUp;
 
 /// Minimum time between two wake-ups, so that timers cannot crowd out other commands.
@@ -18,6 +20,19 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// Longest time between two looks at log time, which jumps after a suspend.
 const LOOK_MAX: Duration = Duration::from_secs(1);
+
+/// Pause from which timers count as blocked. The attempts before it take over half a second, so a
+/// single refusal is not reported.
+const PAUSE_REPORTED: Duration = Duration::from_millis(320);
+
+/// Withdraws the report of blocked timers when the leadership ends.
+struct Report<'a>(&'a Blockage);
+
+impl Drop for Report<'_> {
+    fn drop(&mut self) {
+        self.0.set(None);
+    }
+}
 
 type WakeUps = watch::Receiver<Option<WakeUp>>;
 
@@ -31,13 +46,15 @@ pub(crate) async fn run(leading: Leading, mut wake_ups: WakeUps) {
 
 async fn wake(lead: Lead, mut wake_ups: WakeUps) {
     let engine = &lead.forward.engine;
+    let report = Report(&engine.observer().blocked_timers);
     let (mut pause, mut is_first) = (PAUSE_MIN, true);
     while let Some(due) = due(engine, &mut wake_ups, std::mem::take(&mut is_first)).await {
         let outcome = lead.propose(due.command.clone(), PATIENCE).await;
         sleep(PAUSE_MIN).await;
         let is_other = |next: &Option<WakeUp>| next.as_ref() != Some(&due);
-        let why = match outcome {
+        let why = match &outcome {
             Ok(_) if is_other(&wake_ups.borrow()) => {
+                report.0.set(None);
                 pause = PAUSE_MIN;
                 continue;
             }
@@ -53,8 +70,19 @@ async fn wake(lead: Lead, mut wake_ups: WakeUps) {
                  due timers"
             );
         }
+        if pause >= PAUSE_REPORTED {
+            let outdated = match outcome {
+                Err(ProposeError::VersionNotReadable { by, .. }) => by,
+                _ => Vec::new(),
+            };
+            report.0.set(Some(BlockedTimers { due_unix_ms: due.time_unix_ms, why, outdated }));
+        }
         pause = PAUSE_MAX.min(pause * 2);
         let _ = timeout(pause, wake_ups.wait_for(is_other)).await;
+        // A command may have removed the timer.
+        if is_other(&wake_ups.borrow()) {
+            report.0.set(None);
+        }
     }
 }
 
