@@ -176,6 +176,22 @@ impl NodeBuilder {
         self
     }
 
+    /// Keeps at least this much of the log behind the newest snapshot, so that
+    /// [subscribers](crate::guide::guarantees#subscriptions) can resume after a longer absence. By
+    /// default, only [`Config::keep_entries`] applies. A low disk overrides both.
+    pub fn keep_log_bytes(mut self, bytes: u64) -> NodeBuilder {
+        self.options.keep_log_bytes = bytes;
+        self
+    }
+
+    /// Limits the replies that a typed service keeps on disk for the commands in its log; default
+    /// 256 MB. Each takes 25 bytes more than its encoding, and they are removed in files of about
+    /// 1 MiB. A low disk lowers the limit to 1 MiB. Zero stores none, and removes those on disk.
+    pub fn keep_reply_bytes(mut self, bytes: u64) -> NodeBuilder {
+        self.options.keep_reply_bytes = bytes;
+        self
+    }
+
     /// Changes any setting that has no method of its own.
     pub fn configure(mut self, change: impl FnOnce(&mut Config)) -> NodeBuilder {
         change(&mut self.config);

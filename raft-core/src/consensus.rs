@@ -92,6 +92,8 @@ use crate::error::StartError;
 use crate::identity::high_water::LostEntries;
 use crate::identity::retired::Retirement;
 use crate::membership::client::MemberClient;
+use crate::runtime::tasks::blocking;
+use crate::storage::replies::{ReplyStore, ReplyStoreParts};
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::offer::SnapshotOffers;
 use crate::telemetry::observer::Observer;
@@ -109,6 +111,10 @@ pub(crate) struct EngineParts {
     pub(crate) history: History,
     /// Directory of the snapshots.
     pub(crate) snapshots: SnapshotDir,
+    /// What the reply store needs, if the machine is typed.
+    pub(crate) replies: Option<ReplyStoreParts>,
+    /// Size of the log that is kept behind a snapshot for subscribers, in bytes.
+    pub(crate) keep_log_bytes: u64,
     /// Client for calls to the other members.
     pub(crate) members: MemberClient,
     /// Handle that shuts this node down permanently.
@@ -171,8 +177,13 @@ impl Engine {
         let EngineParts { snapshots, machine, log, observer, .. } = &parts;
         let (recovered, newest) =
             recovery::recover_from(snapshots, machine, log, readable, observer).await?;
-        let progress = Arc::new(Progress::new(config.snapshot_after_bytes, parts.history));
+        let mut progress = Progress::new(config.snapshot_after_bytes, parts.history);
         let applied = recovered.engine_state.records.applied.map(position);
+        if let Some(replies) = parts.replies {
+            let index = applied.unwrap_or_default().index;
+            progress.store = blocking(move || ReplyStore::open(replies, index)).await;
+        }
+        let progress = Arc::new(progress);
         let changes = LogFollower::new(Arc::clone(&parts.log), Arc::clone(&progress), applied)
             .map_err(|error| StartError::Damaged(error.into()))?;
         let log =
@@ -215,7 +226,7 @@ impl Engine {
         if parts.lost.had().is_some() {
             raft.runtime_config().elect(false);
         }
-        let compaction = Compaction::new(offers.clone(), kept, keep);
+        let compaction = Compaction::new(offers.clone(), kept, keep, parts.keep_log_bytes);
         let receiver = Receiver::new(
             parts.snapshots,
             parts.machine,

@@ -169,16 +169,15 @@ pub enum ReadError {
 #[non_exhaustive]
 pub enum SubscriptionError {
     /// The next commands are no longer in this node's log, or the state machine was restored from a
-    /// snapshot, which does not record the commands it contains. A state machine that does not
-    /// survive a restart is restored at every start if there is a snapshot.
+    /// snapshot, which does not record the commands it contains. A typed service can follow its
+    /// log behind such a snapshot as far as it has stored the replies.
     ///
-    /// Read the state itself and subscribe again from its position, or from `resume_from` at the
-    /// earliest.
+    /// Read the state itself and subscribe again from its position, or from `resume_from`.
     #[error(
         "the next commands are no longer in this node's log; subscribe again after {resume_from}"
     )]
     Purged {
-        /// Earliest position from which a subscription can deliver every command.
+        /// Position from which a subscription can certainly deliver every command.
         resume_from: Position,
     },
     /// The start position is not in this log. It belongs to another cluster or was never committed.

@@ -18,6 +18,7 @@
 //! DATA/restore-hold  exists while a restored cluster waits for its voters (`hold.rs`)
 //! DATA/log/        the write-ahead log
 //! DATA/snapshots/  snapshots, complete and partly received
+//! DATA/feed-replies/  replies of a typed service, for subscribers (`storage/replies.rs`)
 //! DATA/reserve     reserved space for a start on a full disk
 //! ```
 //!

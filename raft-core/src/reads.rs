@@ -10,7 +10,7 @@
 //! Remote clients read with queries (`queries.rs`).
 //!
 //! May use `config`, `consensus`, `error`, `membership`, `proposals`, `runtime`, `state_machine`,
-//! `telemetry`, `types`.
+//! `storage`, `telemetry`, `types`.
 
 mod apply_waiters;
 pub(crate) mod queries;

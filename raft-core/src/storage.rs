@@ -6,6 +6,7 @@
 //! - `snapshot.rs`: snapshot files: written, received, offered to other members; `chunk.rs` sets
 //!   the size of the chunks in which they are sent.
 //! - `disk_space.rs`, `reserve.rs`, `disk_speed.rs`: full and slow disks.
+//! - `replies.rs`: the replies of a typed state machine, for subscribers.
 //! - `offline.rs`: files of a stopped node, and backups.
 //!
 //! May use `config`, `error`, `identity`, `runtime`.
@@ -14,6 +15,7 @@ pub(crate) mod disk_space;
 pub(crate) mod disk_speed;
 pub(crate) mod log_opener;
 pub mod offline;
+pub(crate) mod replies;
 pub(crate) mod reserve;
 pub(crate) mod snapshot;
 

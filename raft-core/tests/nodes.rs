@@ -73,6 +73,7 @@ mod chaos {
     mod clocks;
     mod distance;
     mod failover;
+    mod feed;
     mod hanging;
     mod leading;
     mod lifetimes;

@@ -135,6 +135,8 @@ impl<'a> Process<'a> {
         let (program, data_dir) = (application.program(), &config.data_dir);
         let (admin, builder) = (Admin::new(program, config), NodeBuilder::from(config.clone()));
         let builder = builder.leader_priority(settings.node.leader_priority);
+        let builder = builder.keep_log_bytes(settings.keep_log_bytes);
+        let builder = builder.keep_reply_bytes(settings.keep_reply_bytes);
         let started = application.start(builder.services(admin.for_nodes()), self.flags);
         let (node, make_router) = started.await?;
         socket::forget_removal(data_dir);

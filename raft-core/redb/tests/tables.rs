@@ -12,6 +12,7 @@ mod tables {
     mod book;
     mod both;
     mod divergence;
+    mod feed;
     mod formats;
     mod growing;
     mod job_queue;

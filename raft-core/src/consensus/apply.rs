@@ -179,7 +179,9 @@ impl Applier {
         let is_typed = self.machine.typed.is_some();
         let applied = self.machine.run_apply(responders.len(), move |machine| {
             let step = |all: &[Bytes]| step.with(decided.refused(if is_typed { all } else { &[] }));
+            let is_volatile = machine.is_volatile();
             let replies = machine.apply(&decided.entries, &|replies| {
+                store_replies(&progress, &decided, replies, is_volatile);
                 let mut records = engine_records.clone();
                 changes.append_records(replies, &mut records);
                 step(replies).append_records(&mut records);
@@ -214,6 +216,9 @@ impl Applier {
             if let Some(responder) = responder {
                 responder.send(outcome);
             }
+        }
+        if let Some(store) = &self.progress.store {
+            store.write_if_full().await;
         }
         Ok(())
     }
@@ -258,6 +263,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
             offers: self.offers.clone(),
             share_percent: self.snapshot_share_percent,
             applied: self.progress.applied.subscribe(),
+            replies: self.progress.store.clone(),
             fatal_error: self.fatal_error.clone(),
             observer: self.observer.clone(),
         }
@@ -332,4 +338,18 @@ pub(crate) fn records_of(file: &SnapshotFile) -> Result<EngineRecords, Malformed
         version: file.meta.command_version,
         history: file.meta.history_sum,
     })
+}
+
+/// Adds a batch to the reply store. A typed machine causes this once, before it commits the batch.
+fn store_replies(
+    progress: &Progress,
+    decided: &DecidedBatch,
+    replies: &[Bytes],
+    is_volatile: bool,
+) {
+    let Some(store) = &progress.store else { return };
+    store.add(decided.reply_records(replies));
+    if !is_volatile {
+        store.write();
+    }
 }

@@ -10,6 +10,7 @@ use telegraph_proto::raft as proto;
 use tonic::Status as Refusal;
 
 use crate::consensus::Engine;
+use crate::storage::replies::ReplyStore;
 
 impl Engine {
     /// Requests a snapshot. Returns false if consensus has stopped.
@@ -30,6 +31,13 @@ impl Engine {
     pub(crate) async fn compact(&self) {
         let log = (&**self.log.store(), &self.progress.volume);
         self.compaction.run(&self.raft, log, &self.observer.low_disk, self.summary()).await;
+    }
+
+    /// Runs a blocking method of the reply store, if there is one.
+    pub(crate) async fn with_replies(&self, method: fn(&ReplyStore)) {
+        if let Some(store) = &self.progress.store {
+            store.in_background(method).await;
+        }
     }
 
     /// Returns how much of a snapshot has already been received.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use raft_core_disk::{Disk, exists, read, remove, replace, replace_unsynced};
 
 use crate::error::StartError;
-use crate::runtime::ownership::Ownership;
+use crate::runtime::ownership::{Ownership, OwnershipGuard};
 
 /// Maximum size of a file, in bytes (1 MiB). The largest one lists 4,096 members.
 const MAX_BYTES: usize = 1 << 20;
@@ -54,6 +54,11 @@ impl DataFiles {
     pub(crate) fn file(&self, name: &str) -> TextFile {
         let (disk, ownership) = (Arc::clone(&self.disk), self.ownership.clone());
         TextFile { disk, path: self.directory.join(name), ownership }
+    }
+
+    /// Keeps the directory for one short change of another kind of file. Fails once it is released.
+    pub(crate) fn hold(&self) -> io::Result<OwnershipGuard<'_>> {
+        self.ownership.hold()
     }
 
     /// Releases the directory for its next owner. Completes changes in progress; all later ones

@@ -12,6 +12,7 @@ mod preference;
 mod reachability;
 mod reconcile;
 mod relief;
+mod replies;
 mod stalled_apply;
 mod stalled_disk;
 mod status;
@@ -70,6 +71,9 @@ pub(crate) fn start(
     watch_snapshots(engine, tasks);
     tasks.spawn(relief::run(engine.clone(), parts.machine.clone(), Arc::clone(&storage.log)));
     follow_upgrades(members, tasks);
+    if parts.machine.typed.is_some() {
+        tasks.spawn(replies::trim(engine.clone(), Arc::clone(&storage.log)));
+    }
     let (handing_over, timeout) = (engine.clone(), config.election_timeout_max);
     tasks.spawn(async move { handing_over.retry_transfer(timeout).await });
     let (regaining, registry) = (engine.clone(), Arc::clone(&members.registry));

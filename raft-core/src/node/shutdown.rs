@@ -17,6 +17,7 @@ use crate::identity::retired::Retired;
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::fatal_error::{Cause, FatalError};
 use crate::runtime::tasks::TaskSet;
+use crate::storage::replies::ReplyStore;
 use crate::telemetry::event::Event;
 use crate::types::status::{Role, Status};
 
@@ -134,6 +135,9 @@ impl Shutdown {
         }
         let consensus = ended("consensus", self.engine.stop().await);
         let machine = ended("the state machine", self.machine.stop(!in_order).await);
+        if in_order {
+            self.engine.with_replies(ReplyStore::sync).await;
+        }
         let log = Arc::clone(&self.log);
         let closed = spawn_blocking(move || log.close()).await;
         let log = closed.unwrap_or_else(|panic| Err(panic.into())).map_err(|error| {

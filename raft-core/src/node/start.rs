@@ -123,6 +123,11 @@ pub(crate) async fn start(
         lost: storage.lost.clone(),
         history: History::new(program_and_types(&storage), members.registry.process()),
         snapshots: storage.snapshots.clone(),
+        replies: machine
+            .typed
+            .as_ref()
+            .map(|typed| storage.reply_store(typed.version, options.keep_reply_bytes)),
+        keep_log_bytes: options.keep_log_bytes,
         members: members.clone(),
         retirement,
         clock: Arc::new(LogClock::new(Arc::clone(&environment.clock), saved_gap_ms, floor)),

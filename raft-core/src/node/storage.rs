@@ -23,6 +23,7 @@ use crate::node::{disk_at_start, lost_entries, program, schema};
 use crate::runtime::random::RandomSource;
 use crate::runtime::tasks;
 use crate::storage::log_opener::OpenedLog;
+use crate::storage::replies::ReplyStoreParts;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::telemetry::event::Event;
 use crate::telemetry::observer::Observer;
@@ -124,6 +125,25 @@ impl NodeStorage {
             observer,
             random: Arc::clone(&environment.random),
         })
+    }
+
+    /// Returns the parts of the reply store for a typed machine of this `version`.
+    pub(crate) fn reply_store(&self, version: u32, keep_bytes: u64) -> ReplyStoreParts {
+        // A restore or recovery creates a new incarnation. Old replies can also be misread after an
+        // edit of their type that the schema check has not approved.
+        let edits = match &self.types {
+            Some(checked) => checked.types.accepted().concat(),
+            None => version.to_string(),
+        };
+        ReplyStoreParts {
+            files: self.directory.files.clone(),
+            log: Arc::clone(&self.log),
+            low_disk: Arc::clone(&self.observer.low_disk),
+            salt: crc32c::crc32c(
+                &[&self.directory.identity.incarnation, edits.as_bytes()].concat(),
+            ),
+            keep_bytes,
+        }
     }
 
     /// Saves the node's last vote again if the log has lost it.

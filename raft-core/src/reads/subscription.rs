@@ -16,6 +16,7 @@ use tokio::sync::watch;
 
 use crate::consensus::apply::follow::{FollowError, LogFollower};
 use crate::error::SubscriptionError;
+use crate::storage::replies::ReplyPage;
 use crate::types::applied_command::AppliedCommand;
 
 /// Commands in the order in which this node applies them, each log entry once.
@@ -23,6 +24,7 @@ use crate::types::applied_command::AppliedCommand;
 /// - Only delivers commands that the state machine contains, never ones that may still be lost.
 /// - Skips commands that were not applied because their session repeated or refused them.
 /// - Buffers at most 256 KiB of commands, or a single larger one, even if it is not polled.
+///   One that is behind also holds a file of replies, of about 1 MiB.
 /// - Ends when the node stops, and does not keep the node from stopping.
 pub struct Subscription {
     changes: LogFollower,
@@ -35,6 +37,15 @@ pub struct Subscription {
     /// False until the entry at `returned` was found in the log.
     is_known: bool,
     ready: VecDeque<AppliedCommand>,
+    /// Index up to which `ready` may have commands that were skipped.
+    unsure_upto: u64,
+    page: ReplyPage,
+}
+
+/// An applied command, and the encoded reply of a typed machine.
+pub(crate) struct Delivery {
+    pub(crate) command: AppliedCommand,
+    pub(crate) reply: Option<Bytes>,
 }
 
 impl Subscription {
@@ -48,7 +59,17 @@ impl Subscription {
         let returned = from.unwrap_or_else(|| applied.borrow().unwrap_or_default());
         let is_known = from.is_none();
         let ready = VecDeque::new();
-        Subscription { changes, applied, ended, returned, read: returned, is_known, ready }
+        Subscription {
+            changes,
+            applied,
+            ended,
+            returned,
+            read: returned,
+            is_known,
+            ready,
+            unsure_upto: 0,
+            page: ReplyPage::default(),
+        }
     }
 
     /// Waits for the next command; `None` if the node has stopped. Cancel safe: no command is lost
@@ -57,40 +78,55 @@ impl Subscription {
     /// Fails if the log no longer has the next command, or if the position is not in this log.
     /// Every further call then fails as well.
     pub async fn next(&mut self) -> Result<Option<AppliedCommand>, SubscriptionError> {
+        Ok(self.deliver(false).await?.map(|delivery| delivery.command))
+    }
+
+    /// Works like [`Subscription::next`], and also looks for the reply if it `wants_reply`.
+    pub(crate) async fn deliver(
+        &mut self,
+        wants_reply: bool,
+    ) -> Result<Option<Delivery>, SubscriptionError> {
+        match self.advance(wants_reply).await {
+            Ok(delivery) => Ok(delivery),
+            Err(FollowError::Purged(resume_from)) => Err(SubscriptionError::Purged { resume_from }),
+            Err(FollowError::OtherLog) => Err(SubscriptionError::OtherLog { position: self.read }),
+            Err(FollowError::Io(source)) => {
+                if self.changes.has_failed() {
+                    // Either this failure stops the node, or it is a consequence of the node
+                    // stopping.
+                    let _ = self.ended.wait_for(Option::is_some).await;
+                }
+                if self.ended.borrow().is_some() {
+                    return Ok(None);
+                }
+                Err(SubscriptionError::Unreadable { source })
+            }
+        }
+    }
+
+    async fn advance(&mut self, wants_reply: bool) -> Result<Option<Delivery>, FollowError> {
         loop {
-            if let Some(change) = self.ready.pop_front() {
-                self.returned = change.position;
-                return Ok(Some(change));
+            // A command leaves the queue only after the last wait, so that none is lost.
+            while let Some(at) = self.ready.front().map(|command| command.position) {
+                let is_skipped = at.index <= self.unsure_upto
+                    && self.changes.was_skipped(at, &mut self.page).await?;
+                let reply = match wants_reply {
+                    true => self.changes.reply_to(at, &mut self.page).await?,
+                    false => None,
+                };
+                self.returned = at;
+                if let Some(command) = self.ready.pop_front().filter(|_| !is_skipped) {
+                    return Ok(Some(Delivery { command, reply }));
+                }
             }
             self.returned = self.read;
             let Some(applied) = self.reached().await else { return Ok(None) };
-            match self.changes.read(self.read, self.is_known, applied).await {
-                Ok(stretch) => {
-                    assert!(
-                        stretch.last.index <= applied.index,
-                        "only what is applied is returned"
-                    );
-                    (self.is_known, self.read) = (true, stretch.last);
-                    self.ready.extend(stretch.changes);
-                }
-                Err(FollowError::Purged(resume_from)) => {
-                    return Err(SubscriptionError::Purged { resume_from });
-                }
-                Err(FollowError::OtherLog) => {
-                    return Err(SubscriptionError::OtherLog { position: self.read });
-                }
-                Err(FollowError::Io(source)) => {
-                    if self.changes.has_failed() {
-                        // Either this failure stops the node, or it is a consequence of the node
-                        // stopping.
-                        let _ = self.ended.wait_for(Option::is_some).await;
-                    }
-                    if self.ended.borrow().is_some() {
-                        return Ok(None);
-                    }
-                    return Err(SubscriptionError::Unreadable { source });
-                }
-            }
+            let stretch = self.changes.read(self.read, self.is_known, applied).await?;
+            assert!(stretch.last.index <= applied.index, "only what is applied is returned");
+            self.is_known = true;
+            self.read = stretch.last;
+            self.unsure_upto = stretch.unsure_upto;
+            self.ready.extend(stretch.changes);
         }
     }
 
@@ -111,11 +147,6 @@ impl Subscription {
                 Err(error) => Some((Err(error), None)),
             }
         })
-    }
-
-    /// Returns the reply of a typed machine to a recent command.
-    pub(crate) fn reply_to(&self, command: Position) -> Option<Bytes> {
-        self.changes.reply_to(command)
     }
 
     /// Waits until an unread entry is applied; `None` if the node has stopped.

@@ -7,7 +7,7 @@ use raft_core_types::position::Position;
 use raft_core_types::typed_reply::TypedReply;
 
 use crate::error::SubscriptionError;
-use crate::reads::subscription::Subscription;
+use crate::reads::subscription::{Delivery, Subscription};
 use crate::typed::protocol::Protocol;
 
 /// An applied command. A subscriber that follows without a gap receives each applied command
@@ -22,9 +22,8 @@ pub struct TypedAppliedCommand<C, R> {
     pub time_unix_ms: u64,
     /// The command.
     pub command: C,
-    /// Reply of the state machine, if this node still has it. Replies are not in the log: each node
-    /// keeps those of the last 4,096 commands, up to 1 MiB in total. If you need replies for
-    /// longer, store them in the state.
+    /// Reply of the state machine, if this node
+    /// [still has it](crate::guide::guarantees#subscriptions).
     pub reply: Option<R>,
 }
 
@@ -54,17 +53,17 @@ impl<M: Protocol> TypedSubscription<M> {
     pub async fn next(
         &mut self,
     ) -> Result<Option<TypedAppliedCommand<M::Command, M::Reply>>, SubscriptionError> {
-        while let Some(change) = self.subscription.next().await? {
+        while let Some(Delivery { command: change, reply }) =
+            self.subscription.deliver(true).await?
+        {
             if change.is_void {
                 continue;
             }
             let Ok(command) = M::read_command(change.version, &change.payload) else { continue };
-            let reply =
-                match self.subscription.reply_to(change.position).map(|it| TypedReply::decode(&it))
-                {
-                    Some(Ok(TypedReply::Reply(reply))) => Some(reply),
-                    _ => None,
-                };
+            let reply = match reply.map(|it| TypedReply::decode(&it)) {
+                Some(Ok(TypedReply::Reply(reply))) => Some(reply),
+                _ => None,
+            };
             let (position, time_unix_ms) = (change.position, change.time_unix_ms);
             return Ok(Some(TypedAppliedCommand { position, time_unix_ms, command, reply }));
         }

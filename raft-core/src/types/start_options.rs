@@ -8,10 +8,18 @@ pub(crate) struct StartOptions {
     pub(crate) never_votes: bool,
     pub(crate) max_nesting: u32,
     pub(crate) max_query_streams: u16,
+    pub(crate) keep_log_bytes: u64,
+    pub(crate) keep_reply_bytes: u64,
 }
 
 impl Default for StartOptions {
     fn default() -> StartOptions {
-        StartOptions { never_votes: false, max_nesting: NESTING_LEVELS, max_query_streams: 32 }
+        StartOptions {
+            never_votes: false,
+            max_nesting: NESTING_LEVELS,
+            max_query_streams: 32,
+            keep_log_bytes: 0,
+            keep_reply_bytes: 256_000_000,
+        }
     }
 }

@@ -5,6 +5,7 @@
 
 mod calls;
 mod cluster;
+mod feed;
 mod limits;
 mod low_disk;
 #[allow(dead_code, reason = "the tests of raft-core use the rest")]

@@ -63,6 +63,9 @@ struct Flags {
     /// Text of /motto.
     #[arg(long, default_value = "none")]
     motto: String,
+    /// Number of entries between two snapshots.
+    #[arg(long)]
+    snapshot_after: Option<u64>,
 }
 
 fn without_state(command: Command) -> Reply {
@@ -131,6 +134,10 @@ where
     let who = async |Extension(caller): Extension<Caller>| caller.name().to_owned();
     let hang = || get(std::future::pending::<()>);
     host.flags::<Flags>()
+        .configure(|builder, flags| match flags.snapshot_after {
+            Some(entries) => builder.configure(|config| config.snapshot_after_entries = entries),
+            None => builder,
+        })
         .routes(move |node, _| {
             Router::new().route("/add", add(node)).route("/who", get(who)).route("/hang", hang())
         })

@@ -17,6 +17,7 @@ use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
 use crate::consensus::types::{LogEntry, Payload, position};
 use crate::consensus::wire::Malformed;
 use crate::state_machine::Entry;
+use crate::storage::replies::record::ReplyRecord;
 
 /// Error for a committed command that this node cannot read, or for a state to which such commands
 /// were applied. All voters could read them when they were proposed, so this node runs an older
@@ -63,6 +64,8 @@ pub(crate) struct DecidedBatch {
     pub(crate) pending: Vec<PendingReply>,
     /// Indexes of the skipped commands, in order. Commands that open a session are not included.
     pub(crate) skipped: Vec<u64>,
+    /// Positions of the same commands.
+    skipped_at: Vec<Position>,
     answers: Vec<EntryReply>,
 }
 
@@ -110,6 +113,7 @@ impl DecidedBatch {
                 let answer = self.command(at, command, engine_state);
                 if !opens && !matches!(answer, EntryReply::Reply(_)) {
                     self.skipped.push(at.index);
+                    self.skipped_at.push(at);
                 }
                 answer
             }
@@ -122,8 +126,20 @@ impl DecidedBatch {
     /// the log does not show it.
     pub(crate) fn refused<'a>(&'a self, replies: &'a [Bytes]) -> impl Iterator<Item = u64> + 'a {
         let answered = self.entries.iter().zip(replies);
-        let refused = answered.filter(|(it, reply)| is_void(reply) && it.decodable != Some(false));
+        let refused = answered.filter(|(it, reply)| is_refused(it, reply));
         refused.map(|(entry, _)| entry.position.index)
+    }
+
+    /// Returns what became of each command, in order, given the replies of a typed machine.
+    pub(crate) fn reply_records(&self, replies: &[Bytes]) -> Vec<ReplyRecord> {
+        let answered = self.entries.iter().zip(replies).map(|(entry, reply)| ReplyRecord {
+            position: entry.position,
+            reply: (!is_refused(entry, reply)).then(|| reply.clone()),
+        });
+        let skipped = self.skipped_at.iter().map(|&position| ReplyRecord { position, reply: None });
+        let mut records = Vec::from_iter(answered.chain(skipped));
+        records.sort_by_key(|record| record.position);
+        records
     }
 
     /// Returns the outcomes of all entries in order, given the replies of the state machine.
@@ -193,6 +209,10 @@ impl DecidedBatch {
         });
         EntryReply::Reply(self.entries.len() - 1)
     }
+}
+
+fn is_refused(entry: &Entry, reply: &[u8]) -> bool {
+    is_void(reply) && entry.decodable != Some(false)
 }
 
 /// Decodes the stamp of a command, or returns `None` if it is invalid.

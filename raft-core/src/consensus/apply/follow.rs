@@ -4,9 +4,9 @@
 //!   back.
 //! - A command that was skipped, because its session had already applied it or rejected it, is not
 //!   returned.
-//! - Entries that a snapshot replaced are not returned, even if the log still contains some of
-//!   them. It is not known which of them were applied, and they were never compared with the
-//!   content of the snapshot.
+//! - A loaded snapshot does not say which of its commands were skipped. These are returned only as
+//!   far as the reply store knows that, and only from a log that has the snapshot's last entry.
+//!   Any other log may have entries that were never committed.
 
 #[cfg(test)]
 mod tests;
@@ -24,6 +24,8 @@ use crate::consensus::apply::progress::Progress;
 use crate::consensus::log::{damaged, entry_of};
 use crate::consensus::types::Payload;
 use crate::runtime::blocking::spawn_blocking;
+use crate::storage::replies::ReplyPage;
+use crate::storage::replies::record::ReplyRecord;
 use crate::types::applied_command::AppliedCommand;
 
 /// Maximum number of bytes of commands held in memory for one subscriber; a single longer command
@@ -44,6 +46,8 @@ pub(crate) struct AppliedRange {
     pub(crate) changes: Vec<AppliedCommand>,
     /// Position of the last entry in this part.
     pub(crate) last: Position,
+    /// For the commands up to this index, [`LogFollower::was_skipped`] has to be asked.
+    pub(crate) unsure_upto: u64,
 }
 
 /// Reason why the entries after a position cannot be read.
@@ -88,9 +92,36 @@ impl LogFollower {
         self.progress.applied.subscribe()
     }
 
-    /// Returns the reply of a typed machine to a recent command.
-    pub(crate) fn reply_to(&self, command: Position) -> Option<Bytes> {
-        self.progress.replies.to(command)
+    /// Returns the reply of a typed machine to an applied command, if it is still kept.
+    pub(crate) async fn reply_to(
+        &self,
+        command: Position,
+        page: &mut ReplyPage,
+    ) -> Result<Option<Bytes>, FollowError> {
+        if let Some(recent) = self.progress.replies.to(command) {
+            *page = ReplyPage::default();
+            return Ok(Some(recent));
+        }
+        Ok(self.stored(command, page).await?.and_then(|record| record.reply))
+    }
+
+    /// Returns whether a command that a loaded snapshot covers was skipped.
+    pub(crate) async fn was_skipped(
+        &self,
+        command: Position,
+        page: &mut ReplyPage,
+    ) -> Result<bool, FollowError> {
+        let record = self.stored(command, page).await?;
+        Ok(record.ok_or_else(|| FollowError::Purged(self.oldest()))?.reply.is_none())
+    }
+
+    async fn stored(
+        &self,
+        command: Position,
+        page: &mut ReplyPage,
+    ) -> Result<Option<ReplyRecord>, FollowError> {
+        let Some(store) = &self.progress.store else { return Ok(None) };
+        store.find(command, page).await.map_err(FollowError::Io)
     }
 
     /// Returns the command at a position, if the log has it.
@@ -121,9 +152,13 @@ impl LogFollower {
         // Determined only after the entries were read. Entries purged meanwhile may be missing from
         // them, as well as from the records of skipped commands, which are removed after the
         // entries.
-        let oldest = self.oldest();
+        let noted = self.oldest();
+        let reaches_back = after.index < noted.index
+            && self.progress.store.is_some()
+            && self.has_entry(noted).await.map_err(FollowError::Io)?;
+        let oldest = if reaches_back { self.purged() } else { noted };
         if after.index < oldest.index {
-            return Err(FollowError::Purged(oldest));
+            return Err(FollowError::Purged(self.oldest()));
         }
         if !is_known {
             let here = records.first().is_some_and(|first| first.index == after.index);
@@ -139,7 +174,11 @@ impl LogFollower {
                 return Err(FollowError::OtherLog);
             }
         }
-        let mut stretch = AppliedRange { changes: Vec::with_capacity(records.len()), last: after };
+        let mut stretch = AppliedRange {
+            changes: Vec::with_capacity(records.len()),
+            last: after,
+            unsure_upto: noted.index,
+        };
         for record in records {
             if record.index != stretch.last.index.saturating_add(1) {
                 return Err(FollowError::Io(gap(record.index)));
@@ -153,6 +192,11 @@ impl LogFollower {
         Ok(stretch)
     }
 
+    async fn has_entry(&self, at: Position) -> io::Result<bool> {
+        let records = self.records(at.index, at.index.saturating_add(1)).await?;
+        Ok(records.first().is_some_and(|it| (it.term, it.index) == (at.term, at.index)))
+    }
+
     async fn records(&self, from: u64, to: u64) -> io::Result<Vec<Record>> {
         if let Some(records) = self.log.read_cached(from, to, HELD_BYTES)? {
             return Ok(records);
@@ -161,11 +205,15 @@ impl LogFollower {
         spawn_blocking(move || log.read(from, to, HELD_BYTES)).await.map_err(io::Error::other)?
     }
 
-    /// Returns the position after which all entries are available.
+    /// Returns the position after which all entries are available, even without the reply store.
     fn oldest(&self) -> Position {
+        self.purged().max(self.progress.skipped().noted_after())
+    }
+
+    fn purged(&self) -> Position {
         let purged =
             self.log.state().purged.map(|LogPosition { index, term }| Position { term, index });
-        purged.unwrap_or_default().max(self.progress.skipped().noted_after())
+        purged.unwrap_or_default()
     }
 }
 

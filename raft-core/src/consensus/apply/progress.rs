@@ -14,6 +14,7 @@ use crate::consensus::apply::replies::Replies;
 use crate::consensus::apply::skipped::Skipped;
 use crate::consensus::apply::volume::Volume;
 use crate::consensus::types::{LogId, position};
+use crate::storage::replies::ReplyStore;
 use crate::telemetry::observer::Observer;
 
 /// Progress of the applier, shared with other tasks.
@@ -36,6 +37,8 @@ pub(crate) struct Progress {
     pub(crate) history: History,
     /// Recent replies of a typed machine. They are updated before `applied`.
     pub(crate) replies: Replies,
+    /// Its replies on disk. They are added before `applied` is updated.
+    pub(crate) store: Option<Arc<ReplyStore>>,
 }
 
 impl Progress {
@@ -52,6 +55,7 @@ impl Progress {
             skipped: Mutex::default(),
             history,
             replies: Replies::default(),
+            store: None,
         }
     }
 

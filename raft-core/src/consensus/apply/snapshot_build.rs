@@ -19,6 +19,7 @@ use crate::consensus::wire::{
 use crate::runtime::blocking::spawn_blocking;
 use crate::runtime::fatal_error::FatalError;
 use crate::state_machine::MachineError;
+use crate::storage::replies::ReplyStore;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::{SNAPSHOT_VERSION, SnapshotFile};
 use crate::storage::snapshot::offer::SnapshotOffers;
@@ -38,6 +39,7 @@ pub(crate) struct SnapshotBuild {
     /// Share of time spent on writing while commands are applied, in percent.
     pub(crate) share_percent: u8,
     pub(crate) applied: watch::Receiver<Option<Position>>,
+    pub(crate) replies: Option<Arc<ReplyStore>>,
     pub(crate) fatal_error: FatalError,
     pub(crate) observer: Observer,
 }
@@ -68,6 +70,10 @@ impl SnapshotBuild {
         let began = Instant::now();
         let captured = self.machine.capture();
         let (records, image) = captured.await?.map_err(|error| failed(&self.fatal_error, error))?;
+        // The commands in a snapshot are never applied again, so their replies must be durable.
+        if let Some(replies) = &self.replies {
+            replies.in_background(ReplyStore::sync).await;
+        }
         // Decoding many sessions takes time, and entries are waiting for the machine's thread.
         let engine_state = blocking(move || Ok(EngineState::read(&records))).await?;
         let EngineState { records: engine_records, sessions, .. } =

@@ -27,8 +27,10 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct Compaction {
     offers: SnapshotOffers,
     snapshots: SnapshotDir,
-    /// Maximum number of entries kept in the log although a snapshot contains them.
+    /// Number of entries kept in the log although a snapshot contains them.
     keep_entries: u64,
+    /// Size of such entries that is kept in any case, in bytes.
+    keep_bytes: u64,
 }
 
 impl Compaction {
@@ -38,8 +40,9 @@ impl Compaction {
         offers: SnapshotOffers,
         snapshots: SnapshotDir,
         keep_entries: u64,
+        keep_bytes: u64,
     ) -> Compaction {
-        Compaction { offers, snapshots, keep_entries }
+        Compaction { offers, snapshots, keep_entries, keep_bytes }
     }
 
     /// Runs the compaction until consensus has stopped.
@@ -66,7 +69,9 @@ impl Compaction {
             // kept. But the newest segment is never freed.
             let upto = match low_disk.is_low() && log.stats().segments > 1 {
                 true => newest.map(|newest| newest.min(held.unwrap_or(u64::MAX))),
-                false => self.purge_upto(newest, held, volume),
+                false => {
+                    self.purge_upto(newest, held, volume).min(self.before_kept_bytes(log, newest))
+                }
             };
             // A leader postpones the whole purge while a member is sent any of it. A target that
             // kept moving would stay ahead of a slow member, and nothing would ever be purged.
@@ -95,6 +100,25 @@ impl Compaction {
         Some(upto.min(newest).min(sent.unwrap_or(u64::MAX)))
     }
 
+    /// Returns the last entry that leaves `keep_bytes` of log between itself and the snapshot.
+    fn before_kept_bytes(&self, log: &dyn LogStore, newest: Option<u64>) -> Option<u64> {
+        if self.keep_bytes == 0 {
+            return newest;
+        }
+        let end = newest?.saturating_add(1);
+        // The result is at least `low`, and below `high`.
+        let mut low = log.state().purged.map_or(0, |purged| purged.index);
+        let mut high = end;
+        while high.saturating_sub(low) > 1 {
+            let middle = low.midpoint(high);
+            match log.bytes_between(middle + 1, end).ok()? >= self.keep_bytes {
+                true => low = middle,
+                false => high = middle,
+            }
+        }
+        Some(low)
+    }
+
     async fn remove_old(&self) {
         let (offers, snapshots) = (self.offers.clone(), self.snapshots.clone());
         if let Err(error) = blocking(move || snapshots.retain_served(&offers)).await {
@@ -121,7 +145,7 @@ mod tests {
         let keep = tempfile::tempdir().unwrap();
         let snapshots =
             SnapshotDir::open(Arc::new(RealDisk), &keep.path().join("snapshots")).unwrap();
-        let compaction = Compaction::new(SnapshotOffers::default(), snapshots, 10);
+        let compaction = Compaction::new(SnapshotOffers::default(), snapshots, 10, 0);
         let volume = Volume::new(1000);
         let upto = |newest, sent| compaction.purge_upto(newest, sent, &volume);
         assert_eq!(upto(None, None), None);

@@ -141,6 +141,20 @@ impl ClusterPlan {
         self
     }
 
+    /// Sets [`NodeBuilder::keep_log_bytes`](crate::NodeBuilder::keep_log_bytes) at each member.
+    #[must_use]
+    pub fn keep_log_bytes(mut self, bytes: u64) -> ClusterPlan {
+        self.options.keep_log_bytes = bytes;
+        self
+    }
+
+    /// Sets [`NodeBuilder::keep_reply_bytes`](crate::NodeBuilder::keep_reply_bytes) at each member.
+    #[must_use]
+    pub fn keep_reply_bytes(mut self, bytes: u64) -> ClusterPlan {
+        self.options.keep_reply_bytes = bytes;
+        self
+    }
+
     /// Sets the application's own gRPC services at each member; none by default.
     #[must_use]
     pub fn services(

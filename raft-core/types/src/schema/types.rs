@@ -74,6 +74,13 @@ impl Types {
         Types { accepted, ..self }
     }
 
+    /// Returns those digests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn accepted(&self) -> &'static [&'static str] {
+        self.accepted
+    }
+
     /// Sets the search for values that would not be read as they were written.
     #[doc(hidden)]
     #[must_use]

@@ -1,0 +1,26 @@
+//! Removes stored replies once the log has purged their commands, or the disk has become low.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_core_log::LogStore;
+use tokio::time::sleep;
+
+use crate::consensus::Engine;
+use crate::storage::replies::ReplyStore;
+
+/// Time between two checks, which read only memory.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs until the node stops.
+pub(super) async fn trim(engine: Engine, log: Arc<dyn LogStore>) {
+    let mut trimmed_for = None;
+    loop {
+        sleep(INTERVAL).await;
+        let purged = log.state().purged;
+        if purged != trimmed_for || engine.observer().low_disk.is_low() {
+            engine.with_replies(ReplyStore::trim).await;
+            trimmed_for = purged;
+        }
+    }
+}
