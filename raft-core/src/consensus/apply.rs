@@ -9,6 +9,7 @@ pub(crate) mod machine;
 pub(crate) mod preload;
 pub(crate) mod progress;
 pub(crate) mod recovery;
+mod repeats;
 mod replies;
 pub(crate) mod sessions;
 mod skipped;
@@ -44,6 +45,7 @@ use crate::consensus::types::{
 use crate::consensus::wire::{Malformed, read_tombstones};
 use crate::runtime::fatal_error::FatalError;
 use crate::state_machine::MachineError;
+use crate::storage::replies::ReplyPage;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::SnapshotFile;
 use crate::storage::snapshot::offer::SnapshotOffers;
@@ -197,7 +199,7 @@ impl Applier {
                 }
             }
         });
-        let (decided, changes, step, replies, states) =
+        let (mut decided, changes, step, replies, states) =
             applied.await?.map_err(|error| failed(&self.fatal_error, error))?;
         self.observer.metrics.apply.time(given.elapsed());
         add_replies(&mut sums, &replies, self.machine.typed.as_deref());
@@ -206,6 +208,7 @@ impl Applier {
             let positions = decided.entries.iter().map(|entry| entry.position);
             self.progress.replies.keep(positions.zip(replies.iter().cloned()));
         }
+        answer_repeats(&self.progress, &mut decided, &responders).await;
         self.progress.history.add(sums, last.index);
         self.progress.history.compare(&self.observer);
         self.engine_state.sessions.keep(&changes, &replies);
@@ -298,6 +301,27 @@ impl RaftStateMachine<TypeConfig> for Applier {
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         let offered = self.offers.offered(Instant::now());
         offered.map(openraft_snapshot).transpose().map_err(invalid)
+    }
+}
+
+/// Looks up the replies for the repetitions in an applied batch whose proposers wait here.
+async fn answer_repeats(
+    progress: &Progress,
+    decided: &mut DecidedBatch,
+    responders: &[Option<ApplyResponder<TypeConfig>>],
+) {
+    let mut repeats = std::mem::take(&mut decided.repeats);
+    // In this order, each file is read only once.
+    repeats.sort_by_key(|repeat| repeat.first);
+    let mut page = ReplyPage::default();
+    for repeat in repeats {
+        progress.repeats.keep(repeat);
+        if responders[repeat.nth].is_some()
+            && let Ok(Some(reply)) = progress.reply_to(repeat.first, &mut page).await
+        {
+            // A slice would keep the whole page in memory.
+            decided.answer(repeat, Bytes::copy_from_slice(&reply));
+        }
     }
 }
 

@@ -7,8 +7,10 @@ use raft_core_types::command::Command;
 use raft_core_types::error::ProposeError;
 use raft_core_types::id::SessionId;
 use raft_core_types::key::IdempotencyKey;
+use raft_core_types::position::Position;
 
 use crate::node::Node;
+use crate::types::read_level::ReadLevel;
 
 /// A client session on a member.
 pub type Session = raft_core_rpc::session::Session<Node>;
@@ -75,6 +77,19 @@ impl Node {
         timeout: Duration,
     ) -> Result<Applied, ProposeError> {
         raft_core_rpc::session::propose_once(self, key.into(), command.into(), timeout).await
+    }
+
+    /// Returns the position at which the command of a key was applied, right after its repetition
+    /// has failed with [`ProposeError::ReplyForgotten`]. It is `None` if this member has not caught
+    /// up within `timeout`, or no longer knows of that repetition.
+    pub async fn position_of_forgotten_reply(
+        &self,
+        key: impl Into<IdempotencyKey>,
+        timeout: Duration,
+    ) -> Option<Position> {
+        let session = key.into().session_id();
+        self.wait_for_read(ReadLevel::Linearizable, timeout).await.ok()?;
+        self.running.engine.changes().first_of(session)
     }
 
     /// Works like [`propose_once`](Node::propose_once), but fails with [`ProposeError::Overloaded`]

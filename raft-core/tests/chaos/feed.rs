@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use raft_core::error::SubscriptionError;
+use raft_core::error::{CommandError, ProposeError, SubscriptionError};
 use raft_core::membership::NodeId;
 use raft_core::testing::{
     Cluster, ClusterPlan, Crash, LogKind, Random, TypedCluster, simulate_on_this_thread,
@@ -217,4 +217,28 @@ async fn a_member_that_has_installed_a_snapshot_resumes_only_after_it() {
     service.restart(1, Crash::PowerNothing).await;
     assert_eq!(service.follow(1, START).await, 0);
     assert_eq!(service.follow(1, installed).await, 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_reply_is_repeated_after_a_restart_of_all_and_else_its_position_is_known() {
+    for (has_table, keep_bytes) in [(false, u64::MAX), (true, u64::MAX), (false, 0), (true, 0)] {
+        let mut service = Service::start(plan(3).keep_reply_bytes(keep_bytes)).await;
+        if has_table {
+            service.cluster.node(1).set_key_limits(100, LONG * 10, LONG).await.unwrap();
+        }
+        service.write(2, 3000).await;
+        for id in 1..=3 {
+            service.snapshot(id).await;
+            service.restart(id, Crash::PowerNothing).await;
+        }
+        let follower = service.cluster.member(service.cluster.leader().await % 3 + 1);
+        let again = follower.propose_once("0", &"x".repeat(3000), LONG).await;
+        if keep_bytes > 0 {
+            assert_eq!(again.unwrap(), service.answers[0]);
+        } else {
+            assert!(matches!(again, Err(CommandError::Propose(ProposeError::ReplyForgotten))));
+            let first = follower.node().position_of_forgotten_reply("0", LONG).await;
+            assert_eq!(first, Some(service.answers[0].position));
+        }
+    }
 }

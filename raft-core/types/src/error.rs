@@ -53,7 +53,8 @@ pub enum ProposeError {
         proposed: bool,
     },
     /// The session has already processed the command but no longer has its reply. Either the client
-    /// has moved on to later commands, or the reply was longer than 2,048 bytes.
+    /// has moved on to later commands, or the reply was longer than 2,048 bytes and the leader does
+    /// not keep it for subscribers.
     #[error(
         "the command was already processed, but the session no longer stores its reply; read the \
          state to learn the result"

@@ -96,10 +96,16 @@ impl<S: Service> Calls<S> {
         // The engine would let the command wait until its timeout, and give no reason.
         calls.gateway.replica.takes_writes().map_err(|why| Kind::Unavailable.because(why))?;
         let (node, timeout) = (calls.handle.node(), calls.gateway.timeout);
-        let applied = match idempotency_key(&caller, &headers)? {
+        let key = idempotency_key(&caller, &headers)?;
+        let applied = match key {
             Some(key) => Box::pin(node.try_propose_once(key, command.clone(), timeout)).await,
             None => Box::pin(node.propose(command.clone(), timeout)).await,
         };
+        if let (Err(ProposeError::ReplyForgotten), Some(key)) = (&applied, key)
+            && let Some(first) = Box::pin(node.position_of_forgotten_reply(key, timeout)).await
+        {
+            return Err(calls.explain(ProposeError::ReplyForgotten).at(first));
+        }
         let applied = applied.map_err(|error| calls.explain(error))?;
         if applied.replayed {
             calls.check_repetition(applied.position, &command).await?;

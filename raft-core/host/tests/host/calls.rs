@@ -7,9 +7,13 @@ use crate::support::{STORES, Site, ok, refused, send};
 #[tokio::test]
 async fn an_error_after_apply_says_that_the_command_has_happened() {
     let site = Site::new("memory");
-    let node = site.dev("").await;
-    let long = json!({"Echo": "x".repeat(3000)});
-    ok(node.keyed("long", &long)).await;
+    let node = site.dev("--keep-reply-bytes 0").await;
+    let long = json!({"Echo": "x".repeat(600_000)});
+    let first = ok(node.keyed("long", &long)).await;
+    assert!(ok(node.keyed("long", &long)).await == first);
+    // This reply displaces the first one from memory.
+    ok(node.keyed("other", &long)).await;
+    assert_eq!(send(node.keyed("long", &long)).await.1["position"], first["position"]);
     for (request, expected) in
         [(node.keyed("long", &long), 409), (node.keyed("grid", json!("Grid")), 500)]
     {

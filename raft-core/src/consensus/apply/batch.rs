@@ -11,6 +11,7 @@ use telegraph_proto::raft as proto;
 use thiserror::Error;
 
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
+use crate::consensus::apply::repeats::Repeat;
 use crate::consensus::apply::sessions::record::client_id;
 use crate::consensus::apply::sessions::{PendingReply, SessionDecision, SessionStamp};
 use crate::consensus::outcome::{ProposalOutcome, SessionRejection};
@@ -66,6 +67,8 @@ pub(crate) struct DecidedBatch {
     pub(crate) skipped: Vec<u64>,
     /// Positions of the same commands.
     skipped_at: Vec<Position>,
+    /// Skipped commands whose replies the sessions do not have.
+    pub(crate) repeats: Vec<Repeat>,
     answers: Vec<EntryReply>,
 }
 
@@ -142,6 +145,11 @@ impl DecidedBatch {
         records
     }
 
+    /// Answers a repetition with a reply that was kept outside the sessions.
+    pub(crate) fn answer(&mut self, repeat: Repeat, reply: Bytes) {
+        self.answers[repeat.nth] = EntryReply::Now(ProposalOutcome::Replayed(repeat.first, reply));
+    }
+
     /// Returns the outcomes of all entries in order, given the replies of the state machine.
     pub(crate) fn outcomes(self, replies: Vec<Bytes>) -> impl Iterator<Item = ProposalOutcome> {
         let DecidedBatch { entries, answers, .. } = self;
@@ -193,7 +201,11 @@ impl DecidedBatch {
                 SessionDecision::Replay(first, Some(reply)) => {
                     return EntryReply::Now(ProposalOutcome::Replayed(first, reply));
                 }
-                SessionDecision::Replay(first, None) => return EntryReply::First(first),
+                SessionDecision::Replay(first, None) => {
+                    let nth = self.answers.len();
+                    self.repeats.push(Repeat { nth, session: stamp.client.into(), first });
+                    return EntryReply::First(first);
+                }
                 SessionDecision::Refuse(rejection) => {
                     return EntryReply::Now(ProposalOutcome::Refused(rejection));
                 }

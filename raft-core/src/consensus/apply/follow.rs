@@ -25,7 +25,6 @@ use crate::consensus::log::{damaged, entry_of};
 use crate::consensus::types::Payload;
 use crate::runtime::blocking::spawn_blocking;
 use crate::storage::replies::ReplyPage;
-use crate::storage::replies::record::ReplyRecord;
 use crate::types::applied_command::AppliedCommand;
 
 /// Maximum number of bytes of commands held in memory for one subscriber; a single longer command
@@ -98,11 +97,12 @@ impl LogFollower {
         command: Position,
         page: &mut ReplyPage,
     ) -> Result<Option<Bytes>, FollowError> {
-        if let Some(recent) = self.progress.replies.to(command) {
-            *page = ReplyPage::default();
-            return Ok(Some(recent));
-        }
-        Ok(self.stored(command, page).await?.and_then(|record| record.reply))
+        self.progress.reply_to(command, page).await.map_err(FollowError::Io)
+    }
+
+    /// Returns where the command was applied that a session has recently repeated.
+    pub(crate) fn first_of(&self, session: SessionId) -> Option<Position> {
+        self.progress.repeats.first_of(session)
     }
 
     /// Returns whether a command that a loaded snapshot covers was skipped.
@@ -111,17 +111,11 @@ impl LogFollower {
         command: Position,
         page: &mut ReplyPage,
     ) -> Result<bool, FollowError> {
-        let record = self.stored(command, page).await?;
+        let record = match &self.progress.store {
+            Some(store) => store.find(command, page).await.map_err(FollowError::Io)?,
+            None => None,
+        };
         Ok(record.ok_or_else(|| FollowError::Purged(self.oldest()))?.reply.is_none())
-    }
-
-    async fn stored(
-        &self,
-        command: Position,
-        page: &mut ReplyPage,
-    ) -> Result<Option<ReplyRecord>, FollowError> {
-        let Some(store) = &self.progress.store else { return Ok(None) };
-        store.find(command, page).await.map_err(FollowError::Io)
     }
 
     /// Returns the command at a position, if the log has it.

@@ -1,20 +1,23 @@
 //! Progress of the applier, as other tasks see it.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use bytes::Bytes;
 use raft_core_types::member::NodeId;
 use raft_core_types::position::Position;
 use tokio::sync::watch;
 
 use crate::consensus::apply::engine_records::{EngineRecords, EngineState};
 use crate::consensus::apply::history::History;
+use crate::consensus::apply::repeats::Repeats;
 use crate::consensus::apply::replies::Replies;
 use crate::consensus::apply::skipped::Skipped;
 use crate::consensus::apply::volume::Volume;
 use crate::consensus::types::{LogId, position};
-use crate::storage::replies::ReplyStore;
+use crate::storage::replies::{ReplyPage, ReplyStore};
 use crate::telemetry::observer::Observer;
 
 /// Progress of the applier, shared with other tasks.
@@ -39,6 +42,8 @@ pub(crate) struct Progress {
     pub(crate) replies: Replies,
     /// Its replies on disk. They are added before `applied` is updated.
     pub(crate) store: Option<Arc<ReplyStore>>,
+    /// Recent repetitions. They are added before `applied` is updated.
+    pub(crate) repeats: Repeats,
 }
 
 impl Progress {
@@ -56,6 +61,7 @@ impl Progress {
             history,
             replies: Replies::default(),
             store: None,
+            repeats: Repeats::default(),
         }
     }
 
@@ -69,6 +75,20 @@ impl Progress {
     /// `applied` may lag. `None` while the state is replaced, and after a failed change.
     pub(crate) fn in_machine(&self) -> MutexGuard<'_, Option<Position>> {
         self.in_machine.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the reply of a typed machine to an applied command, if it is still kept.
+    pub(crate) async fn reply_to(
+        &self,
+        command: Position,
+        page: &mut ReplyPage,
+    ) -> io::Result<Option<Bytes>> {
+        if let Some(recent) = self.replies.to(command) {
+            *page = ReplyPage::default();
+            return Ok(Some(recent));
+        }
+        let Some(store) = &self.store else { return Ok(None) };
+        Ok(store.find(command, page).await?.and_then(|record| record.reply))
     }
 
     /// Continues from an existing state.
