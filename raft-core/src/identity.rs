@@ -11,6 +11,7 @@
 //! DATA/fenced      exists if the state has differed from a majority's (`fence.rs`)
 //! DATA/reached     how far the log had reached (`high_water.rs`)
 //! DATA/clock       the gap between wall clock and log time (`clock_gap.rs`), if any
+//! DATA/log-time    a log time after the last command (`time_floor.rs`), if any
 //! DATA/lost        the entries that the log has lost (`high_water.rs`), if any
 //! DATA/peers       the known incarnation of each member (`known_incarnations.rs`)
 //! DATA/addresses   last known addresses of the cluster (`formation/joiner.rs`), if it was searched
@@ -18,6 +19,7 @@
 //! DATA/restore-hold  exists while a restored cluster waits for its voters (`hold.rs`)
 //! DATA/log/        the write-ahead log
 //! DATA/snapshots/  snapshots, complete and partly received
+//! DATA/feed-replies/  replies of a typed service, for subscribers (`storage/replies.rs`)
 //! DATA/reserve     reserved space for a start on a full disk
 //! ```
 //!
@@ -38,6 +40,7 @@ pub(crate) mod schema_file;
 pub(crate) mod signing_key;
 pub(crate) mod starts;
 pub(crate) mod text_file;
+pub(crate) mod time_floor;
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -10,6 +10,7 @@ pub(crate) mod machine;
 pub(crate) mod preload;
 pub(crate) mod progress;
 pub(crate) mod recovery;
+mod repeats;
 mod replies;
 pub(crate) mod sessions;
 mod skipped;
@@ -45,6 +46,7 @@ use crate::consensus::types::{
 use crate::consensus::wire::{Malformed, read_tombstones};
 use crate::runtime::fatal_error::FatalError;
 use crate::state_machine::MachineError;
+use crate::storage::replies::ReplyPage;
 use crate::storage::snapshot::directory::SnapshotDir;
 use crate::storage::snapshot::file::SnapshotFile;
 use crate::storage::snapshot::offer::SnapshotOffers;
@@ -180,7 +182,9 @@ impl Applier {
         let is_typed = self.machine.typed.is_some();
         let applied = self.machine.run_apply(responders.len(), move |machine| {
             let step = |all: &[Bytes]| step.with(decided.refused(if is_typed { all } else { &[] }));
+            let is_volatile = machine.is_volatile();
             let replies = machine.apply(&decided.entries, &|replies| {
+                store_replies(&progress, &decided, replies, is_volatile);
                 let mut records = engine_records.clone();
                 changes.append_records(replies, &mut records);
                 step(replies).append_records(&mut records);
@@ -196,7 +200,7 @@ impl Applier {
                 }
             }
         });
-        let (decided, changes, step, replies, states) =
+        let (mut decided, changes, step, replies, states) =
             applied.await?.map_err(|error| failed(&self.fatal_error, error))?;
         self.observer.metrics.apply.time(given.elapsed());
         add_replies(&mut sums, &replies, self.machine.typed.as_deref());
@@ -205,6 +209,7 @@ impl Applier {
             let positions = decided.entries.iter().map(|entry| entry.position);
             self.progress.replies.keep(positions.zip(replies.iter().cloned()));
         }
+        answer_repeats(&self.progress, &mut decided, &responders).await;
         self.progress.history.add(sums, last.index);
         self.progress.history.compare(&self.observer);
         self.progress.audit.prepare_report(&self.progress.history);
@@ -216,6 +221,9 @@ impl Applier {
             if let Some(responder) = responder {
                 responder.send(outcome);
             }
+        }
+        if let Some(store) = &self.progress.store {
+            store.write_if_full().await;
         }
         Ok(())
     }
@@ -260,6 +268,7 @@ impl RaftStateMachine<TypeConfig> for Applier {
             offers: self.offers.clone(),
             share_percent: self.snapshot_share_percent,
             applied: self.progress.applied.subscribe(),
+            replies: self.progress.store.clone(),
             fatal_error: self.fatal_error.clone(),
             observer: self.observer.clone(),
         }
@@ -294,6 +303,27 @@ impl RaftStateMachine<TypeConfig> for Applier {
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         let offered = self.offers.offered(Instant::now());
         offered.map(openraft_snapshot).transpose().map_err(invalid)
+    }
+}
+
+/// Looks up the replies for the repetitions in an applied batch whose proposers wait here.
+async fn answer_repeats(
+    progress: &Progress,
+    decided: &mut DecidedBatch,
+    responders: &[Option<ApplyResponder<TypeConfig>>],
+) {
+    let mut repeats = std::mem::take(&mut decided.repeats);
+    // In this order, each file is read only once.
+    repeats.sort_by_key(|repeat| repeat.first);
+    let mut page = ReplyPage::default();
+    for repeat in repeats {
+        progress.repeats.keep(repeat);
+        if responders[repeat.nth].is_some()
+            && let Ok(Some(reply)) = progress.reply_to(repeat.first, &mut page).await
+        {
+            // A slice would keep the whole page in memory.
+            decided.answer(repeat, Bytes::copy_from_slice(&reply));
+        }
     }
 }
 
@@ -334,4 +364,18 @@ pub(crate) fn records_of(file: &SnapshotFile) -> Result<EngineRecords, Malformed
         version: file.meta.command_version,
         history: file.meta.history_sum,
     })
+}
+
+/// Adds a batch to the reply store. A typed machine causes this once, before it commits the batch.
+fn store_replies(
+    progress: &Progress,
+    decided: &DecidedBatch,
+    replies: &[Bytes],
+    is_volatile: bool,
+) {
+    let Some(store) = &progress.store else { return };
+    store.add(decided.reply_records(replies));
+    if !is_volatile {
+        store.write();
+    }
 }

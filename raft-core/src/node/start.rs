@@ -19,6 +19,7 @@ use crate::error::StartError;
 use crate::identity::fence::Fence;
 use crate::identity::hold;
 use crate::identity::retired::Retirement;
+use crate::identity::time_floor::TimeFloor;
 use crate::identity::{clock_gap, schema_file};
 use crate::membership::client::MemberClient;
 use crate::membership::registry::MemberRegistry;
@@ -117,15 +118,21 @@ pub(crate) async fn start(
             )
         })?;
     let saved_gap_ms = clock_gap::read(&storage.directory.files);
+    let floor = TimeFloor::read(&storage.directory.files).unwrap_or_default();
     let parts = EngineParts {
         log: Arc::clone(&storage.log),
         machine: machine.clone(),
         lost: storage.lost.clone(),
         history: History::new(program_and_types(&storage), members.registry.process()),
         snapshots: storage.snapshots.clone(),
+        replies: machine
+            .typed
+            .as_ref()
+            .map(|typed| storage.reply_store(typed.version, options.keep_reply_bytes)),
+        keep_log_bytes: options.keep_log_bytes,
         members: members.clone(),
         retirement,
-        clock: Arc::new(LogClock::new(Arc::clone(&environment.clock), saved_gap_ms)),
+        clock: Arc::new(LogClock::new(Arc::clone(&environment.clock), saved_gap_ms, floor)),
         observer: storage.observer.clone(),
     };
     let engine = match start_engine(&config, parts, &storage).await {

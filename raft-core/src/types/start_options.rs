@@ -9,6 +9,8 @@ pub(crate) struct StartOptions {
     pub(crate) no_fence: bool,
     pub(crate) max_nesting: u32,
     pub(crate) max_query_streams: u16,
+    pub(crate) keep_log_bytes: u64,
+    pub(crate) keep_reply_bytes: u64,
 }
 
 impl Default for StartOptions {
@@ -18,6 +20,8 @@ impl Default for StartOptions {
             no_fence: false,
             max_nesting: NESTING_LEVELS,
             max_query_streams: 32,
+            keep_log_bytes: 0,
+            keep_reply_bytes: 256_000_000,
         }
     }
 }

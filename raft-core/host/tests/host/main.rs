@@ -5,6 +5,7 @@
 
 mod calls;
 mod cluster;
+mod feed;
 mod limits;
 mod low_disk;
 #[allow(dead_code, reason = "the tests of raft-core use the rest")]
@@ -12,9 +13,11 @@ mod low_disk;
 mod mounted;
 mod program;
 mod recovery;
+mod releases;
 mod settings;
 mod support;
 mod tokens;
+mod upgrade;
 
 #[test]
 fn the_tutorial_shows_the_example() {

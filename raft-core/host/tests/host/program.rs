@@ -63,6 +63,9 @@ struct Flags {
     /// Text of /motto.
     #[arg(long, default_value = "none")]
     motto: String,
+    /// Number of entries between two snapshots.
+    #[arg(long)]
+    snapshot_after: Option<u64>,
 }
 
 fn without_state(command: Command) -> Reply {
@@ -131,6 +134,10 @@ where
     let who = async |Extension(caller): Extension<Caller>| caller.name().to_owned();
     let hang = || get(std::future::pending::<()>);
     host.flags::<Flags>()
+        .configure(|builder, flags| match flags.snapshot_after {
+            Some(entries) => builder.configure(|config| config.snapshot_after_entries = entries),
+            None => builder,
+        })
         .routes(move |node, _| {
             Router::new().route("/add", add(node)).route("/who", get(who)).route("/hang", hang())
         })
@@ -147,8 +154,14 @@ fn main() {
     println!("<output>");
     let allows = |_: &Caller, command: &Command| !matches!(command, Command::Internal);
     let code = match std::env::var("STORE").unwrap().as_str() {
+        store if let Ok(release) = std::env::var("RELEASE") => {
+            crate::releases::run(store, &release, &arguments)
+        }
         "memory" => run(Host::memory::<InMemory>("notes").schemas().authorize(allows), &arguments),
-        _ => run(Host::tables::<InTables>("notes").schemas().authorize(allows), &arguments),
+        _ => run(
+            Host::tables::<InTables>("notes").schemas().deny_unknown_fields().authorize(allows),
+            &arguments,
+        ),
     };
     std::process::exit((0..=u8::MAX).find(|it| ExitCode::from(*it) == code).unwrap().into());
 }
