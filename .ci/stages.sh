@@ -213,14 +213,24 @@ stage_web_compose() {
   timeout --kill-after 60 600 deploy/telegraph-web/test.sh "${CARGO_TARGET_DIR:-target}/debug"
 }
 
-# Five managers and two clients under each fault of processes, clocks, disks and network, once.
-stage_real_faults() {
+need_nemesis() {
   need_compiler
   need_namespaces
   losetup --find >/dev/null || missing "loop devices"
-  local packages=(iproute2 nftables e2fsprogs procps libfaketime)
+  local packages=(iproute2 nftables e2fsprogs procps libfaketime strace)
   install_packages "${packages[@]}" || missing "Debian's ${packages[*]}"
+}
+
+# Five managers and two clients under each fault of processes, clocks, disks and network, once.
+stage_real_faults() {
+  need_nemesis
   NEMESIS_SEED=1 timeout --kill-after 60 1500 tests/slow/nemesis.sh
+}
+
+# A hosted service under one seed of faults and an operator's mistakes.
+stage_operator() {
+  need_nemesis
+  timeout --kill-after 60 1500 tests/slow/hosted.sh 1
 }
 
 stage_containers() {
@@ -262,6 +272,8 @@ stage_releases() {
   [[ $(git rev-parse --is-shallow-repository) == false ]] || missing "the history: git fetch --unshallow"
   need faketime faketime
   tests/compatibility/mixed.sh
+  need_nemesis
+  tests/slow/hosted.sh --find-bugs
 }
 
 # Managers as processes on a network that is cut and renumbered.

@@ -5,6 +5,7 @@
 #   continue.sh power-losses [N]   cuts the power of real programs under load N times (100)
 #   continue.sh kills [N]          kills real managers and clients under load N times (250)
 #   continue.sh faults [N]         lets N faults of all kinds hit them (110)
+#   continue.sh operator [N]       runs a hosted service with the next N seeds of an operator's mistakes (30)
 #   continue.sh inputs [N]         fuzzes the decoders with N inputs (10,000,000)
 #   continue.sh soak-minutes [N]   runs the real programs for N minutes, and watches what they use (120)
 #   continue.sh tables             only writes the tables
@@ -17,23 +18,25 @@ ledger=raft-core/sim/ledger.csv
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
 
-kinds=(seeds power-losses kills faults inputs soak-minutes)
+kinds=(seeds power-losses kills faults operator inputs soak-minutes)
 # Method and unit of each kind.
 declare -A methods=(
   [seeds]='[simulation](#simulation): runs, each with 24 or more faults'
   [power-losses]='[power losses](#power-losses) of real programs'
   [kills]='[real processes](#real-processes): cycles with SIGKILL'
   [faults]='the same: faults of all kinds'
+  [operator]='[a hosted service and its operator](#the-operator): runs'
   [inputs]='[fuzzing](#fuzzing): inputs'
   [soak-minutes]='[soak](#soak): minutes of the longest; checks of all'
 )
-# Name, whether the simulation runs its code, paths.
-layers='log and disk|yes|raft-core/log/src raft-core/disk/src
-node|yes|raft-core/src raft-core/client/src raft-core/rpc/src raft-core/types/src raft-core/net/src raft-core/discovery/src proto
-account directory|yes|identity-store/src
-manager|no|bins/manager/src identity-store/service/src
-client, message store and relay|no|bins/client/src bins/relay/src peer-messaging/src peer-messaging/*/src
-dependencies|yes|Cargo.lock'
+# Name, the kinds that do not run its code, paths.
+layers='log and disk||raft-core/log/src raft-core/disk/src
+node||raft-core/src raft-core/client/src raft-core/rpc/src raft-core/types/src raft-core/net/src raft-core/discovery/src proto
+host and tables|seeds power-losses kills faults soak-minutes|raft-core/host/src raft-core/ops/src raft-core/redb/src
+account directory|operator|identity-store/src
+manager|seeds operator|bins/manager/src identity-store/service/src
+client, message store and relay|seeds operator|bins/client/src bins/relay/src peer-messaging/src peer-messaging/*/src
+dependencies||Cargo.lock'
 
 # Sum of the batches of a kind that passed on a commit or after it. Of soaks, the longest counts.
 count_since() {
@@ -47,7 +50,7 @@ count_since() {
 }
 
 tables() {
-  local name is_simulated paths changed kind
+  local name others paths changed kind
   {
     printf '%s\n' '| method | `continue.sh` | passed | operations checked | messages checked | failed batches |' '|---|---|--:|--:|--:|--:|'
     for kind in "${kinds[@]}"; do
@@ -57,13 +60,13 @@ tables() {
     printf '\n| passed since the last change of'
     printf ' | `%s`' "${kinds[@]}"
     printf ' |\n|---%s|\n' "$(printf '|---%.0s' "${kinds[@]}")"
-    while IFS='|' read -r name is_simulated paths; do
+    while IFS='|' read -r name others paths; do
       # The last commit that changes a line other than a comment.
       changed=$(git log -1 --format=%h --text --no-renames -G'^[[:space:]]*([^/[:space:]]|/([^/]|$))' \
         -- $paths ':!*/tests/*' ':!*/tests.rs' ':!*/fuzzing.rs' ':!*/testing/*')
       printf '| %s' "$name"
       for kind in "${kinds[@]}"; do
-        [[ $kind$is_simulated == seedsno ]] && printf ' | not simulated' || printf ' | %s' "$(count_since "$kind" "$changed")"
+        [[ " $others " == *" $kind "* ]] && printf ' | not run' || printf ' | %s' "$(count_since "$kind" "$changed")"
       done
       echo ' |'
     done <<<"$layers"
@@ -93,6 +96,12 @@ kills() { NEMESIS_FAULTS=kills NEMESIS_CYCLES=$2 nemesis "$1" faults_lose_nothin
 faults() { NEMESIS_FAULTS=all NEMESIS_CYCLES=$2 nemesis "$1" faults_lose_nothing; }
 soak-minutes() { NEMESIS_SOAK_MINUTES=$2 nemesis "$1" soak; }
 
+operator() {
+  env -u NEMESIS_FAULTS -u NEMESIS_CYCLES -u NEMESIS_PROGRAM tests/slow/hosted.sh "$1" "$2" | tee "$output" || failed=1
+  [[ $(grep -cE '^seed [0-9]+ (passes|fails)' "$output") == "$2" ]]
+  ((failed == 0)) || failed=$(grep -c '^seed [0-9]* fails' "$output")
+}
+
 inputs() {
   tests/fuzz/fuzz.sh --seed "$1" --inputs "$2" | tee "$output" || failed=1
   grep -q '^[0-9]* inputs, ' "$output"
@@ -103,10 +112,11 @@ case ${1:-} in
   power-losses) batch=100 ;;
   kills) batch=250 ;;
   faults) batch=110 ;;
+  operator) batch=30 ;;
   inputs) batch=10000000 ;;
   soak-minutes) batch=${2:-120} ;;
   tables) tables; exit ;;
-  *) sed -n '2,13s/^# \?//p' raft-core/sim/continue.sh >&2; exit 2 ;;
+  *) sed -n '2,14s/^# \?//p' raft-core/sim/continue.sh >&2; exit 2 ;;
 esac
 for ((left = ${2:-$batch}; left > 0; left -= batch)); do
   if [[ -n $(git status --porcelain -- . ':!*.md' ":!$ledger") ]]; then
@@ -116,7 +126,7 @@ for ((left = ${2:-$batch}; left > 0; left -= batch)); do
   commit=$(git rev-parse --short HEAD) count=$((left < batch ? left : batch)) failed=0
   first=$(awk -F, -v kind="$1" -v next_seed=1 '$3 == kind { next_seed = $4 + $5 } END { print next_seed }' "$ledger")
   "$1" "$first" "$count"
-  checked=$(sed -n 's/^checked \([0-9]*\) operations, \([0-9]*\) messages.*/\1,\2/p' "$output")
+  checked=$(sed -n 's/^checked \([0-9]*\) operations, \([0-9]*\) messages.*/\1,\2/p; s/^checked \([0-9]*\) operations$/\1,/p' "$output")
   echo "$(date -u +%F),$commit,$1,$first,$count,$failed,${checked:-,}" >>"$ledger"
   tables
   ((failed == 0))

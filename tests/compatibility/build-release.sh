@@ -10,6 +10,9 @@ commit=$(git rev-parse --verify --quiet "${1:?usage: build-release.sh COMMIT}^{c
 checkout=$PWD
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 release=$target/releases/${commit:0:7}
+# The present service of the fault tests becomes an example of each release that has the host.
+service=$checkout/tests/slow/tests/numbers.rs
+examples=$release/source/raft-core/host/examples
 
 # Third-party crates are copied from the present build. Cargo would take our present crates for
 # those of the release, so the two builds share neither a directory nor hard links.
@@ -29,6 +32,7 @@ build() {
   rm -rf "$release"
   mkdir -p "$release/source" "$release/unfinished/examples"
   git archive "$commit" | tar -x --touch -C "$release/source"
+  [[ ! -d $examples ]] || cp "$service" "$examples"
   cd "$release/source"
   export CARGO_TARGET_DIR=$PWD/target CARGO_BUILD_BUILD_DIR=$PWD/target
   export RUSTC_WORKSPACE_WRAPPER='' CARGO_INCREMENTAL=0
@@ -47,5 +51,6 @@ build() {
 mkdir -p "$target/releases"
 exec 9>"$release.lock"
 flock 9
+[[ ! -d $examples ]] || cmp -s "$service" "$examples/numbers.rs" || rm -rf "$release/programs"
 [[ -d $release/programs ]] || build >&2
 echo "$release"

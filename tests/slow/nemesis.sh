@@ -14,4 +14,4 @@ fi
 (($#)) || set -- --skip soak
 # A test of one package does not rebuild the programs of others.
 cargo build "${build[@]}" --bin=telegraph{,-manager,-relay} --test faults
-cargo test "${build[@]}" --test faults -- --ignored --nocapture --skip={power_loss,reach}:: "$@"
+cargo test "${build[@]}" --test faults -- --ignored --nocapture --skip={power_loss,reach}:: --skip=hosted "$@"

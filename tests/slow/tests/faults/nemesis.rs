@@ -6,24 +6,30 @@
 //! write to each other all the while (`chat.rs`). `faults.rs` lists the faults. The soak adds a
 //! relay with two more clients (`relay.rs`).
 //!
-//! `nemesis.sh` builds the programs and runs these tests, as root.
+//! `nemesis.sh` builds the programs and runs these tests, as root. The same faults also hit a
+//! hosted service (`hosted.rs`), which `hosted.sh` runs.
 //!
 //! | variable | meaning | default |
 //! |---|---|---|
 //! | `NEMESIS_FAULTS` | `all`, `kills`, or names with commas between them | `all` |
 //! | `NEMESIS_CYCLES` | number of faults | one of each |
 //! | `NEMESIS_SOAK_MINUTES` | duration of the soak | 120 |
+//! | `NEMESIS_PAUSE_MS` | pause of each caller of the hosted service | 600 |
 //! | `NEMESIS_SEED` | repeats the choices of a run, but not its timing | random |
 
 mod chat;
+mod client_faults;
+mod clock;
 mod faults;
 mod firewall;
+mod hosted;
 mod registers;
 mod relay;
 mod rest;
 mod site;
 mod soak;
 mod supervisor;
+mod target;
 mod volume;
 
 use std::collections::BTreeMap;
@@ -31,9 +37,13 @@ use std::env;
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::{Duration, Instant};
 
-use faults::{Fault, HARMFUL, KILLS, OF_THE_RELAY, PASSING};
+use client_faults::OF_THE_RELAY;
+use faults::Fault;
 use firewall::Rule;
+use hosted::incidents::INCIDENTS;
+use hosted::service::Service;
 use site::{CLIENTS, MANAGERS, Pace, Site};
+use target::Target;
 use telegraph_system_tests::network::isolated;
 
 fn setting(name: &str) -> Option<u64> {
@@ -46,29 +56,26 @@ fn seed() -> u64 {
     seed
 }
 
-fn chosen_faults() -> Vec<Fault> {
-    let all = KILLS.iter().chain(PASSING).chain(HARMFUL).copied();
-    let named = |name| all.clone().find(|it| it.0 == name).expect("the name of a fault");
+/// Chooses among the faults of all systems, and the kills and other faults of this one.
+fn chosen_faults<S: Target>(kills: &[Fault<S>], others: &[Fault<S>]) -> Vec<Fault<S>> {
+    let kills = [&faults::kills(), kills].concat();
+    let all = [&kills, &faults::passing(), &faults::harmful(), others].concat();
+    let named = |name| *all.iter().find(|it| it.0 == name).expect("the name of a fault");
     match env::var("NEMESIS_FAULTS").as_deref() {
-        Ok("all") | Err(_) => all.collect(),
-        Ok("kills") => KILLS.to_vec(),
+        Ok("all") | Err(_) => all,
+        Ok("kills") => kills,
         Ok(names) => names.split(',').map(named).collect(),
     }
 }
 
-#[test]
-#[ignore = "needs root"]
-fn faults_lose_nothing_and_stop_no_connected_majority() {
-    if !isolated("nemesis::faults_lose_nothing_and_stop_no_connected_majority") {
-        return;
-    }
-    let (mut faults, mut site) = (chosen_faults(), Site::new(seed(), Pace::FULL));
+/// Lets the faults happen in a drawn order, and prints how long each has stopped the writes.
+fn endure_all<S: Target>(site: &mut S, mut faults: Vec<Fault<S>>) {
     let mut waits: BTreeMap<&str, Vec<Duration>> = BTreeMap::new();
     let begun = Instant::now();
     for cycle in 0..setting("NEMESIS_CYCLES").map_or(faults.len(), |it| it as usize) {
         let turn = cycle % faults.len();
         if turn == 0 {
-            faults.sort_by_cached_key(|_| site.random.number());
+            faults.sort_by_cached_key(|_| site.random().number());
         }
         println!("cycle {}: {}, after {:.1?}", cycle + 1, faults[turn].0, begun.elapsed());
         waits.entry(faults[turn].0).or_default().push(site.endure(faults[turn]));
@@ -79,6 +86,36 @@ fn faults_lose_nothing_and_stop_no_connected_majority() {
         let [median, longest] = [waits.len() / 2, waits.len() - 1].map(|at| waits[at].as_millis());
         println!("| `{name}` | {} | {median} | {longest} |", waits.len());
     }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_hosted_service_survives_faults_and_its_operator() {
+    if isolated("nemesis::a_hosted_service_survives_faults_and_its_operator") {
+        // A light load leaves the processors to several runs at once.
+        let pause = Duration::from_millis(setting("NEMESIS_PAUSE_MS").unwrap_or(600));
+        let mut service = Service::new(seed(), pause);
+        let faults = if env::var_os("NEMESIS_FAULTS").is_some() {
+            chosen_faults(&[], INCIDENTS)
+        } else {
+            let mut of_machines = chosen_faults(&[], &[]);
+            of_machines.sort_by_cached_key(|_| service.random().number());
+            [INCIDENTS, &of_machines[..2]].concat()
+        };
+        endure_all(&mut service, faults);
+        service.finish();
+    }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn faults_lose_nothing_and_stop_no_connected_majority() {
+    if !isolated("nemesis::faults_lose_nothing_and_stop_no_connected_majority") {
+        return;
+    }
+    let faults = chosen_faults(client_faults::KILLS, client_faults::PASSING);
+    let mut site = Site::new(seed(), Pace::FULL);
+    endure_all(&mut site, faults);
     println!(
         "managers have ended by themselves {:?} times",
         MANAGERS.map(|it| site.supervisor.exits(it))

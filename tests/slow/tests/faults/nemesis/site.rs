@@ -1,31 +1,34 @@
 //! The system under test with its load, and the checks at the end.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
-use std::{env, fs, mem, thread};
+use std::time::Duration;
+use std::{fs, mem, thread};
 
 use raft_core_disk::sim::Random;
 use reqwest::Method;
 use serde_json::json;
 use telegraph_sdk::proto::rest::Cluster;
 use telegraph_service::testing::{Process, built};
+use telegraph_system_tests::history::History;
 use telegraph_system_tests::managers::{Managers, at_host};
-use telegraph_system_tests::network::{address, run};
+use telegraph_system_tests::network::address;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
 use super::chat::{self, Interface, Sender};
+use super::clock::{self, Clock};
 use super::registers::Registers;
 use super::relay;
 use super::rest::{Rest, send};
-use super::supervisor::{RECOVERY, Supervisor};
+use super::supervisor::Supervisor;
+use super::target::{NODES, SNAPSHOT_AFTER, Target, assert_no_alarms};
 use super::volume::Volume;
 
 /// Hosts of the managers, which have the same numbers.
-pub(crate) const MANAGERS: [u8; 5] = [1, 2, 3, 4, 5];
+pub(crate) const MANAGERS: [u8; 5] = NODES;
 
 /// Hosts of the two clients that reach each other only directly.
 pub(crate) const CLIENTS: [u8; 2] = [6, 7];
@@ -37,10 +40,6 @@ const USERS: [(u8, &str, &str); 4] = [
     (relay::CLIENTS[0], "carol", "dave"),
     (relay::CLIENTS[1], "dave", "carol"),
 ];
-
-/// Entries between snapshots: few, so that faults hit snapshots and managers that were away need
-/// one.
-pub(crate) const SNAPSHOT_AFTER: u64 = if cfg!(debug_assertions) { 50 } else { 500 };
 
 /// Amount of load.
 #[derive(Clone, Copy)]
@@ -99,8 +98,7 @@ pub(crate) struct Site {
 impl Site {
     pub(crate) fn new(seed: u64, pace: Pace) -> Site {
         let (mut managers, mut supervisor) = (Managers::new(), Supervisor::default());
-        // libfaketime leaves a semaphore there when its process is killed.
-        run("mount -t tmpfs tmpfs /dev/shm");
+        clock::prepare();
         let volumes = MANAGERS.map(|host| Volume::mount(managers.volume(host).into()));
         for host in MANAGERS {
             supervisor.add(host, manager(&managers, host, pace), managers.data(host).into());
@@ -170,48 +168,6 @@ impl Site {
         }
     }
 
-    /// Lets a fault happen, and waits until all is well again. Returns the fault's time without
-    /// writes.
-    pub(crate) fn endure(&mut self, (_, fault): (&str, fn(&mut Site) -> Duration)) -> Duration {
-        self.linger(0, 200);
-        let wait = fault(self);
-        self.await_recovery();
-        self.supervisor.expect_no_exits();
-        wait
-    }
-
-    /// Supervises until a condition holds. Returns the time that this took.
-    pub(crate) fn wait(&mut self, what: &str, mut holds: impl FnMut(&Site) -> bool) -> Duration {
-        let begun = Instant::now();
-        loop {
-            self.supervisor.look();
-            assert!(self.callers.try_join_next().is_none(), "a caller has failed");
-            assert!(
-                self.senders.values().all(|it| !it.thread.is_finished()),
-                "a sender has failed"
-            );
-            if holds(self) {
-                return begun.elapsed();
-            }
-            assert!(begun.elapsed() < RECOVERY, "not within {RECOVERY:?}: {what}");
-            thread::sleep(Duration::from_millis(5));
-        }
-    }
-
-    /// Lets the load go on for a drawn number of milliseconds.
-    pub(crate) fn linger(&mut self, least: u64, most: u64) {
-        let end = Instant::now() + Duration::from_millis(least + self.random.below(most - least));
-        self.wait("time passes", |_| Instant::now() >= end);
-    }
-
-    /// Waits until three managers acknowledge writes that begin from now on.
-    pub(crate) fn await_majority(&mut self) -> Duration {
-        let now = self.registers.history.now();
-        self.wait("writes at a majority", |site| {
-            site.registers.history.writers_since(now).len() > 2
-        })
-    }
-
     /// Returns a function that counts those of the clients that have delivered a message that is
     /// written from now on.
     pub(crate) fn count_deliverers(&self, clients: &[u8]) -> impl Fn(&Site) -> usize + use<> {
@@ -219,54 +175,6 @@ impl Site {
         let later: Vec<_> =
             clients.iter().map(|it| (*it, self.senders[it].accepted() + 1)).collect();
         move |site| later.iter().filter(|(host, at)| site.senders[host].has_delivered(*at)).count()
-    }
-
-    /// Waits until each client has delivered a message that is written from now on.
-    pub(crate) fn await_messages(&mut self) -> Duration {
-        let clients: Vec<u8> = self.senders.keys().copied().collect();
-        let deliverers = self.count_deliverers(&clients);
-        self.wait("messages in both directions", |site| deliverers(site) == clients.len())
-    }
-
-    /// Waits until all managers acknowledge writes, and all clients deliver.
-    pub(crate) fn await_recovery(&mut self) {
-        let now = self.registers.history.now();
-        self.wait("writes at all", |site| site.registers.history.writers_since(now) == MANAGERS);
-        self.await_messages();
-    }
-
-    /// Waits until the five have votes, in the cluster that they have formed at first.
-    pub(crate) fn await_voters(&mut self) {
-        assert_eq!(self.managers.cluster_at(&MANAGERS.map(|host| (host, host))), self.cluster);
-    }
-
-    /// Returns the managers in a drawn order.
-    pub(crate) fn shuffled(&mut self) -> [u8; 5] {
-        let mut hosts = MANAGERS;
-        hosts.sort_by_cached_key(|_| self.random.number());
-        hosts
-    }
-
-    /// Returns the leader, and then the other managers in a drawn order.
-    pub(crate) fn leader_first(&mut self) -> [u8; 5] {
-        let mut leader = None;
-        self.wait("a leader", |site| {
-            let leads = |rest: &&Rest| {
-                let cluster =
-                    async { send::<Cluster>(rest.request(Method::GET, "/cluster")).await };
-                site.runtime.block_on(cluster).is_ok_and(|it| it.leader == it.node_id)
-            };
-            leader = site.rests.iter().find(leads).map(|rest| rest.manager);
-            leader.is_some()
-        });
-        let mut hosts = self.shuffled();
-        hosts.sort_by_key(|host| Some(*host) != leader);
-        hosts
-    }
-
-    /// Sets a manager's time of day to that of the machine plus some seconds.
-    pub(crate) fn set_clock(&self, host: u8, seconds: i64) {
-        set_clock(&clock(&self.managers, host), seconds);
     }
 
     pub(crate) fn stop_callers(&mut self) {
@@ -296,17 +204,7 @@ impl Site {
             chat::check(&sender.history("out"), *count, from);
             chat::check(&recipient.history("in"), *count, to);
         }
-        let files = fs::read_dir(self.managers.path("")).unwrap().map(|it| it.unwrap().path());
-        for log in files.filter(|file| file.extension().is_some_and(|it| it == "log")) {
-            let text = fs::read_to_string(&log).unwrap();
-            for alarm in ["panicked", "this replica differs"] {
-                if let Some(at) = text.lines().position(|line| line.contains(alarm)) {
-                    let around: Vec<_> =
-                        text.lines().skip(at.saturating_sub(15)).take(18).collect();
-                    panic!("{log:?} says {alarm}:\n{}", around.join("\n"));
-                }
-            }
-        }
+        assert_no_alarms(self.managers.directory.path());
         println!(
             "checked {operations} operations, {} messages, {accounts} accounts",
             sent.iter().sum::<u64>()
@@ -315,6 +213,70 @@ impl Site {
 
     fn profile(&self, user: &str) -> PathBuf {
         self.managers.path(user).into()
+    }
+}
+
+impl Target for Site {
+    fn supervisor(&self) -> &Supervisor {
+        &self.supervisor
+    }
+
+    fn supervisor_mut(&mut self) -> &mut Supervisor {
+        &mut self.supervisor
+    }
+
+    fn random(&mut self) -> &mut Random {
+        &mut self.random
+    }
+
+    fn history(&self) -> &History {
+        &self.registers.history
+    }
+
+    fn volume(&self, host: u8) -> &Volume {
+        &self.volumes[usize::from(host) - 1]
+    }
+
+    fn data(&self, host: u8) -> String {
+        self.managers.data(host)
+    }
+
+    fn log(&self, host: u8) -> PathBuf {
+        self.managers.log(host)
+    }
+
+    fn clock(&self, host: u8) -> Clock {
+        Clock::of(self.managers.directory.path(), host)
+    }
+
+    fn clock_offset(&self, host: u8, witness: u8) -> Option<i64> {
+        let overview = self.managers.overview(witness);
+        let managers = overview["managers"].as_array()?;
+        let stepped = managers.iter().find(|it| it["name"] == format!("manager-{host}"))?;
+        Some(stepped["status"]["clock_offset_ms"].as_i64()? / 1000)
+    }
+
+    fn leader(&self) -> Option<u8> {
+        let leads = |rest: &&Rest| {
+            let cluster = async { send::<Cluster>(rest.request(Method::GET, "/cluster")).await };
+            self.runtime.block_on(cluster).is_ok_and(|it| it.leader == it.node_id)
+        };
+        self.rests.iter().find(leads).map(|rest| rest.manager)
+    }
+
+    fn assert_load_runs(&mut self) {
+        assert!(self.callers.try_join_next().is_none(), "a caller has failed");
+        assert!(self.senders.values().all(|it| !it.thread.is_finished()), "a sender has failed");
+    }
+
+    fn await_voters(&mut self) {
+        assert_eq!(self.managers.cluster_at(&MANAGERS.map(|host| (host, host))), self.cluster);
+    }
+
+    fn await_messages(&mut self) -> Duration {
+        let clients: Vec<u8> = self.senders.keys().copied().collect();
+        let deliverers = self.count_deliverers(&clients);
+        self.wait("messages in both directions", |site| deliverers(site) == clients.len())
     }
 }
 
@@ -329,32 +291,15 @@ impl Drop for Site {
 }
 
 fn manager(managers: &Managers, host: u8, pace: Pace) -> Process {
-    let clock = clock(managers, host);
-    set_clock(&clock, 0);
-    let library = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", env::consts::ARCH);
-    assert!(Path::new(&library).exists(), "libfaketime is not installed");
-    let mut line = vec![
-        "env".into(),
-        format!("LD_PRELOAD={library}"),
-        format!("FAKETIME_TIMESTAMP_FILE={}", clock.display()),
-        "FAKETIME_CACHE_DURATION=1".into(),
-        "FAKETIME_DONT_FAKE_MONOTONIC=1".into(),
+    let mut line = Clock::of(managers.directory.path(), host).install();
+    line.extend([
         built("telegraph-manager").display().to_string(),
         "serve".into(),
         "--bcrypt-cost=4".into(),
         "--attempts-per-network=1000000".into(),
         format!("--snapshot-after={SNAPSHOT_AFTER}"),
-    ];
+    ]);
     line.extend(managers.settings(host, host));
     line.extend(pace.has_relay.then(|| format!("--relay={}", address(relay::HOST))));
     at_host(host, line, managers.log(host))
-}
-
-fn clock(managers: &Managers, host: u8) -> PathBuf {
-    managers.path(&format!("clock-{host}")).into()
-}
-
-fn set_clock(file: &Path, seconds: i64) {
-    fs::write(file.with_extension("new"), format!("{seconds:+}\n")).unwrap();
-    fs::rename(file.with_extension("new"), file).unwrap();
 }

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::time::{Duration, Instant};
 
-use super::faults::{OF_THE_RELAY, PASSING};
-use super::relay;
+use super::client_faults::{OF_THE_RELAY, PASSING};
 use super::site::{CLIENTS, MANAGERS, Site};
+use super::target::Target as _;
+use super::{faults, relay};
 
 /// Resources with their units, and the growth that is noise beyond a tenth.
 const RESOURCES: [(&str, u64); 4] =
@@ -21,7 +22,8 @@ pub(crate) fn run(mut site: Site, duration: Duration) {
     // Highest use in each quarter of the time, by resource and host.
     let mut peaks: BTreeMap<(usize, u8), [u64; 4]> = BTreeMap::new();
     let mut purged = BTreeSet::new();
-    for (cycle, fault) in (1..).zip(OF_THE_RELAY.iter().chain(PASSING).cycle()) {
+    let faults = [OF_THE_RELAY, &faults::passing(), PASSING].concat();
+    for (cycle, fault) in (1..).zip(faults.iter().cycle()) {
         let quarter = (4 * begun.elapsed().as_secs() / duration.as_secs()) as usize;
         if quarter > 3 {
             break;

@@ -31,8 +31,12 @@ struct Service {
 
 impl Supervisor {
     /// Starts a program that has its data in `directory`.
-    pub(crate) fn add(&mut self, host: u8, mut process: Process, directory: PathBuf) {
-        process.start();
+    pub(crate) fn add(&mut self, host: u8, process: Process, directory: PathBuf) {
+        self.add_stopped(host, process, directory);
+        self.start(&[host]);
+    }
+
+    pub(crate) fn add_stopped(&mut self, host: u8, process: Process, directory: PathBuf) {
         self.0.insert(host, Service { process, directory, expected: None, exits: 0 });
     }
 
@@ -76,6 +80,16 @@ impl Supervisor {
 
     pub(crate) fn start(&mut self, hosts: &[u8]) {
         hosts.iter().for_each(|host| self.service(*host).process.start());
+    }
+
+    /// Returns whether a program was started, and not stopped since.
+    pub(crate) fn runs(&self, host: u8) -> bool {
+        self.0[&host].process.child.is_some()
+    }
+
+    /// Returns a program, for an operator who attends to it.
+    pub(crate) fn process(&mut self, host: u8) -> &mut Process {
+        &mut self.service(host).process
     }
 
     pub(crate) fn signal(&self, hosts: &[u8], signal: Signal) {

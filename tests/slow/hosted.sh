@@ -1,0 +1,59 @@
+#!/usr/bin/env bash
+# Runs a hosted service under faults and an operator's commands. Needs strace, and what nemesis.sh needs.
+#
+#   hosted.sh [FIRST [COUNT]]   runs COUNT seeds (1) from FIRST (1) on, NEMESIS_JOBS (3) at a time
+#   hosted.sh --find-bugs       must find the split and the short backup of release 0.1.1
+#
+# NEMESIS_PROGRAM names another build of tests/numbers.rs. nemesis.rs lists the other variables.
+set -euo pipefail
+if [[ ! $* =~ ^(--find-bugs|[0-9]+( [1-9][0-9]*)?)?$ ]]; then
+  sed -n '2,7s/^# \?//p' "$0" >&2
+  exit 2
+fi
+[[ -z ${NEMESIS_PROGRAM:-} ]] || NEMESIS_PROGRAM=$(realpath -e "$NEMESIS_PROGRAM")
+cd "$(dirname "$(realpath "$0")")/../.."
+work=$(mktemp -d)
+trap 'rm -r "$work"' EXIT
+
+# The programs are copied, so that a build during the run does not change them.
+cargo build --locked --test faults --test numbers --message-format json-render-diagnostics >"$work/built"
+for name in faults numbers; do
+  cp "$(sed -n "s|.*\"executable\":\"\([^\"]*/$name-[0-9a-f]*\)\".*|\1|p" "$work/built")" "$work/$name"
+done
+"$work/faults" --quiet hosted::record::
+
+# Runs one seed. Shows all its output only if it fails.
+run() {
+  local log=$work/$1.log
+  if NEMESIS_SEED=$1 "$work/faults" --ignored --nocapture a_hosted_service >"$log" 2>&1 && grep -q '^checked ' "$log"; then
+    echo "seed $1 passes in $SECONDS s: $(grep '^checked ' "$log")"
+  else
+    cat "$log"
+    echo "seed $1 fails"
+    return 1
+  fi
+}
+
+# Demands that an incident ends with an anomaly.
+finds() {
+  NEMESIS_FAULTS=$1 run 1 >"$work/found" || true
+  if ! grep "^anomaly: .*$2" "$work/found"; then
+    cat "$work/found"
+    echo "$1 has not found: $2" >&2
+    return 1
+  fi
+}
+
+if [[ ${1:-} == --find-bugs ]]; then
+  : "${NEMESIS_PROGRAM:=$(tests/compatibility/build-release.sh c4f96467)/programs/examples/numbers}"
+  # The disks of these failures are not worth keeping.
+  export NEMESIS_PROGRAM TMPDIR=$work
+  finds restore-beside-cluster 'two clusters acknowledge writes'
+  finds backups 'lacks acknowledged writes'
+else
+  export NEMESIS_PROGRAM=${NEMESIS_PROGRAM:-$work/numbers} work
+  export -f run
+  first=${1:-1}
+  seq "$first" $((first + ${2:-1} - 1)) | xargs -P "${NEMESIS_JOBS:-3}" -I{} bash -c 'run {}'
+  awk '/^checked / { sum += $2 } END { print "checked " sum " operations" }' "$work"/*.log
+fi

@@ -1,0 +1,15 @@
+//! A service on `raft-core-host` and tables (`tests/numbers.rs`), in the hands of a tired operator.
+//!
+//! Five nodes (`service.rs`) keep a list to which callers append through HTTP (`callers.rs`). In
+//! each incident (`incidents.rs`), the operator gives drawn commands (`operator.rs`), and then
+//! repairs the cluster as the manual says. `record.rs` checks what the callers were told.
+//!
+//! `NEMESIS_PROGRAM` is the path of the service. Without `NEMESIS_FAULTS`, a run has each incident
+//! and two drawn faults of machines.
+
+mod callers;
+pub(crate) mod incidents;
+mod operator;
+mod program;
+mod record;
+pub(crate) mod service;

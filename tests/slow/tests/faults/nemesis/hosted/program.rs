@@ -1,0 +1,81 @@
+//! The command lines of the program under test.
+
+use std::env;
+use std::path::PathBuf;
+use std::process::{Command, Output, Stdio};
+
+use telegraph_system_tests::network::address;
+use telegraph_test_support::{Process, clean_command};
+use tempfile::TempDir;
+
+use crate::nemesis::clock::Clock;
+use crate::nemesis::supervisor::RECOVERY;
+use crate::nemesis::target::NODES;
+
+/// Host of a standby, which runs while the members are changed.
+pub(super) const SPARE: u8 = 6;
+
+/// Host at which backups are tried. It knows no other host, and none knows it.
+pub(super) const TRIAL: u8 = 7;
+
+pub(super) struct Program {
+    /// The working directory of all hosts.
+    pub(super) directory: TempDir,
+    path: PathBuf,
+}
+
+impl Program {
+    pub(super) fn new() -> Program {
+        let path = env::var_os("NEMESIS_PROGRAM").expect("hosted.sh sets NEMESIS_PROGRAM");
+        let path = std::fs::canonicalize(path).expect("NEMESIS_PROGRAM names a file");
+        Program { directory: tempfile::tempdir().unwrap(), path }
+    }
+
+    pub(super) fn file(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    pub(super) fn volume(&self, host: u8) -> PathBuf {
+        self.file(&format!("node-{host}"))
+    }
+
+    pub(super) fn data(&self, host: u8) -> PathBuf {
+        self.volume(host).join("data")
+    }
+
+    pub(super) fn log(&self, host: u8) -> PathBuf {
+        self.volume(host).with_extension("log")
+    }
+
+    pub(super) fn server(&self, host: u8) -> Process {
+        let clock = Clock::of(self.directory.path(), host).install();
+        let serve = "serve --no-auth --stop-wait 0s --request-timeout 1s";
+        Process::of(self.command(host, &clock, serve), self.log(host))
+    }
+
+    /// Runs a command within another program, if `wrapper` names one. One that hangs ends with 124.
+    pub(super) fn run(&self, host: u8, wrapper: &str, arguments: &str) -> Output {
+        let wrapper = format!("timeout {} {wrapper}", RECOVERY.as_secs());
+        let wrapper = Vec::from_iter(wrapper.split_whitespace().map(String::from));
+        self.command(host, &wrapper, arguments).stdin(Stdio::null()).output().unwrap()
+    }
+
+    /// All commands at a host get its settings as variables, as they do in a container.
+    fn command(&self, host: u8, wrapper: &[String], arguments: &str) -> Command {
+        let mut command = clean_command("setpriv");
+        command.args(["--pdeathsig", "KILL", "ip", "netns", "exec", &format!("host-{host}")]);
+        command.args(wrapper).arg(&self.path).args(arguments.split(' '));
+        command.current_dir(&self.directory);
+        command.env("NUMBERS_DATA_DIR", self.data(host));
+        command.env("NUMBERS_NAME", format!("node-{host}"));
+        command.env("NUMBERS_ADVERTISE", address(host).to_string());
+        if host == TRIAL {
+            command.env("NUMBERS_BOOTSTRAP_EXPECT", "1");
+        } else {
+            command.env("NUMBERS_BOOTSTRAP_EXPECT", NODES.len().to_string());
+            command
+                .env("NUMBERS_DISCOVERY_HOST", NODES.map(|it| address(it).to_string()).join(","));
+        }
+        command
+    }
+}

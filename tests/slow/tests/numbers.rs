@@ -1,0 +1,90 @@
+//! The hosted service that the nemesis tests: a list of numbers in a table.
+//!
+//! `build-release.sh` also builds this file against earlier releases, so it uses only what 0.1.1
+//! offers.
+
+use std::process::ExitCode;
+use std::time::{Duration, UNIX_EPOCH};
+
+use raft_core::{Config, Context, Node};
+use raft_core_host::Host;
+use raft_core_host::axum::routing::get;
+use raft_core_host::axum::{Json, Router};
+use raft_core_redb::{MachineError, RedbMachine, RedbQueries, Table};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+#[derive(Serialize, Deserialize)]
+struct Numbers {
+    /// By their places, which count from 1.
+    list: Table<u64, u64>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Command {
+    Append(u64),
+}
+
+#[derive(Serialize, Deserialize)]
+enum Reply {
+    Place(u64),
+}
+
+#[derive(Serialize, Deserialize)]
+enum Query {
+    /// So many numbers from the end of the list, with their places.
+    Last(u64),
+}
+
+impl RedbMachine for Numbers {
+    type Command = Command;
+    type Reply = Reply;
+
+    fn apply(&mut self, command: Command, _: &Context) -> Result<Reply, MachineError> {
+        let Command::Append(number) = command;
+        let place = self.list.len()? + 1;
+        self.list.insert(&place, &number)?;
+        Ok(Reply::Place(place))
+    }
+}
+
+impl RedbQueries for Numbers {
+    type Query = Query;
+    type Found = Vec<(u64, u64)>;
+
+    fn query(&self, Query::Last(count): Query) -> Result<Self::Found, MachineError> {
+        self.list.range(self.list.len()?.saturating_sub(count) + 1..).collect()
+    }
+}
+
+/// Lets snapshots and replacements happen within a short run.
+fn hurry(config: &mut Config) {
+    config.snapshot_after_entries = 50;
+    config.keep_entries = 50;
+    config.promote_after = Duration::from_millis(500);
+    if let Some(assembly) = &mut config.assembly {
+        assembly.round_pause = Duration::from_millis(400);
+        assembly.replace_after = Duration::from_secs(1);
+    }
+}
+
+fn describe(node: &Node) -> Json<Value> {
+    let status = node.status();
+    let members = node.members();
+    Json(json!({
+        "cluster": node.cluster_id().to_string(),
+        "id": status.node_id,
+        "leads": status.leader == Some(status.node_id),
+        "voters": Vec::from_iter(status.voters.iter().map(|it| it.id)),
+        "members": Vec::from_iter(members.iter().map(|it| it.member.id)),
+        "is_changing": members.changing,
+        "clock": UNIX_EPOCH.elapsed().unwrap_or_default().as_secs(),
+    }))
+}
+
+fn main() -> ExitCode {
+    Host::tables::<Numbers>("numbers")
+        .configure(|builder, _| builder.configure(hurry))
+        .routes(|node, _| Router::new().route("/node", get(async move || describe(node.node()))))
+        .run()
+}
