@@ -52,6 +52,8 @@ stage_tool_tests() {
   need git git
   need strace strace
   need exiftool libimage-exiftool-perl
+  need faketime faketime
+  cargo build --locked --example seats
   run_ignored tool-tests
 }
 

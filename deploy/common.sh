@@ -79,7 +79,7 @@ current_image() {
 recall_settings() {
   local name
   mkdir -p "$created/settings"
-  for name in TELEGRAPH_{MAX_ROUND_TRIP,DEAD_AFTER,MEMORY,BACKUPS,BACKUP_EVERY,PUBLIC_PORT,RELAY_ADDRESS,VOTERS,CLIENT_ADDRESSES}; do
+  for name in TELEGRAPH_{MAX_ROUND_TRIP,DEAD_AFTER,MEMORY,BACKUPS,BACKUP_EVERY,WAIT_FOR_RESTORE,PUBLIC_PORT,RELAY_ADDRESS,VOTERS,CLIENT_ADDRESSES}; do
     [[ ! -v $name ]] || echo "${!name}" >"$created/settings/$name"
     [[ ! -e $created/settings/$name ]] || export "$name=$(<"$created/settings/$name")"
   done
@@ -91,6 +91,10 @@ recall_settings() {
 # and only as long as it starts.
 deploy() {
   local files service running rest new=${2:-} voters
+  # Only a new stack gets this by default: a further variable would restart an existing one.
+  if [[ ! -e $created/settings/TELEGRAPH_WAIT_FOR_RESTORE ]] && is_empty service "$of_stack"; then
+    (TELEGRAPH_WAIT_FOR_RESTORE=${TELEGRAPH_WAIT_FOR_RESTORE:-true} && recall_settings)
+  fi
   # This number holds for a service that does not exist, or was scaled to 0.
   voters=$(recall_settings && echo "${TELEGRAPH_VOTERS:-}")
   [[ -z $voters ]] || spread "$1" "$voters"
@@ -115,6 +119,10 @@ deploy() {
     if [[ -n ${TELEGRAPH_CLIENT_ADDRESSES:-} ]]; then
       for_each_service "$1" "environment: {TELEGRAPH_CLIENT_ADDRESSES: '$TELEGRAPH_CLIENT_ADDRESSES'}" >"$created/addresses.yml"
       parts+=(--compose-file "$created/addresses.yml")
+    fi
+    if [[ -n ${TELEGRAPH_WAIT_FOR_RESTORE:-} ]]; then
+      for_each_service "$1" "environment: {TELEGRAPH_WAIT_FOR_RESTORE: '$TELEGRAPH_WAIT_FOR_RESTORE'}" >"$created/restore.yml"
+      parts+=(--compose-file "$created/restore.yml")
     fi
     # Secrets cannot be changed, so that their names follow their contents.
     TELEGRAPH_TLS_VERSION=${files:0:12} TELEGRAPH_MANAGER_IMAGE=$new \
@@ -175,16 +183,20 @@ container_of() { docker ps --quiet --filter "name=^${stack}_${1%-*}\.${1##*-}\."
 # Prints the one of them that has run longest. A newer one may not belong to the cluster yet.
 oldest_container() { containers | tail -n 1; }
 
+# Whether a person has typed the command, and can be asked before a step that cannot be undone.
+is_attended() { [[ $- == *i* && -t 0 && -t 1 && -t 2 ]]; }
+
 # Runs a command of telegraph-manager beside a manager that runs on this host.
 manager() {
-  local container
+  local container terminal=()
   container=$(oldest_container)
   if [[ "${1:-} ${2:-}" == 'roster renew' ]]; then
     renew_roster "${@:3}"
   elif [[ ${1:-} == backups ]]; then
     backups "${@:2}"
   elif [[ -n $container ]]; then
-    docker exec "$container" /telegraph-manager "$@"
+    ! is_attended || terminal=(--interactive --tty)
+    docker exec "${terminal[@]}" "$container" /telegraph-manager "$@"
   else
     echo "no manager runs on this host: \`docker stack ps $stack\` shows why, and \`backups\` lists the backups" >&2
     return 69
@@ -221,6 +233,7 @@ stopped_manager() {
   done
   settings+=(--volume "$(docker service inspect --format \
     '{{range .Spec.TaskTemplate.ContainerSpec.Mounts}}{{if eq .Target "/backups"}}{{.Source}}:{{end}}{{end}}' "$service")/backups")
+  ! is_attended || settings+=(--interactive --tty)
   # With the label, down.sh finds a new one.
   docker volume create --label "${of_stack#label=}" "$volume" >/dev/null
   # After the last manager of a host has stopped, Docker takes the network off that host, and cannot

@@ -33,6 +33,8 @@ stop_and_wipe() {
 # Ends all managers and deletes everything, people included: new managers do not know them.
 start_over() {
   stop_and_wipe 1 2 3 4 5
+  # Beside the old backups, the managers would wait for a restore.
+  docker volume rm "${stack}_backups" >/dev/null
   remove container "$people" --all
   remove volume "$people"
 }

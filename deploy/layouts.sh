@@ -54,6 +54,9 @@ server_restore() {
   in_server systemctl stop telegraph-manager
   in_server find /var/lib/telegraph -mindepth 1 -delete
   in_server chown -R root:root /etc/telegraph
+  says "waits for a restore" set_up_server
+  in_server systemctl stop telegraph-manager
+  in_server find /var/lib/telegraph -mindepth 1 -delete
   server_manager restore "$(in_server telegraph-manager backups /var/lib/telegraph-backups | newest_in)"
   set_up_server
 }

@@ -98,6 +98,7 @@ create_settings() {
 name = "manager-1"
 data-dir = "/var/lib/telegraph"
 backup-dir = "/var/lib/telegraph-backups"
+wait-for-restore = true
 ca = "$etc/ca.pem"
 cert = "$etc/manager.pem"
 key = "$etc/manager.key"
@@ -113,6 +114,15 @@ bootstrap-expect = 1
 advertise = "127.0.0.1"
 raft-listen = "127.0.0.1:7000"
 END
+}
+
+# A manager that has backups but no data forms no cluster, however long this script waits.
+check_for_lost_data() {
+  local health
+  health=$(telegraph-manager health --config "$config" 2>&1) || true
+  [[ $health != *'holds backups'* ]] || fail "the manager has backups but no data, and waits for a restore:
+$health
+Stop it with 'systemctl stop telegraph-manager', restore with '--config $config', and run this command again"
 }
 
 start_services() {
@@ -131,6 +141,7 @@ start_services() {
         journalctl --no-pager --lines 10 --unit "$name" >&2
         fail "$name does not start. Correct the cause above, and run this command again"
       fi
+      check_for_lost_data
       sleep 0.5
     done
   done

@@ -95,6 +95,10 @@ drill_scheduled_backup() {
   while_down manager-1 rm -r "${volume:?}/$own"
   wait_until "the next backup" compgen -G "$volume/$own/*.backup"
   stop_and_wipe 1 2 3 4 5
+  scale 5
+  wait_until "the managers to wait for a restore" says "holds backups" manager status
+  wait_until "all five to start" says 5/5 docker service ls --filter "name=${stack}_manager"
+  stop_and_wipe 1 2 3 4 5
   saved=$(backups "/backups/$own")
   stopped_manager manager-1 restore "${saved##* }"
   scale 5

@@ -1,6 +1,8 @@
 # Five managers on one host, for Docker Swarm: to try things, or where the host is all there is.
 #
 #   docker stack deploy --resolve-image never --compose-file deploy/stack-single.yml telegraph
+#
+# up.sh gives a new stack TELEGRAPH_WAIT_FOR_RESTORE: "true". Without up.sh, add that to the environment.
 
 version: "3.8"
 

@@ -2,6 +2,8 @@
 #
 #   docker node update --label-add telegraph.zone=a NODE      (and b and c for the others)
 #   docker stack deploy --resolve-image never --compose-file deploy/stack-three-zones.yml telegraph
+#
+# up.sh gives a new stack TELEGRAPH_WAIT_FOR_RESTORE: "true". Without up.sh, add that to the environment.
 
 version: "3.8"
 

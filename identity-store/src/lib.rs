@@ -65,6 +65,7 @@ pub use model::session::{Session, SessionEnd};
 pub use model::trust_command::{RECOVERABLE_MS, TrustCommand};
 pub use reader::trust::KeyLogPage;
 pub use reader::{IdentityReader, ViewSize};
+pub use snapshot::accounts_in_snapshot;
 pub use store::IdentityStore;
 pub use tables::lookup::Counts;
 pub use view::session_cache::SessionOwner;

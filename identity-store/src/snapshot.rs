@@ -16,10 +16,12 @@
 use std::io::{BufReader, BufWriter, Read, Write};
 
 use crate::error::{SnapshotError, StoreError};
+use crate::model::account::AccountRecord;
 use crate::tables::digest::Digest;
 use crate::tables::indexes::Indexes;
 use crate::tables::key_values::{KeyValues, Pair, Sink, for_each};
-use crate::tables::keys::Range;
+use crate::tables::keys::{ACCOUNT, RECOVERABLE, Range};
+use crate::tables::record::decode_account_record;
 
 const MAGIC: [u8; 8] = *b"TGACCTS\0";
 const FORMAT: u32 = 1;
@@ -67,7 +69,9 @@ pub(crate) fn import(
     from: &mut dyn Read,
 ) -> Result<(), StoreError> {
     let mut from = BufReader::new(from);
-    read_head(&mut from, cluster_id)?;
+    if read_head(&mut from)? != *cluster_id {
+        return Err(SnapshotError::OtherCluster.into());
+    }
     let mut digest = Digest::default();
     let mut count: u64 = 0;
     let mut last: Option<Vec<u8>> = None;
@@ -94,7 +98,24 @@ pub(crate) fn import(
     }
 }
 
-fn read_head(from: &mut dyn Read, cluster_id: &[u8; 16]) -> Result<(), StoreError> {
+/// Counts the accounts in a snapshot, including deleted ones that can still be recovered. Fails if
+/// it is not a snapshot of this store.
+pub fn accounts_in_snapshot(from: &mut dyn Read) -> Result<u64, StoreError> {
+    let mut from = BufReader::new(from);
+    read_head(&mut from)?;
+    let mut count: u64 = 0;
+    while let Some((key, value)) = read_pair(&mut from)? {
+        let counts = match key.first() {
+            Some(&ACCOUNT) => matches!(decode_account_record(&value)?, AccountRecord::Account(_)),
+            prefix => prefix == Some(&RECOVERABLE),
+        };
+        count = count.saturating_add(counts.into());
+    }
+    Ok(count)
+}
+
+/// Returns the cluster id.
+fn read_head(from: &mut dyn Read) -> Result<[u8; 16], StoreError> {
     if array(from)? != MAGIC {
         return Err(malformed("it is not an account snapshot"));
     }
@@ -102,10 +123,7 @@ fn read_head(from: &mut dyn Read, cluster_id: &[u8; 16]) -> Result<(), StoreErro
     if found != FORMAT {
         return Err(SnapshotError::NewerFormat { found, known: FORMAT }.into());
     }
-    if array(from)? != *cluster_id {
-        return Err(SnapshotError::OtherCluster.into());
-    }
-    Ok(())
+    Ok(array(from)?)
 }
 
 fn read_pair(from: &mut dyn Read) -> Result<Option<Pair>, StoreError> {

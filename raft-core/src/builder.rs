@@ -22,6 +22,7 @@ use crate::typed::queries::Queries;
 use crate::typed::shared::Shared;
 use crate::typed::state_machine::StateMachine;
 use crate::types::assembly::Assembly;
+use crate::types::formation_veto::FormationVeto;
 use crate::types::start_options::StartOptions;
 
 /// Builds a [`Config`] step by step and starts a node with it.
@@ -157,6 +158,20 @@ impl NodeBuilder {
     /// leaders of version 0.1.0 ignore the setting.
     pub fn never_votes(mut self, never_votes: bool) -> NodeBuilder {
         self.options.never_votes = never_votes;
+        self
+    }
+
+    /// Keeps a new cluster from forming while `veto` returns a reason, for example because backups
+    /// show that the service has had data. The node still joins a cluster that exists.
+    ///
+    /// The other new nodes that reach this one wait too, unless they are older than 0.1.2. All
+    /// report the reason in [`Node::waiting_for`]. `veto` may block, and is called several times a
+    /// second until the node has a cluster.
+    pub fn veto_formation(
+        mut self,
+        veto: impl Fn() -> Option<String> + Send + Sync + 'static,
+    ) -> NodeBuilder {
+        self.options.veto_formation = Some(FormationVeto(Arc::new(veto)));
         self
     }
 

@@ -40,3 +40,4 @@ mod recent_peers;
 mod search;
 pub(crate) mod state;
 mod sweep_responder;
+pub(crate) mod veto;

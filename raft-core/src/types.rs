@@ -16,6 +16,7 @@
 pub(crate) mod applied_command;
 pub(crate) mod assembly;
 pub(crate) mod checked_types;
+pub(crate) mod formation_veto;
 pub(crate) mod key_limits;
 pub(crate) mod log_time;
 pub(crate) mod membership;

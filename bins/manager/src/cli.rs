@@ -1,13 +1,11 @@
 //! The commands of `telegraph-manager`.
 
 mod account;
-mod backup;
 mod certs;
+mod compact;
 mod config;
 mod doctor;
-mod maintenance;
 mod member;
-mod restore;
 mod roster;
 mod serve;
 mod status;
@@ -20,14 +18,15 @@ use clap::error::ContextKind;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use raft_core::error::{StartError, StopReason};
+use raft_core_ops::admin::query::is_unreachable;
+use raft_core_ops::commands::{self, BACKUPS_PATH};
 use telegraph_input::any_case;
-use telegraph_service::admin::AdminError;
-use telegraph_service::operator::query::{NoAnswer, NotServing};
+use telegraph_service::operator::particulars::MANAGER;
 use telegraph_service::probe::ProbeError;
 use telegraph_service::{ManagerError, troubleshooting};
 
 use crate::print;
-use crate::settings::args::SocketArgs;
+use crate::settings::args::{DestinationArgs, SocketArgs};
 use crate::settings::file::SettingsError;
 
 /// Exit code by which a supervisor knows that restarting the manager cannot help.
@@ -66,7 +65,7 @@ const SERVE_EXAMPLES: &str = "Examples:
 /// over the file.
 #[derive(Debug, Parser)]
 #[command(name = "telegraph-manager", version = raft_core::metric::build())]
-#[command(before_help = EXAMPLES)]
+#[command(before_help = EXAMPLES, mut_subcommand("backups", with_backup_dir))]
 pub(crate) struct Program {
     #[command(subcommand)]
     command: Command,
@@ -87,6 +86,10 @@ impl Program {
         });
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
+}
+
+fn with_backup_dir(backups: clap::Command) -> clap::Command {
+    backups.mut_arg(BACKUPS_PATH, |path| path.env("TELEGRAPH_BACKUP_DIR"))
 }
 
 const HELP: [&str; 2] = ["--help", "-h"];
@@ -113,7 +116,7 @@ enum Command {
     /// roster and relays. Takes the settings of `serve`, and works whether the manager runs or not.
     Doctor {
         #[command(flatten)]
-        target: Box<restore::TargetArgs>,
+        target: Box<DestinationArgs>,
         /// Print one JSON object per check.
         #[arg(long)]
         json: bool,
@@ -127,49 +130,14 @@ enum Command {
     /// Finalize an upgrade; rollback is then impossible.
     #[command(subcommand)]
     Upgrade(roster::UpgradeCommand),
-    /// Back up the cluster's data to a file, from a running or a stopped manager.
-    Backup(backup::BackupArgs),
-    /// Verify and list backups, the newest last. No manager needs to run. Exits with 1 if one is
-    /// damaged, or if there is none.
-    Backups {
-        /// A backup, or a directory to search for files named *.backup.
-        #[arg(env = "TELEGRAPH_BACKUP_DIR")]
-        path: PathBuf,
-        /// Print one JSON object per backup.
-        #[arg(long)]
-        json: bool,
-    },
-    /// Create the data directory of a manager of a new cluster from a backup. Takes the settings of
-    /// `serve`. Start this manager first, then the others with empty data directories. Those of a
-    /// fixed list (`--member`) are all restored.
-    Restore(Box<restore::RestoreArgs>),
-    /// Recover from a permanent loss of quorum: make a new cluster from one manager's data
-    /// directory. Takes the settings of `serve`.
-    Recover(Box<restore::RecoverArgs>),
-    /// Hand leadership over to another manager.
-    Transfer(member::TransferArgs),
+    #[command(flatten)]
+    Common(commands::Command<SocketArgs, DestinationArgs>),
     /// List, disable and delete users' accounts, and invite people.
     #[command(subcommand)]
     Account(account::AccountCommand),
-    /// Print the filter of a running manager's logs, or replace it until the next start.
-    LogLevel {
-        /// For example `debug` or `info,telegraph_manager=debug`; `default` is that of a manager
-        /// without --log.
-        filter: Option<String>,
-        #[command(flatten)]
-        socket: SocketArgs,
-    },
     /// Compact a running manager's account database (the view) to free disk space. Managers do this
     /// by themselves when it is worth it.
     Compact(SocketArgs),
-    /// Move log time forward to the managers' clocks, if `doctor` says that it is behind.
-    AcceptClock {
-        /// Confirm that the clocks are right. This cannot be undone.
-        #[arg(long)]
-        yes: bool,
-        #[command(flatten)]
-        socket: SocketArgs,
-    },
     /// Show the settings in force, or describe all of them.
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -196,15 +164,9 @@ pub(crate) async fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Member(command) => member::run(command).await,
         Command::Roster(command) => Box::pin(roster::run(command)).await,
         Command::Upgrade(command) => roster::upgrade(command).await,
-        Command::Backup(args) => backup::run(args).await,
-        Command::Backups { path, json } => backup::list(&path, json),
-        Command::Restore(args) => restore::from_backup(*args).await,
-        Command::Recover(args) => restore::from_survivor(*args).await,
-        Command::Transfer(args) => member::transfer(args).await,
+        Command::Common(command) => command.run(&MANAGER).await,
         Command::Account(command) => account::run(command).await,
-        Command::LogLevel { filter, socket } => maintenance::log_level(filter, &socket).await,
-        Command::Compact(socket) => maintenance::compact(&socket).await,
-        Command::AcceptClock { yes, socket } => maintenance::accept_clock(yes, &socket).await,
+        Command::Compact(socket) => compact::run(&socket).await,
         Command::Config(command) => Ok(config::run(command, &innermost_arguments())?),
         Command::Completions { shell } => {
             let mut script = Vec::new();
@@ -253,7 +215,7 @@ pub(crate) fn exit_code(error: &anyhow::Error) -> ExitCode {
     if error.downcast_ref::<ManagerError>().is_some_and(ManagerError::is_final) {
         return ExitCode::from(MUST_NOT_START);
     }
-    if error.is::<AdminError>() || error.is::<NoAnswer>() || error.is::<NotServing>() {
+    if is_unreachable(error) {
         return ExitCode::from(UNREACHABLE);
     }
     match error.downcast_ref::<ProbeError>() {

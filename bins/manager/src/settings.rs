@@ -19,7 +19,7 @@ use std::time::Duration;
 use clap::Args;
 use raft_core_net::Limits;
 pub(crate) use raft_core_ops::cli::assembly::host_name;
-use raft_core_ops::cli::assembly::{HostFlag, ScanFlag};
+use raft_core_ops::cli::assembly::{HostFlag, ScanFlag, spelling_in_use};
 use serde::Deserialize;
 use telegraph_service::certs::Files;
 use telegraph_service::telemetry::LogFormat;
@@ -62,10 +62,10 @@ pub(crate) struct Settings {
     #[arg(long, env = "TELEGRAPH_DISCOVERY_DNS", value_name = "NAME[:PORT]")]
     pub(crate) discovery_dns: Option<HostFlag>,
     /// Another manager, running or not. Repeatable; in the environment separated by commas, in the
-    /// file a list named `discovery-hosts`.
+    /// file a list named `discovery-hosts`. The variable may also end in `_HOST`.
     #[arg(
         long = "discovery-host",
-        env = "TELEGRAPH_DISCOVERY_HOSTS",
+        env = spelling_in_use("TELEGRAPH_DISCOVERY_HOSTS".into()),
         value_name = "HOST[:PORT]",
         value_delimiter = ','
     )]
@@ -204,6 +204,10 @@ pub(crate) struct Settings {
     /// Number of scheduled backups to keep [default: 7].
     #[arg(long, env = "TELEGRAPH_BACKUP_KEEP", value_name = "NUMBER")]
     pub(crate) backup_keep: Option<usize>,
+    /// With `true`, no new cluster is formed while --backup-dir holds backups. A manager without
+    /// data then waits for a running or restored cluster [default: false].
+    #[arg(long, env = "TELEGRAPH_WAIT_FOR_RESTORE", value_name = "BOOLEAN")]
+    pub(crate) wait_for_restore: Option<bool>,
     /// Format of the logs: lines for people, or JSON [default: pretty].
     #[arg(long, env = "TELEGRAPH_LOG_FORMAT", value_name = "FORMAT")]
     #[serde(deserialize_with = "crate::settings::flags::word")]
@@ -279,6 +283,7 @@ impl Settings {
             backup_dir: self.backup_dir.or(other.backup_dir),
             backup_every: self.backup_every.or(other.backup_every),
             backup_keep: self.backup_keep.or(other.backup_keep),
+            wait_for_restore: self.wait_for_restore.or(other.wait_for_restore),
             log_format: self.log_format.or(other.log_format),
             log: self.log.or(other.log),
             otlp_endpoint: self.otlp_endpoint.or(other.otlp_endpoint),
@@ -418,7 +423,7 @@ mod tests {
         let mut compared = 0;
         for setting in settings_of::<Settings>() {
             let Some(value) = setting.default.filter(|text| !text.contains(' ')) else { continue };
-            let quote = if value.parse::<u64>().is_ok() { "" } else { "\"" };
+            let quote = if value == "false" || value.parse::<u64>().is_ok() { "" } else { "\"" };
             let given = from_toml(&format!("{} = {quote}{value}{quote}", setting.key)).unwrap();
             assert_eq!(configured(given), configured(Settings::default()), "{}", setting.key);
             compared += 1;

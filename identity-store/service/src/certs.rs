@@ -135,7 +135,8 @@ impl Files {
         self.shared().read()
     }
 
-    fn shared(&self) -> shared::Files {
+    #[doc(hidden)]
+    pub fn shared(&self) -> shared::Files {
         let Self { ca, ca_key, cert, key } = self.clone();
         shared::Files { program: PROGRAM, ca, ca_key, cert, key }
     }

@@ -1,10 +1,9 @@
 //! Work of an operator's commands, beside a manager that runs or is stopped. For
 //! `telegraph-manager`; no part of the API.
 
-pub mod backup;
 pub mod doctor;
 pub mod events;
 pub mod overview;
+pub mod particulars;
 pub mod query;
-pub mod restore;
 pub mod roster;

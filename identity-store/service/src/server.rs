@@ -17,10 +17,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use identity_store::{Command, IdentityReader};
+use identity_store::IdentityReader;
+use raft_core::Node;
 use raft_core::error::{BootstrapError, StopReason};
 use raft_core::membership::Role;
-use raft_core::{Node, NodeBuilder};
 use raft_core_discovery::Responder;
 use raft_core_net::descriptors;
 use raft_core_ops::certs::tls;
@@ -135,9 +135,7 @@ impl Manager {
         let services =
             services.add_service(admin.for_managers()).add_service(admin.for_checkpoints());
         set_health(&health, false).await;
-        let readable_version = Command::NEWEST_VERSION;
-        let node = raft_core::Config { readable_version, ..config.node.clone() };
-        let node = NodeBuilder::from(node).services(services).never_votes(exposure.never_votes);
+        let node = start::node(&config, &exposure).services(services);
         let node = node.start_on_disk(prepared.store).await?;
         presence.attach(node.clone());
         let api = Api {

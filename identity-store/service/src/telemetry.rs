@@ -14,6 +14,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use clap::ValueEnum;
 pub use otlp::Exporter;
+use raft_core_ops::admin::log_filter::{NOT_OURS, QUIET, complete};
 pub(crate) use repetition::{AUDIT_TARGET, SUPPRESSED};
 use serde::Deserialize;
 use tracing::level_filters::LevelFilter;
@@ -37,10 +38,6 @@ pub enum LogFormat {
 /// Default filter: info from Telegraph's own crates, and warnings from others.
 pub const DEFAULT_FILTER: &str = "warn,telegraph_manager=info,raft_core=info,\
     raft_core_discovery=info,identity_store=info";
-
-/// Directives that are always added. At finer levels, the HTTP and TLS libraries may log headers,
-/// and with them tokens. h2 logs only errors, because clients can trigger its warnings at will.
-const QUIET: [&str; 4] = ["h2=error", "hyper=info", "hyper_util=info", "rustls=info"];
 
 /// Filter of this process as it was given, and the means to replace it.
 type Filter = (String, reload::Handle<EnvFilter, Registry>);
@@ -71,23 +68,9 @@ pub(crate) fn filter() -> Option<String> {
 
 /// Replaces the filter until the process ends. `default` is [`DEFAULT_FILTER`].
 pub(crate) fn set_filter(filter: &str) -> anyhow::Result<()> {
-    let filter = if filter == "default" { DEFAULT_FILTER } else { filter };
     let mut in_force = lock_filter();
-    let Some((text, handle)) = &mut *in_force else {
-        anyhow::bail!(
-            "cannot change the log filter: the embedding program controls logging, so change it in \
-             that program's settings"
-        );
-    };
-    // Any other word would be taken for the name of a crate, and silence all the rest.
-    let is_clear = |part: &str| part.contains('=') || part.parse::<LevelFilter>().is_ok();
-    anyhow::ensure!(
-        !filter.is_empty() && filter.split(',').all(is_clear),
-        "{filter:?} is not a log filter such as `debug` or `info,telegraph_manager=debug`"
-    );
-    // Without a level for the rest, its errors would be lost.
-    let rest = if filter.split(',').all(|part| part.contains('=')) { "warn," } else { "" };
-    let filter = format!("{rest}{filter}");
+    let Some((text, handle)) = &mut *in_force else { anyhow::bail!(NOT_OURS) };
+    let filter = complete(filter, DEFAULT_FILTER, |it| it.parse::<LevelFilter>().is_ok())?;
     handle.reload(parse(&filter)?)?;
     *text = filter;
     Ok(())

@@ -19,6 +19,7 @@ use telegraph_proto::admin::{
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
+use crate::logging;
 use crate::replica::Replica;
 
 /// Time in which a quorum should answer, also across an election.
@@ -129,8 +130,10 @@ impl AdminService for Admin {
         only_for_managers()
     }
 
-    async fn set_log_filter(&self, _: Request<LogFilter>) -> Answer<LogFilter> {
-        only_for_managers()
+    async fn set_log_filter(&self, request: Request<LogFilter>) -> Answer<LogFilter> {
+        self.admit(None)?;
+        let filter = logging::set_filter(request.get_ref().filter.as_deref()).map_err(refused)?;
+        Ok(Response::new(LogFilter { filter: Some(filter) }))
     }
 
     async fn compact(&self, _: Request<CompactRequest>) -> Answer<CompactReply> {

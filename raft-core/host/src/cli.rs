@@ -1,28 +1,31 @@
 //! The command line: its commands, and the exit code of each failure.
 
-mod cluster;
 mod credentials;
-mod data;
+mod particulars;
 mod sources;
+mod status;
 
 use std::ffi::OsString;
 use std::io::{Write as _, stderr};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{ArgMatches, FromArgMatches as _, Subcommand};
 use raft_core::error::{StartError, StopReason};
-use raft_core_ops::admin::socket::AdminError;
+use raft_core_ops::admin::query::is_unreachable;
 use raft_core_ops::cli::output;
+use raft_core_ops::commands::member::MemberCommand;
+use raft_core_ops::commands::particulars::Target as _;
+use raft_core_ops::doctor::running::State;
+use raft_core_ops::{commands, doctor};
 use telegraph_proto::diagnosis::with_causes;
-use tokio::time::error::Elapsed;
 use tracing::Level;
 
 use crate::application::Application;
-use crate::cli::cluster::ClusterCommand;
 use crate::cli::credentials::{CertsCommand, TokenCommand};
-use crate::cli::data::DataCommand;
+use crate::cli::particulars::{DestinationArgs, TargetArgs};
 use crate::server;
-use crate::settings::{Settings, WrongSettings};
+use crate::settings::{Settings, WrongSettings, switches};
 
 const SERVE: &str = "Run a node until SIGTERM or SIGINT";
 
@@ -35,10 +38,30 @@ enum Command {
     /// Add, list and revoke the tokens of callers.
     #[command(subcommand)]
     Token(TokenCommand),
+    /// Show all nodes, their roles and their problems.
+    Status(TargetArgs),
+    /// Check whether this node is ready for callers.
+    Health {
+        /// Only check that it runs. Use this for the health check of a container.
+        #[arg(long)]
+        live: bool,
+        #[command(flatten)]
+        target: TargetArgs,
+    },
+    /// Check for common problems: certificate, disk, ports, names, leader, clocks and other
+    /// clusters. Takes the host's settings of `serve`, and works whether the node runs or not.
+    Doctor {
+        /// Print one JSON object per check.
+        #[arg(long)]
+        json: bool,
+        #[command(flatten)]
+        settings: Box<Settings>,
+    },
+    /// List and change the members. To add a node, just start it.
+    #[command(subcommand)]
+    Member(MemberCommand<TargetArgs>),
     #[command(flatten)]
-    Cluster(ClusterCommand),
-    #[command(flatten)]
-    Data(Box<DataCommand>),
+    Common(commands::Command<TargetArgs, DestinationArgs>),
     /// Print the OpenAPI document of the HTTP API.
     Openapi,
 }
@@ -57,8 +80,7 @@ pub(crate) fn run(application: &dyn Application, arguments: &[OsString]) -> Exit
             let _ = usage.print();
             return ExitCode::from(if usage.use_stderr() { 2 } else { 0 });
         }
-        let refusal = error.downcast_ref::<tonic::Status>().map(|it| it.message().to_owned());
-        let text = refusal.unwrap_or_else(|| with_causes(error.as_ref()));
+        let text = with_causes(error.as_ref());
         let _ = writeln!(stderr(), "{}: {text}", application.program().name);
         exit_code(&error).into()
     })
@@ -74,6 +96,8 @@ fn definition(application: &dyn Application) -> clap::Command {
     };
     Command::augment_subcommands(clap::Command::new(name))
         .mut_subcommand("serve", with_own)
+        .mut_subcommand("serve", switches::add)
+        .mut_subcommand("doctor", switches::add)
         .about(about)
         .after_help(codes)
         .version(raft_core::metric::build())
@@ -93,8 +117,22 @@ async fn dispatch(application: &dyn Application, all: &ArgMatches) -> anyhow::Re
         }
         Command::Certs(command) => command.run(program)?,
         Command::Token(command) => command.run()?,
-        Command::Cluster(command) => return command.run(program).await,
-        Command::Data(command) => command.run(program).await?,
+        Command::Status(target) => {
+            let cluster = target.node(program, Duration::ZERO)?.cluster().await?;
+            return Ok(status::print_status(&cluster, target.wants_json()));
+        }
+        Command::Health { live, target } => {
+            let own = target.node(program, Duration::ZERO)?.status().await?;
+            return Ok(status::print_health(&own, live, target.wants_json()));
+        }
+        Command::Doctor { json, settings } => {
+            let node = settings.config(program.name)?;
+            let state = State::of(program, &node.data_dir).await;
+            let found = doctor::examine(program, &node, settings.rest_listen()?, &state, 0).await;
+            return Ok(doctor::report(&found, json));
+        }
+        Command::Member(command) => return command.run(&particulars::of(program)).await,
+        Command::Common(command) => return command.run(&particulars::of(program)).await,
         Command::Openapi => output::line(&application.document()),
     }
     Ok(ExitCode::SUCCESS)
@@ -108,7 +146,7 @@ fn exit_code(error: &anyhow::Error) -> u8 {
         || error.downcast_ref().is_some_and(StopReason::is_final)
     {
         4
-    } else if error.is::<AdminError>() || error.is::<Elapsed>() {
+    } else if is_unreachable(error) {
         69
     } else {
         1

@@ -174,7 +174,6 @@ impl<S: Service> Application for Parts<S> {
         Program {
             name: self.name,
             noun: "node",
-            diagnosis: "status",
             authority: "raft-core cluster authority",
             on_failed_rollback: |path, error| {
                 tracing::warn!(

@@ -1,6 +1,5 @@
 //! Runs a node with its gateway, and stops the parts in order.
 
-use std::io::{IsTerminal as _, stderr};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -13,6 +12,7 @@ use raft_core::offline::rejoin;
 use raft_core::{Config, Node, NodeBuilder};
 use raft_core_ops::admin::departure::wait_until_expendable;
 use raft_core_ops::admin::socket;
+use raft_core_ops::backup::location::wait_for_restore;
 use raft_core_ops::backup::schedule::{self, BackupSchedule, Notice};
 use raft_core_ops::certs::tls::server_config;
 use raft_core_ops::cli::output;
@@ -24,14 +24,15 @@ use tokio::task::{JoinSet, block_in_place};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tracing_subscriber::filter::{EnvFilter, LevelFilter};
 
 use crate::admin::Admin;
 use crate::application::Application;
 use crate::gateway::state::Gateway;
+use crate::logging;
 use crate::replica::Replica;
 use crate::service::MACHINE_FILES;
-use crate::settings::{LogFormat, Settings, WrongSettings};
+use crate::settings::switches::{NEVER_VOTES, WAIT_FOR_RESTORE};
+use crate::settings::{Settings, WrongSettings, require};
 use crate::tokens::Tokens;
 
 /// Maximum time for the requests in progress at a shutdown, and again for the node to stop.
@@ -66,7 +67,7 @@ pub(crate) async fn serve(
     mut settings: Settings,
     flags: &ArgMatches,
 ) -> anyhow::Result<()> {
-    start_logging(&settings)?;
+    logging::start(&settings)?;
     let mut signals = Signals::listen(|| {
         tracing::info!("SIGHUP is not needed: certificates and tokens are reloaded by themselves");
     })?;
@@ -120,6 +121,10 @@ impl<'a> Process<'a> {
         flags: &'a ArgMatches,
     ) -> anyhow::Result<Process<'a>> {
         let (config, backups) = (settings.config(application.program().name)?, settings.backups()?);
+        let has_location = backups.is_some() || !WAIT_FOR_RESTORE.is_on(flags);
+        require(has_location, "--wait-for-restore needs --backup-dir")?;
+        let has_voter = !(settings.dev && NEVER_VOTES.is_on(flags));
+        require(has_voter, "--dev runs a single node, so leave out --never-votes")?;
         let tokens = Tokens::open(settings.tokens()?);
         let tokens = Arc::new(tokens.map_err(|error| WrongSettings(format!("{error:#}")))?);
         tokio::spawn(Arc::clone(&tokens).follow());
@@ -135,6 +140,9 @@ impl<'a> Process<'a> {
         let (program, data_dir) = (application.program(), &config.data_dir);
         let (admin, builder) = (Admin::new(program, config), NodeBuilder::from(config.clone()));
         let builder = builder.leader_priority(settings.node.leader_priority);
+        let builder = builder.never_votes(NEVER_VOTES.is_on(self.flags));
+        let guarded = self.backups.as_ref().filter(|_| WAIT_FOR_RESTORE.is_on(self.flags));
+        let builder = wait_for_restore(builder, program, guarded);
         let started = application.start(builder.services(admin.for_nodes()), self.flags);
         let (node, make_router) = started.await?;
         socket::forget_removal(data_dir);
@@ -224,24 +232,6 @@ async fn failure_of(node: &Node) -> anyhow::Error {
         Ok(()) | Err(BootstrapError::Stopped(_)) => node.stopped().await.into(),
         Err(error) => error.into(),
     }
-}
-
-/// Installs a subscriber, unless the application has installed its own.
-fn start_logging(settings: &Settings) -> Result<(), WrongSettings> {
-    // The filter would take any other word for a target, and then log nothing.
-    let is_wrong = |part: &&str| !part.contains('=') && part.trim().parse::<LevelFilter>().is_err();
-    if let Some(word) = settings.log.split(',').find(is_wrong) {
-        let levels = "error, warn, info, debug, trace or TARGET=LEVEL";
-        return Err(WrongSettings(format!("--log: expected {levels}, but found `{word}`")));
-    }
-    let filter = EnvFilter::try_new(settings.log.replace(' ', ""));
-    let filter = filter.map_err(|error| WrongSettings(format!("--log: {error}")))?;
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(stderr);
-    let _ = match settings.log_format {
-        LogFormat::Text => log.with_ansi(stderr().is_terminal()).try_init(),
-        LogFormat::Json => log.json().try_init(),
-    };
-    Ok(())
 }
 
 async fn renew_certificate(node: Node, http: Listener) {

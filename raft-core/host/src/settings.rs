@@ -1,5 +1,7 @@
 //! The settings of a node. The doc comments of the flags are the program's help.
 
+pub(crate) mod switches;
+
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,6 +15,9 @@ use raft_core_ops::cli::assembly::{HostFlag, RAFT_PORT, REST_PORT, Sources, asse
 
 /// The data directory, unless another one is given.
 const DATA_DIR: &str = "data";
+
+/// The log filter, unless another one is given.
+pub(crate) const DEFAULT_LOG: &str = "info";
 
 /// Error of settings that cannot work, for which the program ends with code 2.
 #[derive(Debug, thiserror::Error)]
@@ -155,7 +160,7 @@ pub(crate) struct Settings {
     #[arg(long, value_name = "NUMBER", value_parser = count, help_heading = "Backups")]
     backup_keep: Option<usize>,
     /// Log filter, such as `info,raft_core=debug`.
-    #[arg(long, value_name = "FILTER", default_value = "info", help_heading = "Logs")]
+    #[arg(long, value_name = "FILTER", default_value = DEFAULT_LOG, help_heading = "Logs")]
     pub(crate) log: String,
     /// Format of the log on standard error.
     #[arg(long, value_name = "FORMAT", default_value = "text", help_heading = "Logs")]
@@ -253,7 +258,7 @@ impl Settings {
     }
 }
 
-fn require(holds: bool, otherwise: &str) -> Result<(), WrongSettings> {
+pub(crate) fn require(holds: bool, otherwise: &str) -> Result<(), WrongSettings> {
     holds.then_some(()).ok_or_else(|| WrongSettings(otherwise.into()))
 }
 

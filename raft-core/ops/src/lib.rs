@@ -3,7 +3,9 @@
 //!
 //! # The life of an operator's command
 //!
-//! The command connects to the socket in the data directory (`admin/socket.rs`). The node there
+//! `commands.rs` defines the commands that both programs have.
+//!
+//! A command connects to the socket in the data directory (`admin/socket.rs`). The node there
 //! asks the others for their status (`admin/status.rs`), or passes a change on to the leader
 //! (`admin/membership.rs`). The command draws its conclusions (`admin/overview.rs`) and prints them
 //! (`cli/output.rs`).
@@ -11,7 +13,7 @@
 //! # What this crate does not do
 //!
 //! It does not log, because each program has log targets of its own: it reports through callbacks.
-//! It defines no route, and of the command lines only flags that both programs have.
+//! It defines no route.
 
 #[doc(hidden)]
 pub mod admin;
@@ -23,6 +25,10 @@ pub mod certs;
 pub mod cli;
 #[doc(hidden)]
 pub mod clock;
+#[doc(hidden)]
+pub mod commands;
+#[doc(hidden)]
+pub mod doctor;
 #[doc(hidden)]
 pub mod http;
 #[doc(hidden)]

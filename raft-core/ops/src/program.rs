@@ -10,8 +10,6 @@ pub struct Program {
     pub name: &'static str,
     /// Its word for a node.
     pub noun: &'static str,
-    /// Its command that examines a slow node.
-    pub diagnosis: &'static str,
     /// Common name of the CAs that it creates.
     pub authority: &'static str,
     /// Reports a certificate file that could not be rolled back when the next one failed.
@@ -22,7 +20,6 @@ pub struct Program {
 pub(crate) const EXAMPLE: Program = Program {
     name: "example",
     noun: "node",
-    diagnosis: "status",
     authority: "Example authority",
     on_failed_rollback: |_, _| {},
 };

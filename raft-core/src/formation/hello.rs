@@ -18,6 +18,7 @@ use crate::formation::cluster_plan::InitialMembers;
 use crate::formation::decision::{HelloResult, PeerState};
 use crate::formation::peer::Peer;
 use crate::formation::state::FormationState;
+use crate::formation::veto;
 use crate::membership::client::{MemberClient, RaftClient, raft_client};
 use crate::membership::registry::PROTOCOL_VERSION;
 use crate::telemetry::metrics::Rpc;
@@ -39,6 +40,13 @@ pub(crate) struct HelloAnswer {
     pub(crate) heard: HelloResult,
     /// Original message.
     pub(crate) reply: proto::HelloReply,
+}
+
+impl HelloAnswer {
+    /// Returns the node's veto against a new cluster.
+    pub(crate) fn veto(&self) -> Option<String> {
+        veto::in_reply(self.heard.peer.member.id, &self.reply)
+    }
 }
 
 /// Client for calls to nodes that may not be members; cheap to clone. Unlike [`MemberClient`], it

@@ -23,6 +23,7 @@ use crate::formation::peer::Peer;
 use crate::formation::search::{await_names, candidates};
 use crate::formation::state::FormationState;
 use crate::formation::sweep_responder::SweepResponder;
+use crate::formation::veto;
 use crate::identity::adoption::adopt_cluster;
 use crate::identity::hold;
 use crate::identity::text_file::DataFiles;
@@ -104,6 +105,7 @@ impl ClusterJoiner {
                 continue;
             }
             lonely = if answers.is_empty() { lonely.saturating_add(1) } else { 0 };
+            let veto = answers.iter().find_map(HelloAnswer::veto);
             let heard: Vec<HelloResult> = answers.into_iter().map(|answer| answer.heard).collect();
             for fresh in heard.iter().filter(|h| matches!(h.state, PeerState::Fresh { .. })) {
                 self.formation_state.record(fresh.peer.clone());
@@ -113,7 +115,7 @@ impl ClusterJoiner {
                 self.pause().await;
                 continue;
             }
-            if self.act(&heard).await {
+            if self.act(&heard, veto).await {
                 return;
             }
             self.pause().await;
@@ -121,7 +123,7 @@ impl ClusterJoiner {
     }
 
     /// Carries out the decision of a round. Returns `true` once the node belongs to a cluster.
-    async fn act(&mut self, heard: &[HelloResult]) -> bool {
+    async fn act(&mut self, heard: &[HelloResult], veto: Option<String>) -> bool {
         if !self.see(heard).await {
             return false;
         }
@@ -141,6 +143,11 @@ impl ClusterJoiner {
             promise: self.formation_state.promises.given(),
             seen: self.formation_state.promises.seen(),
         };
+        let is_unbound = own.promise.is_none() && own.seen.is_empty();
+        if is_unbound && let Some(why) = veto::in_force(&self.engine, veto).await {
+            self.events.emit_lasting(Event::Blocked { why });
+            return false;
+        }
         match decide(&own, heard) {
             Decision::Wait(why) => self.events.emit_lasting(Event::Waiting { why }),
             Decision::Refuse(why) => self.events.emit_lasting(Event::Blocked { why }),

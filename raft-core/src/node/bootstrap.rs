@@ -11,8 +11,10 @@ use futures_util::future::join_all;
 use raft_core_types::member::{Member, NodeId};
 
 use crate::consensus::Engine;
+use crate::formation::veto;
 use crate::membership::client::MemberClient;
 use crate::runtime::planted::PlantedBug;
+use crate::telemetry::event::Event;
 use crate::types::membership::MemberRecord;
 
 /// Pause between two rounds of questions: short compared with an election, long compared with a
@@ -23,10 +25,12 @@ const ROUND_PAUSE: Duration = Duration::from_millis(200);
 const ROUNDS_PER_NOTICE: u32 = 50;
 
 /// Answer of another member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 enum BootstrapReply {
     /// The member belongs to the cluster to be formed and has no entry yet.
     Fresh,
+    /// The member has no entry either, but vetoes a new cluster for this reason.
+    Vetoes(String),
     /// The member has entries: the cluster exists, and its leader will contact this node.
     Formed,
     /// No valid answer, or a refusal. The member is asked again, because the cause may be corrected
@@ -56,10 +60,16 @@ pub(crate) async fn may_form(members: &MemberClient, engine: &Engine, timeout: D
         let away: Vec<NodeId> = away.map(|(id, _)| *id).collect();
         let silent = away.iter().filter_map(|id| members.registry.member(*id));
         engine.observer().events.awaited.set_silent(silent.map(|it| it.address).collect());
-        if away.is_empty() {
+        let heard = answers.into_iter().find_map(|(_, answer)| match answer {
+            BootstrapReply::Vetoes(why) => Some(why),
+            _ => None,
+        });
+        if let Some(why) = veto::in_force(engine, heard).await {
+            engine.observer().events.emit_lasting(Event::Blocked { why });
+        } else if away.is_empty() {
             return true;
-        }
-        if round.is_multiple_of(ROUNDS_PER_NOTICE) {
+        } else if round.is_multiple_of(ROUNDS_PER_NOTICE) {
+            engine.observer().events.awaited.forget_reason();
             tracing::info!(?away, "waiting for all members to answer before forming the cluster");
         }
         round = round.wrapping_add(1);
@@ -85,7 +95,9 @@ async fn ask_others(members: &MemberClient, timeout: Duration) -> Vec<(NodeId, B
     join_all(others.map(|id| async move {
         // An answer only counts if it comes from that member of this cluster.
         let reply = match members.hello(id, timeout).await {
-            Ok(reply) if reply.fresh => BootstrapReply::Fresh,
+            Ok(reply) if reply.fresh => {
+                veto::in_reply(id, &reply).map_or(BootstrapReply::Fresh, BootstrapReply::Vetoes)
+            }
             Ok(_) => BootstrapReply::Formed,
             Err(_) => BootstrapReply::Away,
         };

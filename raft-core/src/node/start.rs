@@ -69,6 +69,7 @@ pub(crate) async fn start(
     let restored = tokio::spawn(storage.restore_vote().in_current_span()).await;
     let mut storage = restored.map_err(|error| StartError::Engine(error.into()))??;
     storage.observer.never_votes = options.never_votes;
+    storage.observer.formation_veto = options.veto_formation.clone();
     storage.observer.is_held = Arc::new(hold::holds(&config, &storage.directory.files).into());
     let listener = environment
         .transport
@@ -144,7 +145,7 @@ pub(crate) async fn start(
     let sockets = listener::accept(listener, credentials, timeout, &connection_limits, &tasks);
     let (status, status_seen) = watch::channel(first_status(&config, &members, &engine));
     let queries =
-        query_types.map(|types| Arc::new(QueryRunner::new(&types, &engine, &machine, options)));
+        query_types.map(|types| Arc::new(QueryRunner::new(&types, &engine, &machine, &options)));
     let parts = NodeParts {
         config,
         options,
@@ -215,7 +216,7 @@ fn open(
     let NodeParts { config, storage, members, engine, tasks, .. } = &parts;
     let (observer, end_of_tasks) = (storage.observer.clone(), tasks.ended().clone());
     let typed = parts.machine.typed.clone();
-    let proposer = Arc::new(Proposer::new(config, parts.options, engine.clone(), members, typed));
+    let proposer = Arc::new(Proposer::new(config, &parts.options, engine.clone(), members, typed));
     let reads = Reads::start(config, engine, members, parts.status.clone(), tasks);
     let assembly = formation::assembling(&parts);
     let service = Service {

@@ -61,7 +61,7 @@ impl Proposer {
     /// Creates a proposer with the configured limits.
     pub(crate) fn new(
         config: &Config,
-        options: StartOptions,
+        options: &StartOptions,
         engine: Engine,
         members: &MemberClient,
         typed: Option<Arc<TypedSupport>>,

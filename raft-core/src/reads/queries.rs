@@ -72,7 +72,7 @@ impl QueryRunner {
         types: &QueryTypes,
         engine: &Engine,
         machine: &Machine,
-        options: StartOptions,
+        options: &StartOptions,
     ) -> QueryRunner {
         let [query, found] = types.to_texts();
         QueryRunner {

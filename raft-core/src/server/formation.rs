@@ -8,6 +8,7 @@ use tonic::Status;
 use crate::error::CallerRejected;
 use crate::formation::joiner::promised;
 use crate::formation::peer::Peer;
+use crate::formation::veto;
 use crate::membership::registry::admitted::AdmittedCaller;
 use crate::runtime::blocking::spawn_blocking;
 use crate::server::{FormationService, Remote, Service};
@@ -39,7 +40,7 @@ impl Service {
             {
                 assembly.formation_state.record(peer);
             }
-            return Ok(self.hello_reply(&admitted));
+            return Ok(self.hello_reply(&admitted).await);
         }
         check_reader(request.oldest_readable_version, request.newest_readable_version)
             .map_err(|rejection| self.refuse(at, caller, &rejection))?;
@@ -50,11 +51,12 @@ impl Service {
         if let (true, Some(caller), Some(said)) = (admitted.is_member, caller, request.member) {
             self.members.registry.record(caller, said.into());
         }
-        Ok(self.hello_reply(&admitted))
+        Ok(self.hello_reply(&admitted).await)
     }
 
     /// Creates a hello reply that describes this node.
-    fn hello_reply(&self, to: &AdmittedCaller) -> proto::HelloReply {
+    async fn hello_reply(&self, to: &AdmittedCaller) -> proto::HelloReply {
+        let formation_veto = veto::own(&self.engine).await;
         let registry = &self.members.registry;
         let applied = *self.engine.applied().borrow();
         let mut reply = proto::HelloReply {
@@ -65,6 +67,7 @@ impl Service {
             knows_key_limits: true,
             can_accept_clock: true,
             has_strict_mode: self.proposer.has_strict_mode(),
+            formation_veto,
             fresh: self.engine.is_fresh(),
             leader_node_id: self.engine.leader().unwrap_or_default(),
             time_unix_ms: self.engine.now_unix_ms(),
@@ -97,6 +100,10 @@ impl Service {
                 "the node at that address does not use automatic cluster assembly",
             ));
         };
+        // An older node asks in spite of the veto.
+        if let Some(detail) = veto::own(&self.engine).await {
+            return Ok(proto::PromiseReply { promised: false, detail });
+        }
         let listed = request.members.iter().find(|member| member.node_id == admitted.id).cloned();
         let promise = match applicant(listed, &admitted) {
             Ok(from) => {

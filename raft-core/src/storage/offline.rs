@@ -23,6 +23,7 @@
 
 pub mod backup;
 mod backup_file;
+pub mod contents;
 pub mod error;
 pub mod identity;
 mod locked_dir;

@@ -28,6 +28,11 @@ impl Awaited {
         *self.reason.lock().unwrap_or_else(PoisonError::into_inner) = Some(reason);
     }
 
+    /// Forgets a reason that no longer holds.
+    pub(crate) fn forget_reason(&self) {
+        *self.reason.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+
     /// Keeps the addresses that did not answer.
     pub(crate) fn set_silent(&self, addresses: Vec<String>) {
         *self.silent.lock().unwrap_or_else(PoisonError::into_inner) = addresses;

@@ -14,6 +14,7 @@ use crate::storage::disk_space::{LowDisk, WaterMarks};
 use crate::telemetry::event::Event;
 use crate::telemetry::events::Events;
 use crate::telemetry::metrics::Metrics;
+use crate::types::formation_veto::FormationVeto;
 
 /// Measurements, events, disk state and fatal error of a node; cheap to clone. All clones share the
 /// same state.
@@ -37,6 +38,8 @@ pub(crate) struct Observer {
     pub(crate) discarded_snapshot: watch::Sender<Option<(Position, String)>>,
     /// Whether this node must stay a learner. It is set before consensus starts.
     pub(crate) never_votes: bool,
+    /// The application's objection to a new cluster. It is set before consensus starts.
+    pub(crate) formation_veto: Option<FormationVeto>,
     /// Fatal error that stops the node, once a part of it has failed.
     pub(crate) fatal_error: FatalError,
 }
@@ -54,6 +57,7 @@ impl Default for Observer {
             handed_over_until: watch::Sender::new(None),
             discarded_snapshot: watch::Sender::new(None),
             never_votes: false,
+            formation_veto: None,
             fatal_error: FatalError::default(),
         }
     }

@@ -84,6 +84,9 @@ pub enum BlockReason {
     },
     /// The node cannot store its promise or its cluster, for this reason.
     Storage(String),
+    /// No cluster answers, and a node [vetoes](crate::NodeBuilder::veto_formation) a new one for
+    /// this reason.
+    Vetoed(String),
 }
 
 /// Reason why a cluster does not admit a node that asks to join. Waiting resolves none of them.
@@ -180,9 +183,9 @@ impl fmt::Display for BlockReason {
                  promise: {} came back as another node or has promised to form another cluster",
                 names.join(", ")
             ),
-            BlockReason::Refused { detail: why, .. } | BlockReason::Storage(why) => {
-                f.write_str(why)
-            }
+            BlockReason::Refused { detail: why, .. }
+            | BlockReason::Storage(why)
+            | BlockReason::Vetoed(why) => f.write_str(why),
         }
     }
 }

@@ -5,7 +5,8 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use telegraph_service::certs::rotation::RotationStep;
+use raft_core_ops::cli::confirmation::Confirmation;
+use raft_core_ops::commands::certs::{print_recipients, renew, rotate};
 use telegraph_service::certs::{self, Files};
 use telegraph_service::operator::roster::signer::check_rotation;
 use telegraph_service::relays::create_key_if_missing;
@@ -33,7 +34,12 @@ pub(crate) enum CertsCommand {
     Renew(IssueArgs),
     /// Rotate the CA in three steps. Each call takes the next one, and says where the files have to
     /// go before another call.
-    Rotate(FilesArgs),
+    Rotate {
+        #[command(flatten)]
+        files: FilesArgs,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
     /// Print the SHA-256 fingerprint of a CA certificate.
     Fingerprint {
         /// The CA certificate.
@@ -73,53 +79,21 @@ pub(crate) struct IssueArgs {
 }
 
 pub(crate) fn run(command: CertsCommand) -> anyhow::Result<ExitCode> {
-    const MOUNTS: &str = "a container that mounts single files sees the new ones after a restart";
     // Shows what a replaced file cannot keep.
     let log = tracing_subscriber::fmt().without_time().with_target(false).with_ansi(false);
     let _log = tracing::subscriber::set_default(log.with_writer(std::io::stderr).finish());
     match command {
         CertsCommand::Init { issue, if_missing, relay_key } => init(issue, if_missing, relay_key),
         CertsCommand::Renew(IssueArgs { files, host }) => {
-            let files = files.files();
-            files.renew(&host)?;
-            print::line(&format!("{}  for managers, new", files.cert.display()));
-            print::line(&format!("{}  for managers, new", files.key.display()));
-            print::line(MOUNTS);
-            Ok(ExitCode::SUCCESS)
+            renew(&files.files().shared(), &host).map(|()| ExitCode::SUCCESS)
         }
-        CertsCommand::Rotate(files) => {
+        CertsCommand::Rotate { files, confirmation } => {
             let files = files.files();
             check_rotation(&files)?;
-            let step = files.rotate()?;
-            let (ca, cert, key) = (files.ca.display(), files.cert.display(), files.key.display());
-            print::line(&match step {
-                RotationStep::Announced => format!(
-                    "step 1 of 3: copy {ca} to all managers, which reload it within seconds. If \
-                     they have a roster, then run `roster renew`. Clients learn the new CA within \
-                     minutes of being online. Run this again once every manager has loaded it and \
-                     all clients have been online, perhaps in some weeks; the rest will \
-                     need the file by hand"
-                ),
-                RotationStep::Switched => {
-                    format!(
-                        "step 2 of 3: every manager must have loaded step 1 ({ca}) before you go \
-                         on, or it will refuse the others. This command cannot check that. Then \
-                         copy {cert} and {key} to all managers, and call this again, \
-                         which leaves only the new CA in {ca}"
-                    )
-                }
-                RotationStep::Completed => {
-                    format!(
-                        "step 3 of 3: every manager must have loaded step 2 ({cert} and {key}) \
-                         before you go on, or the others will refuse it. Then \
-                         copy {ca} to all managers, and run `roster renew` if they \
-                         have a roster. The old CA is gone, and another call would begin \
-                         the next rotation"
-                    )
-                }
-            });
-            print::line(MOUNTS);
-            Ok(ExitCode::SUCCESS)
+            let for_clients = "If they have a roster, then run `roster renew`. Clients learn the \
+                new CA within minutes of being online, which may take weeks for all of them; \
+                those that miss it need the file by hand.";
+            rotate(&files.shared(), confirmation, for_clients).map(|()| ExitCode::SUCCESS)
         }
         CertsCommand::Fingerprint { file, ca } => {
             let path = file.or(ca).unwrap_or_default();
@@ -140,13 +114,7 @@ fn init(args: IssueArgs, if_missing: bool, relay_key: Option<PathBuf>) -> anyhow
         false => files.initialise(&args.host)?,
     }
     let fingerprint = certs::fingerprint(&files.read()?.ca_pem)?;
-    print::line(&format!("{}  for managers and clients", files.ca.display()));
-    print::line(&format!(
-        "{}  the CA's private key: keep it off the managers",
-        files.ca_key.display()
-    ));
-    print::line(&format!("{}  for managers", files.cert.display()));
-    print::line(&format!("{}  for managers", files.key.display()));
+    print_recipients(&files.shared());
     let shown = relay_key.display();
     match create_key_if_missing(&relay_key).with_context(|| format!("failed to create {shown}")) {
         Ok(()) => print::line(&format!("{shown}  for relays, and managers that name them")),

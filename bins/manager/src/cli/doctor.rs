@@ -2,11 +2,9 @@
 
 use std::process::ExitCode;
 
-use serde_json::json;
-use telegraph_service::operator::doctor::finding::Finding::{Doubtful, Fine, Wrong};
+use raft_core_ops::doctor::report;
 use telegraph_service::operator::doctor::{examine, relays};
 
-use crate::print;
 use crate::settings::Settings;
 
 pub(crate) async fn run(settings: Settings, as_json: bool) -> anyhow::Result<ExitCode> {
@@ -16,17 +14,5 @@ pub(crate) async fn run(settings: Settings, as_json: bool) -> anyhow::Result<Exi
     if let Some(named) = named {
         findings.extend(relays::examine(&named).await);
     }
-    let is_wrong = findings.iter().any(|(_, finding)| matches!(finding, Wrong(_)));
-    for (what, finding) in &findings {
-        let (state, detail) = match finding {
-            Fine(detail) => ("ok", detail),
-            Doubtful(detail) => ("look", detail),
-            Wrong(detail) => ("WRONG", detail),
-        };
-        print::line(&match as_json {
-            true => json!({ "check": what, "state": state, "detail": detail }).to_string(),
-            false => format!("{state:5}  {what:11}  {detail}"),
-        });
-    }
-    Ok(if is_wrong { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(report(&findings, as_json))
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use clap::Args;
 use raft_core_ops::admin::observations::HOLD;
+use raft_core_ops::commands::readiness_code;
 use serde_json::json;
 use telegraph_service::operator::query::{describe_cluster, describe_manager};
 use telegraph_service::probe::Probe;
@@ -18,9 +19,6 @@ use tokio::time::sleep;
 use crate::print;
 use crate::settings::file::{SettingsError, data_dir_in};
 use crate::settings::flags::DurationFlag;
-
-/// Exit code when the manager is not ready.
-const NOT_READY: u8 = 3;
 
 /// Manager that is asked if only `--ca` is given.
 const DEFAULT_MANAGER: &str = "127.0.0.1:8000";
@@ -127,7 +125,7 @@ pub(crate) async fn health(query: &QueryArgs, live: bool) -> anyhow::Result<Exit
             live || status.checks.iter().all(|check| check.is_met)
         }
     };
-    Ok(if is_healthy { ExitCode::SUCCESS } else { ExitCode::from(NOT_READY) })
+    Ok(readiness_code(is_healthy))
 }
 
 /// Prints the state of all managers or, over the network, what one of them knows.
@@ -149,7 +147,7 @@ pub(crate) async fn status(args: &StatusArgs) -> anyhow::Result<ExitCode> {
             // The manager may be restarting, which is a reason to watch.
             Err(error) if args.watch => print::error(&error, None),
             Ok(is_ready) if !args.watch => {
-                return Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::from(NOT_READY) });
+                return Ok(readiness_code(is_ready));
             }
             printed => drop(printed?),
         }

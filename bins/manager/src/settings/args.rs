@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use raft_core_ops::commands::particulars::{Destination, NewNode, Target};
+use raft_core_ops::program::Program;
 use telegraph_proto::admin::admin_service_client::AdminServiceClient;
 use tonic::transport::Channel;
 
@@ -51,5 +53,33 @@ impl SocketArgs {
 
     pub(crate) async fn connect(&self) -> anyhow::Result<AdminServiceClient<Channel>> {
         Ok(telegraph_service::admin::connect(&self.data_dir()?).await?)
+    }
+}
+
+impl Target for SocketArgs {
+    fn data_dir(&self) -> anyhow::Result<PathBuf> {
+        Ok(SocketArgs::data_dir(self)?)
+    }
+
+    fn wants_json(&self) -> bool {
+        self.json
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DestinationArgs {
+    #[command(flatten)]
+    pub(crate) settings: SettingsArgs,
+    /// With a fixed list: number of earlier clusters that were made from the same backup and have
+    /// run.
+    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    attempt: u64,
+}
+
+impl Destination for DestinationArgs {
+    fn read(&self, _: Program) -> anyhow::Result<NewNode> {
+        let config = self.settings.read()?.configure()?;
+        let backup_dir = config.backups.map(|schedule| schedule.directory);
+        Ok(NewNode { config: config.node, attempt: self.attempt, backup_dir })
     }
 }

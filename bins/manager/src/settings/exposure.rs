@@ -18,6 +18,11 @@ impl Settings {
             let why = "needs --join-cluster, because all first members of a list vote".into();
             return Err(ConfigError { field: "never-votes", why });
         }
+        exposure.waits_for_restore = self.wait_for_restore.unwrap_or(false);
+        if exposure.waits_for_restore && self.backup_dir.is_none() {
+            let why = "needs --backup-dir".into();
+            return Err(ConfigError { field: "wait-for-restore", why });
+        }
         Ok(exposure)
     }
 }

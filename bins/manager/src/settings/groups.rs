@@ -22,7 +22,7 @@ pub(crate) fn with_heading(arg: Arg) -> Arg {
         | "own-network"
         | "attempts-per-network" => "Limits",
         "relay" | "relay-key" => "Relays",
-        "backup-dir" | "backup-every" | "backup-keep" => "Backups",
+        "backup-dir" | "backup-every" | "backup-keep" | "wait-for-restore" => "Backups",
         "log-format" | "log" | "otlp-endpoint" => "Logs and telemetry",
         _ => return arg,
     };

@@ -83,6 +83,13 @@ pub(crate) enum ApiError {
     /// There was no leader in time; nothing was done.
     #[error("the servers have no leader just now; nothing was done, try again")]
     NoLeader,
+    /// A session that is to be resumed was opened before the managers lost all their data. Clients
+    /// recognise the first clause.
+    #[error(
+        "the server was set up anew, and has none of its former accounts; you are back once its \
+         operator has restored a backup"
+    )]
+    OtherInstallation,
     /// The action may have been carried out, or may still be.
     #[error(
         "no answer in time: the request timed out, but may still take effect; check before trying \

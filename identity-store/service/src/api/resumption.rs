@@ -13,6 +13,18 @@ use crate::api::error::ApiError;
 use crate::api::token::{PresentedToken, TokenHash, derive};
 
 impl Api {
+    /// Fails if `token` is from another installation, which may have had this cluster's id. Its
+    /// client would take a refusal of its password as final, and stay away after the restore.
+    /// Call it after a barrier.
+    pub(super) fn check_installation(&self, token: PresentedToken) -> Result<(), ApiError> {
+        // The key never changes, but a restore can go back to a time before it was set.
+        let is_restored = self.node.cluster_id() != self.node.lineage_id();
+        match !is_restored && token.has_foreign_mark(self.reader.token_key()?) {
+            true => Err(ApiError::OtherInstallation),
+            false => Ok(()),
+        }
+    }
+
     /// Fails with [`ApiError::SessionEnded`] if the session of `token` may have been ended on
     /// purpose. `successor` is the session that an earlier attempt of this request would have made.
     pub(super) fn check_resumption(

@@ -58,6 +58,7 @@ impl Api {
         // A caller who has to wait costs no round among the managers.
         self.check_attempts_left(request.from)?;
         self.barrier().await?;
+        request.resumes.map_or(Ok(()), |token| self.check_installation(token))?;
         let account = self.reader.account_by_name(&request.username)?;
         let new_hash = self
             .check_password(&request.username, request.password, account.as_ref(), request.from)

@@ -51,6 +51,11 @@ impl PresentedToken {
         self.marked.map_or(0, |(time, _)| time)
     }
 
+    /// Returns `true` if the token states a login, but was not marked with the managers' `key`.
+    pub(crate) fn has_foreign_mark(&self, key: Option<[u8; 32]>) -> bool {
+        self.login_unix_ms() > 0 && !key.is_some_and(|key| self.is_made_since(&key, 0))
+    }
+
     /// Returns `true` if a manager with this key has made the token, not before that log time.
     pub(crate) fn is_made_since(&self, key: &[u8; 32], log_time_unix_ms: u64) -> bool {
         self.marked.is_some_and(|(time, presented)| {

@@ -5,7 +5,6 @@ use raft_core_ops::program::Program;
 pub(crate) const PROGRAM: Program = Program {
     name: "telegraph-manager",
     noun: "manager",
-    diagnosis: "doctor",
     authority: "Telegraph cluster authority",
     on_failed_rollback: |path, error| {
         tracing::warn!(

@@ -214,7 +214,8 @@ impl From<ApiError> for Failure {
             ApiError::TooManySessions => ProblemKind::TooManySessions,
             ApiError::TooManyAttempts { .. } => ProblemKind::TooManyRequests,
             ApiError::NotFound(_) => ProblemKind::NotFound,
-            ApiError::NoLeader => ProblemKind::NoLeader,
+            // Clients of all releases keep their session after this kind, and try again.
+            ApiError::NoLeader | ApiError::OtherInstallation => ProblemKind::NoLeader,
             ApiError::OutcomeUnknown => ProblemKind::OutcomeUnknown,
             ApiError::Overloaded => ProblemKind::Overloaded,
             ApiError::LowDisk => ProblemKind::LowDisk,

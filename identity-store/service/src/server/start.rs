@@ -4,11 +4,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use identity_store::{IdentityReader, IdentityStore};
+use identity_store::{Command, IdentityReader, IdentityStore};
 use raft_core::offline::rejoin;
 use raft_core::{Node, NodeBuilder};
 use raft_core_discovery::Responder;
 use raft_core_net::listen;
+use raft_core_ops::backup::location::wait_for_restore;
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -16,6 +17,8 @@ use crate::admin::service::AdminHandle;
 use crate::admin::socket;
 use crate::api::passwords::PasswordHasher;
 use crate::config::ManagerConfig;
+use crate::config::exposure::Exposure;
+use crate::config::program::PROGRAM;
 use crate::server::error::ManagerError;
 use crate::server::formation::discovery_reply;
 use crate::storage::data_dir;
@@ -67,6 +70,14 @@ pub(super) async fn prepare(config: &ManagerConfig) -> Result<Prepared, ManagerE
         Ok(Prepared { store: store.ticking(TICK_INTERVAL), reader, passwords, _starting: starting })
     });
     prepared.await.map_err(internal)?
+}
+
+/// Returns the settings of the manager's node.
+pub(super) fn node(config: &ManagerConfig, exposure: &Exposure) -> NodeBuilder {
+    let readable_version = Command::NEWEST_VERSION;
+    let node = NodeBuilder::from(raft_core::Config { readable_version, ..config.node.clone() });
+    let guarded = config.backups.as_ref().filter(|_| exposure.waits_for_restore);
+    wait_for_restore(node.never_votes(exposure.never_votes), PROGRAM, guarded)
 }
 
 fn internal(error: impl std::fmt::Display) -> ManagerError {

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use raft_core_ops::certs::Files;
-use raft_core_ops::certs::rotation::RotationStep;
+use raft_core_ops::cli::confirmation::Confirmation;
 use raft_core_ops::cli::output::{line, table};
+use raft_core_ops::commands::certs::{print_recipients, renew, rotate};
 use raft_core_ops::program::Program;
 
 use crate::tokens::{self, SCOPES};
@@ -17,7 +18,12 @@ pub(super) enum CertsCommand {
     /// Replace the nodes' certificate. It keeps its names, and gains those of --host.
     Renew(Issue),
     /// Replace the CA in three steps. Each call takes the next one.
-    Rotate(Directory),
+    Rotate {
+        #[command(flatten)]
+        files: Directory,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
 }
 
 #[derive(Args)]
@@ -62,6 +68,8 @@ pub(super) enum TokenCommand {
         #[arg(long)]
         older: bool,
         #[command(flatten)]
+        confirmation: Confirmation,
+        #[command(flatten)]
         file: TokenFile,
     },
 }
@@ -75,27 +83,16 @@ pub(super) struct TokenFile {
 
 impl CertsCommand {
     pub(super) fn run(self, program: Program) -> anyhow::Result<()> {
-        let (Self::Init(Issue { files, .. })
-        | Self::Renew(Issue { files, .. })
-        | Self::Rotate(files)) = &self;
-        let files = Files::of(program, &files.dir);
-        let [ca, ca_key, cert, key] =
-            [&files.ca, &files.ca_key, &files.cert, &files.key].map(|path| path.display());
-        let pair = format!("Copy {cert} and {key} to all nodes, and to nobody else");
-        let trust = format!("Copy {ca} to all nodes and callers");
-        line(&match self {
-            Self::Init(issue) => {
-                files.initialise(&issue.host)?;
-                format!("{trust}.\n{pair}.\nKeep {ca_key} safe, away from the nodes.")
+        match self {
+            Self::Init(Issue { files, host }) => {
+                let files = Files::of(program, &files.dir);
+                Ok(files.initialise(&host).map(|()| print_recipients(&files))?)
             }
-            Self::Renew(issue) => files.renew(&issue.host).map(|()| format!("{pair}."))?,
-            Self::Rotate(_) => match files.rotate()? {
-                RotationStep::Announced => format!("Step 1 of 3: {trust}. Then run this again."),
-                RotationStep::Switched => format!("Step 2 of 3: {pair}. Then run this again."),
-                RotationStep::Completed => format!("Step 3 of 3: {trust}."),
-            },
-        });
-        Ok(())
+            Self::Renew(Issue { files, host }) => renew(&Files::of(program, &files.dir), &host),
+            Self::Rotate { files, confirmation } => {
+                rotate(&Files::of(program, &files.dir), confirmation, "Give it to all clients too.")
+            }
+        }
     }
 }
 
@@ -105,7 +102,14 @@ impl TokenCommand {
             Self::Add { name, allow, another, file } => {
                 line(&tokens::add(&file.tokens, name.trim(), &allow, another)?)
             }
-            Self::Revoke { name, older, file } => tokens::revoke(&file.tokens, name.trim(), older)?,
+            Self::Revoke { name, older, confirmation, file } => {
+                let name = name.trim();
+                let which = if older { "the older tokens" } else { "all tokens" };
+                confirmation.ask(&format!("This revokes {which} of {name} for good."))?;
+                tokens::revoke(&file.tokens, name, older)?;
+                let file = file.tokens.display();
+                line(&format!("Revoked {which} of {name}. Copy {file} to all nodes."));
+            }
             Self::List(file) => {
                 let all = tokens::list(&file.tokens)?.into_iter();
                 table(&Vec::from_iter(all.map(|it| vec![it.name().into(), it.scopes().into()])));

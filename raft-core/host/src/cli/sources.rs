@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use raft_core_ops::cli::assembly::spelling_in_use;
+use raft_core_ops::commands::BACKUPS_PATH;
 use toml::Value;
 
 use crate::settings::WrongSettings;
@@ -17,7 +19,9 @@ type Defaults = BTreeMap<String, Vec<String>>;
 
 pub(super) fn parse(command: Command, arguments: &[OsString]) -> anyhow::Result<ArgMatches> {
     let name = command.get_name().to_owned();
-    let variable = |flag: &str| format!("{name}_{flag}").to_uppercase().replace(['-', '.'], "_");
+    let variable = |flag: &str| {
+        spelling_in_use(format!("{name}_{flag}").to_uppercase().replace(['-', '.'], "_"))
+    };
     let config = Arg::new("config").long("config").env(variable("config")).global(true);
     let help = "TOML file whose keys are the flags of `serve`. Variables and flags override it";
     let config = config.value_name("FILE").value_parser(value_parser!(PathBuf)).help(help);
@@ -38,7 +42,11 @@ pub(super) fn parse(command: Command, arguments: &[OsString]) -> anyhow::Result<
         let is_same = |it: &&Arg| {
             (it.get_long(), it.get_value_names()) == (flag.get_long(), flag.get_value_names())
         };
-        let Some(long) = settings.iter().find(is_same).and_then(Arg::get_long) else { return flag };
+        let long = match settings.iter().find(is_same).and_then(Arg::get_long) {
+            Some(long) => long,
+            None if flag.get_id() == BACKUPS_PATH => "backup-dir",
+            None => return flag,
+        };
         // Compose files and shells pass a variable that is not set as an empty one.
         let is_empty = std::env::var_os(variable(long)).is_some_and(|value| value.is_empty());
         if flag.get_env().is_none() && !is_empty {

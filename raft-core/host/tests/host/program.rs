@@ -63,6 +63,9 @@ struct Flags {
     /// Text of /motto.
     #[arg(long, default_value = "none")]
     motto: String,
+    /// A flag whose name the host has taken in a later release.
+    #[arg(long)]
+    never_votes: Option<String>,
 }
 
 fn without_state(command: Command) -> Reply {

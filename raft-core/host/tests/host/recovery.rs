@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use telegraph_test_support::{Terminal, until};
+use telegraph_test_support::until;
 
 use crate::support::{Node, STORES, Site, operate, refused, send, three};
 
@@ -132,13 +132,17 @@ async fn a_member_ends_its_hold_when_the_leader_has_none() {
     second.ready().await.add("b").await;
 }
 
-#[test]
-fn accepting_the_clock_asks_only_at_a_terminal() {
-    let site = Site::new("memory");
-    for (answer, words) in [("\r", "nothing was done"), ("Yes\r", "no node runs")] {
-        let terminal = Terminal::start(&site.command("accept-clock"));
-        terminal.see("Continue?").keys(answer).see(words);
+#[tokio::test]
+async fn the_engines_own_entries_do_not_count_as_data_in_a_backup() {
+    for store in STORES {
+        let site = Site::new(store);
+        let node = site.start(0, 1, "--idempotency-keys 777").ready().await;
+        until("the entry with the limits", async || {
+            send(node.get("/metrics")).await.1.to_string().contains("keys_limit 777")
+        })
+        .await;
+        drop(node);
+        site.ok("backup file --data-dir n0");
+        site.ends("backups file", 0, "EMPTY");
     }
-    Terminal::start(&site.command("accept-clock --yes")).see("no node runs");
-    site.ends("accept-clock", 69, "no node runs");
 }

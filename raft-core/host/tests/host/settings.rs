@@ -43,6 +43,7 @@ fn a_mistake_names_its_cause_and_creates_no_data() {
         ("serve --bootstrap-expect 1 --no-auth --ca lost", 2, "notes certs init"),
         ("serve --dev --rest-listen 0.0.0.0:0", 2, "loopback"),
         ("serve --dev --backup-every 1h", 2, "--backup-dir"),
+        ("serve --dev --never-votes sundays --tokens lost", 2, "lost"),
         ("serve --config key.toml", 2, "`data-dir`"),
         ("--config value.toml serve", 2, "value.toml: `max-feeds`"),
         ("serve --config lost.toml", 2, "lost.toml"),

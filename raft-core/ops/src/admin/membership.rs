@@ -300,8 +300,8 @@ async fn transfer(node: &Node, program: Program, to: NodeId) -> Result<Member, S
         let instead = instead.unwrap_or_else(|| leader.to_string());
         return Err(Status::failed_precondition(format!(
             "the chosen member could not take over in time, and {instead} leads now. The \
-             chosen member's disk or machine may be slow: see `{} {}` there",
-            program.name, program.diagnosis
+             chosen member's disk or machine may be slow: see `{} doctor` there",
+            program.name
         )));
     }
     let found = members.get(leader).map(|record| member_of(&record.member, true));

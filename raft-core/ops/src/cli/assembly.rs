@@ -85,6 +85,18 @@ pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
+/// Returns the variable to read for a setting whose usual one is `variable`. That of
+/// `--discovery-host` has two spellings, and the other counts if only it has a value.
+pub fn spelling_in_use(variable: String) -> String {
+    let other = match variable.rsplit_once("_DISCOVERY_") {
+        Some((prefix, "HOST")) => format!("{prefix}_DISCOVERY_HOSTS"),
+        Some((prefix, "HOSTS")) => format!("{prefix}_DISCOVERY_HOST"),
+        _ => return variable,
+    };
+    let has_value = |name: &str| std::env::var_os(name).is_some_and(|it| !it.is_empty());
+    if has_value(&other) && !has_value(&variable) { other } else { variable }
+}
+
 /// Sources of the addresses of other nodes.
 #[derive(Debug, Clone, Default)]
 pub struct Sources {

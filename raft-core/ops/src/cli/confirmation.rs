@@ -2,15 +2,37 @@
 
 use std::io::{self, IsTerminal as _, Write as _};
 
-/// Shows the consequence at a terminal, and fails unless the answer is yes. A script has no
-/// terminal, and is not asked. Blocks.
-pub fn confirm(consequence: &str) -> anyhow::Result<()> {
-    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
-        return Ok(());
+use clap::Args;
+
+#[derive(Clone, Copy, Debug, Args)]
+pub struct Confirmation {
+    /// Go ahead without asking.
+    #[arg(long)]
+    yes: bool,
+}
+
+impl Confirmation {
+    /// Shows the consequence at a terminal, and fails unless the answer is yes. A script has no
+    /// terminal, and is not asked. Blocks.
+    pub fn ask(self, consequence: &str) -> anyhow::Result<()> {
+        if self.yes || !has_terminal() {
+            return Ok(());
+        }
+        write!(io::stderr(), "{consequence}\nContinue? [y/N] ")?;
+        let mut answer = String::new();
+        io::stdin().read_line(&mut answer)?;
+        let agrees = ["y", "yes"].contains(&&*answer.trim().to_lowercase());
+        anyhow::ensure!(agrees, "nothing was done");
+        Ok(())
     }
-    write!(io::stderr(), "{consequence}\nContinue? [y/N] ")?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    anyhow::ensure!(["y", "yes"].contains(&&*answer.trim().to_lowercase()), "nothing was done");
-    Ok(())
+
+    /// Returns `true` if the flag is missing, and nobody can be asked.
+    pub(crate) fn is_unattainable(self) -> bool {
+        !self.yes && !has_terminal()
+    }
+}
+
+/// Returns `true` if a person can see a question and answer it.
+pub fn has_terminal() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
 }

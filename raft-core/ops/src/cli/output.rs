@@ -3,14 +3,19 @@
 use std::io::{self, Write as _};
 
 use serde_json::{Value, json};
-use telegraph_proto::admin::{ChangeReply, ClusterStatus, Member, Quorum};
+use telegraph_proto::admin::{ChangeReply, Check, ClusterStatus, Member, Quorum};
 
 use crate::admin::membership::name;
-use crate::admin::overview::{in_words, spare};
+use crate::admin::overview::{in_words, own_status, problems, spare};
 
 /// Prints a line of data.
 pub fn line(text: &str) {
     let _ = writeln!(io::stdout().lock(), "{text}");
+}
+
+/// Prints something to note beside a result, on standard error.
+pub fn warning(text: &str) {
+    let _ = writeln!(io::stderr().lock(), "warning: {text}");
 }
 
 /// Prints a result for scripts or for people.
@@ -65,6 +70,19 @@ pub fn print_members(noun: &str, cluster: &ClusterStatus, as_json: bool) {
     }));
     table(&rows);
     line(&format!("voters: {}", in_words(cluster.quorum.unwrap_or_default())));
+}
+
+/// Prints what the node that was asked has found in order, and the problems of all nodes.
+pub fn print_observations(cluster: &ClusterStatus) {
+    let observed = own_status(cluster).into_iter().flat_map(|status| &status.observations);
+    for fine in observed.filter(|it| it.is_met) {
+        line(&format!("{:9} {}", fine.name, fine.detail));
+    }
+    problems(cluster).iter().for_each(|problem| line(problem));
+}
+
+pub fn check_line(check: &Check) -> String {
+    format!("[{}]{} {}", if check.is_met { '+' } else { '-' }, check.name, check.detail)
 }
 
 pub fn quorum_as_json(quorum: Quorum) -> Value {

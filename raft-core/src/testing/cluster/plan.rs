@@ -222,7 +222,7 @@ impl ClusterPlan {
             if let (Some(typed), 1) = (machine.typed_support(), config.readable_version) {
                 config.readable_version = typed.version;
             }
-            Node::start_as(config, Box::new(machine), services(id), environment, options)
+            Node::start_as(config, Box::new(machine), services(id), environment, options.clone())
         });
         Cluster {
             shared: Arc::new(Shared {

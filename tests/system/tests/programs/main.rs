@@ -6,6 +6,7 @@
 #![allow(clippy::print_stdout, reason = "measurements, and the faults before a failure")]
 
 mod kills;
+mod operators;
 mod remote;
 mod terminal;
 mod version;

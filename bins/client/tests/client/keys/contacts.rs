@@ -4,9 +4,9 @@ use std::fs;
 
 use peer_messaging::conversation::{ContactStanding, Preferences};
 use peer_messaging::{DeliveryStage, Event};
+use raft_core::offline::restore::{Restore, restore};
 use telegraph_sdk::keys::KeyWarning;
 use telegraph_sdk::{Client, Options, Trust};
-use telegraph_service::operator::{backup, restore};
 use telegraph_service::testing::{Cluster, files_below, free_address};
 
 use crate::harness::{PASSWORD, Site, anywhere, name, password};
@@ -129,9 +129,7 @@ async fn a_contact_shuts_the_thief_out_by_itself_and_no_restart_or_restore_lets_
     enter(&thief, "alice", PASSWORD).await;
     deliver(&thief, "bob", "posing").await;
     let file = site.profile("backup");
-    Box::pin(backup::back_up(site.data_dir(1), file.clone(), false, None, |_, _| {}, |_| {}))
-        .await
-        .unwrap();
+    manager.node().backup(&file).await.unwrap();
 
     change(&alice, &code, SECOND).await;
     let new = follows(&bob, &alice).await.with.account_id;
@@ -146,7 +144,9 @@ async fn a_contact_shuts_the_thief_out_by_itself_and_no_restart_or_restore_lets_
     manager.shutdown().await.unwrap();
     drop(manager);
     site.config().node.data_dir = site.profile("restored");
-    restore::from_backup(&file, &restore::wanted(site.config().clone(), 0), |_| {}).unwrap();
+    let members = site.config().node.members.clone();
+    let wanted = Restore { data_dir: site.profile("restored"), node_id: 1, members, attempt: 0 };
+    restore(&file, &wanted).unwrap();
     let _manager = signed(&site).await;
     enter(&thief, "alice", PASSWORD).await;
     assert_eq!(bob.check_keys().await.unwrap().warnings, [KeyWarning::Restarted]);

@@ -38,6 +38,34 @@ async fn refusal(client: &Client, secret: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_has_met_an_empty_cluster_returns_after_the_restore() {
+    // The same list of members leads to the same cluster id, and another list to another.
+    for (node_id, words) in [(1, "set up anew"), (2, "another cluster")] {
+        let (site, manager) = Site::running().await;
+        let alice = site.online("alice").await;
+        back_up(&site, &manager).await;
+        manager.halt().await;
+        drop(manager);
+        std::fs::remove_dir_all(site.data_dir(1)).unwrap();
+        let mut config = site.configs[0].clone();
+        config.node.node_id = node_id;
+        config.node.members[0].id = node_id;
+        let empty = Manager::bind(config).await.unwrap();
+        until("the client says why it waits", async || {
+            let error = alice.peers().await.unwrap_err().to_string();
+            assert!(error.contains("no server is available"), "{error}");
+            error.contains(words)
+        })
+        .await;
+
+        let mut events = alice.events();
+        let _manager = restored(&site, empty, 0).await;
+        told(&mut events, ClientEvent::ManagersRestored).await;
+        deliver(&site.online("bob").await, "alice", "welcome back").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_lost_login_comes_back_by_itself_and_a_lost_password_is_named_and_set_again() {
     let (site, manager) = Site::running().await;
     let (old, bob) = (site.person("alice").await, site.person("bob").await);

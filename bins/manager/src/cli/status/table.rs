@@ -1,12 +1,10 @@
 //! Overview of all managers of a cluster, for people and as JSON.
 
-use raft_core_ops::cli::output::{member_as_json, quorum_as_json};
+use raft_core_ops::cli::output::{check_line, member_as_json, print_observations, quorum_as_json};
 use serde_json::{Value, json};
-use telegraph_proto::admin::{Check, ClusterStatus, ManagerStatus, Member};
+use telegraph_proto::admin::{ClusterStatus, ManagerStatus, Member};
 use telegraph_service::admin::name;
-use telegraph_service::operator::overview::{
-    behind, confirmation, is_ready, keys, own_status, problems, role, voters,
-};
+use telegraph_service::operator::overview::{behind, confirmation, is_ready, keys, role, voters};
 use telegraph_service::unix_ms;
 
 use crate::print;
@@ -58,11 +56,7 @@ pub(crate) fn print(cluster: &ClusterStatus, as_json: bool) -> bool {
         print::line(&format!("accounts  {all}, {online} online"));
     }
     print_roster(cluster);
-    let observed = own_status(cluster).into_iter().flat_map(|status| &status.observations);
-    for fine in observed.filter(|it| it.is_met) {
-        print::line(&format!("{:9} {}", fine.name, fine.detail));
-    }
-    problems(cluster).iter().for_each(|line| print::line(line));
+    print_observations(cluster);
     is_ready
 }
 
@@ -90,10 +84,6 @@ fn print_roster(cluster: &ClusterStatus) {
 /// Returns the checks of a manager, one line each.
 pub(crate) fn checks(status: &ManagerStatus) -> Vec<String> {
     status.checks.iter().map(check_line).collect()
-}
-
-fn check_line(check: &Check) -> String {
-    format!("[{}]{} {}", if check.is_met { '+' } else { '-' }, check.name, check.detail)
 }
 
 fn certificate_days(status: &ManagerStatus) -> u64 {

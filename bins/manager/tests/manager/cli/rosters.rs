@@ -164,7 +164,7 @@ fn a_rotation_keeps_the_old_key_until_a_roster_names_the_new_authority() {
     assert!(rotate().unwrap().contains("roster renew"));
     assert_refused(rotate(), "clients would be shut out");
     let second = roster(&sign());
-    assert!(rotate().unwrap().starts_with("step 2"));
+    assert!(rotate().unwrap().starts_with("Step 2"));
     assert!(rotate().unwrap().contains("roster renew"));
     let third = roster(&sign());
     assert!(second.is_signed_by(&first.body().authorities));

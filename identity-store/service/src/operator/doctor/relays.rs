@@ -1,12 +1,12 @@
 //! Checks of the relays.
 
 use futures_util::future::join_all;
+use raft_core_ops::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 use telegraph_circuit::{Access, Client, Error, Pass, RelayKey};
 use telegraph_proto::account::DeviceId;
 
 use crate::clock;
 use crate::config::relays::Relays;
-use crate::operator::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
 
 /// Lifetime of the doctor's own pass, in milliseconds: short enough to reveal a wrong date.
 const LIFETIME_MS: u64 = 86_400_000;

@@ -103,6 +103,9 @@ const EXPIRED: &str = "it expired at";
 /// Text in the managers' reason for a session of which they have no record.
 const UNKNOWN: &str = "the session has expired, or its account was deleted";
 
+/// Text in the answer of managers that have lost all their data since a session was opened.
+const SET_UP_ANEW: &str = "the server was set up anew";
+
 /// Text of a [`ManagerError::WrongCredentials`] or [`ManagerError::SessionEnded`] if the managers
 /// refuse a profile's own password or key, and were restored since they last accepted it. They do
 /// not reveal whether an account exists, so the text covers each thing that a restore can lose.
@@ -182,6 +185,8 @@ pub(crate) fn classify(problem: Problem, retry_after_seconds: Option<u64>) -> At
     let kind = kind.rsplit('/').next().unwrap_or_default().to_owned();
     let after = Duration::from_secs(retry_after_seconds.unwrap_or(1)).min(MAX_RETRY_AFTER);
     AttemptError::Final(match kind.as_str() {
+        // Only an operator ends this, so the caller need not wait for its timeout.
+        "no-leader" if detail.contains(SET_UP_ANEW) => ManagerError::Unavailable(detail),
         "no-leader" | "overloaded" | "low-disk" | "updating" => {
             return AttemptError::Retryable(ManagerError::Unavailable(detail));
         }

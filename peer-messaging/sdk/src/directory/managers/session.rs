@@ -5,7 +5,7 @@ use std::sync::Weak;
 
 use futures_util::future::BoxFuture;
 use sha2::{Digest as _, Sha256};
-use telegraph_proto::rest::{EndReason, LoggedIn};
+use telegraph_proto::rest::{Cluster, EndReason, LoggedIn};
 
 use crate::directory::managers::ManagerClient;
 use crate::directory::managers::endpoint::Call;
@@ -14,6 +14,9 @@ use crate::directory::managers::owner::{Refusal, SessionOwner};
 
 const OTHER_PASSWORD: &str = "the session is over, and its account has another password or key by \
     now, or was deleted: log in again";
+
+const OTHER_CLUSTER: &str = "the server belongs to another cluster than this profile; if it has \
+    lost its data, you are back once its operator has restored a backup";
 
 impl ManagerClient {
     /// Returns the reason for the last [`ManagerError::SessionEnded`] with the present token.
@@ -53,6 +56,18 @@ impl ManagerClient {
         })
     }
 
+    /// Fails as in an outage if another cluster answers, such as the empty one of managers that
+    /// have lost their data. It cannot end the session, which a restore brings back.
+    async fn check_cluster(&self) -> Result<(), ManagerError> {
+        let Some(own) = self.state().cluster_id.map(hex::encode) else { return Ok(()) };
+        // Unlike `refresh_cluster`, this keeps nothing of the description.
+        let found = self.send::<Cluster>(&Self::read_call(&["cluster"])).await;
+        match found.map_err(AttemptError::into_inner)?.cluster_id == own {
+            true => Ok(()),
+            false => Err(ManagerError::Unavailable(OTHER_CLUSTER.into())),
+        }
+    }
+
     /// Opens a new session, or updates the refusal. Fails if a later attempt may succeed.
     async fn log_in_again(&self, refusal: &mut Refusal) -> Result<(), ManagerError> {
         // The owner holds the profile, so it is not kept while a request is under way.
@@ -60,6 +75,9 @@ impl ManagerClient {
         let Some(login) = owner().and_then(|it| it.login_for(&refusal.token)) else {
             return Ok(());
         };
+        if refusal.reason == EndReason::Unknown {
+            self.check_cluster().await?;
+        }
         // With the same key, an attempt after a cancelled one leads to the same session.
         let key = Some(hex::encode(Sha256::digest(&refusal.token.0)));
         let token = Some(refusal.token.clone());

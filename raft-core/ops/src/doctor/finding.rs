@@ -6,6 +6,6 @@ pub enum Finding {
     Fine(String),
     /// Works, but should be looked at.
     Doubtful(String),
-    /// A manager does not work like this.
+    /// A node does not work like this.
     Wrong(String),
 }

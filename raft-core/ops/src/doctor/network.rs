@@ -1,8 +1,8 @@
-//! Checks of a manager's ports, and of the names and addresses of the others.
+//! Checks of a node's ports, and of the names and addresses of the others.
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -11,10 +11,10 @@ use raft_core_net::listen;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-use crate::config::ManagerConfig;
-use crate::operator::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
-use crate::operator::doctor::running::State;
-use crate::telemetry::troubleshooting::advice_on_distance;
+use crate::admin::observations::advice_on_distance;
+use crate::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
+use crate::doctor::running::State;
+use crate::program::Program;
 
 /// Maximum time for a lookup: the system asks up to three name servers, for 5 s each.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(15);
@@ -25,33 +25,14 @@ const LOOKUPS: usize = 3;
 /// Maximum time for a connection: a round trip of 2 s, after two lost packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-const DISCOVERY_ADVICE: &str = "Choose another with --discovery-listen, or `off`: only clients \
-    that search the network by UDP need it";
-
-/// Checks the ports. That of discovery may be taken, unless it is needed.
-pub(super) fn ports(
-    config: &ManagerConfig,
-    state: &State,
-    needs_discovery: bool,
-) -> Vec<(&'static str, Finding)> {
+pub(super) fn tcp_port(program: Program, address: SocketAddr, state: &State) -> Finding {
     let advice = "Stop the program there, or choose another port";
-    let tcp = |at| port(at, state, || listen(at).map(drop), Wrong, advice);
-    let udp = |at| match state.own() {
-        Some(own) if own.lacks_discovery => {
-            Doubtful(format!("{at} is not served by the running manager. {DISCOVERY_ADVICE}"))
-        }
-        _ => {
-            let taken = if needs_discovery { Wrong } else { Doubtful };
-            port(at, state, || UdpSocket::bind(at).map(drop), taken, DISCOVERY_ADVICE)
-        }
-    };
-    let mut findings =
-        vec![("port (REST)", tcp(config.rest_listen)), ("port (Raft)", tcp(config.node.listen))];
-    findings.extend(config.discovery_listen.map(|at| ("port (UDP)", udp(at))));
-    findings
+    port(program, address, state, || listen(address).map(drop), Wrong, advice)
 }
 
-fn port(
+/// Checks a port of the node. If another program has it, the finding is `taken`, with `advice`.
+pub fn port(
+    Program { noun, .. }: Program,
     address: SocketAddr,
     state: &State,
     bind: impl Fn() -> io::Result<()>,
@@ -59,9 +40,9 @@ fn port(
     advice: &str,
 ) -> Finding {
     match state {
-        State::Running(_) => Fine(format!("{address}, served by the running manager")),
+        State::Running(_) => Fine(format!("{address}, served by the running {noun}")),
         State::Unknown(_) => {
-            Doubtful(format!("{address} is not checked: the manager itself may be using it"))
+            Doubtful(format!("{address} is not checked: the {noun} itself may be using it"))
         }
         State::Stopped | State::Removed => match bind() {
             Ok(()) => Fine(format!("{address} is free")),
@@ -73,9 +54,8 @@ fn port(
     }
 }
 
-/// Looks up the names of the managers, and calls each address.
-pub(super) async fn names(config: &ManagerConfig, state: &State) -> Vec<Finding> {
-    let node = &config.node;
+/// Looks up the names of the nodes, and calls each address.
+pub(super) async fn names(program: Program, node: &Config, state: &State) -> Vec<Finding> {
     let mut names: BTreeSet<String> = node.members.iter().map(|it| it.address.clone()).collect();
     let mut own = node.this_member().map(|member| &member.address);
     if let Some(assembly) = &node.assembly {
@@ -85,17 +65,18 @@ pub(super) async fn names(config: &ManagerConfig, state: &State) -> Vec<Finding>
         own = Some(&assembly.address);
     }
     let resting = own.filter(|_| !matches!(state, State::Running(_)));
-    join_all(names.iter().map(|name| check(node, name, resting == Some(name)))).await
+    join_all(names.iter().map(|name| check(program, node, name, resting == Some(name)))).await
 }
 
-/// Checks one name. With `is_resting` it is that of this manager, which need not answer.
-async fn check(node: &Config, name: &str, is_resting: bool) -> Finding {
+/// Checks one name. With `is_resting` it is that of this node, which need not answer.
+async fn check(program: Program, node: &Config, name: &str, is_resting: bool) -> Finding {
     let (addresses, mut doubts) = look_up(name).await;
     let mut facts = Vec::new();
     if is_resting {
-        facts.push("this manager's own address".to_owned());
+        facts.push(format!("this {}'s own address", program.noun));
     } else {
-        for answer in join_all(addresses.into_iter().map(|at| call(node, name, at))).await {
+        for answer in join_all(addresses.into_iter().map(|at| call(program, node, name, at))).await
+        {
             answer.map_or_else(|it| doubts.push(it), |it| facts.push(it));
         }
     }
@@ -128,7 +109,12 @@ async fn look_up(name: &str) -> (BTreeSet<SocketAddr>, Vec<String>) {
     (answers.into_iter().flatten().collect(), doubts)
 }
 
-async fn call(node: &Config, name: &str, address: SocketAddr) -> Result<String, String> {
+async fn call(
+    program: Program,
+    node: &Config,
+    name: &str,
+    address: SocketAddr,
+) -> Result<String, String> {
     let who = if name == address.to_string() { "it".into() } else { address.ip().to_string() };
     let began = Instant::now();
     match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
@@ -136,7 +122,9 @@ async fn call(node: &Config, name: &str, address: SocketAddr) -> Result<String, 
             let said = format!("{who} connects in {:.1?}", began.elapsed());
             match node.advised_round_trip(began.elapsed()) {
                 None => Ok(said),
-                Some(it) => Err(format!("{said}: if that is usual, {}", advice_on_distance(it))),
+                Some(it) => {
+                    Err(format!("{said}: if that is usual, {}", advice_on_distance(it, program)))
+                }
             }
         }
         Ok(Err(error)) => Err(format!("{who} does not answer: {error}")),

@@ -1,0 +1,57 @@
+//! The manager's part in the commands that it shares with other services.
+
+use std::io;
+use std::path::Path;
+
+use identity_store::{Command, accounts_in_snapshot};
+use raft_core::offline::contents::BackupContents;
+use raft_core_ops::backup::catalogue::{Content, counted};
+use raft_core_ops::cli::output::warning;
+use raft_core_ops::commands::particulars::{AuditLog, Particulars};
+use rustix::process::geteuid;
+
+use crate::admin::Act;
+use crate::config::program::PROGRAM;
+use crate::storage::data_dir::{KEY_LOG_HEAD, VIEW};
+
+pub const MANAGER: Particulars = Particulars {
+    program: PROGRAM,
+    machine_files: &[VIEW, KEY_LOG_HEAD],
+    content,
+    warn_of_backup: warning,
+    audit_log: Some(AuditLog { file: "audit.log", record }),
+    clock_consequence: "It ends the sessions and invitations, and erases the deleted accounts, \
+        whose time runs out within the gap. It also rules out a rollback to a release before \
+        0.1.1.",
+    clock_needs_yes: true,
+    after_new_voters: Some("`roster renew`, so that clients count the present voters"),
+    after_restore: Some(
+        "When all vote, compare their keys and run `roster renew --force` (in Swarm `renew_roster \
+         --force`; on one server, repeat the set-up).",
+    ),
+};
+
+/// Counts the accounts of a backup. That is an upper bound, because its log is not applied: a
+/// registration in it may have been rejected, or undone by a deletion.
+fn content(mut backup: BackupContents) -> anyhow::Result<Content> {
+    if backup.is_typed() {
+        return Ok(Content::Foreign("not a backup of managers".into()));
+    }
+    let mut accounts = match backup.image()?.map(|mut image| accounts_in_snapshot(&mut image)) {
+        Some(Err(error)) => return Ok(Content::Foreign(error.to_string())),
+        Some(Ok(count)) => count,
+        None => 0,
+    };
+    while let Some(command) = backup.next_command()? {
+        accounts += u64::from(matches!(Command::decode(&command), Ok(Command::Register { .. })));
+    }
+    Ok(match accounts {
+        0 => Content::Empty("no accounts"),
+        _ => Content::Data(format!("up to {}", counted(accounts, "account"))),
+    })
+}
+
+fn record(data_dir: &Path, act: &'static str, subject: String) -> io::Result<()> {
+    let act = Act::new(act, subject, Some(geteuid().as_raw()), Some(std::process::id()));
+    act.record(data_dir, "done")
+}

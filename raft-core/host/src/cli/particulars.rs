@@ -1,0 +1,66 @@
+//! The host's part in the commands of `raft-core-ops`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use raft_core::Config;
+use raft_core_ops::backup::catalogue::Content;
+use raft_core_ops::commands::particulars::{Destination, NewNode, Particulars, Target};
+use raft_core_ops::program::Program;
+
+use crate::service::MACHINE_FILES;
+use crate::settings::{Credentials, DataDir, NodeSettings};
+
+pub(super) fn of(program: Program) -> Particulars {
+    Particulars {
+        program,
+        machine_files: &MACHINE_FILES,
+        content: Content::of_any_service,
+        warn_of_backup: |text| tracing::warn!(target: "raft_core_host::cli::data", "{text}"),
+        audit_log: None,
+        clock_consequence: "All leases, timers and idempotency keys that would have expired \
+            meanwhile expire at once.",
+        clock_needs_yes: false,
+        after_new_voters: None,
+        after_restore: None,
+    }
+}
+
+#[derive(Args)]
+pub(super) struct TargetArgs {
+    #[command(flatten)]
+    data: DataDir,
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+impl Target for TargetArgs {
+    fn data_dir(&self) -> anyhow::Result<PathBuf> {
+        Ok(self.data.path())
+    }
+
+    fn wants_json(&self) -> bool {
+        self.json
+    }
+}
+
+#[derive(Args)]
+pub(super) struct DestinationArgs {
+    /// Directory of the scheduled backups, with which `restore` compares its file.
+    #[arg(long, value_name = "DIR")]
+    backup_dir: Option<PathBuf>,
+    #[command(flatten)]
+    node: NodeSettings,
+    #[command(flatten)]
+    credentials: Credentials,
+}
+
+impl Destination for DestinationArgs {
+    fn read(&self, program: Program) -> anyhow::Result<NewNode> {
+        // The certificates are needed only if something answers.
+        let tls = self.credentials.read(program.name).ok();
+        let config = Config { tls, ..self.node.config()? };
+        Ok(NewNode { config, attempt: 0, backup_dir: self.backup_dir.clone() })
+    }
+}

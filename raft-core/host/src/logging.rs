@@ -1,0 +1,61 @@
+//! The log on standard error, and its filter.
+
+use std::io::{IsTerminal as _, stderr};
+use std::sync::{Mutex, PoisonError};
+
+use anyhow::Context as _;
+use raft_core_ops::admin::log_filter::{NOT_OURS, QUIET, complete};
+use tracing_subscriber::filter::{EnvFilter, LevelFilter};
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
+use tracing_subscriber::{Registry, reload};
+
+use crate::settings::{DEFAULT_LOG, LogFormat, Settings, WrongSettings};
+
+struct Filter {
+    text: String,
+    handle: reload::Handle<EnvFilter, Registry>,
+}
+
+/// Empty if the application has installed its own subscriber.
+static FILTER: Mutex<Option<Filter>> = Mutex::new(None);
+
+/// Installs a subscriber, unless the application has installed its own.
+pub(crate) fn start(settings: &Settings) -> Result<(), WrongSettings> {
+    // The filter would take any other word for a target, and then log nothing.
+    let is_wrong = |part: &&str| !part.contains('=') && !is_level(part.trim());
+    if let Some(word) = settings.log.split(',').find(is_wrong) {
+        let levels = "error, warn, info, debug, trace or TARGET=LEVEL";
+        return Err(WrongSettings(format!("--log: expected {levels}, but found `{word}`")));
+    }
+    let filter = EnvFilter::try_new(settings.log.replace(' ', ""));
+    let filter = filter.map_err(|error| WrongSettings(format!("--log: {error}")))?;
+    let (filter, handle) = reload::Layer::new(filter);
+    let log = tracing_subscriber::registry().with(filter);
+    let lines = tracing_subscriber::fmt::layer().with_writer(stderr);
+    let installed = match settings.log_format {
+        LogFormat::Text => log.with(lines.with_ansi(stderr().is_terminal())).try_init(),
+        LogFormat::Json => log.with(lines.json()).try_init(),
+    };
+    if installed.is_ok() {
+        let filter = Filter { text: settings.log.clone(), handle };
+        *FILTER.lock().unwrap_or_else(PoisonError::into_inner) = Some(filter);
+    }
+    Ok(())
+}
+
+/// Replaces the filter until the process ends, if one is given. Returns the one in force.
+pub(crate) fn set_filter(given: Option<&str>) -> anyhow::Result<String> {
+    let mut filter = FILTER.lock().unwrap_or_else(PoisonError::into_inner);
+    let filter = filter.as_mut().context(NOT_OURS)?;
+    if let Some(given) = given {
+        let text = complete(given, DEFAULT_LOG, is_level)?;
+        filter.handle.reload(EnvFilter::try_new(format!("{text},{}", QUIET.join(",")))?)?;
+        filter.text = text;
+    }
+    Ok(filter.text.clone())
+}
+
+fn is_level(word: &str) -> bool {
+    word.parse::<LevelFilter>().is_ok()
+}

@@ -1,0 +1,97 @@
+//! The operator's commands that host and manager have in common. The doc comments of commands and
+//! flags are the programs' help.
+//!
+//! Each program flattens [`Command`] into its own, and says in `particulars.rs` what differs. It
+//! declares `member`, `certs`, `doctor`, `status` and `health` itself, because it has flags or
+//! output of its own there, and calls this crate for the rest.
+
+mod backup;
+mod backups;
+pub mod certs;
+mod maintenance;
+pub mod member;
+pub mod particulars;
+mod restore;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Subcommand;
+use telegraph_proto::admin::change_request::Change;
+
+use crate::cli::confirmation::Confirmation;
+use crate::commands::backup::BackupArgs;
+use crate::commands::member::ChangeArgs;
+use crate::commands::particulars::{Destination, Particulars, Target};
+use crate::commands::restore::{RecoverArgs, RestoreArgs};
+
+/// Id of the argument of `backups`, whose default each program takes from its `--backup-dir`.
+pub const BACKUPS_PATH: &str = "backups_path";
+
+#[derive(Debug, Subcommand)]
+pub enum Command<T: Target, D: Destination> {
+    /// Hand leadership to another voter.
+    Transfer {
+        /// Name or id of the new leader [default: the voter with the most complete log].
+        member: Option<String>,
+        #[command(flatten)]
+        how: ChangeArgs<T>,
+    },
+    /// Back up the cluster's data to one file, from a running or a stopped member.
+    Backup(BackupArgs<T>),
+    /// Verify and list backups with what they hold, the newest last. Nothing needs to run. Exits
+    /// with 1 if one is damaged, or if there is none.
+    Backups {
+        /// A backup, or a directory to search for files named *.backup.
+        #[arg(value_name = "PATH")]
+        backups_path: PathBuf,
+        /// Print one JSON object per backup.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Create a member of a new cluster from a backup, in an empty data directory. Give it the
+    /// settings with which it will run.
+    Restore(Box<RestoreArgs<D>>),
+    /// Turn a stopped member into the first of a new cluster, if the quorum is lost for good. Give
+    /// it the settings with which it will run.
+    Recover(Box<RecoverArgs<D>>),
+    /// Print the log filter of a running member, or replace it until the next start.
+    LogLevel {
+        /// For example `debug` or `info,raft_core=debug`; `default` is the filter without --log.
+        filter: Option<String>,
+        #[command(flatten)]
+        target: T,
+    },
+    /// Move log time forward to the clocks, if `status` says that it is behind. This cannot be
+    /// undone.
+    AcceptClock {
+        #[command(flatten)]
+        confirmation: Confirmation,
+        #[command(flatten)]
+        target: T,
+    },
+}
+
+impl<T: Target, D: Destination> Command<T, D> {
+    /// Runs the command. It may block, which delays nothing: the process does no other work.
+    pub async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
+        match self {
+            Self::Transfer { member, how } => {
+                how.make(of, Change::Transfer(member.unwrap_or_default())).await
+            }
+            Self::Backup(args) => args.run(of).await,
+            Self::Backups { backups_path, json } => backups::list(of, &backups_path, json),
+            Self::Restore(args) => Box::pin(args.run(of)).await,
+            Self::Recover(args) => Box::pin(args.run(of)).await,
+            Self::LogLevel { filter, target } => maintenance::log_level(of, filter, &target).await,
+            Self::AcceptClock { confirmation, target } => {
+                maintenance::accept_clock(of, confirmation, &target).await
+            }
+        }
+    }
+}
+
+/// Returns the exit code of `status` and `health` once the node has answered.
+pub fn readiness_code(is_ready: bool) -> ExitCode {
+    ExitCode::from(if is_ready { 0 } else { 3 })
+}

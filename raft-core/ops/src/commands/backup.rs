@@ -1,0 +1,121 @@
+//! `backup`: all data of the cluster in one file.
+
+use std::io::{IsTerminal as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::str::FromStr;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use raft_core::Position;
+use raft_core::offline::backup::{BackupSummary, backup_before};
+use serde_json::{Value, json};
+
+use crate::admin::query::refusal;
+use crate::backup::request::back_up;
+use crate::cli::output::result;
+use crate::commands::particulars::{Particulars, Target};
+
+/// Time between two lines of progress.
+const PROGRESS_PAUSE: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Args)]
+pub struct BackupArgs<T: Target> {
+    /// File to create. It must not exist.
+    file: PathBuf,
+    #[command(flatten)]
+    target: T,
+    /// Maximum number of bytes to copy in a second, for example 20M. For a running member.
+    #[arg(long, value_name = "BYTES", conflicts_with = "whole_log")]
+    limit: Option<BytesFlag>,
+    /// Not needed: the backup of a stopped member always has its whole log.
+    #[arg(long)]
+    whole_log: bool,
+    /// Of a stopped member, leave out the entry at this position and all later ones.
+    #[arg(long, value_name = "POSITION", conflicts_with = "whole_log")]
+    before: Option<Position>,
+}
+
+/// Number of bytes: `500k`, `20M`, `1G`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct BytesFlag(u64);
+
+impl FromStr for BytesFlag {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let bytes = raft_core_input::bytes(text).filter(|bytes| *bytes > 0);
+        bytes.map(Self).ok_or_else(|| format!("{text:?} is not a size such as 500k, 20M or 1G"))
+    }
+}
+
+impl<T: Target> BackupArgs<T> {
+    pub(super) async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
+        let &Particulars { program, warn_of_backup: warn, .. } = of;
+        let Self { file, target, limit, whole_log, before } = self;
+        let from = target.data_dir()?;
+        let limit = limit.map(|BytesFlag(bytes)| bytes);
+        let made = match before {
+            Some(position) => backup_before(&from, &file, position)?,
+            None => back_up(program, from, file.clone(), whole_log, limit, progress_bar(), warn)
+                .await
+                .map_err(|error| match error.downcast::<tonic::Status>() {
+                    Ok(status) => refusal(program, &status),
+                    Err(other) => other,
+                })?,
+        };
+        let text = format!("Wrote {} with the state up to {}.", file.display(), made.last);
+        result(target.wants_json(), &describe(&file, &made), &text);
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// Returns a function that shows the copied share of all bytes in a terminal.
+fn progress_bar() -> impl FnMut(u64, u64) {
+    let (mut shown, mut is_over) = (Instant::now(), false);
+    let is_watched = std::io::stderr().is_terminal();
+    move |copied: u64, all: u64| {
+        // The end is reported more than once.
+        let is_end = copied == all;
+        if is_watched && !is_over && (is_end || shown.elapsed() >= PROGRESS_PAUSE) {
+            (shown, is_over) = (Instant::now(), is_end);
+            let share = copied as f64 / all.max(1) as f64;
+            let bar = "#".repeat((share * 30.0) as usize);
+            let line =
+                format!("\r[{bar:30}] {:3.0} % of {:.1} MB", share * 100.0, all as f64 / 1e6);
+            let end = if is_end { "\n" } else { "" };
+            let _ = write!(std::io::stderr(), "{line}{end}");
+        }
+    }
+}
+
+pub(super) fn describe(file: &Path, summary: &BackupSummary) -> Value {
+    json!({
+        "file": file.to_string_lossy(),
+        "backup_id": hex::encode(summary.backup_id),
+        "cluster_id": summary.cluster_id.to_string(),
+        "last": { "term": summary.last.term, "index": summary.last.index },
+        "time_unix_ms": summary.time_unix_ms,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rate_is_a_number_with_or_without_a_unit() {
+        for (text, bytes) in [
+            ("7", 7),
+            ("2 KB", 2000),
+            ("500k", 500_000),
+            ("20M", 20_000_000),
+            ("1G", 1_000_000_000),
+        ] {
+            assert_eq!(text.parse(), Ok(BytesFlag(bytes)));
+        }
+        for text in ["", "0", "M", "1.5M", "20Mb", "20kM", "-1"] {
+            assert!(text.parse::<BytesFlag>().is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! `log-level` and `accept-clock`.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use serde_json::json;
+use telegraph_proto::admin::admin_service_client::AdminServiceClient;
+use telegraph_proto::admin::clock_service_client::ClockServiceClient;
+use telegraph_proto::admin::{AcceptClockRequest, LogFilter};
+
+use crate::cli::confirmation::Confirmation;
+use crate::cli::output::result;
+use crate::commands::particulars::{Particulars, Target};
+
+/// Time for which a node may wait for a quorum, also at the greatest distance.
+const QUORUM_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// Replaces the filter of the logs, if one is given, and prints the one in force.
+pub(super) async fn log_level(
+    of: &Particulars,
+    filter: Option<String>,
+    target: &impl Target,
+) -> anyhow::Result<ExitCode> {
+    let set = async |to| AdminServiceClient::new(to).set_log_filter(LogFilter { filter }).await;
+    let reply = target.node(of.program, Duration::ZERO)?.call(set).await?;
+    let filter = reply.filter.unwrap_or_default();
+    result(target.wants_json(), &json!({ "filter": filter }), &filter);
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Moves log time forward to the clocks.
+pub(super) async fn accept_clock(
+    of: &Particulars,
+    confirmation: Confirmation,
+    target: &impl Target,
+) -> anyhow::Result<ExitCode> {
+    let consequence = format!(
+        "`accept-clock` moves log time forward to the clocks, and cannot be undone. {}",
+        of.clock_consequence
+    );
+    anyhow::ensure!(
+        !(of.clock_needs_yes && confirmation.is_unattainable()),
+        "nothing was done: {consequence} If the clocks are right, repeat the command with --yes"
+    );
+    confirmation.ask(&consequence)?;
+    let accept = async |to| ClockServiceClient::new(to).accept_clock(AcceptClockRequest {}).await;
+    target.node(of.program, QUORUM_TIMEOUT)?.call(accept).await?;
+    let noun = of.program.noun;
+    let text = format!("log time has moved to the clocks of a majority of the {noun}s");
+    result(target.wants_json(), &json!({ "accepted": true }), &text);
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,156 @@
+//! `member` and `transfer`: changes of the members and of their leader.
+
+use std::io::{Write as _, stderr};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use telegraph_proto::admin::admin_service_client::AdminServiceClient;
+use telegraph_proto::admin::change_request::Change;
+use telegraph_proto::admin::{ChangeReply, ChangeRequest, Replacement};
+
+use crate::admin::overview::spare;
+use crate::cli::confirmation::Confirmation;
+use crate::cli::output::{change_as_json, line, print_change, print_members};
+use crate::commands::particulars::{Particulars, Target};
+
+#[derive(Debug, Subcommand)]
+pub enum MemberCommand<T: Target> {
+    /// List the members with their votes, names, ids and addresses.
+    List(T),
+    /// Give a vote to a standby, once it has kept up for ten seconds.
+    Promote {
+        /// Name or id of the standby.
+        member: String,
+        #[command(flatten)]
+        how: ChangeArgs<T>,
+    },
+    /// Remove a member, alive or not, and give its vote to a standby, in one step.
+    Replace {
+        /// Name or id of the member that leaves. It can never return with its present data.
+        old: String,
+        /// Name or id of the standby.
+        new: String,
+        #[command(flatten)]
+        how: ChangeArgs<T>,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
+    /// Remove a member. It stops, and can return only with an empty data directory.
+    Remove {
+        /// Name or id of the member.
+        member: String,
+        #[command(flatten)]
+        how: ChangeArgs<T>,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
+}
+
+#[derive(Debug, Args)]
+pub struct ChangeArgs<T: Target> {
+    #[command(flatten)]
+    target: T,
+    /// Change nothing, but show what the change would mean for the quorum.
+    #[arg(long)]
+    dry_run: bool,
+    /// Maximum time to wait for the change.
+    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = duration)]
+    timeout: Duration,
+}
+
+fn duration(text: &str) -> Result<Duration, &'static str> {
+    raft_core_input::duration(text).ok_or("expected a time such as 250ms, 15s or 10min")
+}
+
+impl<T: Target> MemberCommand<T> {
+    pub async fn run(self, of: &Particulars) -> anyhow::Result<ExitCode> {
+        match self {
+            Self::List(target) => {
+                let cluster = target.node(of.program, Duration::ZERO)?.cluster().await?;
+                print_members(of.program.noun, &cluster, target.wants_json());
+                Ok(ExitCode::SUCCESS)
+            }
+            Self::Promote { member, how } => how.make(of, Change::Promote(member)).await,
+            Self::Replace { old, new, how, confirmation } => {
+                how.confirm_removal(confirmation, &old)?;
+                how.make(of, Change::Replace(Replacement { old, new })).await
+            }
+            Self::Remove { member, how, confirmation } => {
+                how.confirm_removal(confirmation, &member)?;
+                how.make(of, Change::Remove(member)).await
+            }
+        }
+    }
+}
+
+impl<T: Target> ChangeArgs<T> {
+    fn confirm_removal(&self, confirmation: Confirmation, member: &str) -> anyhow::Result<()> {
+        if self.dry_run {
+            return Ok(());
+        }
+        confirmation.ask(&format!(
+            "This removes {member}, which can never return with its present data. --dry-run shows \
+             what that means for the quorum."
+        ))
+    }
+
+    /// Makes a change, or only tries it, and prints its effect.
+    pub async fn make(&self, of: &Particulars, change: Change) -> anyhow::Result<ExitCode> {
+        let &Self { ref target, dry_run, timeout } = self;
+        let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
+        let request =
+            ChangeRequest { caller: None, dry_run, timeout_ms, change: Some(change.clone()) };
+        let send = async |to| {
+            if gives_vote(&change) && !dry_run && !target.wants_json() {
+                let _ = writeln!(stderr(), "waiting until the standby has kept up for ten seconds");
+            }
+            AdminServiceClient::new(to).change(request).await
+        };
+        let reply = target.node(of.program, timeout)?.call(send).await?;
+        if target.wants_json() {
+            line(&change_as_json(&reply).to_string());
+        } else {
+            print_change(of.program.noun, &reply, dry_run, &outcome(&change));
+            if let Some(step) = next_step(of, &change, &reply) {
+                line(&format!("next: {step}"));
+            }
+        }
+        anyhow::ensure!(
+            !dry_run || spare(reply.after.unwrap_or_default()).is_some(),
+            "This would be refused: the remaining voters would have no quorum. Start or add voters \
+             first"
+        );
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+fn gives_vote(change: &Change) -> bool {
+    matches!(change, Change::Promote(_) | Change::Replace(_))
+}
+
+/// Completes a sentence about the member that was changed.
+fn outcome(change: &Change) -> String {
+    match change {
+        Change::Add(_) => "is admitted, without a vote".into(),
+        Change::Promote(_) => "has a vote".into(),
+        Change::Replace(it) => format!("has taken the place of {}, which is removed", it.old),
+        Change::Remove(_) => "is removed, and can return only without its data".into(),
+        Change::Transfer(_) => "leads".into(),
+    }
+}
+
+fn next_step(of: &Particulars, change: &Change, reply: &ChangeReply) -> Option<String> {
+    if let Change::Add(new) = change {
+        let id = new.node_id;
+        return Some(format!(
+            "start it with --node-id {id} --join-cluster {} and the --member of all {}s, itself \
+             included; then `member promote {id}`",
+            hex::encode(&reply.cluster_id),
+            of.program.noun
+        ));
+    }
+    let [before, after] = [reply.before, reply.after].map(|it| it.unwrap_or_default().voters);
+    let has_new_voters = !reply.is_unchanged && (gives_vote(change) || before != after);
+    of.after_new_voters.filter(|_| has_new_voters).map(String::from)
+}

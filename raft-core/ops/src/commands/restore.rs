@@ -1,0 +1,135 @@
+//! `restore` and `recover`: a new cluster from a backup, or from the data of one node.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::ensure;
+use clap::Args;
+use raft_core::offline::log::verify_log;
+use raft_core::offline::recover::recover_only;
+use raft_core::offline::restore::{Restore, Restored, restore};
+
+use crate::admin::socket::{REMOVED, SOCKET};
+use crate::backup::catalogue::Backup;
+use crate::backup::request::BACKED_UP;
+use crate::backup::restore::{HoldGuard, RivalGuard, give_to_owner, running_others, wanted};
+use crate::cli::confirmation::Confirmation;
+use crate::cli::output::{line, warning};
+use crate::commands::particulars::{Destination, NewNode, Particulars};
+
+#[derive(Debug, Args)]
+pub struct RestoreArgs<D: Destination> {
+    /// File from `backup`. If it is empty or foreign, a terminal is asked first.
+    file: PathBuf,
+    #[command(flatten)]
+    confirmation: Confirmation,
+    #[command(flatten)]
+    rivals: RivalGuard,
+    #[command(flatten)]
+    hold: HoldGuard,
+    #[command(flatten)]
+    destination: D,
+}
+
+#[derive(Debug, Args)]
+pub struct RecoverArgs<D: Destination> {
+    /// Accept the loss of all writes that this member lacks, and that the others can never return
+    /// with their data. Without this, nothing is changed.
+    #[arg(long)]
+    accept_loss: bool,
+    #[command(flatten)]
+    hold: HoldGuard,
+    #[command(flatten)]
+    destination: D,
+}
+
+impl<D: Destination> RestoreArgs<D> {
+    pub(super) async fn run(&self, of: &Particulars) -> anyhow::Result<ExitCode> {
+        let NewNode { config, attempt, backup_dir } = self.destination.read(of.program)?;
+        let shown = self.file.display();
+        ensure!(
+            !self.file.is_dir(),
+            "{shown} is a directory: `backups {shown}` lists its files; name one of them"
+        );
+        let backup = Backup::read(&self.file, of.content)?;
+        if let Some(doubt) = backup.doubt(backup_dir.as_deref(), of.content) {
+            warning(&doubt);
+            self.confirmation.ask("The service will have only what this backup holds.")?;
+        }
+        // This follows the question, during which another cluster may have started.
+        let wanted = wanted(config.clone(), attempt);
+        Box::pin(self.rivals.check(of.program, &config, &self.file, &wanted)).await?;
+        let restored = restore(&self.file, &wanted)?;
+        record(of, &wanted.data_dir, "restore", shown.to_string());
+        give_to_owner(&wanted.data_dir, &[])?;
+        let hold = self.hold.settle(of.program, &config)?;
+        line(&format!("Restored {backup}."));
+        explain(of, &restored, &wanted, &self.file, hold.as_deref());
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+impl<D: Destination> RecoverArgs<D> {
+    pub(super) async fn run(&self, of: &Particulars) -> anyhow::Result<ExitCode> {
+        let NewNode { config, attempt, .. } = self.destination.read(of.program)?;
+        let noun = of.program.noun;
+        let running = running_others(&config).await.join(", ");
+        ensure!(
+            running.is_empty(),
+            "{noun}s are running at {running}. If `status` shows a leader there, nothing needs to \
+             be recovered. Otherwise stop all {noun}s first"
+        );
+        if !self.accept_loss {
+            let last = verify_log(&config.data_dir)?.last.unwrap_or_default();
+            line(&format!(
+                "The log of this {noun} ends at {last}, and all later writes would be lost.\n\
+                 The others could join the new cluster only without their data.\n\
+                 Nothing was changed. If a majority is lost for good, choose the {noun} whose log \
+                 is newest, and add --accept-loss."
+            ));
+            return Ok(ExitCode::FAILURE);
+        }
+        let wanted = wanted(config.clone(), attempt);
+        let own_files = [of.machine_files, &[SOCKET, REMOVED, BACKED_UP]].concat();
+        let mut recovered = recover_only(&wanted, &own_files)?;
+        recovered.left.retain(|path| !of.audit_log.iter().any(|log| path.ends_with(log.file)));
+        record(of, &wanted.data_dir, "recover", String::new());
+        give_to_owner(&wanted.data_dir, &recovered.left)?;
+        let hold = self.hold.settle(of.program, &config)?;
+        let kept = &recovered.kept;
+        explain(of, &recovered.restored, &wanted, &kept.join("recovery.backup"), hold.as_deref());
+        line(&format!(
+            "The old files are in {}. Delete them once you are sure that no data is missing.",
+            kept.display()
+        ));
+        for path in &recovered.left {
+            line(&format!("left alone  {}", path.display()));
+        }
+        for name in ["log", "snapshots"].iter().chain(of.machine_files) {
+            if kept.join(name).is_symlink() {
+                warning(&format!("{name} was a link; the new one lies in the data directory"));
+            }
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+fn record(of: &Particulars, data_dir: &Path, act: &'static str, subject: String) {
+    if let Some(log) = &of.audit_log
+        && let Err(error) = (log.record)(data_dir, act, subject)
+    {
+        warning(&format!("failed to record this in {}: {error}", log.file));
+    }
+}
+
+/// Says what was done, and what to do next. Other members of a list are restored from `file`.
+fn explain(of: &Particulars, done: &Restored, wanted: &Restore, file: &Path, hold: Option<&str>) {
+    let noun = of.program.noun;
+    let last = done.backup.last;
+    line(&format!("Created the new cluster {} with the state up to {last}.", done.cluster_id));
+    line(&match wanted.members.len() {
+        1 => format!("Start this {noun} first, and then the others with empty data directories."),
+        _ => format!("Restore the others from {}, with the same list.", file.display()),
+    });
+    hold.into_iter().chain(of.after_restore).for_each(line);
+}

@@ -1,0 +1,54 @@
+//! `doctor`: looks for what goes wrong in practice, and says what to do about it.
+
+pub mod finding;
+mod machine;
+pub mod network;
+pub mod running;
+mod system;
+
+use std::net::SocketAddr;
+use std::process::ExitCode;
+
+use raft_core::Config;
+use serde_json::json;
+
+use crate::cli::output::result;
+use crate::doctor::finding::Finding::{self, Doubtful, Fine, Wrong};
+use crate::doctor::running::State;
+use crate::program::Program;
+
+/// Checks a node with these settings, running or not. Its data takes `data_memory` bytes of memory,
+/// as far as that is known. Returns the name of each check with its finding.
+pub async fn examine(
+    program: Program,
+    node: &Config,
+    rest_listen: SocketAddr,
+    state: &State,
+    data_memory: u64,
+) -> Vec<(String, Finding)> {
+    let mut findings: Vec<(&str, Finding)> = machine::examine(program, node, data_memory);
+    findings.push(("port (REST)", network::tcp_port(program, rest_listen, state)));
+    // A node for development is alone, and its address is only a placeholder.
+    if !node.allow_plaintext {
+        findings.push(("port (Raft)", network::tcp_port(program, node.listen, state)));
+        let others = network::names(program, node, state).await;
+        findings.extend(others.into_iter().map(|it| ("others", it)));
+    }
+    findings.extend(state.findings(program.noun));
+    findings.into_iter().map(|(check, finding)| (check.to_owned(), finding)).collect()
+}
+
+/// Prints the findings, and returns a failure if one is wrong.
+pub fn report(findings: &[(String, Finding)], as_json: bool) -> ExitCode {
+    for (check, finding) in findings {
+        let (state, detail) = match finding {
+            Fine(detail) => ("ok", detail),
+            Doubtful(detail) => ("look", detail),
+            Wrong(detail) => ("WRONG", detail),
+        };
+        let json = json!({ "check": check, "state": state, "detail": detail });
+        result(as_json, &json, &format!("{state:5}  {check:11}  {detail}"));
+    }
+    let is_wrong = findings.iter().any(|(_, finding)| matches!(finding, Wrong(_)));
+    if is_wrong { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+}

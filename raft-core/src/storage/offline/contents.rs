@@ -1,0 +1,142 @@
+//! Looks into a backup without restoring it.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+use std::path::Path;
+
+use bytes::{Buf as _, Bytes};
+use raft_core_types::member::NodeId;
+use telegraph_proto::raft::entry::Payload;
+use telegraph_proto::raft::{BackupHead, Entry};
+
+use crate::storage::offline::backup::lineage_of;
+use crate::storage::offline::backup_file::reader::{BackupItem, BackupReader};
+use crate::storage::offline::error::OfflineError;
+
+/// The state machine's part of a backup: the image of a snapshot, if there is one, and the commands
+/// after it. Read them in this order.
+pub struct BackupContents {
+    reader: BackupReader,
+    /// Rest of the last chunk of the snapshot's body.
+    chunk: Bytes,
+}
+
+impl BackupContents {
+    /// Opens a backup. Fails if its head cannot be read.
+    pub fn open(file: &Path) -> Result<BackupContents, OfflineError> {
+        Ok(BackupContents { reader: BackupReader::open(file)?, chunk: Bytes::new() })
+    }
+
+    /// Returns `true` if the backup describes the types of a typed service.
+    #[must_use]
+    pub fn is_typed(&self) -> bool {
+        !self.reader.head.schema.is_empty()
+    }
+
+    /// Returns the size of the image in bytes. It is `None` if there is no snapshot, or if the
+    /// snapshot is known to precede the cluster's first command.
+    #[must_use]
+    pub fn image_bytes(&self) -> Option<u64> {
+        let meta = self.reader.head.snapshot.as_ref().filter(|it| it.history_sum != Some(0))?;
+        Some(meta.length.saturating_sub(meta.session_bytes))
+    }
+
+    /// Returns the image, if [`image_bytes`](Self::image_bytes) reports one. Call it at most once.
+    pub fn image(&mut self) -> io::Result<Option<impl Read>> {
+        let Some(length) = self.image_bytes() else { return Ok(None) };
+        let sessions = self.reader.head.snapshot.as_ref().map_or(0, |meta| meta.session_bytes);
+        io::copy(&mut Body(self).take(sessions), &mut io::sink())?;
+        Ok(Some(Body(self).take(length)))
+    }
+
+    /// Returns the next command as it was proposed. The state machine may have rejected it, and a
+    /// retried one may appear twice.
+    pub fn next_command(&mut self) -> Result<Option<Bytes>, OfflineError> {
+        while let Some(payload) = next_payload(&mut self.reader)? {
+            // The engine's own entries have the sequence number 0.
+            if let Payload::Command(command) = payload
+                && command.session.as_ref().is_none_or(|session| session.sequence > 0)
+            {
+                return Ok(Some(command.payload));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl std::fmt::Debug for BackupContents {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("BackupContents").finish_non_exhaustive()
+    }
+}
+
+/// The body of the snapshot. It must not be read past its length, which would lose an entry.
+struct Body<'a>(&'a mut BackupContents);
+
+impl Read for Body<'_> {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        let BackupContents { reader, chunk } = &mut *self.0;
+        if chunk.is_empty()
+            && let Some(BackupItem::Body(next)) = reader.next().map_err(io::Error::other)?
+        {
+            *chunk = next;
+        }
+        chunk.reader().read(to)
+    }
+}
+
+fn next_payload(reader: &mut BackupReader) -> Result<Option<Payload>, OfflineError> {
+    while let Some(item) = reader.next()? {
+        if let BackupItem::Entry(Entry { payload, .. }, _) = item {
+            return Ok(payload);
+        }
+    }
+    Ok(None)
+}
+
+/// The installation that a backup comes from: a cluster, and all that were restored from it.
+#[derive(Clone, Debug)]
+pub struct BackupOrigin {
+    head: BackupHead,
+    /// The data directories of the members, as far as the backup's first membership lists them.
+    incarnations: BTreeMap<NodeId, Bytes>,
+}
+
+impl BackupOrigin {
+    /// Reads the beginning of a backup. Fails if that is damaged.
+    pub fn of(file: &Path) -> Result<BackupOrigin, OfflineError> {
+        let mut reader = BackupReader::open(file)?;
+        let mut first = reader.head.snapshot.clone().and_then(|it| it.membership?.membership);
+        while first.is_none()
+            && let Some(payload) = next_payload(&mut reader)?
+        {
+            if let Payload::Membership(membership) = payload {
+                first = Some(membership);
+            }
+        }
+        let members = first.unwrap_or_default().members.into_iter();
+        let known = members.filter(|it| !it.incarnation.is_empty());
+        let incarnations = known.map(|it| (it.node_id, it.incarnation)).collect();
+        Ok(BackupOrigin { head: reader.head, incarnations })
+    }
+
+    /// Returns the time of the backup in milliseconds since 1970.
+    #[must_use]
+    pub fn time_unix_ms(&self) -> u64 {
+        self.head.time_unix_ms
+    }
+
+    /// Returns `true` if neither backup continues the history of the other. The ids alone do not
+    /// show that: a list of members leads to the same cluster id each time it is installed.
+    #[must_use]
+    pub fn is_foreign_to(&self, other: &BackupOrigin) -> bool {
+        if self.head.cluster_id == other.head.cluster_id {
+            // Within one cluster, an id never passes to another data directory.
+            let mut own = self.incarnations.iter();
+            return own.any(|(id, own)| other.incarnations.get(id).is_some_and(|it| it != own));
+        }
+        // A cluster that was never restored cannot continue one that was.
+        let newer = std::cmp::max_by_key(self, other, |it| it.time_unix_ms());
+        newer.head.lineage_id.is_empty() || lineage_of(&self.head) != lineage_of(&other.head)
+    }
+}

@@ -1,0 +1,5 @@
+//! The operator's commands, from the same tables for the manager and for a hosted service.
+
+mod commands;
+mod lost_volumes;
+mod site;

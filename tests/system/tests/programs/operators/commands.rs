@@ -1,0 +1,143 @@
+//! Both programs answer alike, ask alike, and say what they did.
+
+use telegraph_test_support::{Terminal, eventually, shown};
+
+use crate::operators::site::{Kind, with_both};
+
+#[test]
+fn the_common_commands_answer_alike() {
+    with_both(|site| {
+        let flags = site.flags(0, 1);
+        let standby_flags = format!("{} --never-votes true", site.flags(1, 1));
+        let doctor = format!("doctor {standby_flags}");
+        site.ends(&doctor, 0, "does not run");
+        let mut standby = site.serve(1, &standby_flags);
+        site.comes_to(&doctor, 1, "it never votes");
+        let first = site.serve(0, &flags);
+        site.write("https", "alice");
+        site.comes_to(&doctor, 0, "ok     leader");
+        site.comes_to("status", 0, "round trips take");
+        site.comes_to("member promote n1", 1, "is set never to vote");
+        for (line, code, words) in [
+            ("health", 0, ""),
+            ("status --json", 0, "]distance round trips"),
+            (&format!("{doctor} --json"), 0, r#""check":"distance""#),
+            ("member list", 0, "voters: 1, all answer"),
+            ("member list --json", 0, r#""votes":false"#),
+            ("member remove nobody", 1, "no member"),
+            ("member remove n1 --timeout soon", 2, "15s"),
+            ("member remove n1 --dry-run", 0, "Nothing was changed"),
+            ("transfer n0", 0, "n0 leads"),
+            ("log-level loud", 1, "not a log filter"),
+            ("log-level raft_core=debug", 0, "warn,raft_core=debug"),
+            ("log-level --json", 0, r#"{"filter":"warn,raft_core=debug"}"#),
+            ("log-level default", 0, "info"),
+            ("log-level --data-dir nowhere", 69, "nowhere"),
+            ("accept-clock --yes", 1, "no clock jump"),
+            ("backups certs", 1, "no backup was found"),
+            ("backup a.backup --limit 1G --json", 0, "backup_id"),
+            ("backup a.backup", 1, "exists already"),
+            ("backups a.backup", 0, "intact"),
+            ("backups certs/ca.pem", 1, "UNUSABLE"),
+            (&format!("restore certs {flags}"), 1, "is a directory"),
+            (&format!("restore a.backup {}", site.flags(2, 1)), 1, "nothing was restored"),
+            (&format!("recover {flags} --accept-loss"), 1, "are running at"),
+            (&format!("serve {flags} --wait-for-restore true"), 2, "needs --backup-dir"),
+            ("log-level debug", 0, "debug"),
+            ("member remove n1", 0, "n1 is removed"),
+        ] {
+            site.ends(line, code, words);
+        }
+        eventually("a line of the new level", || first.log().find("DEBUG"));
+        assert_eq!(standby.wait_for_exit().code(), Some(4));
+        site.ends(&doctor, 1, "has removed this");
+
+        let rival = site.serve(2, &site.alone(2, 1));
+        site.comes_to(&format!("doctor {flags}"), 1, "WRONG  rival");
+        drop([first, rival]);
+        for (line, code, words) in [
+            ("status", 69, "Start it"),
+            ("backup b.backup --before T1-I999", 1, "no entry T1-I999"),
+            (&format!("recover {flags}"), 1, "Nothing was changed"),
+            (&format!("recover {flags} --accept-loss"), 0, "Created the new cluster"),
+            ("certs renew --dir certs", 0, "new"),
+            ("certs rotate --dir certs", 0, "Step 1 of 3"),
+            ("certs rotate --dir certs", 0, "must have loaded step 1"),
+            ("certs rotate --dir certs", 0, "must have loaded step 2"),
+        ] {
+            site.ends(line, code, words);
+        }
+    });
+}
+
+#[test]
+fn what_cannot_be_undone_asks_only_at_a_terminal() {
+    with_both(|site| {
+        // The exit codes are those with consent, and of a script without `--yes`. No node runs.
+        let common = [
+            ("member remove n1", 69, 69),
+            ("member replace n1 n2", 69, 69),
+            ("accept-clock", 69, site.either(1, 69)),
+            ("certs rotate --dir certs", 0, 0),
+        ];
+        let own: &[_] = site.either(
+            &[("upgrade finish", 69, 69), ("account delete alice", 69, 2)][..],
+            &[("token revoke a --older --tokens tokens", 0, 0)],
+        );
+        if site.kind == Kind::Host {
+            site.ends("token add a --tokens tokens", 0, "");
+        }
+        for &(line, confirmed, scripted) in common.iter().chain(own) {
+            assert_ne!(site.ends(line, scripted, ""), "", "{line}");
+            assert_eq!(
+                Terminal::start(&site.command(&format!("{line} --yes"))).ends(),
+                Some(confirmed)
+            );
+            for (answer, code) in [("\r", 1), ("Yes\r", confirmed)] {
+                let terminal = Terminal::start(&site.command(line));
+                terminal.see("Continue?").keys(answer);
+                assert_eq!(terminal.ends(), Some(code), "{line}");
+            }
+        }
+        // The call that was declined has taken no step.
+        site.ends("certs rotate --dir certs", 0, "Step 1 of 3");
+        assert_eq!(Terminal::start(&site.command("member remove n1 --dry-run")).ends(), Some(69));
+    });
+}
+
+#[test]
+fn the_variables_for_discovery_and_backups_are_read_alike() {
+    with_both(|site| {
+        let doctor = format!("doctor {}", site.alone(0, 3));
+        for (line, name, value) in [
+            (&*doctor, "DISCOVERY_HOST", &*site.raft[1]),
+            (&doctor, "DISCOVERY_HOSTS", &site.raft[1]),
+            ("backups", "BACKUP_DIR", "certs"),
+        ] {
+            let said = shown(&site.command(line).env(site.variable(name), value).output().unwrap());
+            assert!(said.contains(value) && !said.contains("ignoring"), "{name}: {said}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs faketime: .ci/run tool-tests"]
+fn a_gap_in_log_time_is_shown_and_its_acceptance_is_reported() {
+    with_both(|site| {
+        let mut systems = std::fs::read_dir("/usr/lib").unwrap().map(|it| it.unwrap().path());
+        let library = "faketime/libfaketimeMT.so.1";
+        let library = systems.find(|it| it.join(library).exists()).expect(library).join(library);
+        let flags = site.alone(0, 1);
+        let mut node = site.serve(0, &flags);
+        site.write("https", "alice");
+        node.terminate();
+        let mut ahead = site.command(&format!("serve {flags}"));
+        ahead.env("LD_PRELOAD", library).env("FAKETIME", "+200d");
+        ahead.env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+        let _node = site.start(0, ahead);
+        site.comes_to("status", 0, "accept-clock");
+        site.ends(&format!("doctor {flags}"), 0, "look   log-time");
+        assert_eq!(site.objects("accept-clock --yes")[0]["accepted"], true);
+        assert!(!site.ends("status", 0, "").contains("accept-clock"));
+    });
+}

@@ -1,0 +1,114 @@
+//! Nodes that have lost their data do not silently become an empty service.
+
+use std::fs;
+
+use telegraph_test_support::{Terminal, eventually};
+
+use crate::operators::site::{Kind, Site, with_both};
+
+const GUARD: &str = "--backup-dir backups --wait-for-restore true";
+const REASON: &str = "backups holds backups";
+
+/// Returns the settings of a manager in a fixed list of `count`.
+fn listed(site: &Site, nth: usize, count: usize) -> String {
+    let member = |it: usize| format!(" --member {}={}/{}", it + 1, site.raft[it], site.rest[it]);
+    format!("--data-dir n{nth} --node-id {}{}", nth + 1, String::from_iter((0..count).map(member)))
+}
+
+#[test]
+fn no_cluster_forms_beside_backups_and_the_waiting_nodes_join_the_restored_one() {
+    with_both(|site| {
+        site.ends("serve --help", 0, "--wait-for-restore");
+        let first = site.serve(0, &format!("{} {GUARD}", site.flags(0, 1)));
+        site.comes_to("backups backups", 0, "intact");
+        site.ends("backup saved", 0, "saved");
+        site.lose(0, first);
+
+        // The node that would begin the formation has no backups of its own.
+        let _unguarded = site.serve(0, &site.flags(0, 2));
+        let guarded = site.serve(1, &format!("{} {GUARD}", site.flags(1, 2)));
+        site.comes_to("status", 3, &format!("n1 reports: {REASON}"));
+        site.comes_to("status --data-dir n1", 3, REASON);
+        site.ends("health --data-dir n1", 3, "restore FILE");
+        site.ends("health --live --data-dir n1", 0, "");
+        eventually("the reason in the log", || guarded.log().find(REASON));
+
+        site.ends(&format!("restore saved {}", site.flags(2, 2)), 0, "Created");
+        let _restored = site.serve(2, &format!("{} {GUARD}", site.flags(2, 2)));
+        for node in ["n0", "n1"] {
+            site.comes_to(&format!("status --data-dir {node}"), 0, "n2");
+        }
+    });
+}
+
+#[test]
+fn a_fixed_list_forms_its_cluster_only_once_the_backups_are_gone() {
+    let site = Site::new(Kind::Manager);
+    site.ends("serve --help", 0, "--wait-for-restore");
+    fs::write(site.path("backups"), "not a directory").unwrap();
+    let _guarded = site.serve(1, &format!("{} {GUARD}", listed(&site, 1, 2)));
+    site.comes_to("health --data-dir n1", 3, "until the backup directory can be read");
+    fs::remove_file(site.path("backups")).unwrap();
+    fs::create_dir(site.path("backups")).unwrap();
+    fs::write(site.path("backups/damaged.backup"), "").unwrap();
+    let _unguarded = site.serve(0, &listed(&site, 0, 2));
+    site.comes_to("health", 3, &format!("node 2 reports: {REASON}"));
+    fs::rename(site.path("backups"), site.path("elsewhere")).unwrap();
+    site.comes_to("health", 0, "");
+}
+
+#[test]
+fn the_backups_of_a_reinstallation_stand_out_although_it_has_the_same_cluster_id() {
+    with_both(|site| {
+        let manager = format!("{} --snapshot-after 2", listed(site, 0, 1));
+        let flags = site.either(manager, format!("--dev --rest-listen {}", site.rest[0]));
+        fs::create_dir(site.path("backups")).unwrap();
+        let node = site.serve(0, &flags);
+        site.write("http", "alice");
+        site.ends("backup backups/good.backup", 0, "");
+        site.lose(0, node);
+
+        // Without the guard, a node forms a cluster and backs it up, as it always did.
+        let flags = flags.replace("--snapshot-after 2", "");
+        let node = site.serve(0, &format!("{flags} --backup-dir backups"));
+        eventually("the scheduled backup", || site.objects("backups backups").get(1).cloned());
+        let list =
+            site.ends("backups backups", 0, "newest backup with data is backups/good.backup");
+        assert!(list.lines().last().unwrap().contains("INSTALLATION 2  EMPTY"), "{list}");
+        let empty = list.split_whitespace().last().unwrap();
+        site.write("http", "bob");
+        drop(node);
+        site.ends("backup backups/foreign.backup", 0, "");
+        let all = site.objects("backups backups");
+        assert_eq!(Vec::from_iter(all.iter().map(|it| it["installation"].clone())), [1, 2, 2]);
+        assert_eq!(Vec::from_iter(all.iter().map(|it| it["empty"].clone())), [false, true, false]);
+        assert_eq!(all[0]["cluster_id"], all[2]["cluster_id"]);
+        site.ends("backups backups/good.backup", 0, site.either("up to 1 account ", "command"));
+        assert_eq!(all[2]["content"], site.either("up to 1 account", "1 command"));
+
+        fs::copy(site.path("backups/foreign.backup"), site.path("copy")).unwrap();
+        for (file, words) in [
+            (empty, "has no data"),
+            ("backups/foreign.backup", "ANOTHER INSTALLATION than backups/good.backup"),
+            ("copy --backup-dir backups", "ANOTHER INSTALLATION than backups/good.backup"),
+        ] {
+            let restore = format!("restore {file} {}", site.alone(1, 1));
+            let terminal = Terminal::start(&site.command(&restore));
+            terminal.see("Continue?").keys("n\r");
+            assert!(terminal.ends() == Some(1) && !site.path("n1").exists());
+            site.ends(&restore, 0, words);
+            fs::remove_dir_all(site.path("n1")).unwrap();
+        }
+
+        // An empty neighbour raises no doubt, and a restored cluster continues its installation.
+        fs::remove_file(site.path("backups/foreign.backup")).unwrap();
+        let restore = format!("restore backups/good.backup {}", site.alone(1, 1));
+        assert_eq!(Terminal::start(&site.command(&restore)).ends(), Some(0));
+        site.ends("backup backups/later.backup --data-dir n1", 0, "");
+        assert_eq!(site.objects("backups backups")[2]["installation"], 1);
+        if site.kind == Kind::Host {
+            let list = format!("backups {}", site.path("copy").display());
+            Site::new(Kind::Manager).ends(&list, 0, "FOREIGN");
+        }
+    });
+}

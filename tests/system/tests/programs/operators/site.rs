@@ -1,0 +1,153 @@
+//! Runs either program with the same command lines.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use serde_json::Value;
+use telegraph_test_support::{
+    PATIENCE, Process, built, clean_command, comes_true, free_port, shown,
+};
+use tempfile::TempDir;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Manager,
+    Host,
+}
+
+/// A working directory with certificates, for the nodes `n0` to `n2`.
+pub(super) struct Site {
+    pub(super) kind: Kind,
+    directory: TempDir,
+    pub(super) raft: [String; 3],
+    pub(super) rest: [String; 3],
+}
+
+/// Runs a test with both programs at once.
+pub(super) fn with_both(test: fn(&Site)) {
+    std::thread::scope(|scope| {
+        for kind in [Kind::Manager, Kind::Host] {
+            scope.spawn(move || test(&Site::new(kind)));
+        }
+    });
+}
+
+impl Site {
+    pub(super) fn new(kind: Kind) -> Site {
+        let addresses = || [(); 3].map(|()| format!("127.0.0.1:{}", free_port()));
+        let site =
+            Site { kind, directory: TempDir::new().unwrap(), raft: addresses(), rest: addresses() };
+        site.ends("certs init --dir certs", 0, "ca.key");
+        site
+    }
+
+    pub(super) fn either<T>(&self, manager: T, host: T) -> T {
+        if self.kind == Kind::Manager { manager } else { host }
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    pub(super) fn variable(&self, name: &str) -> String {
+        format!("{}_{name}", self.either("TELEGRAPH", "SEATS"))
+    }
+
+    /// Prepares a command, which goes to `n0` unless it names another data directory.
+    pub(super) fn command(&self, line: &str) -> Command {
+        let program = built(self.either("telegraph-manager", "examples/seats"));
+        assert!(program.exists(), "run `cargo build --bins --examples` first");
+        let mut command = clean_command(program);
+        command.args(line.split_whitespace()).current_dir(&self.directory);
+        command.env(self.variable("DATA_DIR"), "n0").env(self.variable("STOP_WAIT"), "0s");
+        command.env("SEATS_NO_AUTH", "true").envs([
+            ("TELEGRAPH_CA", "certs/ca.pem"),
+            ("TELEGRAPH_CERT", "certs/manager.pem"),
+            ("TELEGRAPH_KEY", "certs/manager.key"),
+            ("TELEGRAPH_DISCOVERY_LISTEN", "off"),
+            ("TELEGRAPH_BCRYPT_COST", "10"),
+        ]);
+        command
+    }
+
+    /// Returns the settings of a node, without a way to find the others.
+    pub(super) fn alone(&self, nth: usize, voters: usize) -> String {
+        format!(
+            "--name n{nth} --data-dir n{nth} --advertise 127.0.0.1 --raft-listen {} \
+             --rest-listen {} --bootstrap-expect {voters}",
+            self.raft[nth], self.rest[nth]
+        )
+    }
+
+    pub(super) fn flags(&self, nth: usize, voters: usize) -> String {
+        format!("{} --discovery-host {}", self.alone(nth, voters), self.raft.join(","))
+    }
+
+    pub(super) fn serve(&self, nth: usize, flags: &str) -> Process {
+        self.start(nth, self.command(&format!("serve {flags}")))
+    }
+
+    pub(super) fn start(&self, nth: usize, command: Command) -> Process {
+        let mut process = Process::of(command, self.path(&format!("n{nth}.log")));
+        process.start();
+        process
+    }
+
+    /// Kills a node, and deletes its data.
+    pub(super) fn lose(&self, nth: usize, node: Process) {
+        drop(node);
+        fs::remove_dir_all(self.path(&format!("n{nth}"))).unwrap();
+    }
+
+    fn attempt(&self, line: &str, code: i32, words: &str) -> Result<String, String> {
+        let output = self.command(line).output().unwrap();
+        let said = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
+        match output.status.code() == Some(code) && said.contains(words) {
+            true => Ok(said),
+            false => Err(format!("{:?}: `{line}`: {}: {said}", self.kind, output.status)),
+        }
+    }
+
+    /// Runs a command without a terminal, checks its exit code and output, and returns the output.
+    #[track_caller]
+    pub(super) fn ends(&self, line: &str, code: i32, words: &str) -> String {
+        self.attempt(line, code, words).expect(words)
+    }
+
+    /// Repeats a command until it [ends](Site::ends) like this.
+    #[track_caller]
+    pub(super) fn comes_to(&self, line: &str, code: i32, words: &str) {
+        if !comes_true(|| self.attempt(line, code, words).is_ok()) {
+            self.ends(line, code, words);
+        }
+    }
+
+    /// Returns the objects that a command prints with `--json`.
+    pub(super) fn objects(&self, line: &str) -> Vec<Value> {
+        let said = self.ends(&format!("{line} --json"), 0, "");
+        said.lines().map(|it| serde_json::from_str(it).unwrap()).collect()
+    }
+
+    /// Registers a person at `n0`, or sells them a seat.
+    pub(super) fn write(&self, scheme: &str, name: &str) {
+        self.comes_to("health", 0, "");
+        let address = &self.rest[0];
+        if self.kind == Kind::Manager {
+            fs::write(self.path("password"), "a password for this test").unwrap();
+            let mut client = clean_command(built("telegraph"));
+            client.args(["--profile", name, "--password-file", "password", "--manager", address]);
+            client.args(["--ca", "certs/ca.pem", "register", name]).current_dir(&self.directory);
+            let output = client.output().unwrap();
+            return assert!(output.status.success(), "{}", shown(&output));
+        }
+        let ca = fs::read(self.path("certs/ca.pem")).unwrap();
+        let tls = raft_core_ops::certs::tls::client_config(&ca).unwrap();
+        let client = reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy();
+        let request = client.build().unwrap().post(format!("{scheme}://{address}/v1/commands"));
+        let request = request.header("content-type", "application/json").timeout(PATIENCE);
+        let request = request.body(format!(r#"{{"Buy": {{"name": "{name}"}}}}"#));
+        let sent = tokio::runtime::Runtime::new().unwrap().block_on(async { request.send().await });
+        assert_eq!(sent.unwrap().status(), 200);
+    }
+}
