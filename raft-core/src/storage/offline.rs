@@ -24,6 +24,7 @@
 pub mod backup;
 mod backup_file;
 mod backup_steps;
+pub mod contents;
 pub mod error;
 pub mod identity;
 mod locked_dir;

@@ -16,6 +16,7 @@ use crate::telemetry::event::Event;
 use crate::telemetry::events::Events;
 use crate::telemetry::metrics::Metrics;
 use crate::types::blocked_timers::Blockage;
+use crate::types::formation_veto::FormationVeto;
 
 /// Measurements, events, disk state and fatal error of a node; cheap to clone. All clones share the
 /// same state.
@@ -43,6 +44,8 @@ pub(crate) struct Observer {
     pub(crate) blocked_timers: Arc<Blockage>,
     /// Whether this node must stay a learner. It is set before consensus starts.
     pub(crate) never_votes: bool,
+    /// The application's objection to a new cluster. It is set before consensus starts.
+    pub(crate) formation_veto: Option<FormationVeto>,
     /// Fatal error that stops the node, once a part of it has failed.
     pub(crate) fatal_error: FatalError,
 }
@@ -62,6 +65,7 @@ impl Default for Observer {
             discarded_snapshot: watch::Sender::new(None),
             blocked_timers: Arc::default(),
             never_votes: false,
+            formation_veto: None,
             fatal_error: FatalError::default(),
         }
     }

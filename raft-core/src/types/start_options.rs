@@ -2,11 +2,14 @@
 
 use raft_core_types::limits::NESTING_LEVELS;
 
+use crate::types::formation_veto::FormationVeto;
+
 /// Each field is documented at the builder's method of the same name.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct StartOptions {
     pub(crate) never_votes: bool,
     pub(crate) no_fence: bool,
+    pub(crate) veto_formation: Option<FormationVeto>,
     pub(crate) max_nesting: u32,
     pub(crate) max_query_streams: u16,
     pub(crate) keep_log_bytes: u64,
@@ -22,6 +25,7 @@ impl Default for StartOptions {
             max_query_streams: 32,
             keep_log_bytes: 0,
             keep_reply_bytes: 256_000_000,
+            veto_formation: None,
         }
     }
 }

@@ -66,6 +66,9 @@ struct Flags {
     /// Number of entries between two snapshots.
     #[arg(long)]
     snapshot_after: Option<u64>,
+    /// A flag whose name the host has taken in a later release.
+    #[arg(long)]
+    never_votes: Option<String>,
 }
 
 fn without_state(command: Command) -> Reply {
